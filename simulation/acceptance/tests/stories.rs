@@ -33,6 +33,10 @@ use When::{Always, InFull};
 /// The policy of the gate: quick to drain, short pauses, everything else balanced.
 const POLICY: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: gate }\nspec:\n  restart: { timeToDrain: 10s, stopTimeout: 30s }\n  scale: { settle: 1s }\n  rollout: { settle: 2s }\n";
 
+/// Seconds of grace in which a leave is over before its pod ends, as the stories of the first mesh demand. Cassandra's own waits in a
+/// leave are a minute, and with them a busy machine has needed more than 90 seconds.
+const AMPLE: u64 = 180;
+
 /// One mesh from nothing, through everything that may befall it.
 const FIRST: &[Story] = &[
     (InFull, "nobody_founds_while_one_declared_member_has_not_answered", |s| Box::pin(founding::founding_waits(s))),
@@ -151,7 +155,7 @@ async fn run() -> ExitCode {
     let mut failed = 0u32;
     let mut left_out = 0u32;
     for (stage_name, stories, octet, grace, streaming) in
-        [("first", FIRST, 51u8, 90u64, None), ("slow", SLOW, 52, 20, Some(1u32)), ("upgrade", UPGRADE, 53, 90, None)]
+        [("first", FIRST, 51u8, AMPLE, None), ("slow", SLOW, 52, 20, Some(1u32)), ("upgrade", UPGRADE, 53, 90, None)]
     {
         if stage_name != only && only != "all" {
             println!(
