@@ -12,6 +12,7 @@ mod facts;
 mod figures;
 mod heap;
 mod java;
+mod modes;
 mod notes;
 mod racks;
 mod render;
@@ -26,6 +27,7 @@ mod wire;
 pub mod yaml;
 
 pub use facts::{HEARTBEAT_MAY_REST, Heartbeats, Mode, SILENCE_ALLOWED, Seen, mode, see};
+pub use modes::MODE_EVERY;
 pub use settings::{Ports, Run, Settings, Timing};
 pub use tls::{ClientTls, InternodeTls, PlainText, Tls};
 
@@ -36,6 +38,7 @@ use crate::driver::{
 use certificates::Certificates;
 use cql::Node;
 use facts::{Door, Signs};
+use modes::Modes;
 use policies::version::VersionRules;
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeState};
 use protocol::id::DatabaseIdentity;
@@ -44,20 +47,12 @@ use roles::{Found, Roles};
 use rows::{Local, Peer, Rows};
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::Mutex as AsyncMutex;
-use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 use wire::{Access, Connection, CqlError};
-
-/// `nodetool` costs about a second of processor time, so a mode that is known is asked again only after so long.
-pub const MODE_EVERY: Duration = Duration::from_secs(10);
-
-/// While nothing is known, or the process was seen to start, the next word is wanted sooner: a start is short, and
-/// then it matters whether it joins.
-const MODE_RETRY: Duration = Duration::from_secs(4);
 
 /// The driver of one member's Cassandra.
 pub struct Cassandra {
@@ -77,10 +72,7 @@ struct Memory {
     answered: Option<Instant>,
     opened: bool,
     phase: DatabasePhase,
-    /// Each process has its own: whatever was still being asked of the one before is told to nobody.
-    mode: Arc<Mutex<Option<Mode>>>,
-    asking: Option<JoinHandle<()>>,
-    asked: Option<Instant>,
+    modes: Modes,
     identity: Option<DatabaseIdentity>,
     version: Option<String>,
     /// Why the last session could not be had, as it was logged.
@@ -101,9 +93,7 @@ impl Memory {
             answered: None,
             opened: false,
             phase: DatabasePhase::Unknown,
-            mode: Arc::default(),
-            asking: None,
-            asked: None,
+            modes: Modes::default(),
             identity: None,
             version: None,
             complaint: None,
@@ -117,7 +107,6 @@ impl Memory {
     /// Nothing of one process is believed of the next.
     fn turn_to(&mut self, pid: Option<u32>) {
         if self.pid != pid {
-            self.stop_asking();
             *self = Self {
                 pid,
                 // Who lives is told of others, and our own restart does not change it.
@@ -143,17 +132,6 @@ impl Memory {
             self.roles.refused();
         }
         if error.is_no_silence() { Door::Locked } else { Door::Silent }
-    }
-
-    fn known_mode(&self) -> MutexGuard<'_, Option<Mode>> {
-        self.mode.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn stop_asking(&mut self) {
-        if let Some(asking) = self.asking.take() {
-            asking.abort();
-        }
-        self.asked = None;
     }
 }
 
@@ -189,12 +167,11 @@ impl Cassandra {
         if rows.is_some() {
             memory.opened = true;
             memory.answered = Some(Instant::now());
-            memory.stop_asking();
-            memory.mode = Arc::default();
+            memory.modes = Modes::default();
         }
         // A process that is stopped (SIGSTOP) leaves clients waiting; the tool would wait as well.
         if matches!(look.process, ProcessState::Running { .. }) && door == Door::Closed {
-            self.ask_mode(memory, look.tools);
+            memory.modes.ask(&self.settings, look.tools, memory.opened);
         }
         if matches!(look.process, ProcessState::Running { .. }) {
             self.renew_certificates(&mut memory.certificates, look.tools).await;
@@ -210,7 +187,7 @@ impl Cassandra {
             door,
             bootstrapped: rows.as_ref().and_then(|r| r.local.bootstrapped.as_deref()),
             own_status,
-            mode: *memory.known_mode(),
+            mode: memory.modes.known(),
             has_answered: memory.opened,
             silent_for: memory.answered.map_or(Duration::ZERO, |at| at.elapsed()),
             previous: memory.phase,
@@ -274,54 +251,6 @@ impl Cassandra {
             Ok(answer) => answer.map_err(|error| error.to_string()),
             Err(_) => Err("it has not answered in time".to_owned()),
         }
-    }
-
-    /// Has the mode asked beside the looks; what comes of it is known to a later one.
-    fn ask_mode(&self, memory: &mut Memory, tools: &Arc<dyn ToolRunner>) {
-        if memory.asking.as_ref().is_some_and(|task| !task.is_finished()) {
-            return;
-        }
-        let known = *memory.known_mode();
-        let every = match known {
-            None | Some(Mode::Starting) => MODE_RETRY,
-            Some(
-                Mode::Joining
-                | Mode::JoiningFailed
-                | Mode::Member
-                | Mode::Leaving
-                | Mode::Decommissioned
-                | Mode::Drained
-                | Mode::Other,
-            ) => MODE_EVERY,
-        };
-        if memory.asked.is_some_and(|at| at.elapsed() < every) {
-            return;
-        }
-        let first_wait = memory.asked.is_none() && !memory.opened;
-        memory.asked = Some(Instant::now());
-        if first_wait {
-            // A process that has just been started has no management interface yet.
-            return;
-        }
-        let tools = Arc::clone(tools);
-        let known = Arc::clone(&memory.mode);
-        let program = tools::mode(&self.settings);
-        memory.asking = Some(tokio::spawn(async move {
-            let mode = match tools.run(&program, tools::LOOK_TIMEOUT).await {
-                Ok(outcome) => facts::mode(&outcome.stdout),
-                Err(error) => {
-                    tracing::debug!(%error, "the operation mode could not be asked");
-                    None
-                }
-            };
-            *known.lock().unwrap_or_else(PoisonError::into_inner) = mode;
-        }));
-    }
-}
-
-impl Drop for Cassandra {
-    fn drop(&mut self) {
-        self.memory.get_mut().stop_asking();
     }
 }
 
@@ -531,7 +460,7 @@ mod tests {
         };
         assert_eq!(look(1).await, DatabasePhase::Starting);
         tokio::time::pause();
-        tokio::time::advance(MODE_RETRY).await;
+        tokio::time::advance(modes::MODE_RETRY).await;
         tokio::time::resume();
         while look(1).await != DatabasePhase::Draining {
             tokio::task::yield_now().await;
