@@ -2,6 +2,7 @@
 
 use super::engine::MARK;
 use super::layout::Layout;
+use super::process::marked;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
@@ -310,26 +311,13 @@ pub struct Process {
 
 /// Every process that was started by the sandbox of this folder and has not ended, whoever its parent is now.
 pub fn processes_of(dir: &Path) -> Vec<Process> {
-    let mark = format!("{MARK}={}", dir.display());
-    let mut found: Vec<Process> = fs::read_dir("/proc")
-        .into_iter()
-        .flatten()
-        .flatten()
-        .filter_map(|entry| {
-            let pid: u32 = entry.file_name().to_str()?.parse().ok()?;
-            // Another user's process cannot be read, and is none of ours.
-            let environment = fs::read(entry.path().join("environ")).ok()?;
-            let ours = environment.split(|b| *b == 0).any(|v| v == mark.as_bytes());
-            (ours && pid != std::process::id()).then(|| Process { pid, command: command_of(&entry.path()) })
-        })
-        .collect();
-    found.sort_by_key(|p| p.pid);
-    found
+    let pids = marked(MARK, &dir.display().to_string());
+    pids.into_iter().map(|pid| Process { pid, command: command_of(pid) }).collect()
 }
 
 /// The first words of a command line that tell what it is.
-fn command_of(proc: &Path) -> String {
-    let bytes = fs::read(proc.join("cmdline")).unwrap_or_default();
+fn command_of(pid: u32) -> String {
+    let bytes = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     let mut words = bytes.split(|b| *b == 0).map(String::from_utf8_lossy);
     let program = words.next().unwrap_or_default().into_owned();
     let program = program.rsplit('/').next().unwrap_or_default().to_owned();

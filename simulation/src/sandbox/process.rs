@@ -6,8 +6,13 @@ use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::Stdio;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 use tokio::process::Command;
 use tokio::sync::mpsc;
+
+/// Every process of a container carries in this variable which start of a container it comes of.
+const CONTAINER: &str = "PILOTMESH_CONTAINER";
 
 /// What a container is started with.
 #[derive(Debug, Clone)]
@@ -52,7 +57,7 @@ pub enum Signal {
     Continue,
 }
 
-/// Starts a container. Its end is told through `ended`.
+/// Starts a container. When its first process ends all others are killed, as in a real one; then its end is told through `ended`.
 ///
 /// Should the sandbox die, the kernel tells the container to end: nothing stays behind.
 ///
@@ -63,6 +68,8 @@ pub fn start(start: Start, ended: mpsc::UnboundedSender<Ended>) -> io::Result<u3
         std::fs::create_dir_all(folder)?;
     }
     let log = std::fs::OpenOptions::new().create(true).append(true).open(&start.log)?;
+    static STARTS: AtomicU64 = AtomicU64::new(0);
+    let name = format!("{}-{}", std::process::id(), STARTS.fetch_add(1, Ordering::Relaxed));
     let mut child = Command::new("setpriv")
         .args(["--pdeathsig", "TERM", "--"])
         .args(&start.argv)
@@ -70,6 +77,7 @@ pub fn start(start: Start, ended: mpsc::UnboundedSender<Ended>) -> io::Result<u3
         .env_remove("HTTPS_PROXY")
         .env_remove("https_proxy")
         .envs(&start.env)
+        .env(CONTAINER, &name)
         .stdin(Stdio::null())
         .stdout(log.try_clone()?)
         .stderr(log)
@@ -84,10 +92,40 @@ pub fn start(start: Start, ended: mpsc::UnboundedSender<Ended>) -> io::Result<u3
                 (None, None)
             }
         };
+        kill_all_marked(CONTAINER, &name).await;
         // Nobody listens any more when the sandbox ends.
         let _ = ended.send(Ended { pod: start.pod, container: start.container, pid, code, signal });
     });
     Ok(pid)
+}
+
+/// Every other process that has this variable so, whoever its parent is now and whatever its group; in the order of their ids.
+pub(super) fn marked(variable: &str, value: &str) -> Vec<u32> {
+    let mark = format!("{variable}={value}");
+    let has_it = |pid: &u32| {
+        // Another user's process cannot be read, and is none of ours.
+        let environment = std::fs::read(format!("/proc/{pid}/environ"));
+        environment.is_ok_and(|all| all.split(|byte| *byte == 0).any(|one| one == mark.as_bytes()))
+    };
+    let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+    let pids: BTreeSet<u32> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
+    pids.into_iter().filter(|pid| *pid != std::process::id()).filter(has_it).collect()
+}
+
+/// Kills them, and what they start meanwhile, and returns when none runs any more.
+async fn kill_all_marked(variable: &str, value: &str) {
+    loop {
+        let left = marked(variable, value);
+        if left.is_empty() {
+            return;
+        }
+        for pid in &left {
+            signal(*pid, Signal::Kill);
+        }
+        while left.iter().copied().any(runs) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
 }
 
 /// Sends a signal to a process; one that has ended is not an error.
@@ -202,6 +240,33 @@ fn expand(text: &str, env: &BTreeMap<String, String>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A container whose first process has started another one in a group of its own, as a launcher does: the ids of both.
+    async fn with_a_child(log: PathBuf, ended: &mpsc::UnboundedSender<Ended>) -> (u32, u32) {
+        let argv = ["sh", "-c", "setsid sh -c 'echo $$; sleep 100; true' & wait"].map(str::to_owned).into();
+        let container = Start { pod: "a".into(), container: "b".into(), argv, env: BTreeMap::new(), log: log.clone() };
+        let first = start(container, ended.clone()).expect("starts");
+        loop {
+            if let Some(child) = std::fs::read_to_string(&log).expect("a log").strip_suffix('\n') {
+                return (first, child.parse().expect("an id"));
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+
+    #[tokio::test]
+    async fn with_its_first_process_everything_in_a_container_ends_and_nothing_in_another() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (ended, mut ends) = mpsc::unbounded_channel();
+        let one = with_a_child(folder.path().join("one"), &ended).await;
+        let other = with_a_child(folder.path().join("other"), &ended).await;
+        for (first, child) in [one, other] {
+            assert!(runs(child));
+            signal(first, Signal::Kill);
+            assert_eq!(ends.recv().await.expect("an end").pid, first);
+            assert!(!runs(child));
+        }
+    }
 
     #[test]
     fn references_are_resolved_as_a_kubelet_does() {

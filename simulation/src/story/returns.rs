@@ -21,10 +21,6 @@ pub async fn all_pods_killed(stage: &mut Stage) -> Result<(), StoryError> {
         for pid in pod.processes.values() {
             process::signal(*pid, Signal::Kill);
         }
-        // After its launcher: this is the end of a pod, not of a database in a pod that lives.
-        if let Some(pid) = before.database_pid(&pod.name) {
-            process::signal(pid, Signal::Kill);
-        }
         stage.sandbox.delete_pod(&pod.name, Some(0))?;
     }
     let seen = stage
