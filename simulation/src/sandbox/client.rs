@@ -60,6 +60,14 @@ impl Default for WriterSettings {
     }
 }
 
+impl WriterSettings {
+    /// Ten rows a second, for stories that take many minutes. Fifty cost three Cassandras and their client half of a core, which
+    /// those lack that start beside them.
+    pub fn sparing() -> Self {
+        Self { rows_per_second: 10, ..Self::default() }
+    }
+}
+
 /// Writes one more row than this at a time, never: a database that stands still must not pile up requests.
 const IN_FLIGHT: usize = 128;
 

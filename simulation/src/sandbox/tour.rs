@@ -1,6 +1,7 @@
 //! The tour: a cluster is founded, grown, shrunk and hurt before the eyes of a newcomer, and the evidence is told.
 
 use super::cli::called;
+use super::client::{RowWriter, WriterSettings};
 use super::home::{Home, Kind, Wish};
 use super::running::{Plan, RunError, Running};
 use super::show::events;
@@ -130,8 +131,8 @@ async fn story(running: &mut Running) -> Result<(), StoryError> {
     steps::form(stage, 3).await?;
     next();
     stage.say("the writer goes on until everything is over; rows are counted above");
-    stage.start_writing();
-    running.rows.send_replace(stage.writer.as_ref().map(crate::sandbox::client::RowWriter::count));
+    stage.start_writing(WriterSettings::default());
+    running.rows.send_replace(stage.writer.as_ref().map(RowWriter::count));
     steps::first_rows(stage).await?;
     next();
     steps::scale(stage, 4).await?;

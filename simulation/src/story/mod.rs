@@ -101,14 +101,14 @@ impl Stage {
         }
     }
 
-    /// Begins to write rows at QUORUM, and goes on to the end.
-    pub fn start_writing(&mut self) {
+    /// Begins to write rows at QUORUM in the protocol of the database, and goes on to the end.
+    pub fn start_writing(&mut self, settings: WriterSettings) {
         if self.writer.is_none() {
             let protocol = match self.sandbox.options().database {
                 Database::Cassandra(_) => Protocol::Cql,
                 Database::Model => Protocol::Model,
             };
-            let settings = WriterSettings { protocol, ..WriterSettings::default() };
+            let settings = WriterSettings { protocol, ..settings };
             self.writer = Some(RowWriter::start(self.sandbox.contacts(), settings));
         }
     }

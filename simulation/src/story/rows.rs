@@ -10,14 +10,10 @@ const BULK: &str = "bulk";
 /// Begins to write.
 ///
 /// # Errors
-/// Never.
+/// When no rows are acknowledged.
 pub async fn write(stage: &mut Stage) -> Result<(), StoryError> {
-    stage.start_writing();
-    stage
-        .until_true("the first acknowledged rows", PATIENCE, || async {
-            stage.writer.as_ref().is_some_and(|w| w.acknowledged() > 20)
-        })
-        .await
+    stage.start_writing(WriterSettings::sparing());
+    steps::first_rows(stage).await
 }
 
 /// Writes large rows until a leave has something to stream, and from then on small ones as everywhere.

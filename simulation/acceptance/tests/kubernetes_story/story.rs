@@ -178,7 +178,7 @@ impl Story {
         if !reached {
             return Ok(Told::NotShown("pod addresses cannot be reached from here: run it where they can".to_owned()));
         }
-        let settings = WriterSettings { role: self.role.clone(), tls: self.tls.clone(), ..WriterSettings::default() };
+        let settings = WriterSettings { role: self.role.clone(), tls: self.tls.clone(), ..WriterSettings::sparing() };
         let writer = RowWriter::start(contacts, settings);
         let begun = Instant::now();
         while writer.acknowledged() == 0 {
