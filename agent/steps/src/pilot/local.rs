@@ -225,6 +225,7 @@ impl Pilot {
         self.recall_identity(now);
         self.adopt_identity(now);
         self.take_adoption(now);
+        self.recall_cluster(now);
         self.learn_identity(now);
         if self.is_ending() {
             self.local.may_return = None;
@@ -456,13 +457,15 @@ impl Pilot {
             None if self.durable.obeyed.iter().any(founds) => StartAs::Founder,
             None => StartAs::Joiner,
         };
+        // Whom the launcher starts it knows better than a memory that was lost, or is an older one.
+        let identity = permission.identity.clone().or_else(|| self.durable.identity.clone());
         // After a power cut of all nodes each comes back at another address, and is told of none if it is told at once.
         let since = *self.local.crashed_since.get_or_insert(now);
         if self.gathers(role, since, now) {
             return;
         }
         self.local.refreshed = Some(now);
-        let effects = self.start_effect(role);
+        let effects = self.start_effect_of(role, identity);
         self.keep_then(effects);
     }
 
@@ -604,9 +607,13 @@ impl Pilot {
 
     /// Asks the launcher to start, as this.
     pub(crate) fn start_effect(&mut self, role: StartAs) -> Vec<Effect> {
+        self.start_effect_of(role, self.durable.identity.clone())
+    }
+
+    fn start_effect_of(&mut self, role: StartAs, identity: Option<DatabaseIdentity>) -> Vec<Effect> {
         // Only a permission made out to an identity says that it has served as that.
         let identity = match role {
-            StartAs::Returner | StartAs::Adoptee => self.durable.identity.clone(),
+            StartAs::Returner | StartAs::Adoptee => identity,
             StartAs::Founder | StartAs::Joiner => None,
         };
         let begun_under = match role {
@@ -615,8 +622,10 @@ impl Pilot {
         };
         self.durable.pod = Some(self.setup.pod.clone());
         self.local.started = Some((role, identity.clone()));
-        self.local.started_by_record = matches!(self.learning.record, Some(Some(_)));
-        let cluster = self.durable.cluster.clone();
+        let record = self.learning.record.as_ref().and_then(|facts| Some(&facts.as_ref()?.record));
+        self.local.started_by_record = record.is_some();
+        // No database can be started without it. It is not remembered by this: that would say whose the data here is.
+        let cluster = self.durable.cluster.clone().or_else(|| Some(record?.cluster.clone()));
         let replaces = match role {
             StartAs::Joiner => self.durable.replaces.clone(),
             StartAs::Founder | StartAs::Returner | StartAs::Adoptee => None,

@@ -74,6 +74,19 @@ impl Pilot {
         self.recalled(now, before, &format!("{identity} was started here since, and others see it own data"));
     }
 
+    /// A joiner is told of its cluster once, with its grant. Where that is forgotten the record says it, by naming this claim as that of
+    /// the join that was begun here: later on the member has to start also while no record can be read.
+    pub(super) fn recall_cluster(&mut self, now: Timestamp) {
+        if self.durable.cluster.is_none()
+            && self.local.pauses.over(Chore::Memory, now)
+            && self.joins_by_record().is_some_and(|(open, _)| self.durable.begun_under == Some(open))
+            && let Some(Some(facts)) = &self.learning.record
+        {
+            self.durable.cluster = Some(facts.record.cluster.clone());
+            self.keep_then(Vec::new());
+        }
+    }
+
     /// What an older copy of its memory says of who was here then: that one has left, or has obeyed.
     fn forget_whoever_was_before(&mut self) {
         self.durable.left = false;

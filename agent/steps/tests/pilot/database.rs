@@ -511,6 +511,23 @@ fn a_pilot_without_its_memory_takes_whom_its_launcher_starts_in_vain_for_who_is_
 }
 
 #[test]
+fn who_crashes_and_is_in_no_record_yet_stays_who_it_is_whatever_its_pilot_remembers() {
+    for (memory, durable) in [("lost", Durable::default()), ("older", member())] {
+        let mut story = Story::new(durable);
+        story.members = vec![1];
+        let crashed = ProcessState::Backoff { failures: 5, crash_loop: true, left: Millis(60_000) };
+        let permission = Some(StartPermission { pod: Uid::new("pod"), identity: Some(another()), begun_under: None });
+        story.launcher(LauncherStatus { permission, ..status(crashed) });
+        story.acts_are(Ok(()));
+        story.pass(15 * SECOND);
+        let (identity, cluster) = (Some(another()), Some(story.record().cluster));
+        let start = LocalAct::Start { role: StartAs::Returner, identity, begun_under: None, cluster, replaces: None };
+        assert_eq!(story.acts_are(Ok(())), [start], "{memory}");
+        assert_eq!(story.pilot.durable().cluster, None, "no record says that this data is that cluster's");
+    }
+}
+
+#[test]
 fn a_crashed_database_whose_join_is_over_by_the_record_returns_as_that_member_although_its_pilot_has_forgotten() {
     for (begun_under, returns) in [("0-join-c-0", true), ("99-join-c-0", false)] {
         let mut story = Story::new(Durable::default());

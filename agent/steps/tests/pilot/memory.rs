@@ -606,6 +606,7 @@ fn what_a_new_member_began_goes_on_although_its_pilot_has_forgotten_it_while_tha
         story.tell(Event::Volume(VolumeState::HoldsUnknown));
         story.pass(10 * SECOND);
         assert_eq!(story.pilot.durable().begun_under, goes_on.then(|| began.clone()));
+        assert_eq!(story.pilot.durable().cluster, goes_on.then(|| story.record().cluster), "nothing starts without it");
         let told = story.decisions().iter().filter(|fact| fact.contains("was begun under")).count();
         assert_eq!(told, usize::from(goes_on), "once");
     }

@@ -296,7 +296,12 @@ impl World {
         let address = self.pods.get(&place).map_or_else(|| pod.clone(), |own| own.address.clone());
         self.tell(format!("{id} acts on its member: {act:?}"));
         let ask = match act {
-            LocalAct::Start { role, identity, begun_under, cluster: _, replaces } => {
+            LocalAct::Start { role, identity, begun_under, cluster, replaces } => {
+                // A database is named after its cluster, unless it has its name from before.
+                if cluster.is_none() && role != StartAs::Adoptee {
+                    let result = Err("to which cluster this member belongs is not known yet".to_owned());
+                    return self.after(5, Happening::Hear(life, Box::new(Event::Local { id: number, result })));
+                }
                 self.permitted.insert(pod.clone());
                 let role = planted::role(self.options.planted, role);
                 match (self.options.database, role) {

@@ -336,6 +336,10 @@ const MENDED_OF_SEED: &[(u64, &str)] = &[
         928_645_281,
         "a pilot that next to nothing reached took the Lease again and again, each time just before those could who heard each other",
     ),
+    (
+        1_341_533_551,
+        "a pilot without its memory had the launcher's permission made out to nobody, and then neither knew who lay there",
+    ),
 ];
 
 /// Likewise of runs with two hours of faults, where more of them meet in one cluster.
