@@ -85,9 +85,8 @@ const FIRST: &[Story] = &[
     (InFull, "a_crash_loop_is_slowed_down_and_told_and_the_volume_stays", |s| Box::pin(deaths::crash_loop(s))),
     (Always, "no_older_epoch_committed_after_a_newer_stamp", |s| Box::pin(rows::epochs(s))),
     (Always, "no_database_ended_that_nobody_killed", |s| Box::pin(rows::restarts(s))),
-    // It leaves a mesh without a record: only what needs none comes after it.
     (InFull, "nothing_is_founded_again_where_a_claim_carries_an_identity", |s| {
-        Box::pin(founding::second_founding_refused(s))
+        Box::pin(founding::record_written_anew(s))
     }),
     (Always, "every_acknowledged_row_is_read_back", |s| Box::pin(rows::all_rows(s))),
 ];

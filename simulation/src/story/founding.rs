@@ -69,15 +69,12 @@ async fn founding_is_held_back(stage: &Stage, silent: &str) -> Result<(), StoryE
     must(ready.iter().all(|name| is_ready(&seen, name)), "the other two did not stay ready: nothing was shown")
 }
 
-/// So long nothing may be founded a second time.
-const NOT_AGAIN: Duration = Duration::from_secs(20);
-
-/// Lease and record are deleted while claims carry identities: nothing is founded, and it is said whose data lies there.
-/// Databases serve on. The mesh has no record afterwards: no other story can follow.
+/// Lease and record are deleted while claims carry identities: nothing is founded, the record is written anew as that of the same
+/// cluster, and databases serve on.
 ///
 /// # Errors
-/// When a second cluster is founded, or it is not said why not.
-pub async fn second_founding_refused(stage: &mut Stage) -> Result<(), StoryError> {
+/// When another cluster comes of it, or none.
+pub async fn record_written_anew(stage: &mut Stage) -> Result<(), StoryError> {
     let before =
         stage.until("a coordinator of three", PATIENCE, |s| s.is_settled(3) && s.coordinator().is_some()).await?;
     let identities: BTreeSet<String> = before.pods.iter().filter_map(|p| before.identity(&p.name)).collect();
@@ -94,8 +91,6 @@ pub async fn second_founding_refused(stage: &mut Stage) -> Result<(), StoryError
             identities.is_subset(&marked)
         })
         .await?;
-    let last = stage.last_decisions().await?;
-    let since = audit::next(stage);
     let begun = Instant::now();
     for path in [
         format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{SET}-pilots"),
@@ -103,33 +98,19 @@ pub async fn second_founding_refused(stage: &mut Stage) -> Result<(), StoryError
     ] {
         stage.sandbox.ask(Request::delete("admin", &path, serde_json::Value::Null))?;
     }
-    let mut why = String::new();
-    while why.is_empty() {
-        let decided = stage.decided_after(&last).await?;
-        let reasons = decided.iter().flat_map(|(_, entry)| &entry.reasons);
-        let refuses = reasons.filter(|r| r.rule == Rule::FoundOnce && r.verdict == Verdict::Refuse);
-        why = refuses
-            .filter(|r| r.fact.contains("claim") && identities.iter().any(|i| r.fact.contains(i)))
-            .map(|r| format!("{} {}", r.subject, r.fact))
-            .next()
-            .unwrap_or_default();
-        must(begun.elapsed() < PATIENCE, format!("nobody said which identity forbids to found: {decided:?}"))?;
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
-    let told = begun.elapsed();
-    let pids = before.pids_but("");
-    stage
-        .watch_for(NOT_AGAIN, |seen| {
-            must(seen.record.is_none(), "a second cluster was founded although claims carry identities")?;
-            seen.must_run(&pids, "when the record was gone")
-        })
-        .await?;
-    let asked = audit::foundings(stage, since);
-    must(asked == 0, format!("a second founding was asked of the API {asked} times"))?;
-    stage.evidence.fact(
+    // Whoever coordinates next writes its own epoch there.
+    let epoch = |seen: &Snapshot| seen.record.as_ref().map(|record| record.epoch);
+    let after =
+        stage.until("the record written anew", PATIENCE, |s| epoch(s) > epoch(&before) && s.is_settled(3)).await?;
+    let (was, is) = (before.record.as_ref(), after.record.as_ref());
+    let same = was.zip(is).is_some_and(|(was, is)| was.cluster == is.cluster && was.members == is.members);
+    must(same, format!("the record was {was:?} and is {is:?}"))?;
+    after.must_run(&before.pids_but(""), "when the record was gone")?;
+    stage.evidence.step(
         "Lease and record deleted, claims with identities",
-        format!("no second founding in {} s; said after {:.1} s: {why}", NOT_AGAIN.as_secs(), told.as_secs_f64()),
-        true,
+        begun.elapsed(),
+        None,
+        "written anew: the same cluster and members; no database restarted",
     );
     Ok(())
 }

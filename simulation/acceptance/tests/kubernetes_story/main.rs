@@ -201,10 +201,10 @@ const MANIFEST: &[Part] = &[
     ("a_member_that_was_away_for_too_long_is_held_and_replaced_once_a_person_approves_it", |s| Box::pin(s.outlived())),
     ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
     ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
-    ("removed_as_the_documentation_says_nothing_of_the_cluster_is_left", |s| Box::pin(s.pages_to_remove())),
     ("volumes_whose_record_is_gone_start_when_a_person_says_that_they_are_no_copies", |s| {
         Box::pin(s.restored_volumes())
     }),
+    ("removed_as_the_documentation_says_nothing_of_the_cluster_is_left", |s| Box::pin(s.pages_to_remove())),
 ];
 
 fn main() -> ExitCode {
