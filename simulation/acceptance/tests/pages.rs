@@ -88,6 +88,8 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop create secret generic orders-superuser ",
             "kubectl -n shop get pods -w ",
             "kubectl -n shop get pvc,",
+            "kubectl -n shop get statefulset orders -o jsonpath=",
+            "kubectl -n shop patch statefulset ",
             "kubectl -n shop delete pvc ",
             "kubectl -n shop delete configmap,lease ",
             "kubectl -n shop delete secret ",

@@ -228,8 +228,17 @@ impl Story {
         let before = self.policy("one policy", |_| true).await?;
         let begun = Instant::now();
         self.types("kubectl -n shop get statefulset ", &[("100Gi", "10Gi"), ("200Gi", "20Gi")])?;
+        self.types("kubectl -n shop get statefulset orders -o jsonpath=", &[])?;
         self.types("kubectl -n shop delete statefulset ", &[])?;
         self.types("kubectl -n shop create -f ", &[])?;
+        self.types("kubectl -n shop patch statefulset ", &[])?;
+        // Helm 3 would not mind, and Helm 4 of some fields only when they are changed.
+        let managers = "jsonpath={.metadata.managedFields[*].manager}";
+        let managers = self.cluster.kubectl(&["get", "statefulset", SET, "-o", managers])?;
+        must(
+            managers.contains("helm") && !managers.contains("kubectl-create"),
+            format!("its managers are {managers}"),
+        )?;
         self.cluster.kubectl(&["delete", "cassandracluster", SET])?;
         self.types(
             "helm upgrade orders bootstrap/chart -n shop -f docs/examples/orders-values.yaml --set storage",
