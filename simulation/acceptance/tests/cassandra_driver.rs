@@ -414,6 +414,33 @@ async fn a_replacement_that_was_cut_off_goes_on_although_nobody_gossips_of_the_l
     }
 }
 
+/// The first two rows are those that members have kept of a replaced one, when they were started anew within a minute after that.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_row_of_a_peer_that_owns_nothing_and_of_whom_nobody_gossips_is_no_member() {
+    let _alone = ONE_CLUSTER.lock().await;
+    let folder = folder();
+    let mut rig = rig(&folder, 9).await;
+    let mut member = rig.member(0, StartKind::Found, &[]);
+    member.start().expect("starts");
+    let own = member.wait_for(DatabasePhase::Serving, BOOT).await.expect("founds").identity.expect("an identity");
+    let at = SocketAddr::new(member.context().address, Ports::default().native);
+    let session = SessionBuilder::new().known_node_addr(at).build().await.expect("a session");
+    let local = session.query_unpaged("SELECT tokens FROM system.local", &[]).await.expect("read");
+    let (taken,): (Vec<String>,) = local.into_rows_result().expect("rows").single_row().expect("one");
+    let host_id = |index: usize| format!("00000000-0000-4000-8000-00000000000{index}");
+    for (index, tokens) in [(1, Vec::new()), (2, taken), (3, vec!["7".to_owned()])] {
+        let row = format!("('{}', 7000, {}, ?)", rig.address(index), host_id(index));
+        let statement = format!("INSERT INTO system.peers_v2 (peer, peer_port, host_id, tokens) VALUES {row}");
+        session.query_unpaged(statement, (tokens,)).await.expect("written");
+    }
+    let ring = |state: &DatabaseState| -> Vec<String> {
+        state.ring.iter().flat_map(|ring| ring.iter()).map(|line| line.identity.to_string()).collect()
+    };
+    let state = member.wait("the last row", NEWS, |state| ring(state).contains(&host_id(3))).await.expect("an owner");
+    member.end(Signal::TERM).await.expect("ends");
+    assert_eq!(ring(&state), [host_id(3), own.to_string()]);
+}
+
 async fn log_in(member: &Member, role: &str, password: &str) -> Result<Session, String> {
     let at = SocketAddr::new(member.context().address, Ports::default().native);
     let session = SessionBuilder::new().known_node_addr(at).user(role, password).build().await;

@@ -1,9 +1,10 @@
 //! One client connection to one node: it asks what this node knows, and goes to no other.
 
+use super::leftovers::{self, Tokens};
 use super::rows::{Gossip, Keyspace, Local, Peer, Rows, Stream};
 use super::wire::{Access, Connection, CqlError};
 use scylla_cql::deserialize::row::DeserializeRow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -12,6 +13,8 @@ const LOCAL: &str = "SELECT CAST(host_id AS text), bootstrapped, release_version
      data_center, rack FROM system.local WHERE key = 'local'";
 const PEERS: &str =
     "SELECT peer, CAST(host_id AS text), CAST(schema_version AS text), data_center, rack FROM system.peers_v2";
+const OWN_TOKENS: &str = "SELECT tokens FROM system.local WHERE key = 'local'";
+const PEERS_TOKENS: &str = "SELECT peer, tokens FROM system.peers_v2";
 const GOSSIP: &str = "SELECT address, generation, heartbeat, host_id, status_with_port, status, \"schema\", load \
      FROM system_views.gossip_info";
 const KEYSPACES: &str = "SELECT keyspace_name, replication FROM system_schema.keyspaces";
@@ -34,20 +37,33 @@ pub(super) struct Node {
     connection: Connection,
     /// For how long tombstones are kept, and when that was asked.
     tombstones_kept: Option<(Instant, Option<u64>)>,
+    leftovers: Leftovers,
+}
+
+/// Which peers were found to be left over, and from what. They stay for good, and each member may have hundreds of tokens: these are
+/// read again only when something has changed.
+#[derive(Default)]
+struct Leftovers {
+    peers: Vec<Peer>,
+    unmentioned: BTreeSet<IpAddr>,
+    found: BTreeSet<IpAddr>,
 }
 
 impl Node {
     /// Connects to the node at this address.
     pub(super) async fn open(address: SocketAddr, access: Access<'_>) -> Result<Self, CqlError> {
-        Ok(Self { connection: Connection::open(address, access).await?, tombstones_kept: None })
+        let connection = Connection::open(address, access).await?;
+        Ok(Self { connection, tombstones_kept: None, leftovers: Leftovers::default() })
     }
 
     /// Everything one look needs.
     pub(super) async fn look(&mut self) -> Result<Rows, CqlError> {
+        let (local, peers) = self.members().await?;
+        let gossip = self.gossip().await?;
         Ok(Rows {
-            local: self.local().await?,
-            peers: self.peers().await?,
-            gossip: self.gossip().await?,
+            local,
+            peers: self.without_leftovers(peers, &gossip).await?,
+            gossip,
             keyspaces: self.keyspaces().await?,
             streams: self.streams().await?,
             tombstones_kept: self.tombstones_kept().await?,
@@ -81,6 +97,20 @@ impl Node {
         let rows = self.rows::<Row>(PEERS).await?;
         let peer = |(address, host_id, schema, data_center, rack)| Peer { address, host_id, schema, data_center, rack };
         Ok(rows.into_iter().map(peer).collect())
+    }
+
+    async fn without_leftovers(&mut self, mut peers: Vec<Peer>, gossip: &[Gossip]) -> Result<Vec<Peer>, CqlError> {
+        let unmentioned = leftovers::unmentioned(&peers, gossip);
+        if unmentioned.is_empty() {
+            self.leftovers = Leftovers::default();
+        } else if self.leftovers.peers != peers || self.leftovers.unmentioned != unmentioned {
+            // A set without tokens is null, and is read as an empty one.
+            let (own,) = self.rows::<(Tokens,)>(OWN_TOKENS).await?.pop().unwrap_or_default();
+            let found = leftovers::among(&unmentioned, &own, &self.rows(PEERS_TOKENS).await?);
+            self.leftovers = Leftovers { peers: peers.clone(), unmentioned, found };
+        }
+        peers.retain(|peer| !self.leftovers.found.contains(&peer.address));
+        Ok(peers)
     }
 
     async fn gossip(&mut self) -> Result<Vec<Gossip>, CqlError> {

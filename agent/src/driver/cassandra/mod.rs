@@ -12,6 +12,7 @@ mod facts;
 mod figures;
 mod heap;
 mod java;
+mod leftovers;
 mod modes;
 mod notes;
 mod racks;

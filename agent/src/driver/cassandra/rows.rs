@@ -8,7 +8,7 @@ use std::net::IpAddr;
 pub struct Rows {
     /// The row of `system.local`.
     pub local: Local,
-    /// Those of `system.peers_v2`.
+    /// Those of `system.peers_v2`, without what is left over there of replaced members.
     pub peers: Vec<Peer>,
     /// Those of `system_views.gossip_info`.
     pub gossip: Vec<Gossip>,
