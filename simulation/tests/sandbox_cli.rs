@@ -317,7 +317,7 @@ fn what_can_be_broken_by_hand_is_mended_by_the_mesh_and_no_database_notices() {
     let said = obeyed(dir, &["pause", &second]);
     let agent = pilot(&after, &second)["pid"].clone();
     assert!(said.starts_with(&format!("process {agent}, the agent of {second}, stands still")), "{said}");
-    assert_eq!(process_state(&agent), Some('T'));
+    wait_until("the signal to take effect", || process_state(&agent) == Some('T'));
     let (third, epoch) = coordinator_above(&ready, epoch, &second);
     assert_ne!(third, second);
     obeyed(dir, &["resume", &second]);
