@@ -59,6 +59,12 @@ resources: {}
 # dataCenter: datacenter1
 # rack: rack1
 
+# Or a StatefulSet for each of these racks, among which the members are shared out (docs/racks.md). Needs `document: true`.
+# racks:
+#   - { name: a, zone: eu-west-1a }
+#   - { name: b, zone: eu-west-1b }
+#   - { name: c, zone: eu-west-1c }
+
 # How long a pod may take to end, 60s to 24h, in hours, minutes and seconds: 1h, 10m, 300s.
 # grace: 300s
 

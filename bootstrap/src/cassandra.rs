@@ -46,3 +46,6 @@ pub const OWNED: [&str; 20] = [
     "start_native_transport",
     "storage_port",
 ];
+
+/// For clients of the database.
+pub const CQL_PORT: u16 = 9042;

@@ -4,6 +4,7 @@
 //! people and autoscalers did. So a chart leaves the size out; Kubernetes then makes the set with one pod, and this rule
 //! says, once for each set, how many it shall have. Pure.
 
+use policies::racks::share;
 use protocol::record::ClusterRecord;
 use std::fmt;
 
@@ -13,6 +14,8 @@ pub const FIRST_SIZE: &str = "pilotmesh.io/first-size";
 /// The set as it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SetSeen {
+    /// Its name.
+    pub name: String,
     /// How many pods it is told to have.
     pub replicas: u32,
     /// The ordinal of its first pod.
@@ -37,8 +40,15 @@ pub struct RecordSeen {
 pub enum FirstSize {
     /// It was given before.
     Given(String),
-    /// This is the size, and why. Never fewer than there are.
-    Give(u32, Why),
+    /// This is the size. Never fewer than there are.
+    Give {
+        /// Of the cluster.
+        members: u32,
+        /// Of its first set.
+        pods: u32,
+        /// Why.
+        why: Why,
+    },
 }
 
 /// Where a first size comes from.
@@ -62,20 +72,22 @@ impl fmt::Display for Why {
     }
 }
 
-/// How many pods a set shall have that has just been made.
-pub fn first_size(set: &SetSeen, record: Option<&RecordSeen>, members: u32) -> FirstSize {
+/// How many members a cluster shall have whose first set has just been made, and how many pods that set, of so many racks.
+pub fn first_size(set: &SetSeen, record: Option<&RecordSeen>, members: u32, racks: usize) -> FirstSize {
     if let Some(marked) = &set.marked {
         return FirstSize::Given(marked.clone());
     }
     let recorded = record.and_then(|seen| {
-        let highest = seen.record.members.keys().filter_map(|pod| pod.ordinal()).max()?;
-        let size = highest.checked_sub(set.start)?.saturating_add(1);
+        let (own, further): (Vec<_>, Vec<_>) = seen.record.members.keys().partition(|pod| pod.set() == set.name);
+        let pods = own.iter().filter_map(|pod| pod.ordinal()).max()?.checked_sub(set.start)?.saturating_add(1);
+        let size = pods.saturating_add(u32::try_from(further.len()).ok()?);
         // A younger record was made by the pilots of this very set, perhaps while it had but one pod. Where it names more members
         // than are asked for, the set was larger once: somebody has replaced it as a whole, and its mark with it.
-        (seen.made < set.made || size > members).then_some(size)
+        (seen.made < set.made || size > members).then_some((size, pods, Why::Recorded))
     });
-    let (size, why) = recorded.map_or((members, Why::Asked), |size| (size, Why::Recorded));
-    if size <= set.replicas { FirstSize::Give(set.replicas, Why::Already) } else { FirstSize::Give(size, why) }
+    let (members, pods, why) = recorded.unwrap_or((members, share(members, racks, 0), Why::Asked));
+    let why = if members <= set.replicas { Why::Already } else { why };
+    FirstSize::Give { members: members.max(set.replicas), pods: pods.max(set.replicas), why }
 }
 
 #[cfg(test)]
@@ -86,7 +98,11 @@ mod tests {
     use protocol::record::MemberRecord;
 
     fn set(replicas: u32) -> SetSeen {
-        SetSeen { replicas, start: 0, made: "2026-01-02T00:00:00Z".into(), marked: None }
+        SetSeen { name: "s".into(), replicas, start: 0, made: "2026-01-02T00:00:00Z".into(), marked: None }
+    }
+
+    fn gives(members: u32, why: Why) -> FirstSize {
+        FirstSize::Give { members, pods: members, why }
     }
 
     fn record(made: &str, ordinals: &[u32]) -> RecordSeen {
@@ -119,32 +135,44 @@ mod tests {
 
     #[test]
     fn a_new_cluster_gets_what_was_asked_for_and_one_that_was_here_before_its_members() {
-        assert_eq!(first_size(&set(1), None, 3), FirstSize::Give(3, Why::Asked));
+        assert_eq!(first_size(&set(1), None, 3, 1), gives(3, Why::Asked));
         let before = |ordinals: &[u32]| record("2026-01-01T00:00:00Z", ordinals);
-        assert_eq!(first_size(&set(1), Some(&before(&[0, 1, 2, 3])), 3), FirstSize::Give(4, Why::Recorded));
-        assert_eq!(first_size(&set(1), Some(&before(&[0, 1])), 3), FirstSize::Give(2, Why::Recorded));
-        assert_eq!(first_size(&set(1), Some(&before(&[1])), 3), FirstSize::Give(2, Why::Recorded), "up to the highest");
-        assert_eq!(first_size(&set(1), Some(&before(&[])), 3), FirstSize::Give(3, Why::Asked), "founding was cut off");
+        assert_eq!(first_size(&set(1), Some(&before(&[0, 1, 2, 3])), 3, 1), gives(4, Why::Recorded));
+        assert_eq!(first_size(&set(1), Some(&before(&[0, 1])), 3, 1), gives(2, Why::Recorded));
+        assert_eq!(first_size(&set(1), Some(&before(&[1])), 3, 1), gives(2, Why::Recorded), "up to the highest");
+        assert_eq!(first_size(&set(1), Some(&before(&[])), 3, 1), gives(3, Why::Asked), "founding was cut off");
         let later = SetSeen { start: 5, ..set(1) };
-        assert_eq!(first_size(&later, Some(&before(&[5, 6])), 3), FirstSize::Give(2, Why::Recorded));
+        assert_eq!(first_size(&later, Some(&before(&[5, 6])), 3, 1), gives(2, Why::Recorded));
     }
 
     #[test]
     fn a_record_that_the_sets_own_pilots_made_meanwhile_does_not_count() {
         let meanwhile = record("2026-01-02T00:00:05Z", &[0]);
-        assert_eq!(first_size(&set(1), Some(&meanwhile), 3), FirstSize::Give(3, Why::Asked));
+        assert_eq!(first_size(&set(1), Some(&meanwhile), 3, 1), gives(3, Why::Asked));
     }
 
     #[test]
     fn a_set_that_was_replaced_as_a_whole_gets_back_the_members_that_it_was_scaled_to() {
         let scaled = record("2026-01-02T00:00:05Z", &[0, 1, 2, 3, 4, 5]);
-        assert_eq!(first_size(&set(1), Some(&scaled), 3), FirstSize::Give(6, Why::Recorded));
+        assert_eq!(first_size(&set(1), Some(&scaled), 3, 1), gives(6, Why::Recorded));
+    }
+
+    #[test]
+    fn the_first_of_several_racks_gets_its_share_or_its_own_members_and_the_cluster_all() {
+        assert_eq!(first_size(&set(1), None, 4, 3), FirstSize::Give { members: 4, pods: 2, why: Why::Asked });
+        let mut before = record("2026-01-01T00:00:00Z", &[0, 1]);
+        let member = before.record.members.values().next().unwrap().clone();
+        before.record.members.extend((0..3).map(|n| (PilotName::parse(&format!("s-b-{n}")).unwrap(), member.clone())));
+        assert_eq!(
+            first_size(&set(1), Some(&before), 3, 2),
+            FirstSize::Give { members: 5, pods: 2, why: Why::Recorded }
+        );
     }
 
     #[test]
     fn it_is_given_once_and_never_makes_the_set_smaller() {
         let given = SetSeen { marked: Some("3".into()), ..set(1) };
-        assert_eq!(first_size(&given, None, 3), FirstSize::Given("3".into()));
-        assert_eq!(first_size(&set(5), None, 3), FirstSize::Give(5, Why::Already));
+        assert_eq!(first_size(&given, None, 3, 1), FirstSize::Given("3".into()));
+        assert_eq!(first_size(&set(5), None, 3, 1), gives(5, Why::Already));
     }
 }

@@ -27,7 +27,13 @@ pub fn found(world: &World, mint: &ClusterId) -> Plan {
     if world.lease_cluster.is_some() || world.record.is_some() {
         return plan;
     }
-    let declared = world.set.declared();
+    if let Some(why) = &world.racks.refused {
+        note(&mut plan, Verdict::Refuse, set, format!("nothing is founded: {why}"));
+    }
+    for rack in world.racks.named.iter().filter(|rack| world.sets().all(|set| set.object.name != **rack)) {
+        note(&mut plan, Verdict::Wait, rack, "the document names its rack, and it is not made yet".to_owned());
+    }
+    let declared = world.declared();
     if declared.is_empty() {
         note(&mut plan, Verdict::Wait, set, "its size is 0: there is nobody to found".to_owned());
     }

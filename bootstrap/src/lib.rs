@@ -11,6 +11,7 @@ pub mod inject;
 pub mod labels;
 pub mod manifest;
 pub mod names;
+pub mod owned;
 pub mod pod;
 pub mod rbac;
 pub mod rights;

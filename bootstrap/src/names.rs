@@ -1,5 +1,7 @@
 //! What the objects of one cluster are called, derived from its set's name.
 
+use protocol::id::PilotName;
+
 /// The longest name of a set: that of a pod, with a dash and an ordinal of up to four digits, must be a DNS label of at
 /// most 63 characters, and Kubernetes adds a dash and ten more to it as the label of a set's revision.
 pub const MAX_SET_CHARS: usize = 52;
@@ -45,6 +47,21 @@ pub fn make_keys(secret: &str) -> String {
     format!(
         "kubectl create secret generic {secret} --from-literal=first=\"$(openssl rand -base64 32)\" --from-literal=primary=first"
     )
+}
+
+/// The StatefulSet of a further rack. That of the first has the cluster's name.
+pub fn rack(set: &str, rack: &str) -> String {
+    format!("{set}-{rack}")
+}
+
+/// The further rack whose set has this name, if it can be one of this cluster.
+pub fn rack_of<'a>(set: &str, name: &'a str) -> Option<&'a str> {
+    name.strip_prefix(set)?.strip_prefix('-').filter(|rack| is_service(rack))
+}
+
+/// Whether this can be a pod of this cluster, by its name. It may be one of a neighbour whose name begins alike.
+pub fn may_be_pod_of(set: &str, pod: &PilotName) -> bool {
+    pod.ordinal().is_some() && (pod.set() == set || rack_of(set, pod.set()).is_some())
 }
 
 /// The headless Service through which members and pilots find each other.

@@ -69,6 +69,16 @@ pub const ADOPT: &str = "--adopt";
 /// The agent's argument that lets it follow the cluster's document in the API.
 pub const DOCUMENT: &str = "--document";
 
+/// The agent's argument that names its member's rack.
+pub const RACK: &str = "--rack";
+/// The variable that does so where there is no such argument.
+pub const RACK_VARIABLE: &str = "PILOT_RACK";
+/// The rack where neither names one.
+pub const DEFAULT_RACK: &str = "rack1";
+
+/// The annotation of a template that `kubectl rollout restart` writes.
+pub const RESTARTED: &str = "kubectl.kubernetes.io/restartedAt";
+
 /// How the pilot runs beside its database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
@@ -216,7 +226,7 @@ impl PilotParts {
             downward("POD_IP", "status.podIP"),
         ];
         if self.rack == Some(Rack::Zone) {
-            env.push(downward("PILOT_RACK", &format!("metadata.labels['{ZONE}']")));
+            env.push(downward(RACK_VARIABLE, &format!("metadata.labels['{ZONE}']")));
         }
         container.set("env", env);
         container.set(

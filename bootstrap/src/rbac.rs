@@ -17,6 +17,8 @@ pub struct Subject {
     pub account: Option<String>,
     /// The cluster has a document in the API, which pilots follow.
     pub document: Option<Kept>,
+    /// That names racks.
+    pub racks: bool,
 }
 
 /// The account, where it is to be made, its Role, and what binds them.
@@ -83,9 +85,9 @@ pub fn cluster_objects(subject: &Subject, namespace: &str, labels: &Labels) -> V
 fn role(subject: &Subject) -> Vec<Map> {
     let rule = |(rule, verbs): (crate::rights::Rule, Vec<&'static str>)| {
         map! { "apiGroups": list![rule.group()], "resources": list![rule.resource()] }
-            .with("resourceNames", rule.object(&subject.set).map(|name| list![name]))
+            .with("resourceNames", Some(rule.objects(&subject.set)).filter(|names| !names.is_empty()))
             .with("verbs", Some(verbs))
             .about(rule.why())
     };
-    rules(subject.document).into_iter().map(rule).collect()
+    rules(subject.document, subject.racks).into_iter().map(rule).collect()
 }

@@ -58,6 +58,24 @@ pub enum Access {
     GetDocumentMap,
     /// Writes the status there.
     TellDocumentMap,
+    /// Reads a Service of the cluster.
+    GetService,
+    /// Corrects one.
+    PatchService,
+    /// Makes one that is missing.
+    CreateService,
+    /// Reads the disruption budget.
+    GetBudget,
+    /// Corrects it.
+    PatchBudget,
+    /// Makes it where it is missing.
+    CreateBudget,
+    /// Looks at all sets of the namespace.
+    ListSets,
+    /// Makes the set of a further rack.
+    CreateRack,
+    /// Writes its template, epoch and size.
+    PatchRack,
     /// Reads on which node a volume is.
     GetVolume,
     /// Reads whether a node is out of service.
@@ -66,7 +84,7 @@ pub enum Access {
 
 impl Access {
     /// All of them, in the order of the Role.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 35] = [
         Self::GetPod,
         Self::ListPods,
         Self::PatchPod,
@@ -91,6 +109,15 @@ impl Access {
         Self::PatchPilot,
         Self::GetDocumentMap,
         Self::TellDocumentMap,
+        Self::GetService,
+        Self::PatchService,
+        Self::CreateService,
+        Self::GetBudget,
+        Self::PatchBudget,
+        Self::CreateBudget,
+        Self::ListSets,
+        Self::CreateRack,
+        Self::PatchRack,
         Self::GetVolume,
         Self::GetNode,
     ];
@@ -122,6 +149,15 @@ impl Access {
             Self::PatchPilot => ("patch", Rule::Pilots),
             Self::GetDocumentMap => ("get", Rule::DocumentMap),
             Self::TellDocumentMap => ("patch", Rule::DocumentMap),
+            Self::GetService => ("get", Rule::Services),
+            Self::PatchService => ("patch", Rule::Services),
+            Self::CreateService => ("create", Rule::Services),
+            Self::GetBudget => ("get", Rule::Budget),
+            Self::PatchBudget => ("patch", Rule::Budget),
+            Self::CreateBudget => ("create", Rule::Budget),
+            Self::ListSets => ("list", Rule::Racks),
+            Self::CreateRack => ("create", Rule::Racks),
+            Self::PatchRack => ("patch", Rule::Racks),
             Self::GetVolume => ("get", Rule::Volumes),
             Self::GetNode => ("get", Rule::Nodes),
         };
@@ -169,6 +205,12 @@ pub enum Rule {
     Pilots,
     /// The cluster's document and what it tells, in a ConfigMap.
     DocumentMap,
+    /// The Services.
+    Services,
+    /// The disruption budget.
+    Budget,
+    /// The sets of further racks.
+    Racks,
     /// Volumes, which belong to no namespace.
     Volumes,
     /// Nodes, likewise.
@@ -186,8 +228,10 @@ impl Rule {
             | Self::NewRecord
             | Self::DocumentMap
             | Self::Volumes
+            | Self::Services
             | Self::Nodes => "",
-            Self::Set | Self::Revisions => "apps",
+            Self::Budget => "policy",
+            Self::Set | Self::Racks | Self::Revisions => "apps",
             Self::Lease | Self::NewLease => "coordination.k8s.io",
             Self::Events => "events.k8s.io",
             Self::Document | Self::DocumentStatus | Self::Pilots => cluster::GROUP,
@@ -199,7 +243,9 @@ impl Rule {
         match self {
             Self::Pods => "pods",
             Self::Evictions => "pods/eviction",
-            Self::Set => "statefulsets",
+            Self::Set | Self::Racks => "statefulsets",
+            Self::Services => "services",
+            Self::Budget => "poddisruptionbudgets",
             Self::Revisions => "controllerrevisions",
             Self::Claims => "persistentvolumeclaims",
             Self::Record | Self::NewRecord | Self::DocumentMap => "configmaps",
@@ -213,13 +259,14 @@ impl Rule {
         }
     }
 
-    /// The only object it is about; none where Kubernetes cannot narrow it, or its name is not known beforehand.
-    pub fn object(self, set: &str) -> Option<String> {
+    /// The only objects it is about; none where Kubernetes cannot narrow it, or their names are not known beforehand.
+    pub fn objects(self, set: &str) -> Vec<String> {
         match self {
-            Self::Set | Self::Document | Self::DocumentStatus => Some(set.to_owned()),
-            Self::Record => Some(names::record(set)),
-            Self::DocumentMap => Some(names::document(set)),
-            Self::Lease => Some(names::lease(set)),
+            Self::Set | Self::Document | Self::DocumentStatus | Self::Budget => vec![set.to_owned()],
+            Self::Services => vec![set.to_owned(), names::members(set)],
+            Self::Record => vec![names::record(set)],
+            Self::DocumentMap => vec![names::document(set)],
+            Self::Lease => vec![names::lease(set)],
             Self::Pods
             | Self::Evictions
             | Self::Revisions
@@ -229,7 +276,8 @@ impl Rule {
             | Self::Events
             | Self::Pilots
             | Self::Volumes
-            | Self::Nodes => None,
+            | Self::Racks
+            | Self::Nodes => Vec::new(),
         }
     }
 
@@ -268,6 +316,13 @@ impl Rule {
             Self::DocumentMap => {
                 "The cluster's document: how many members it asks for, and telling beside it how the cluster stands."
             }
+            Self::Services => {
+                "Keeping the Services as they were rendered. One that is missing is made by server-side apply, which names it."
+            }
+            Self::Budget => "Keeping the disruption budget as it was rendered, likewise.",
+            Self::Racks => {
+                "A set for each further rack of the document, kept in step with the first. Names of racks to come are not known here."
+            }
             Self::Volumes => "On which node a member's volume is: nothing of that member can run on another one.",
             Self::Nodes => {
                 "Whether that node is marked as out of service: then a member whose claim you delete is replaced without another word."
@@ -277,12 +332,14 @@ impl Rule {
 }
 
 /// The rules of the Role with their verbs, in order: each rule once, and only with verbs that an access needs. Those of a document
-/// only where there is one, as it is kept.
-pub fn rules(document: Option<Kept>) -> Vec<(Rule, Vec<&'static str>)> {
+/// only where there is one, as it is kept, and those of racks only where it names some.
+pub fn rules(document: Option<Kept>, racks: bool) -> Vec<(Rule, Vec<&'static str>)> {
     let mut rules: Vec<(Rule, Vec<&'static str>)> = Vec::new();
     let needed = |right: &Right| match right.rule {
         Rule::Document | Rule::DocumentStatus | Rule::Pilots => document == Some(Kept::Object),
         Rule::DocumentMap => document == Some(Kept::ConfigMap),
+        Rule::Services | Rule::Budget => document.is_some(),
+        Rule::Racks => racks,
         Rule::Volumes | Rule::Nodes => false,
         Rule::Pods
         | Rule::Evictions

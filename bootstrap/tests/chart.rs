@@ -24,6 +24,7 @@ use support::pinned;
 const EXAMPLE: &str = include_str!("../../docs/examples/cassandra.yaml");
 const EVERYTHING: &str = include_str!("golden/everything.yaml");
 const LEAST: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: CassandraCluster\nmetadata: {name: a}\nspec:\n  members: 1\n  pilot: {image: p}\n  storage: {size: 1Gi}\n  resources: {limits: {memory: 1Gi}}\n";
+const RACKS: &str = "racks: [{name: a, zone: z1}, {name: b, zone: z2}]";
 const NAMESPACE: &str = "shop";
 
 fn root() -> PathBuf {
@@ -239,7 +240,9 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
     let fractions = LEAST
         .replace("memory: 1Gi", "memory: 1Gi, cpu: 1.5")
         .replace("{image: p}", "{image: p, resources: {requests: {cpu: 0.1}, limits: {cpu: 2.0}}}");
-    for document in [LEAST, EVERYTHING, &fractions] {
+    let racks =
+        format!("{}  {RACKS}\n  pod: {{nodeSelector: {{disk: ssd}}}}\n", LEAST.replace("members: 1", "members: 3"));
+    for document in [LEAST, EVERYTHING, &fractions, &racks] {
         let cluster = CassandraCluster::parse(document, "document").unwrap();
         let written = bootstrap::manifest::read::objects(document, "document").unwrap().remove(0).object.unwrap();
         let rendered = render_with_document(&cluster, written, Kept::Object).unwrap();
@@ -252,8 +255,12 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
         wanted.as_object_mut().unwrap().remove("members");
         assert_eq!(one("CassandraCluster")["spec"], wanted);
         assert_eq!(one("StatefulSet")["metadata"]["annotations"][DOCUMENT], json!(digest(&spec)));
+        if cluster.spec.racks.is_some() {
+            assert_eq!(one("StatefulSet")["spec"]["template"], json!(rendered.last())["spec"]["template"]);
+            assert!(text.contains("- --racks=2\n"), "{text}");
+        }
         assert!(text.contains("- --document=object") && text.contains("- --document\n"), "{text}");
-        for (rule, verbs) in rules(Some(Kept::Object)) {
+        for (rule, verbs) in rules(Some(Kept::Object), cluster.spec.racks.is_some()) {
             let there = one("Role")["rules"].as_array().unwrap().iter().any(|given| {
                 given["resources"] == json!([rule.resource()])
                     && verbs.iter().all(|verb| given["verbs"].as_array().unwrap().contains(&json!(verb)))
@@ -275,6 +282,10 @@ fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
         (format!("{least}policy: {{scale: {{bound: {{min: 3}}}}}}\n"), "bound"),
         (format!("{least}policy: {{replace: {{after: 15m}}}}\n"), "replace"),
         (format!("{least}settings: {{rpc_address: x}}\n"), "rpc_address"),
+        (format!("{least}{RACKS}\n"), "set document to true"),
+        (format!("{least}{RACKS}\ndocument: true\nrack: a\n"), "racks must be absent beside rack"),
+        (format!("{least}{RACKS}\ndocument: true\n"), "racks are 2 but must be no more than there are members (1)"),
+        (format!("{least}racks: [{{name: a}}]\ndocument: true\n"), "zone"),
         (format!("{least}keys: {{}}\n"), "secret"),
         (format!("{least}tls: {{internode: {{}}}}\n"), "secret"),
         (format!("{least}tls: {{internode: {{secret: a, encryption: rack}}}}\n"), "encryption"),
@@ -403,7 +414,7 @@ fn every_object_is_in_the_namespace_and_every_container_passes_the_restricted_le
         }
     }
     assert_eq!(containers, 5, "three of a member, the first size, the test");
-    for (rule, _) in rules(None) {
+    for (rule, _) in rules(None, false) {
         for line in rule.why().lines() {
             assert!(text.contains(&format!("  # {line}\n")), "the Role does not tell: {line}");
         }

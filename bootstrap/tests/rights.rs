@@ -12,7 +12,13 @@ mod support;
 use support::golden;
 
 fn subject() -> Subject {
-    Subject { set: "orders".into(), namespace: Some("shop".into()), account: None, document: Some(Kept::Object) }
+    Subject {
+        set: "orders".into(),
+        namespace: Some("shop".into()),
+        account: None,
+        document: Some(Kept::Object),
+        racks: true,
+    }
 }
 
 #[test]
@@ -42,7 +48,7 @@ fn who_administers_a_namespace_may_give_pilots_what_they_need_of_documents() {
         };
         role["rules"].as_array().unwrap().iter().any(allows)
     };
-    let granted = rules(Some(Kept::Object));
+    let granted = rules(Some(Kept::Object), true);
     let ours = granted.iter().filter(|(rule, _)| [GROUP, "events.k8s.io"].contains(&rule.group()));
     let mut verbs = 0;
     for (rule, verb) in ours.flat_map(|(rule, verbs)| verbs.iter().map(|verb| (*rule, *verb))) {
@@ -68,19 +74,27 @@ fn an_account_that_is_there_gets_the_rights_and_none_is_made() {
 fn every_access_is_listed_once_and_no_rule_allows_more_than_they_need() {
     let all: BTreeSet<Access> = Access::ALL.into_iter().collect();
     assert_eq!(all.len(), Access::ALL.len());
-    let allowed = |kept| rules(kept).iter().map(|(_, verbs)| verbs.len()).sum::<usize>();
-    let of_documents = Kept::ALL.map(|kept| allowed(Some(kept)) - allowed(None));
-    let all = allowed(None) + of_documents.iter().sum::<usize>() + cluster_rules().len();
+    let allowed: BTreeSet<_> = Kept::ALL.into_iter().flat_map(|kept| rules(Some(kept), true)).collect();
+    let all = allowed.iter().map(|(_, verbs)| verbs.iter().collect::<BTreeSet<_>>().len()).sum::<usize>()
+        + cluster_rules().len();
     assert_eq!(all, Access::ALL.len(), "a verb of a rule that no access needs, or two accesses for one verb");
 }
 
 #[test]
 fn nothing_can_be_deleted_watched_or_escalated_and_no_secret_is_read() {
-    for (rule, verbs) in Kept::ALL.into_iter().flat_map(|kept| rules(Some(kept))) {
+    for (rule, verbs) in Kept::ALL.into_iter().flat_map(|kept| rules(Some(kept), true)) {
         assert!(!rule.why().is_empty());
         for verb in verbs {
             assert!(["get", "list", "create", "update", "patch"].contains(&verb), "{verb} on {}", rule.resource());
         }
         assert!(!["secrets", "nodes", "pods/exec", "serviceaccounts"].contains(&rule.resource()));
+    }
+}
+
+#[test]
+fn without_racks_no_set_but_the_clusters_own_may_be_touched() {
+    let granted = Kept::ALL.into_iter().flat_map(|kept| rules(Some(kept), false));
+    for (rule, _) in granted.filter(|(rule, _)| rule.resource() == "statefulsets") {
+        assert_eq!(rule.objects("orders"), ["orders"]);
     }
 }

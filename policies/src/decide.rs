@@ -6,7 +6,10 @@ use crate::join::Joining;
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::policy::Policy;
 use crate::world::{RecordFacts, World};
-use crate::{absence, document, fence, join, leave, marks, pilots, replace, restart, sidecar, size, stranger, upgrade};
+use crate::{
+    absence, document, drift, fence, join, leave, marks, pilots, racks, replace, restart, sidecar, size, stranger,
+    upgrade,
+};
 use humantime::format_duration;
 use protocol::record::{ClusterRecord, Condition, Intent, IntentKind};
 use protocol::report::OperationReport;
@@ -62,7 +65,7 @@ pub fn decide(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
     tell(step(limits, world, facts)?, world)
 }
 
-/// Whoever has nothing else to do counts for how long members are away, and tells people how the cluster stands, and each of its pilots.
+/// Whoever has nothing else to do counts for how long members are away, corrects drift, and tells people how the cluster stands, and each of its pilots.
 fn tell(mut plan: Plan, world: &World) -> Decision {
     if plan.act.is_some() {
         return Ok(plan);
@@ -71,6 +74,9 @@ fn tell(mut plan: Plan, world: &World) -> Decision {
         && let Some(counted) = absence::count(&plan, world, facts)?
     {
         return Ok(counted);
+    }
+    if let Some(corrected) = drift::next(&plan, world)? {
+        return Ok(corrected);
     }
     plan.act = match document::news(world) {
         Some((document, status)) => {
@@ -87,10 +93,26 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
     if record.epoch < world.epoch {
         return write(plan, world, facts, |_| {}, Rule::StampFirst, "the record carries an older epoch");
     }
-    let set = world.set.object.target(world.epoch)?;
-    if world.set.object.stamp < world.epoch {
-        let subject = world.set.object.name.clone();
-        return Ok(plan.act(Act::StampSet(set), subject, Rule::StampFirst, "the set carries an older epoch"));
+    for set in world.sets() {
+        let target = set.object.target(world.epoch)?;
+        if set.object.stamp < world.epoch {
+            return Ok(plan.act(
+                Act::StampSet(target),
+                &set.object.name,
+                Rule::StampFirst,
+                "the set carries an older epoch",
+            ));
+        }
+    }
+    if let Some(plan) = racks::follow(&mut plan, world)? {
+        return Ok(plan);
+    }
+    if let Some(name) = racks::without_set(world, record) {
+        return Ok(plan.wait(
+            name,
+            Rule::UnknownHolds,
+            "the StatefulSet of its rack does not exist: nothing is decided",
+        ));
     }
     if let Some(plan) = upgrade::tell(&mut plan, world, facts)? {
         return Ok(plan);
@@ -115,12 +137,15 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
 
 /// What may be done although no majority of the roster answers, or there is no record yet: nothing but making pods anew in
 /// which nothing has ever run, giving a pilot that does not run another image, letting old data start where a person has approved that,
-/// counting for how long a member is away, and telling how things stand. That the majority
+/// keeping owned objects as they are meant, counting for how long a member is away, and telling how things stand. That the majority
 /// is lost for good is told in the record, with what a person may do.
 ///
 /// # Errors
 /// As [`decide`].
 pub fn without_majority(world: &World) -> Decision {
+    if let Some(plan) = racks::follow(&mut Plan::default(), world)? {
+        return Ok(plan);
+    }
     let plan = Plan::default();
     if let Some(plan) = sidecar::mend(&plan, world)? {
         return Ok(plan);

@@ -116,7 +116,7 @@ pub(crate) fn refuse(
     }
     let over =
         |said: &Condition| said.reason != Rule::OneVersion.word() || not_before_the_roll(world, record).is_none();
-    if world.set.replicas != wanted || !said.is_some_and(over) {
+    if world.replicas() != wanted || !said.is_some_and(over) {
         return Ok(None);
     }
     let change = |record: &mut ClusterRecord| record.say_no_more(SIZE_REFUSED);
@@ -128,7 +128,9 @@ pub(crate) fn refuse(
 pub(crate) fn allowed(limits: Limits, world: &World, record: &ClusterRecord) -> Option<u32> {
     let asked = world.document.as_ref()?.size?;
     // As long as no database says how many copies there are it is not known whether fewer are allowed.
-    let is_known = asked >= world.set.wanted() || leave::least(limits, world, record).is_some();
+    // The sizes of racks are given one after the other: their sum would change the answer half-way.
+    let present = if world.racks.are_in_use() { size::of_members(world, record) } else { world.wanted() };
+    let is_known = asked >= present || leave::least(limits, world, record).is_some();
     (is_known && size::never(limits, world, record, asked).is_none()).then_some(asked)
 }
 
@@ -178,11 +180,14 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
         Some(_) => ("MembersAway", counted),
     };
     let mut conditions = vec![condition("Ready", ready, reason, message)];
-    let wanted = document.size.unwrap_or_else(|| world.set.wanted());
+    let wanted = document.size.unwrap_or_else(|| world.wanted());
     let (moving, reason, message) = match &operation {
         Some(operation) => (true, "Operation", operation.clone()),
         None if members != wanted => (true, "Size", format!("{members} are members, {wanted} are asked for")),
-        None => (false, "AtRest", format!("{members} members, as it was asked")),
+        None => match record.and_then(|record| uneven(world, record, wanted)) {
+            Some(why) => (true, "Racks", why),
+            None => (false, "AtRest", format!("{members} members, as it was asked")),
+        },
     };
     conditions.push(condition("Progressing", moving, reason, message));
     if let Some(faults) = &document.faults {
@@ -204,6 +209,9 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
         };
         conditions.push(condition("Rendered", rendered, reason, message));
     }
+    if let Some(why) = &world.racks.refused {
+        conditions.push(condition("RacksRefused", true, Rule::OneSetPerRack.word(), why.clone()));
+    }
     let said = record.into_iter().flat_map(|record| &record.conditions);
     conditions.extend(said.map(|said| condition(&said.kind, said.status, &said.reason, said.message.clone())));
     DocumentStatus {
@@ -214,6 +222,15 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
         operation,
         conditions,
     }
+}
+
+/// A rack that does not have its share of so many members.
+fn uneven(world: &World, record: &ClusterRecord, members: u32) -> Option<String> {
+    world.racks.named.iter().find_map(|set| {
+        let (has, share) =
+            (record.members.keys().filter(|name| name.set() == set).count(), world.racks.share(set, members));
+        (u32::try_from(has) != Ok(share)).then(|| format!("{set} has {has} members, its share is {share}"))
+    })
 }
 
 /// Why this member does not serve, where that does not pass by itself.

@@ -1,7 +1,6 @@
 //! New members: one at a time, by grant, confirmed by those who are members already.
 
 use crate::decide::{Limits, write};
-use crate::leave::is_beyond;
 use crate::marks::{with_voter, without_voter};
 use crate::peers::{PeersSay, most_have_told, not_all_serving, peers_say, peers_see_it_own_data, phase_word};
 use crate::plan::{Act, Decision, Plan, Rule};
@@ -88,7 +87,7 @@ pub(crate) fn carry_on(
     let known = report.and_then(|r| r.database.identity.clone());
     let strange = strangers(world, record);
     let size = size::wanted(limits, world, record);
-    let wanted = replaces.is_some() || !is_beyond(world, size, &joiner.name);
+    let wanted = replaces.is_some() || !size.exclude(world, &joiner.name);
     // It does not say who it is before it serves. Somebody else may have ended a join that was given up: a wrong name here would have the
     // data of that one taken for lost.
     let may_be_another = report.is_some_and(|report| report.database.phase.is_down())

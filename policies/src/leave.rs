@@ -7,9 +7,10 @@ use crate::peers::{
     tells_what_depends_on_it, without_pod_beyond_the_size,
 };
 use crate::plan::{AN_ORDER_MAY_RUN, Act, ClaimMarks, Decision, Plan, Rule, Verdict};
+use crate::size::Shares;
 use crate::stranger::{one_owns_data, strangers};
 use crate::world::{RecordFacts, World};
-use crate::{replace, size, upgrade};
+use crate::{racks, replace, size, upgrade};
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName, Voter};
 use protocol::order::{OrderKind, OrderName};
@@ -33,7 +34,7 @@ pub(crate) fn let_the_wanted_return(
         let told = on_its_way(report.database.phase) || world.told_to_return.contains(&name);
         (!told).then_some((name, report))
     };
-    let mut ending = world.set.declared().into_iter().filter_map(untold).peekable();
+    let mut ending = world.declared().into_iter().filter_map(untold).peekable();
     ending.peek()?;
 
     let ends = |name: &PilotName| world.pods.get(name).is_some_and(|pod| pod.terminating);
@@ -49,7 +50,7 @@ pub(crate) fn let_the_wanted_return(
     };
     // Told to end together, those who are to leave may do so one after the other before their grace is over.
     let wanted = size::wanted(limits, world, record);
-    let leaves = |name: &PilotName| leaver == Some(name) || (in_turn && is_beyond(world, wanted, name));
+    let leaves = |name: &PilotName| leaver == Some(name) || (in_turn && wanted.exclude(world, name));
     // Two of them may be a quorum of some row's copies.
     let returning = returning(world, record);
     let serves_on =
@@ -61,7 +62,7 @@ pub(crate) fn let_the_wanted_return(
         Act::Order { to: name.clone(), pod: report.about.pod.clone(), operation, kind: OrderKind::EndAndReturn },
         &name,
         Rule::ReturnOnClaim,
-        format!("its pod ends and the size {} still wants it: it drains and returns", world.set.replicas),
+        format!("its pod ends and the size {} still wants it: it drains and returns", world.replicas()),
     ))
 }
 
@@ -109,14 +110,13 @@ fn returns(world: &World, name: &PilotName) -> bool {
     }
 }
 
-/// The member with the highest ordinal beyond this size.
-fn beyond<'a>(world: &World, record: &'a ClusterRecord, size: u32) -> Option<(&'a PilotName, &'a MemberRecord)> {
-    record.members.iter().filter(|(name, _)| is_beyond(world, size, name)).max_by_key(|(name, _)| name.ordinal())
-}
-
-/// Whether this member has no pod where the set has this size.
-pub(crate) fn is_beyond(world: &World, size: u32, name: &PilotName) -> bool {
-    name.ordinal().is_some_and(|ordinal| world.set.would_be_beyond(size, ordinal))
+/// The member with the highest ordinal beyond these sizes: one of the rack that has the most.
+fn beyond<'a>(
+    world: &World,
+    record: &'a ClusterRecord,
+    wanted: &Shares<'_>,
+) -> Option<(&'a PilotName, &'a MemberRecord)> {
+    record.members.iter().filter(|(name, _)| wanted.exclude(world, name)).max_by_key(|(name, _)| name.ordinal())
 }
 
 /// The least size allowed, and why. Nothing is said where replication is not known.
@@ -151,7 +151,10 @@ fn needed(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule
 /// Why nobody may begin to leave; `None` where somebody may. Somebody who waited until all members run one version would
 /// keep them from it: with him away, nobody else is restarted.
 pub(crate) fn not_now(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
-    needed(limits, world, record).or_else(|| Some((Rule::OneVersion, upgrade::mixed(world, record)?)))
+    needed(limits, world, record).or_else(|| Some((Rule::OneVersion, upgrade::mixed(world, record)?))).or_else(|| {
+        let wanted = size::wanted(limits, world, record);
+        Some((Rule::RacksBalanced, racks::joins_come_first(limits, world, record, &wanted)?))
+    })
 }
 
 /// What a leave waits for before it begins.
@@ -164,7 +167,7 @@ fn holds_back(limits: Limits, world: &World, record: &ClusterRecord, name: &Pilo
         return Some((Rule::Settle, why));
     }
     let returns = |name: &&PilotName| {
-        !is_beyond(world, wanted, name) && world.live_report(name).is_some_and(|report| report.database.terminating)
+        !wanted.exclude(world, name) && world.live_report(name).is_some_and(|report| report.database.terminating)
     };
     if let Some(first) = record.members.keys().find(returns) {
         return Some((Rule::ReturnOnClaim, format!("the pod of {first} ends: it returns before anybody leaves")));
@@ -185,11 +188,11 @@ fn holds_back(limits: Limits, world: &World, record: &ClusterRecord, name: &Pilo
 
 /// Whether the pods beyond the size take several members with them, or the majority of the roster, should they end before these have left.
 pub(crate) fn more_than_one_may_end(world: &World, record: &ClusterRecord) -> bool {
-    if record.members.keys().filter(|name| is_beyond(world, world.set.replicas, name)).count() > 1 {
+    if record.members.keys().filter(|name| world.is_beyond(name)).count() > 1 {
         return true;
     }
     let stays = |voter: &&Voter| {
-        voter.name.ordinal().is_some_and(|ordinal| !world.set.is_beyond(ordinal))
+        !world.is_beyond(&voter.name)
             && world.live_report(&voter.name).is_some_and(|report| report.about.claim.as_ref() == Some(&voter.claim))
     };
     record.roster.iter().filter(stays).count() * 2 <= record.roster.len()
@@ -199,7 +202,7 @@ pub(crate) fn more_than_one_may_end(world: &World, record: &ClusterRecord) -> bo
 pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
     let record = &facts.record;
     let wanted = size::wanted(limits, world, record);
-    let Some((name, member)) = beyond(world, record, wanted) else { return Ok(plan) };
+    let Some((name, member)) = beyond(world, record, &wanted) else { return Ok(plan) };
     let held_back = holds_back(limits, world, record, name);
     // What keeps it from leaving is mended meanwhile, and who is to take the place of those that go joins before.
     if let Some((rule, why)) = not_now(limits, world, record)
@@ -216,7 +219,7 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
         identity: member.identity.clone(),
         granted: false,
     };
-    let fact = format!("{name} is beyond the {wanted} that are wanted: it leaves for good");
+    let fact = format!("{name} is beyond the {} that are wanted: it leaves for good", wanted.sum());
     write(plan, world, facts, |r| open(r, world, kind), Rule::LeaveByGrant, fact)
 }
 
@@ -318,7 +321,7 @@ pub(crate) fn carry_on(plan: Plan, limits: Limits, world: &World, facts: &Record
         // intent is withdrawn. Who is needed to serve would else wait for ever to be let start.
         return write(plan, world, facts, |r| r.intent = None, rule, format!("{name} stays for now: {why}"));
     }
-    if !granted && !is_beyond(world, size::wanted(limits, world, record), name) {
+    if !granted && !size::wanted(limits, world, record).exclude(world, name) {
         let fact = format!("{name} is wanted again before its leave was granted: it stays");
         return write(plan, world, facts, |r| r.intent = None, Rule::LeaveByGrant, fact);
     }
@@ -438,7 +441,7 @@ fn finish(plan: Plan, world: &World, facts: &RecordFacts, intent: &Intent) -> De
     }
     match world.pods.get(name) {
         Some(pod) if pod.terminating => Ok(plan.wait(name, Rule::LeaveByGrant, "it has left; its pod is ending")),
-        Some(_) if !world.set.declared().contains(name) => {
+        Some(_) if !world.declares(name) => {
             Ok(plan.wait(name, Rule::LeaveByGrant, "it has left; its pod is about to be told"))
         }
         Some(_) | None => write(

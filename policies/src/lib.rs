@@ -5,6 +5,7 @@
 pub mod absence;
 pub mod decide;
 pub mod document;
+pub mod drift;
 pub mod election;
 pub mod fault;
 pub mod fence;
@@ -16,6 +17,7 @@ mod peers;
 pub mod pilots;
 pub mod plan;
 pub mod policy;
+pub mod racks;
 pub mod reference;
 mod repair;
 pub mod replace;

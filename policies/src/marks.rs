@@ -83,7 +83,7 @@ pub(crate) fn count_again(plan: &Plan, world: &World, facts: &RecordFacts) -> Re
     let subject = record.intent.as_ref().map(|intent| &intent.kind.subject().name);
     let counts_from_now = |name: &PilotName, member: &MemberRecord| {
         subject != Some(name)
-            && name.ordinal().is_some_and(|ordinal| !world.set.is_beyond(ordinal))
+            && !world.is_beyond(name)
             && world.pods.get(name).is_some_and(|pod| !pod.terminating)
             && world.live_report(name).is_some_and(|report| report.about.claim.as_ref() == Some(&member.claim))
     };

@@ -106,7 +106,7 @@ pub(crate) fn peers_say(
 
 /// A member that no size asks for any more and whose pod is gone: its leave is unfinished.
 pub(crate) fn without_pod_beyond_the_size(world: &World, name: &PilotName) -> bool {
-    !world.pods.contains_key(name) && name.ordinal().is_some_and(|ordinal| world.set.is_beyond(ordinal))
+    !world.pods.contains_key(name) && world.is_beyond(name)
 }
 
 /// Whether some member sees this identity as a full member, up or down, and none of more than half ([`most_have_told`]) sees it

@@ -42,7 +42,7 @@ pub(crate) fn news(world: &World) -> Result<Option<Act>, Outranked> {
     for (name, pod) in &world.pods {
         let report = world.live_report(name);
         let status = PilotStatus {
-            set: world.set.object.name.clone(),
+            set: name.set().to_owned(),
             heard: report.is_some(),
             database: report.map_or(DatabasePhase::Unknown, |report| report.database.phase),
             coordinates: report.is_some_and(

@@ -1,6 +1,7 @@
 //! What a decision comes to: at most one act, and the reasons for it and for everything that waits.
 
 use crate::document::{DocumentStatus, Kept};
+use crate::drift::Owned;
 use crate::pilots::PilotStatus;
 use crate::world::{GivenImage, Outranked, Size, Target};
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotName, Uid};
@@ -9,6 +10,7 @@ use protocol::record::ClusterRecord;
 use protocol::report::OperationReport;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// One step of a coordinator. Every one of them needs a fresh majority right before it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +23,10 @@ pub enum Act {
     StampSet(Target),
     /// Tells the set its size, and which one is wanted.
     Scale(Target, Size),
+    /// Makes an owned object that is missing.
+    Make(Owned, Value),
+    /// Corrects one that has drifted, by this merge patch.
+    Correct(Owned, Target, Value),
     /// Writes on a claim whose data it holds.
     MarkClaim(Target, ClaimMarks),
     /// Writes the epoch on a pod, so that an earlier coordinator's eviction of it is refused.
@@ -71,6 +77,8 @@ impl Act {
             | Self::WriteRecord(..)
             | Self::StampSet(_)
             | Self::Scale(..)
+            | Self::Make(..)
+            | Self::Correct(..)
             | Self::MarkClaim(..)
             | Self::StampPod(_)
             | Self::Evict(_)
@@ -188,11 +196,17 @@ pub enum Rule {
     DocumentSize,
     /// What runs in a pod whose name another one has is ended.
     PodReplaced,
+    /// Each rack that the document names has a StatefulSet, made after the first and kept in step with it.
+    OneSetPerRack,
+    /// Members are shared out evenly among racks, and new ones come before others go.
+    RacksBalanced,
+    /// Services and the disruption budget stay as they were rendered; what others add to them is left alone.
+    DriftCorrected,
 }
 
 impl Rule {
     /// All of them.
-    pub const ALL: [Self; 27] = [
+    pub const ALL: [Self; 30] = [
         Self::FoundOnce,
         Self::AdoptWhole,
         Self::OneAtATime,
@@ -220,6 +234,9 @@ impl Rule {
         Self::PilotsInPlace,
         Self::DocumentSize,
         Self::PodReplaced,
+        Self::OneSetPerRack,
+        Self::RacksBalanced,
+        Self::DriftCorrected,
     ];
 
     /// The reason word of conditions and events, in PascalCase.
@@ -252,6 +269,9 @@ impl Rule {
             Self::PilotsInPlace => "PilotsInPlace",
             Self::DocumentSize => "DocumentSize",
             Self::PodReplaced => "PodReplaced",
+            Self::OneSetPerRack => "OneSetPerRack",
+            Self::RacksBalanced => "RacksBalanced",
+            Self::DriftCorrected => "DriftCorrected",
         }
     }
 }

@@ -495,8 +495,7 @@ pub(crate) fn all_lost_names<'a>(world: &'a World, record: &'a ClusterRecord) ->
 
 /// The members that the size asks for, by their ordinals: a thousand of them are looked through in every decision.
 fn wanted<'a>(world: &World, record: &'a ClusterRecord) -> impl Iterator<Item = (&'a PilotName, &'a MemberRecord)> {
-    let asked = |name: &PilotName| name.ordinal().is_some_and(|n| n >= world.set.start && !world.set.is_beyond(n));
-    record.members.iter().filter(move |(name, _)| asked(name))
+    record.members.iter().filter(move |(name, _)| world.declares(name))
 }
 
 /// Why it is not certain that all these others see this member down. A person may have taken it out of the ring: then its replacement comes

@@ -5,7 +5,6 @@
 //! is mended or reverted: then the pod is outdated again, and is made anew.
 
 use crate::decide::{Limits, open, settling, write};
-use crate::leave::is_beyond;
 use crate::peers::{
     PeersSay, away, line_of, peers_say, phase_word, replication, rings, tells_what_depends_on_it,
     without_pod_beyond_the_size,
@@ -36,14 +35,14 @@ fn next<'a>(world: &'a World, record: &'a ClusterRecord) -> Option<Next<'a>> {
         // Two who restart members would take two of them away at once.
         return None;
     }
-    let (declared, offered) = (world.set.declared(), upgrade::offered(world));
+    let offered = upgrade::offered(world);
     let lost = replace::all_lost_names(world, record);
     let outdated = record.members.keys().filter_map(|name| {
         let pod = world.pods.get(name).filter(|p| !p.terminating && world.is_outdated(p))?;
         let stays = !is_broken(world, name, pod) && upgrade::template_refused(world, &offered, name).is_some();
         // Who has lost its data does not come back in whatever pod: it is replaced first. And whose disk would go with its pod keeps it.
         let kept = lost.contains(name) || disk_would_go(world, name).is_some();
-        (declared.contains(name) && !stays && !kept).then_some((name, pod))
+        (world.declares(name) && !stays && !kept).then_some((name, pod))
     });
     let outdated: Vec<_> = outdated.collect();
     if outdated.is_empty() {
@@ -52,14 +51,20 @@ fn next<'a>(world: &'a World, record: &'a ClusterRecord) -> Option<Next<'a>> {
     let away = away(world, record, None);
     // One that is broken costs nothing to make anew. Then who is away: perhaps until it is made anew, and as long as it is nobody else
     // may be; of several first who is down, as the others may have to wait for that. Then whoever runs the oldest version: what the new
-    // image holds is known only when a pod has it, and where that is too old for some members it is not yet for this one. Then the highest
-    // ordinal, as Kubernetes rolls.
+    // image holds is known only when a pod has it, and where that is too old for some members it is not yet for this one. Then rack
+    // by rack the highest ordinal, as Kubernetes rolls.
     let outdated = outdated.into_iter().map(|(name, pod)| {
         let (broken, serves) = (is_broken(world, name, pod), !away.contains_key(name));
         Next { name, pod, broken, serves, down: !serves && serves_nobody(world, record, name) }
     });
     outdated.min_by_key(|next| {
-        (!next.broken, next.serves, !next.down, upgrade::line(world, next.name), Reverse(next.name.ordinal()))
+        (
+            !next.broken,
+            next.serves,
+            !next.down,
+            upgrade::line(world, next.name),
+            Reverse((next.name.set(), next.name.ordinal())),
+        )
     })
 }
 
@@ -146,10 +151,10 @@ fn restart(mut plan: Plan, limits: Limits, world: &World, facts: &RecordFacts, n
 /// ever heal the cluster.
 pub(crate) fn make_anew_what_never_ran(plan: &Plan, world: &World) -> Result<Option<Plan>, Outranked> {
     let running = upgrade::running(world);
-    for name in world.set.declared() {
+    for name in world.declared() {
         let idle = |pod: &PodFacts| pod.untouched || upgrade::refused_beside(world, &running, &name).is_some();
         if world.pods.get(&name).is_some_and(idle)
-            && !name.ordinal().is_some_and(|ordinal| world.set.keeps_back(ordinal))
+            && !world.set_of(&name).zip(name.ordinal()).is_some_and(|(set, ordinal)| set.keeps_back(ordinal))
             && let Some(plan) = make_anew(plan, world, &name)?
         {
             return Ok(Some(plan));
@@ -179,7 +184,7 @@ pub(crate) fn make_anew_what_crashes(
             && broken_on_the_present_template(world, record).is_empty()
             && upgrade::template_refused(world, &upgrade::offered(world), name).is_none()
     };
-    for name in world.set.declared() {
+    for name in world.declared() {
         let phase = world.live_report(&name).map(|report| report.database.phase);
         let ends = matches!(phase, Some(DatabasePhase::CrashLooping | DatabasePhase::JoinFailed));
         if (ends || in_vain(&name))
@@ -236,7 +241,7 @@ pub(crate) fn carry_on(
     let record = &facts.record;
     let name = &member.name;
     let end = |plan: Plan, rule: Rule, fact: String| write(plan, world, facts, |r| r.intent = None, rule, fact);
-    let wanted = world.set.declared().contains(name);
+    let wanted = world.declares(name);
     let Some(pod) = world.pods.get(name) else {
         if !wanted {
             return end(plan, Rule::RollInBudget, format!("{name} is beyond the size now: it is not restarted"));
@@ -250,7 +255,7 @@ pub(crate) fn carry_on(
             }
             return Ok(plan.wait(name, Rule::RollInBudget, "its old pod is ending"));
         }
-        if world.set.revision.is_none() {
+        if world.revision_for(pod).is_none() {
             return Ok(plan.wait(
                 name,
                 Rule::UnknownHolds,
@@ -340,7 +345,7 @@ pub(crate) fn carry_on(
         })
     };
     if let Some(fact) = stops {
-        if is_beyond(world, size::wanted(limits, world, record), name) {
+        if size::wanted(limits, world, record).exclude(world, name) {
             // It would never leave: no other operation begins under this one.
             return end(plan, Rule::RollInBudget, format!("{name} does not come back, and is not wanted any more"));
         }

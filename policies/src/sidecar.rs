@@ -35,7 +35,12 @@ pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Ou
         }
     }
     let next = behind(world, wanted).min_by_key(|(name, _, sidecar)| {
-        (sidecar.waits.is_none(), !is_away(world, name), coordinates(world, name), Reverse(name.ordinal()))
+        (
+            sidecar.waits.is_none(),
+            !is_away(world, name),
+            coordinates(world, name),
+            Reverse((name.set(), name.ordinal())),
+        )
     });
     let Some(next) = next else { return Ok(None) };
     let (name, _, sidecar) = next;
@@ -88,9 +93,10 @@ pub(crate) fn mend(plan: &Plan, world: &World) -> Result<Option<Plan>, Outranked
 /// A webhook may write another name for it: who was made from this template has it, and who was given it once is not given it again.
 /// Where a template is changed back its revision is the one of before, whatever its pods were given meanwhile.
 fn behind<'a>(world: &'a World, wanted: &str) -> impl Iterator<Item = (&'a PilotName, &'a PodFacts, &'a SidecarFacts)> {
-    let in_place = !world.set.rolls_itself && world.set.revision.is_some();
     sidecars(world).filter(move |(_, pod, sidecar)| {
-        let made_with_it = pod.revision == world.set.revision && sidecar.given.is_none() && sidecar.waits.is_none();
+        let present = world.revision_for(pod);
+        let in_place = !world.set.rolls_itself && present.is_some();
+        let made_with_it = pod.revision.as_ref() == present && sidecar.given.is_none() && sidecar.waits.is_none();
         let given = sidecar.given.as_ref().is_some_and(|given| given.image == wanted);
         in_place && refused(world, pod, wanted).is_none() && !made_with_it && !given && sidecar.image != wanted
     })

@@ -7,11 +7,12 @@
 use crate::decide::{Limits, record_refusal, refusal_is_recorded, write};
 use crate::peers::{PeersSay, peers_say, without_pod_beyond_the_size};
 use crate::plan::{Act, Plan, Rule, Verdict};
-use crate::world::{Outranked, RecordFacts, Size, World};
+use crate::world::{Outranked, RecordFacts, SetFacts, Size, World};
 use crate::{document, leave};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::record::{ClusterRecord, IntentKind, MemberRecord};
+use std::collections::BTreeMap;
 
 /// A size that the cluster never has.
 pub(crate) struct Refused {
@@ -23,9 +24,19 @@ pub(crate) struct Refused {
     instead: u32,
 }
 
+/// The size with which all members have pods.
+pub(crate) fn of_members(world: &World, record: &ClusterRecord) -> u32 {
+    world.sets().map(|set| set.including(with_whom_is_replaced(record))).fold(0, u32::saturating_add)
+}
+
 /// Why the cluster never has this size; `None` where it may have it.
 pub(crate) fn never(limits: Limits, world: &World, record: &ClusterRecord, size: u32) -> Option<Refused> {
-    let members = including(world, with_whom_is_replaced(record));
+    let members = of_members(world, record);
+    let racks = world.racks.named.len();
+    if usize::try_from(size).is_ok_and(|size| size < racks) {
+        let why = format!("each of the {racks} racks needs one");
+        return Some(Refused { rule: Rule::RacksBalanced, why, instead: members });
+    }
     // Nobody has to leave because the policy has changed.
     let most = limits.max.max(members);
     if size > most {
@@ -37,46 +48,97 @@ pub(crate) fn never(limits: Limits, world: &World, record: &ClusterRecord, size:
     Some(Refused { rule, why: format!("at least {least} are needed"), instead: members })
 }
 
+/// How many members each set is wanted to have.
+pub(crate) struct Shares<'a>(BTreeMap<&'a str, u32>);
+
+impl Shares<'_> {
+    /// That of this set.
+    pub(crate) fn of(&self, set: &str) -> u32 {
+        self.0.get(set).copied().unwrap_or(0)
+    }
+
+    /// All together.
+    pub(crate) fn sum(&self) -> u32 {
+        self.0.values().copied().fold(0, u32::saturating_add)
+    }
+
+    /// Whether this member has no pod where the sets have these sizes.
+    pub(crate) fn exclude(&self, world: &World, name: &PilotName) -> bool {
+        let placed = world.set_of(name).zip(name.ordinal());
+        placed.is_some_and(|(set, ordinal)| set.would_be_beyond(self.of(name.set()), ordinal))
+    }
+}
+
 /// How many members are wanted: as many as the cluster's document asks for, where it may have them; else as many as whoever set the size of
-/// the set last.
-pub(crate) fn wanted(limits: Limits, world: &World, record: &ClusterRecord) -> u32 {
+/// the set last. Racks keep the members that they have then.
+pub(crate) fn wanted<'a>(limits: Limits, world: &'a World, record: &ClusterRecord) -> Shares<'a> {
     wanted_or_refused(limits, world, record).0
 }
 
 /// The same, and why the set's size is not what is wanted, where that decides and is refused.
-fn wanted_or_refused(limits: Limits, world: &World, record: &ClusterRecord) -> (u32, Option<Refused>) {
-    if let Some(size) = document::allowed(limits, world, record) {
-        return (size, None);
+fn wanted_or_refused<'a>(limits: Limits, world: &'a World, record: &ClusterRecord) -> (Shares<'a>, Option<Refused>) {
+    let (allowed, racks) = (document::allowed(limits, world, record), &world.racks);
+    if racks.are_in_use() {
+        let has = |set: &'a SetFacts| {
+            // The founder is no member yet.
+            let least = u32::from(set.object.name == world.set.object.name);
+            (set.object.name.as_str(), set.including(with_whom_is_replaced(record)).max(least))
+        };
+        let shares = match allowed.filter(|_| !racks.named.is_empty()) {
+            Some(size) => racks.named.iter().map(|set| (set.as_str(), racks.share(set, size))).collect(),
+            None => world.sets().map(has).collect(),
+        };
+        return (Shares(shares), None);
+    }
+    let all = |size| Shares(BTreeMap::from([(world.set.object.name.as_str(), size)]));
+    if let Some(size) = allowed {
+        return (all(size), None);
     }
     let asked = world.set.wanted();
     let refused = never(limits, world, record, asked);
-    (refused.as_ref().map_or(asked, |refused| refused.instead), refused)
+    (all(refused.as_ref().map_or(asked, |refused| refused.instead)), refused)
 }
 
-/// Gives the set the size that it is to have now.
+/// Gives the next set the size that it is to have now.
 pub(crate) fn give(
     plan: &mut Plan,
     limits: Limits,
     world: &World,
     facts: &RecordFacts,
 ) -> Result<Option<Plan>, Outranked> {
-    let (record, set) = (&facts.record, &world.set);
-    if let Some(first) = record.members.keys().find(|name| name.ordinal().is_some_and(|ordinal| ordinal < set.start)) {
-        let why = format!("{first} is a member, and the set begins at {}: set `spec.ordinals.start` back", set.start);
-        plan.note(Verdict::Refuse, &set.object.name, Rule::Bounds, why);
+    let record = &facts.record;
+    for set in world.sets().filter(|set| set.start > 0) {
+        let is_before = |name: &&PilotName| name.set() == set.object.name && name.ordinal() < Some(set.start);
+        if let Some(first) = record.members.keys().find(is_before) {
+            let why =
+                format!("{first} is a member, and the set begins at {}: set `spec.ordinals.start` back", set.start);
+            plan.note(Verdict::Refuse, &set.object.name, Rule::Bounds, why);
+        }
     }
-    let (mut wanted, refused) = wanted_or_refused(limits, world, record);
-    let refused = refused.map(|found| (found.rule, format!("{} members are wanted, {}", set.wanted(), found.why)));
+    let (wanted, refused) = wanted_or_refused(limits, world, record);
+    let refused = refused.map(|found| (found.rule, format!("{} members are wanted, {}", world.wanted(), found.why)));
     if let Some((rule, message)) = &refused
         && !refusal_is_recorded(record, message)
     {
         let change = |r: &mut ClusterRecord| record_refusal(r, *rule, message);
         return write(plan.clone(), world, facts, change, *rule, message.clone()).map(Some);
     }
+    let give = |set: &SetFacts| give_to(plan, limits, world, record, set, wanted.of(&set.object.name), refused.clone());
+    world.sets().map(give).find_map(Result::transpose).transpose()
+}
 
-    let needed = including(world, need_pods(world, record));
+fn give_to(
+    plan: &mut Plan,
+    limits: Limits,
+    world: &World,
+    record: &ClusterRecord,
+    set: &SetFacts,
+    mut wanted: u32,
+    refused: Option<(Rule, String)>,
+) -> Result<Option<Plan>, Outranked> {
+    let needed = set.including(need_pods(world, record));
     let kept = if needed <= set.replicas {
-        needed.max(including(world, in_use(world, record)).min(set.replicas))
+        needed.max(set.including(in_use(world, record)).min(set.replicas))
     } else if wanted != set.replicas || have_to_stay(limits, world, record) {
         needed
     } else {
@@ -114,13 +176,8 @@ pub(crate) fn give(
     Ok(Some(plan))
 }
 
-/// The size whose pods are those of all these, or more; 0 where there are none.
-fn including<'a>(world: &World, names: impl Iterator<Item = &'a PilotName>) -> u32 {
-    names.filter_map(PilotName::ordinal).max().map_or(0, |last| world.set.size_including(last))
-}
-
 /// All members, and the names under which others are to take the place of some that were given up.
-fn with_whom_is_replaced(record: &ClusterRecord) -> impl Iterator<Item = &PilotName> {
+pub(crate) fn with_whom_is_replaced(record: &ClusterRecord) -> impl Iterator<Item = &PilotName> {
     let replaces = record.intent.as_ref().filter(|intent| intent.kind.replaces().is_some());
     let replaces = replaces.map(|intent| &intent.kind.subject().name);
     record.members.keys().chain(record.given_up.keys()).chain(replaces)
@@ -159,6 +216,8 @@ fn in_use<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item
 fn have_to_stay(limits: Limits, world: &World, record: &ClusterRecord) -> bool {
     // The size was kept before, and somebody has set it since.
     world.set.noted.is_some()
+        // Another rack may have its turn before.
+        || world.racks.are_in_use()
         || leave::more_than_one_may_end(world, record)
         || leave::not_now(limits, world, record).is_some_and(|(rule, _)| rule != Rule::UnknownHolds)
         || need_pods(world, record).any(|name| without_pod_beyond_the_size(world, name))

@@ -53,7 +53,8 @@ fn who_runs_what(world: &World) -> impl Iterator<Item = (&str, &PilotName)> {
 
 /// The versions that the image of the set's present template holds, as pods that were made from it say.
 pub(crate) fn offered(world: &World) -> BTreeSet<&str> {
-    let present = |pod: &PodFacts| pod.revision.is_some() && world.set.revision.is_some() && !world.is_outdated(pod);
+    let present =
+        |pod: &PodFacts| pod.revision.is_some() && world.revision_for(pod).is_some() && !world.is_outdated(pod);
     let pods = world.pods.iter().filter(|(_, pod)| world.versions.is_some() && present(pod));
     pods.filter_map(|(name, _)| world.live_report(name)?.database.versions.program.as_deref()).collect()
 }

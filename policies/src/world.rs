@@ -4,8 +4,10 @@
 //! stamp is not above the writer's epoch. So a coordinator cannot build a write to something it has not read.
 
 use crate::document::{DocumentStatus, Kept};
+use crate::drift::{Drift, Owned};
 use crate::fence::{Finding, Question};
 use crate::pilots::{PilotObject, PilotStatus};
+use crate::racks::{Rack, RackFacts};
 use crate::version::VersionRules;
 use protocol::database::DatabasePhase;
 use protocol::epoch::Epoch;
@@ -108,7 +110,7 @@ impl Size {
     }
 }
 
-/// The StatefulSet that makes the pods.
+/// A StatefulSet that makes pods of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SetFacts {
     /// The object.
@@ -119,7 +121,8 @@ pub struct SetFacts {
     pub noted: Option<Size>,
     /// The ordinal of its first pod.
     pub start: u32,
-    /// The template's revision; unknown while the set's controller has not looked at its latest change.
+    /// The template's revision; unknown while the set's controller has not looked at its latest change, or while that of a
+    /// further rack is not in step with the first.
     pub revision: Option<String>,
     /// What the template says.
     pub template: Template,
@@ -164,6 +167,12 @@ impl SetFacts {
     /// The size that just includes this ordinal.
     pub fn size_including(&self, ordinal: u32) -> u32 {
         ordinal.saturating_sub(self.start).saturating_add(1)
+    }
+
+    /// The size that just includes those of these pods that are its own; 0 where there are none.
+    pub fn including<'a>(&self, names: impl Iterator<Item = &'a PilotName>) -> u32 {
+        let own = names.filter(|name| name.set() == self.object.name);
+        own.filter_map(PilotName::ordinal).max().map_or(0, |last| self.size_including(last))
     }
 }
 
@@ -263,6 +272,8 @@ pub struct DocumentFacts {
     pub generation: u64,
     /// How many members it asks for; none leaves that to the set.
     pub size: Option<u32>,
+    /// The racks that it names.
+    pub racks: Vec<Rack>,
     /// A digest of all else that it says.
     pub rest: String,
     /// Why it cannot be read: nobody has checked it where it is kept.
@@ -305,11 +316,17 @@ pub struct Told {
 pub struct World {
     /// The decider's epoch.
     pub epoch: Epoch,
-    /// The set.
+    /// The first set: it has the cluster's name, and most clusters have no other.
     pub set: SetFacts,
-    /// Its pods by name.
+    /// The racks.
+    pub racks: RackFacts,
+    /// Services and budgets that were not as they are meant when they were read last.
+    pub drift: BTreeMap<Owned, Drift>,
+    /// Objects that were made or corrected a moment ago, or that the API did not let be, and what came of it: they are left alone for now.
+    pub corrections_paused: BTreeMap<Owned, String>,
+    /// The pods of all sets by name.
     pub pods: BTreeMap<PilotName, PodFacts>,
-    /// Its claims by the pod they belong to.
+    /// Their claims by the pod they belong to.
     pub claims: BTreeMap<PilotName, ClaimFacts>,
     /// The cluster's document, where there is one in the API and pilots were told to follow it.
     pub document: Option<DocumentFacts>,
@@ -355,20 +372,72 @@ pub struct World {
 }
 
 impl World {
+    /// All sets, the first one first.
+    pub fn sets(&self) -> impl Iterator<Item = &SetFacts> {
+        std::iter::once(&self.set).chain(self.racks.sets.values())
+    }
+
+    /// The set that makes the pod of this name.
+    pub fn set_of(&self, name: &PilotName) -> Option<&SetFacts> {
+        self.set_named(name.set())
+    }
+
+    /// The set that has made this pod.
+    pub fn maker_of(&self, pod: &PodFacts) -> Option<&SetFacts> {
+        self.set_named(pod.object.name.rsplit_once('-')?.0)
+    }
+
+    fn set_named(&self, name: &str) -> Option<&SetFacts> {
+        if self.set.object.name == name { Some(&self.set) } else { self.racks.sets.get(name) }
+    }
+
+    /// The pods that all sets are told to have: the first of each, then the second of each, and so on.
+    pub fn declared(&self) -> Vec<PilotName> {
+        let mut declared: Vec<PilotName> = self.sets().flat_map(SetFacts::declared).collect();
+        declared.sort_by_key(PilotName::ordinal);
+        declared
+    }
+
+    /// Whether this is one of them.
+    pub fn declares(&self, name: &PilotName) -> bool {
+        self.set_of(name).zip(name.ordinal()).is_some_and(|(set, n)| n >= set.start && !set.is_beyond(n))
+    }
+
+    /// How many they are.
+    pub fn replicas(&self) -> u32 {
+        self.sets().map(|set| set.replicas).fold(0, u32::saturating_add)
+    }
+
+    /// How many pods are wanted by whoever set the sizes last.
+    pub fn wanted(&self) -> u32 {
+        self.sets().map(SetFacts::wanted).fold(0, u32::saturating_add)
+    }
+
+    /// Whether this pod is beyond the size of its set.
+    pub fn is_beyond(&self, name: &PilotName) -> bool {
+        self.set_of(name).zip(name.ordinal()).is_some_and(|(set, ordinal)| set.is_beyond(ordinal))
+    }
+
+    /// The revision that this pod would have if it were made now, where that is known.
+    pub fn revision_for(&self, pod: &PodFacts) -> Option<&String> {
+        self.maker_of(pod)?.revision.as_ref()
+    }
+
     /// The pod of this name, unless nothing has ever run in it: then there is nobody in it to wait for.
     pub fn pod_that_ran(&self, name: &PilotName) -> Option<&PodFacts> {
         self.pods.get(name).filter(|pod| !pod.untouched)
     }
 
-    /// Whether this pod was made from another template than the set has now, pilots aside: by its revision, and by what that said. Where
+    /// Whether this pod was made from another template than its set has now, pilots aside: by its revision, and by what that said. Where
     /// that cannot be read the pod itself has to do, which admission may have changed. Where nothing has run in it another revision is
     /// enough.
     pub fn is_outdated(&self, pod: &PodFacts) -> bool {
-        match (&self.set.revision, &pod.revision) {
+        let Some(set) = self.maker_of(pod) else { return false };
+        match (&set.revision, &pod.revision) {
             (Some(wanted), Some(made)) => {
                 let differs = || match self.revisions.get(made) {
-                    Some(template) => *template != self.set.template,
-                    None => self.set.template.differs_from(&pod.template),
+                    Some(template) => *template != set.template,
+                    None => set.template.differs_from(&pod.template),
                 };
                 wanted != made && (pod.untouched || differs())
             }

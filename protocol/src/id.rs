@@ -103,6 +103,12 @@ impl PilotName {
         &self.0
     }
 
+    /// What stands before the last dash: the name of the StatefulSet that makes such a pod.
+    pub fn set(&self) -> &str {
+        let dash = self.0.bytes().rposition(|byte| byte == b'-');
+        dash.and_then(|dash| self.0.get(..dash)).unwrap_or_default()
+    }
+
     /// The number behind the last dash, which a StatefulSet gives its pods; `None` where there is none.
     pub fn ordinal(&self) -> Option<u32> {
         // Byte by byte: it is asked for at each step of everything.

@@ -20,7 +20,7 @@ use std::sync::Arc;
 /// All are texts here, so that [`AgentArgs::check`] can name every fault at once.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct AgentArgs {
-    /// The StatefulSet that this pod belongs to.
+    /// The StatefulSet that this pod belongs to; in a further rack, that of the first.
     #[arg(long, env = "PILOT_SET", value_name = "NAME")]
     pub set: Option<String>,
     /// The namespace of the set (downward API, `metadata.namespace`).
@@ -91,7 +91,7 @@ pub struct AgentArgs {
     #[arg(long, env = "PILOT_DATA_CENTER", value_name = "TEXT", default_value = "datacenter1")]
     pub data_center: String,
     /// The rack (failure domain) of this member, if it has no data yet.
-    #[arg(long, env = "PILOT_RACK", value_name = "TEXT", default_value = "rack1")]
+    #[arg(long, env = bootstrap::pod::RACK_VARIABLE, value_name = "TEXT", default_value = bootstrap::pod::DEFAULT_RACK)]
     pub rack: String,
     /// The port of the database's clients.
     #[arg(long, env = "PILOT_CLIENT_PORT", value_name = "PORT", default_value = "9042")]

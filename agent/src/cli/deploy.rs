@@ -38,6 +38,9 @@ pub struct RbacArgs {
     /// Also the rights that a document in the Kubernetes API takes (`pilot render --document`).
     #[arg(long, value_name = "KEPT", num_args = 0..=1, require_equals = true, default_missing_value = "object", value_parser = super::kept())]
     pub document: Option<Kept>,
+    /// Also the rights that racks in that document take: to list, make and change StatefulSets of any name in the namespace.
+    #[arg(long, requires = "document")]
+    pub racks: bool,
     /// Only the right to read volumes and nodes, which belong to no namespace: with it a member whose node is marked as out of service is
     /// replaced without another word once you delete its claim. Needs --namespace.
     #[arg(long, requires = "namespace")]
@@ -195,8 +198,13 @@ pub fn rbac(args: RbacArgs) -> Result<Told, String> {
         return Err(faults.join("\n  "));
     }
     let labels = Labels::cassandra(&args.set);
-    let subject =
-        Subject { set: args.set, namespace: args.namespace, account: args.service_account, document: args.document };
+    let subject = Subject {
+        set: args.set,
+        namespace: args.namespace,
+        account: args.service_account,
+        document: args.document,
+        racks: args.racks,
+    };
     if let Some(namespace) = subject.namespace.as_ref().filter(|_| args.nodes) {
         let rights = rbac::cluster_objects(&subject, namespace, &labels);
         return Ok(Told { out: objects(&rights, args.output)?, remarks: Vec::new() });
@@ -214,6 +222,11 @@ pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> R
         let written = manifest::read::objects(text, source).map_err(|faults| faults.to_string())?;
         let object = written.into_iter().find_map(|document| document.object).unwrap_or_default();
         cluster::render_with_document(&cluster, object, kept)
+    } else if cluster.spec.racks.is_some() {
+        return Err(format!(
+            "{source}: spec.racks is given, and pilots make racks after a document in the Kubernetes API: add --document, or \
+             --document=config-map"
+        ));
     } else {
         cluster::render(&cluster)
     };

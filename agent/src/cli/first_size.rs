@@ -29,6 +29,9 @@ pub struct FirstSizeArgs {
     /// The cluster has a document, an object of the set's name: it gets the size as well.
     #[arg(long)]
     pub document: bool,
+    /// Among so many racks of that document the members are shared out. The set is the first of them.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1, requires = "document")]
+    pub racks: usize,
     /// Its namespace.
     #[arg(short, long, env = "POD_NAMESPACE", value_name = "NAME")]
     pub namespace: String,
@@ -39,7 +42,7 @@ pub struct FirstSizeArgs {
 
 pub(super) async fn run(args: FirstSizeArgs) -> Done {
     let client = api::client(args.kubeconfig.as_deref()).await.map_err(|error| error.to_string())?;
-    say(&format!("{}\n", give(&client, &args.namespace, &args.set, args.members, args.document).await?))
+    say(&format!("{}\n", give(&client, &args.namespace, &args.set, args.members, args.racks, args.document).await?))
 }
 
 /// Gives the first size where none was given yet, and tells what was done.
@@ -51,6 +54,7 @@ pub async fn give(
     namespace: &str,
     set: &str,
     members: u32,
+    racks: usize,
     by_document: bool,
 ) -> Result<String, String> {
     let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{set}");
@@ -61,22 +65,26 @@ pub async fn give(
             format!("there is no StatefulSet {set} in namespace {namespace}: it must be made before it gets a size")
         })?;
         let record = read(client, &record).await?.as_ref().map(record_seen).transpose()?;
-        let seen = set_seen(&found)?;
-        let first = first_size(&seen, record.as_ref(), members);
+        let seen = set_seen(set, &found)?;
+        let first = first_size(&seen, record.as_ref(), members, racks);
         // A document that comes to a running cluster gets the size that there is by now.
         let size = match first {
-            FirstSize::Give(size, _) => size,
-            FirstSize::Given(_) => wanted(&found, seen.replicas)?,
+            FirstSize::Give { members, .. } => members,
+            FirstSize::Given(_) => {
+                let members = record.iter().flat_map(|seen| seen.record.members.keys());
+                let further = u32::try_from(members.filter(|pod| pod.set() != set).count()).unwrap_or(u32::MAX);
+                wanted(&found, seen.replicas)?.saturating_add(further)
+            }
         };
         if by_document && !give_document(client, namespace, set, size).await? {
             tokio::time::sleep(PAUSE).await;
             continue;
         }
-        let why = match first {
+        let (size, why) = match first {
             FirstSize::Given(size) => {
                 return Ok(format!("{set} was given its first size before, {size}: nothing is changed in it"));
             }
-            FirstSize::Give(_, why) => why,
+            FirstSize::Give { pods, why, .. } => (pods, why),
         };
         // Size and mark in one write, and only on what was read. The set gets it also where there is a document: members that return
         // have no majority before their pods are there, and nobody could follow it.
@@ -109,9 +117,10 @@ async fn give_document(client: &kube::Client, namespace: &str, set: &str, size: 
     Ok(there || change(client, &path, "first-size", &found, json!({ "spec": { "members": size } })).await?)
 }
 
-fn set_seen(object: &Value) -> Result<SetSeen, String> {
+fn set_seen(name: &str, object: &Value) -> Result<SetSeen, String> {
     let count = |pointer: &str| object.pointer(pointer).and_then(Value::as_u64).and_then(|n| u32::try_from(n).ok());
     Ok(SetSeen {
+        name: name.to_owned(),
         replicas: count("/spec/replicas").ok_or("the StatefulSet has no spec.replicas")?,
         start: count("/spec/ordinals/start").unwrap_or(0),
         made: text(object, "/metadata/creationTimestamp")?,
@@ -151,7 +160,7 @@ mod tests {
                 _ => Value::Null,
             }
         });
-        let said = give(&client, "shop", "orders", 3, true).await.unwrap();
+        let said = give(&client, "shop", "orders", 3, 1, true).await.unwrap();
         assert!(said.contains("given its first size before"), "{said}");
         written.lock().unwrap().clone()
     }

@@ -162,6 +162,9 @@ fn meaning(rule: Rule) -> &'static str {
         }
         Rule::OneVersion => "nobody joins or leaves while members run different release lines",
         Rule::DocumentSize => "the size is that of the cluster's document",
+        Rule::OneSetPerRack => "each rack of the document has a StatefulSet, kept in step with the first",
+        Rule::RacksBalanced => "members are shared out evenly among racks, and new ones come before others go",
+        Rule::DriftCorrected => "Services and the disruption budget stay as they were rendered",
         Rule::PodReplaced => "what runs in a pod whose name another one has is ended",
         Rule::PilotsInPlace => "pilots of another image are changed in place, one pod after the other",
     }

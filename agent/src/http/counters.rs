@@ -73,20 +73,23 @@ fn verb(call: &Call) -> &'static str {
         Call::GetLease
         | Call::GetRecord
         | Call::GetSet
+        | Call::GetOwned(_)
         | Call::GetRevision(_)
         | Call::GetOwnPod
         | Call::GetOwnClaim
         | Call::GetDocument(_)
         | Call::GetOutside(_) => "get",
-        Call::ListPods | Call::ListClaims | Call::ListPilots => "list",
+        Call::ListSets | Call::ListPods | Call::ListClaims | Call::ListPilots => "list",
         Call::TellPilot { read: None, .. }
         | Call::CreateLease(_)
+        | Call::Make(..)
         | Call::CreateRecord(_)
         | Call::EvictPod(_)
         | Call::PostEvent(_) => "create",
         Call::ReplaceLease { .. } | Call::ReplaceRecord(..) => "update",
         Call::StampSet(_)
         | Call::Scale(..)
+        | Call::Correct(..)
         | Call::MarkClaim(..)
         | Call::StampPod(_)
         | Call::GiveImage { .. }

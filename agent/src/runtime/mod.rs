@@ -178,6 +178,7 @@ pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), A
         namespace: settings.namespace.clone(),
         set: settings.set.clone(),
         document: settings.document,
+        racks: settings.pod.set() != settings.set,
     };
     let api = Api::new(client, names, clock.clone());
     let (launcher, mut launcher_events) = LauncherClient::connect_on(machine.clone(), &settings.launcher);

@@ -17,6 +17,8 @@ pub(super) struct Account {
     pub(super) namespace: String,
     pub(super) set: String,
     pub(super) document: Option<Kept>,
+    /// It is in a further rack. A pilot of the first learns of racks only when it coordinates, and tells then what it is refused.
+    pub(super) racks: bool,
 }
 
 impl Account {
@@ -40,24 +42,28 @@ impl Account {
     async fn missing(&self) -> Result<Option<String>, kube::Error> {
         let reviews = kube::Api::<SelfSubjectAccessReview>::all(self.client.clone());
         let mut told = String::new();
-        for (rule, verbs) in rules(self.document) {
-            let mut refused = Vec::new();
-            for verb in verbs {
-                let answer = reviews.create(&PostParams::default(), &self.question(rule, verb)).await?;
-                if answer.status.is_some_and(|status| !status.allowed) {
-                    refused.push(verb);
+        for (rule, verbs) in rules(self.document, self.racks) {
+            let named = rule.objects(&self.set);
+            for name in named.iter().map(Some).chain(named.is_empty().then_some(None)) {
+                let mut refused = Vec::new();
+                for &verb in &verbs {
+                    let answer = reviews.create(&PostParams::default(), &self.question(rule, verb, name)).await?;
+                    if answer.status.is_some_and(|status| !status.allowed) {
+                        refused.push(verb);
+                    }
                 }
-            }
-            if !refused.is_empty() {
-                let object = rule.object(&self.set).map(|name| format!(" {name}")).unwrap_or_default();
-                let why = rule.why().replace('\n', " ");
-                // A String takes whatever it is given.
-                let _ = write!(told, "\n  {} {}{object}: {why}", refused.join(", "), rule.resource());
+                if !refused.is_empty() {
+                    let object = name.map(|name| format!(" {name}")).unwrap_or_default();
+                    let why = rule.why().replace('\n', " ");
+                    // A String takes whatever it is given.
+                    let _ = write!(told, "\n  {} {}{object}: {why}", refused.join(", "), rule.resource());
+                }
             }
         }
         // A Role without the document's rights, or a binding of another account, would take rights away.
         let document = self.document.map(|kept| format!(" --document={}", kept.word())).unwrap_or_default();
-        let rbac = format!("pilot rbac {} -n {}{document} --service-account ACCOUNT", self.set, self.namespace);
+        let racks = if self.racks { " --racks" } else { "" };
+        let rbac = format!("pilot rbac {} -n {}{document}{racks} --service-account ACCOUNT", self.set, self.namespace);
         Ok((!told.is_empty()).then(|| {
             format!(
                 "the pilot's account lacks rights. `{rbac}`, with the account of the pods, prints all of them for `kubectl apply`. It \
@@ -66,7 +72,7 @@ impl Account {
         }))
     }
 
-    fn question(&self, rule: Rule, verb: &str) -> SelfSubjectAccessReview {
+    fn question(&self, rule: Rule, verb: &str, name: Option<&String>) -> SelfSubjectAccessReview {
         let (resource, part) = match rule.resource().split_once('/') {
             Some((resource, part)) => (resource, Some(part.to_owned())),
             None => (rule.resource(), None),
@@ -77,7 +83,7 @@ impl Account {
             group: Some(rule.group().to_owned()),
             resource: Some(resource.to_owned()),
             subresource: part,
-            name: rule.object(&self.set),
+            name: name.cloned(),
             ..ResourceAttributes::default()
         };
         let spec = SelfSubjectAccessReviewSpec {
@@ -119,7 +125,7 @@ mod tests {
             review["status"] = json!({ "allowed": may(&review["spec"]["resourceAttributes"]) });
             review
         });
-        Account { client, namespace: "shop".into(), set: "orders".into(), document: None }
+        Account { client, namespace: "shop".into(), set: "orders".into(), document: None, racks: false }
     }
 
     #[tokio::test]

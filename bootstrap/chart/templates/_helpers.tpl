@@ -55,6 +55,13 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- toJson $spec -}}
 {{- end -}}
 
+{{/* Its digest. Further racks are no part of it: pilots follow those without another rendering. */}}
+{{- define "pilotmesh.documentDigest" -}}
+{{- $spec := include "pilotmesh.document" . | fromJson -}}
+{{- with $spec.racks }}{{ $_ := set $spec "racks" (slice . 0 1) }}{{ end -}}
+{{- toJson $spec | sha256sum | trunc 16 -}}
+{{- end -}}
+
 {{- define "pilotmesh.account" -}}
 {{ include "pilotmesh.name" . }}-pilot
 {{- end -}}
@@ -182,6 +189,24 @@ another version of the chart writes there besides is no reason to restart a data
 {{- if or (lt $members $min) (gt $members $max) -}}
 {{- fail (printf "members is %d but must lie within policy.scale.bounds (%d to %d): change it, or the bounds" $members $min $max) -}}
 {{- end -}}
+{{- with .Values.racks -}}
+{{- if not $.Values.document -}}
+{{- fail "racks is given, and pilots make racks after a document in the Kubernetes API: set document to true" -}}
+{{- end -}}
+{{- if or $.Values.rack ($.Values.spread).racks (hasKey (($.Values.pod).nodeSelector | default dict) "topology.kubernetes.io/zone") -}}
+{{- fail "racks must be absent beside rack, spread.racks and a zone in pod.nodeSelector: remove one of the two" -}}
+{{- end -}}
+{{- if and $.Release.IsInstall (lt $members (len . | int64)) -}}
+{{- fail (printf "racks are %d but must be no more than there are members (%d): raise members" (len .) $members) -}}
+{{- end -}}
+{{- $seen := list (first .).name -}}
+{{- range rest . -}}
+{{- if or (has .name $seen) (gt (len (printf "%s-%s" (include "pilotmesh.name" $) .name)) 52) -}}
+{{- fail (printf "the rack %s must have a name of its own, of at most 51 characters together with the cluster's: choose another" .name) -}}
+{{- end -}}
+{{- $seen = append $seen .name -}}
+{{- end -}}
+{{- end -}}
 {{- if and .Values.rack (eq ((.Values.spread).racks | toString) "zones") -}}
 {{- fail "rack must be absent where spread.racks is zones: each member's rack has its zone's name then" -}}
 {{- end -}}
@@ -243,9 +268,9 @@ imagePullSecrets:
 {{- end }}
 {{- end -}}
 
-{{/* Where pods run. */}}
+{{/* Where pods run, of the value `pod`. */}}
 {{- define "pilotmesh.where" -}}
-{{- with .Values.pod }}
+{{- with . }}
 {{- with .priorityClass }}
 priorityClassName: {{ . | quote }}
 {{- end }}
@@ -289,6 +314,9 @@ tolerations:
     {{- end }}
     {{- with .Values.rack }}
     - --rack={{ . }}
+    {{- end }}
+    {{- with .Values.racks }}
+    - --rack={{ (first .).name }}
     {{- end }}
   env:
     - name: POD_NAME

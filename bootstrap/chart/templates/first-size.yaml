@@ -35,7 +35,7 @@ spec:
       {{- with include "pilotmesh.pullSecrets" . }}
       {{- . | trim | nindent 6 }}
       {{- end }}
-      {{- with include "pilotmesh.where" . }}
+      {{- with include "pilotmesh.where" .Values.pod }}
       {{- . | trim | nindent 6 }}
       {{- end }}
       containers:
@@ -47,6 +47,9 @@ spec:
             - --members={{ int64 .Values.members }}
             {{- if .Values.document }}
             - --document
+            {{- end }}
+            {{- with .Values.racks }}
+            - --racks={{ len . }}
             {{- end }}
           env:
             - name: POD_NAMESPACE

@@ -80,6 +80,22 @@ rules:
   - apiGroups: [pilotmesh.io]
     resources: [pilots]
     verbs: [list, create, patch]
+  # Keeping the Services as they were rendered. One that is missing is made by server-side apply, which names it.
+  - apiGroups: [""]
+    resources: [services]
+    resourceNames: [{{ include "pilotmesh.name" . | quote }}, {{ include "pilotmesh.name" . }}-members]
+    verbs: [get, patch, create]
+  # Keeping the disruption budget as it was rendered, likewise.
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
+    resourceNames: [{{ include "pilotmesh.name" . | quote }}]
+    verbs: [get, patch, create]
+  {{- end }}
+  {{- if .Values.racks }}
+  # A set for each further rack of the document, kept in step with the first. Names of racks to come are not known here.
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    verbs: [list, create, patch]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

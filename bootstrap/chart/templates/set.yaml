@@ -20,7 +20,7 @@ metadata:
     app.kubernetes.io/version: {{ .Values.version | default "5.0" | quote }}
   {{- if .Values.document }}
   annotations:
-    pilotmesh.io/document: {{ include "pilotmesh.document" . | sha256sum | trunc 16 | quote }}
+    pilotmesh.io/document: {{ include "pilotmesh.documentDigest" . | quote }}
   {{- end }}
 spec:
   serviceName: {{ include "pilotmesh.name" . }}-members
@@ -62,7 +62,11 @@ spec:
       {{- with include "pilotmesh.pullSecrets" . }}
       {{- . | trim | nindent 6 }}
       {{- end }}
-      {{- with include "pilotmesh.where" . }}
+      {{- $where := .Values.pod | default dict | deepCopy }}
+      {{- with .Values.racks }}
+      {{- $where = merge $where (dict "nodeSelector" (dict "topology.kubernetes.io/zone" (first .).zone)) }}
+      {{- end }}
+      {{- with include "pilotmesh.where" $where }}
       {{- . | trim | nindent 6 }}
       {{- end }}
       {{- $spread := include "pilotmesh.spread" (dict "root" . "over" "zones" "key" "topology.kubernetes.io/zone") }}

@@ -2,17 +2,21 @@
 //! rendered from it.
 
 use super::{API_VERSION, GROUP, KIND, PILOTS, PLURAL, Spec};
+use crate::pod::DEFAULT_RACK;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
-/// A digest of what a document says beside the number of its members, which alone is followed without another rendering.
+/// A digest of what a document says beside the number of its members and its further racks, which are followed without another rendering.
 ///
 /// Names are sorted and texts written as Go writes them, so that a Helm template comes to the same.
 pub fn digest(spec: &Value) -> String {
     let mut spec = spec.clone();
     if let Some(fields) = spec.as_object_mut() {
         fields.remove("members");
+        if let Some(racks) = fields.get_mut("racks").and_then(Value::as_array_mut) {
+            racks.truncate(1);
+        }
     }
     let mut text = String::new();
     canonical(&mut text, &spec);
@@ -99,6 +103,18 @@ fn documents() -> Value {
     spec["x-kubernetes-validations"] = json!([{
         "rule": "!has(self.rack) || !has(self.spread) || !has(self.spread.racks) || self.spread.racks != 'zones'",
         "message": "rack must be absent where spread.racks is zones: each member's rack has its zone's name then",
+    }, {
+        "rule": "!has(self.racks) || !(has(self.rack) || has(self.spread) && has(self.spread.racks))",
+        "message": "racks must be absent beside rack and spread.racks: remove one of the two",
+    }, {
+        "rule": format!("!(has(self.racks) || has(oldSelf.racks)) || {} == {}", first_rack("self"), first_rack("oldSelf")),
+        "message": format!(
+            "the first rack must keep its name, which is {DEFAULT_RACK} where none was given: its members stay in it (docs/racks.md)"
+        ),
+    }]);
+    spec["properties"]["racks"]["x-kubernetes-validations"] = json!([{
+        "rule": "self.all(one, self.exists_one(other, other.name == one.name))",
+        "message": "each rack must have a name of its own",
     }]);
     let names = json!({ "kind": KIND, "plural": PLURAL, "shortNames": ["cassc"], "categories": ["all"] });
     let schema = json!({
@@ -126,6 +142,14 @@ fn documents() -> Value {
             column("Coordinator", "string", ".status.coordinator", "The pilot that decides"),
             column("Operation", "string", ".status.operation", "What is under way"),
         ],
+    )
+}
+
+/// In CEL, the rack of the first set of this `spec`; empty where each zone is one.
+fn first_rack(spec: &str) -> String {
+    let by_zone = format!("has({spec}.spread) && has({spec}.spread.racks) && {spec}.spread.racks == 'zones'");
+    format!(
+        "(has({spec}.racks) ? {spec}.racks[0].name : has({spec}.rack) ? {spec}.rack : {by_zone} ? '' : '{DEFAULT_RACK}')"
     )
 }
 

@@ -2,6 +2,7 @@
 
 mod definition;
 mod quantity;
+mod racks;
 mod read;
 mod reader;
 mod render;

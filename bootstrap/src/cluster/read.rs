@@ -58,7 +58,7 @@ impl Reader {
         let metadata = self.needed(&top, "metadata", "add the line \"metadata: { name: orders }\"");
         let metadata = metadata.and_then(|found| self.metadata(&found));
         let spec = self.needed(&top, "spec", "add the section \"spec:\" with members, pilot, storage and resources");
-        let spec = spec.and_then(|found| self.spec(&found));
+        let spec = spec.and_then(|found| self.spec(&found, metadata.as_ref().map_or("", |metadata| &metadata.name)));
         Some(CassandraCluster { metadata: metadata?, spec: spec? })
     }
 
@@ -77,8 +77,8 @@ impl Reader {
         Some(Metadata { name: name?, namespace: all(namespace)? })
     }
 
-    fn spec(&mut self, found: &Found<'_>) -> Option<Spec> {
-        const NAMES: [&str; 21] = [
+    fn spec(&mut self, found: &Found<'_>, name: &str) -> Option<Spec> {
+        const NAMES: [&str; 22] = [
             "members",
             "version",
             "image",
@@ -94,6 +94,7 @@ impl Reader {
             "tls",
             "dataCenter",
             "rack",
+            "racks",
             "grace",
             "spread",
             "policy",
@@ -155,6 +156,8 @@ impl Reader {
         let keys = s.get("keys").map(|found| self.keys(&found));
         let network = s.get("network").map(|found| self.network(&found));
         let pod = s.get("pod").map(|found| self.pod(&found));
+        let racks = s.get("racks").map(|found| self.racks(&found, name, members));
+        self.racks_alone_say_where(&s, spread.flatten(), pod.as_ref().and_then(Option::as_ref));
         Some(Spec {
             members: members?,
             version: all(version)?,
@@ -171,6 +174,7 @@ impl Reader {
             tls: all(tls)?,
             data_center: all(data_center)?,
             rack: all(rack)?,
+            racks: all(racks)?,
             grace: all(grace)?,
             spread: all(spread)?,
             policy: all(policy)?.map(|(map, _)| map),

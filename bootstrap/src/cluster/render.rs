@@ -3,13 +3,16 @@
 use super::quantity::Quantity;
 use super::spec::{Amounts, Apart, CassandraCluster, Clients, Racks, Resources, Seconds, Spec};
 use super::{PlainText, Tls};
+use crate::cassandra::CQL_PORT;
 use crate::labels::Labels;
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, Value, list, map};
+use crate::owned::rendered;
 use crate::pod::{self, GOSSIP_PORT, HTTP_PORT, PilotParts, Rack, STREAM_PORT, Sidecar, ZONE};
 use crate::rbac::{self, Subject};
 use crate::{cluster, names};
 use policies::document::Kept;
+use policies::racks;
 
 /// The claim template of the data.
 const DATA: &str = "data";
@@ -17,8 +20,6 @@ const DATA: &str = "data";
 const DATABASE: &str = "database";
 /// Where the data is mounted.
 const DATA_AT: &str = "/var/lib/cassandra";
-/// For clients of the database.
-const CQL_PORT: u16 = 9042;
 /// For the members of the database among themselves.
 const INTRA_PORT: u16 = 7000;
 /// User and group of the official image.
@@ -104,15 +105,14 @@ fn objects(cluster: &CassandraCluster, document: Option<Document>) -> Result<Vec
         set: cluster.metadata.name.clone(),
         namespace: cluster.metadata.namespace.clone(),
         account: None,
+        racks: cluster.spec.racks.is_some(),
         document: document.as_ref().map(|document| document.kept),
     };
     let render = Render { cluster, labels: Labels::cassandra(&cluster.metadata.name), document };
     let mut objects = rbac::objects(&subject, &render.labels);
     objects.push(render.policy()?);
     objects.push(render.settings()?);
-    objects.push(render.members_service());
-    objects.push(render.client_service());
-    objects.push(render.budget());
+    objects.extend(rendered::objects(&subject.set, subject.namespace.as_ref()).map(|(_, object)| object));
     objects.push(render.network());
     objects.push(render.set()?);
     if let Some(first) = objects.first_mut() {
@@ -143,6 +143,11 @@ impl Render<'_> {
 
     fn keys(&self) -> String {
         self.spec().keys.as_ref().map_or_else(|| names::keys(self.name()), |keys| keys.secret.clone())
+    }
+
+    /// The one that is rendered. Pilots make the others after it.
+    fn first_rack(&self) -> Option<&racks::Rack> {
+        self.spec().racks.as_ref()?.first()
     }
 
     fn grace(&self) -> u64 {
@@ -221,48 +226,6 @@ impl Render<'_> {
         spec.heap.as_ref().map(Quantity::to_string).or_else(|| limit().map(usual_heap))
     }
 
-    fn members_service(&self) -> Map {
-        self.object("v1", "Service", &names::members(self.name()))
-            .with(
-                "spec",
-                Some(map! {
-                    "clusterIP": "None",
-                    "publishNotReadyAddresses": true,
-                    "selector": self.labels.selector(),
-                    "ports": list![
-                        map! { "name": "cql", "port": CQL_PORT },
-                        map! { "name": "pilot", "port": HTTP_PORT },
-                    ],
-                }),
-            )
-            .about("Members one by one: pilots find each other through it before any of them is ready.")
-    }
-
-    fn client_service(&self) -> Map {
-        self.object("v1", "Service", self.name())
-            .with(
-                "spec",
-                Some(map! {
-                    "selector": self.labels.selector(),
-                    "ports": list![map! { "name": "cql", "port": CQL_PORT, "targetPort": "cql" }],
-                }),
-            )
-            .about("Clients connect here, to members that serve.")
-    }
-
-    fn budget(&self) -> Map {
-        self.object("policy/v1", "PodDisruptionBudget", self.name())
-            .with(
-                "spec",
-                Some(map! {
-                    "maxUnavailable": 1,
-                    "unhealthyPodEvictionPolicy": "AlwaysAllow",
-                    "selector": map! { "matchLabels": self.labels.selector() },
-                }),
-            )
-            .about("One member at a time may be evicted; one that does not serve anyway may always be.")
-    }
-
     fn network(&self) -> Map {
         let tcp = |port: u16| map! { "port": port, "protocol": "TCP" };
         let own = map! { "podSelector": map! { "matchLabels": self.labels.selector() } };
@@ -329,7 +292,9 @@ impl Render<'_> {
             data_center: spec.data_center.clone(),
             rack: match spec.spread.and_then(|spread| spread.racks) {
                 Some(Racks::Zones) => Some(Rack::Zone),
-                Some(Racks::One) | None => spec.rack.clone().map(Rack::Named),
+                Some(Racks::One) | None => {
+                    self.first_rack().map(|rack| &rack.name).or(spec.rack.as_ref()).cloned().map(Rack::Named)
+                }
             },
             run_as: Map::default(),
             resources: spec.pilot.resources.as_ref().map_or_else(pod::resources, resources),
@@ -339,7 +304,8 @@ impl Render<'_> {
     fn set(&self) -> Result<Map, PrintError> {
         let spec = self.spec();
         let parts = self.parts();
-        let mut set = map! { "serviceName": names::members(self.name()), "replicas": spec.members };
+        let replicas = racks::share(spec.members, spec.racks.as_ref().map_or(1, Vec::len), 0);
+        let mut set = map! { "serviceName": names::members(self.name()), "replicas": replicas };
         for entry in PilotParts::set_rules().entries() {
             set.set(&entry.key, entry.value.clone());
         }
@@ -377,7 +343,10 @@ impl Render<'_> {
     fn pod(&self, parts: &PilotParts) -> Map {
         let spec = self.spec();
         let pull = |names: &Vec<String>| names.iter().map(|name| map! { "name": name }).collect::<Vec<_>>();
-        let where_to = spec.pod.clone().unwrap_or_default();
+        let mut where_to = spec.pod.clone().unwrap_or_default();
+        if let Some(rack) = self.first_rack() {
+            where_to.node_selector.get_or_insert_default().set(ZONE, &rack.zone);
+        }
         let mut volumes = parts.volumes();
         volumes.push(map! { "name": "tmp", "emptyDir": map! {} });
         let (mut before, mut beside) = (vec![parts.install()], vec![self.database(parts)]);

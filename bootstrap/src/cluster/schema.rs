@@ -72,6 +72,7 @@ fn rows(page: &mut String, root: &Value, schema: &Value, path: &str) {
         let about = property["description"].as_str().unwrap_or_default().replace('\n', " ");
         page.push_str(&format!("| {shown} | {about}{words} |\n"));
         rows(page, root, property, &here);
+        rows(page, root, &property["items"], &format!("{here}[]"));
     }
 }
 

@@ -3,6 +3,7 @@
 use super::{Quantity, Tls};
 use crate::manifest::Map;
 use crate::pod::Sidecar;
+use policies::racks::Rack;
 use schemars::JsonSchema;
 
 /// One Cassandra cluster, all in one namespace, under the care of its pilots.
@@ -69,6 +70,11 @@ pub struct Spec {
     /// The rack of all members, unless zones are racks (`spread.racks`). Members with data stay in theirs: choose it at the beginning.
     /// Default: `rack1`.
     pub rack: Option<String>,
+    /// 1 to 16 racks, each with a StatefulSet of its own in one zone; `members` are shared out evenly among them. The first stays the
+    /// first; others are added and given up in the document in the API, which these need (docs/racks.md). Not beside `rack` or
+    /// `spread.racks`.
+    #[schemars(length(min = 1, max = 16))]
+    pub racks: Option<Vec<Rack>>,
     /// How long a pod may take to end, so that its member can stream its data away. A leave that is cut off is resumed:
     /// this is convenience, not correctness. 60 s to 24 h, in whole seconds. Default: `300s`.
     pub grace: Option<Seconds>,

@@ -23,7 +23,7 @@ pub fn adopt(world: &World, mint: &ClusterId) -> Plan {
     if !plan.reasons.is_empty() {
         return plan;
     }
-    let declared = world.set.declared();
+    let declared = world.declared();
     if declared.is_empty() {
         wait(&mut plan, set, "its size is 0: there is nobody to adopt");
     }

@@ -158,7 +158,8 @@ fn members(world: &World, cluster: &ClusterId) -> (Members, Retired) {
         };
         let another = now.filter(|identity| *identity != marked);
         // A ring that misses one says nothing about that one alone: his address may be somebody else's.
-        let is_beyond = name.ordinal().is_some_and(|ordinal| world.set.size_including(ordinal) > world.set.wanted());
+        let is_beyond =
+            world.set_of(name).zip(name.ordinal()).is_some_and(|(set, n)| set.size_including(n) > set.wanted());
         let says_so = report.is_some_and(|report| report.database.phase == DatabasePhase::Left);
         let left = claim.retired || unseen(marked) && (another.is_some() || is_beyond || says_so);
         enter(name, claim, marked, left);
@@ -167,19 +168,20 @@ fn members(world: &World, cluster: &ClusterId) -> (Members, Retired) {
     (members, retired)
 }
 
-/// Gives the set the pods of all members; they leave when there is a record again, if they are to.
+/// Gives the sets the pods of all members; they leave when there is a record again, if they are to.
 fn bring_back(world: &World, members: &Members) -> Result<Option<Act>, Outranked> {
-    let silent = members.keys().filter(|name| world.live_report(name).is_none()).filter_map(PilotName::ordinal);
-    let Some(last) = silent.filter(|ordinal| world.set.is_beyond(*ordinal)).max() else { return Ok(None) };
-    if world.sizes_refused.contains_key(&world.set.object.uid) {
-        return Ok(None);
+    for set in world.sets().filter(|set| !world.sizes_refused.contains_key(&set.object.uid)) {
+        let needed = set.including(members.keys().filter(|name| world.live_report(name).is_none()));
+        if needed <= set.replicas {
+            continue;
+        }
+        let target = set.object.target(world.epoch)?;
+        if set.object.stamp < world.epoch {
+            return Ok(Some(Act::StampSet(target)));
+        }
+        return Ok(Some(Act::Scale(target, Size { now: needed, wanted: set.wanted() })));
     }
-    let target = world.set.object.target(world.epoch)?;
-    if world.set.object.stamp < world.epoch {
-        return Ok(Some(Act::StampSet(target)));
-    }
-    let size = Size { now: world.set.size_including(last), wanted: world.set.wanted() };
-    Ok(Some(Act::Scale(target, size)))
+    Ok(None)
 }
 
 /// Whether this member is heard, is who it was, and sees just these members.

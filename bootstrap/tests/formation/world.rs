@@ -1,5 +1,6 @@
 //! Sets with their pods, claims and pilots, as a coordinator sees them.
 
+use policies::racks::RackFacts;
 use policies::world::{ClaimFacts, ObjectRead, PilotFacts, PodFacts, ResourceVersion, SetFacts, Template, Told, World};
 use protocol::database::{DatabasePhase, RingMember, RingStatus, Versions, VolumeState};
 use protocol::epoch::Epoch;
@@ -91,6 +92,9 @@ pub(crate) fn report(ordinal: u32) -> Report {
 /// A set of `replicas` from ordinal `start` on, whose every declared member has answered that its volume is empty.
 pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
     let mut world = World {
+        racks: RackFacts::default(),
+        drift: BTreeMap::new(),
+        corrections_paused: BTreeMap::new(),
         epoch: EPOCH,
         set: SetFacts {
             object: object("c", Uid::new("set")),

@@ -2,13 +2,12 @@
 
 use super::old_data;
 use crate::decide::{Limits, open, record_refusal, refusal_is_recorded, settling, write};
-use crate::leave::is_beyond;
 use crate::marks::{with_voter, without_voter};
 use crate::peers::{PeersSay, not_all_serving, peers_say, phase_word, schema_unsettled};
 use crate::plan::{Act, Decision, Plan, Rule, Verdict};
 use crate::stranger::strangers;
 use crate::world::{Outranked, RecordFacts, Size, World};
-use crate::{restart, size, upgrade};
+use crate::{racks, restart, size, upgrade};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Voter};
 use protocol::order::{OrderKind, OrderName};
@@ -18,7 +17,7 @@ use protocol::report::Report;
 /// Whether a new member may begin to join, and which.
 pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
     let record = &facts.record;
-    let declared = world.set.declared();
+    let declared = world.declared();
     let wanted = size::wanted(limits, world, record);
     if let Some(stale) = record.roster.iter().find(|v| {
         !record.members.contains_key(&v.name) && !declared.contains(&v.name) && !world.pods.contains_key(&v.name)
@@ -92,7 +91,7 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
             );
             continue;
         }
-        if is_beyond(world, wanted, name) {
+        if wanted.exclude(world, name) {
             // Its pod is there until others have left.
             continue;
         }
@@ -130,6 +129,10 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
             plan.note(Verdict::Wait, name, Rule::OneVersion, why);
             continue;
         }
+        if let Some(why) = racks::is_ahead(world, record, &wanted, name) {
+            plan.note(Verdict::Wait, name, Rule::RacksBalanced, why);
+            continue;
+        }
         if world.patience {
             return Ok(plan.wait_one_old_lease(name));
         }
@@ -148,7 +151,7 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
             continue;
         }
         let joiner = Voter { name: name.clone(), claim };
-        let fact = format!("{name} asks to start and {} members are wanted: it joins", world.set.replicas);
+        let fact = format!("{name} asks to start and {} members are wanted: it joins", world.replicas());
         return write(
             plan,
             world,
@@ -206,20 +209,18 @@ fn give_way_to_the_roll(
     name: &PilotName,
     why: &str,
 ) -> Result<Option<Plan>, Outranked> {
-    let last = facts.record.members.keys().filter_map(PilotName::ordinal).max();
-    let Some(last) = last.filter(|last| name.ordinal() > Some(*last) && !world.evictions_refused.is_empty()) else {
-        return Ok(None);
-    };
-    if world.sizes_refused.contains_key(&world.set.object.uid) {
+    let Some(set) = world.set_of(name) else { return Ok(None) };
+    let size = set.including(facts.record.members.keys());
+    let comes_after_all = name.ordinal().is_some_and(|ordinal| set.would_be_beyond(size, ordinal));
+    if !comes_after_all || world.evictions_refused.is_empty() || world.sizes_refused.contains_key(&set.object.uid) {
         return Ok(None);
     }
-    let size = world.set.size_including(last);
     let message = format!("{name} does not join yet, and a disruption budget counts it as away: {why}; ask again then");
     if !refusal_is_recorded(&facts.record, &message) {
         let change = |r: &mut ClusterRecord| record_refusal(r, Rule::OneVersion, &message);
         return write(plan.clone(), world, facts, change, Rule::OneVersion, message.clone()).map(Some);
     }
-    let target = world.set.object.target(world.epoch)?;
+    let target = set.object.target(world.epoch)?;
     let fact = format!("{message}; the size is set back to {size}");
     Ok(Some(plan.clone().act(Act::Scale(target, Size { now: size, wanted: size }), name, Rule::OneVersion, fact)))
 }

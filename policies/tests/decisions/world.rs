@@ -3,6 +3,7 @@
 use policies::decide::{Limits, Roll, SIZE_REFUSED, decide};
 use policies::document::Kept;
 use policies::plan::{Act, Plan, Rule, Verdict};
+use policies::racks::RackFacts;
 use policies::version::VersionRules;
 use policies::world::{
     ClaimFacts, DocumentFacts, GivenImage, ObjectRead, PilotFacts, PodFacts, RecordFacts, ResourceVersion, SetFacts,
@@ -148,6 +149,9 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         later: BTreeMap::new(),
     };
     let mut world = World {
+        racks: RackFacts::default(),
+        drift: BTreeMap::new(),
+        corrections_paused: BTreeMap::new(),
         epoch: EPOCH,
         set: SetFacts {
             object: object("c"),
@@ -259,6 +263,8 @@ pub(crate) fn intent_of(plan: &Plan) -> Option<IntentKind> {
             | Act::GiveImage { .. }
             | Act::Tell(..)
             | Act::TellPilot { .. }
+            | Act::Make(..)
+            | Act::Correct(..)
             | Act::Order { .. },
         )
         | None => None,
@@ -366,6 +372,7 @@ pub(crate) fn written(world: &mut World) {
 pub(crate) fn asks(world: &mut World, members: u32) {
     let object = ObjectRead { stamp: Epoch::NONE, ..object("c") };
     world.document = Some(DocumentFacts {
+        racks: Vec::new(),
         object,
         kept: Kept::Object,
         generation: 2,

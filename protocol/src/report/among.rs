@@ -10,12 +10,13 @@ use crate::shared::Shared;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Which identity the database of each pilot of one set has, as the pilots say it; the last one said where one is silent
+/// Which identity the database of each pilot of one cluster has, as the pilots say it; the last one said where one is silent
 /// about it now.
 #[derive(Debug, Clone, Default)]
 pub struct Identities {
-    of: BTreeMap<u32, DatabaseIdentity>,
-    by: BTreeMap<DatabaseIdentity, u32>,
+    /// By set and ordinal. The name of the first set is the beginning of the others', so it comes first.
+    of: BTreeMap<String, BTreeMap<u32, DatabaseIdentity>>,
+    by: BTreeMap<DatabaseIdentity, PilotName>,
     revision: u64,
 }
 
@@ -23,13 +24,13 @@ impl Identities {
     /// A pilot says whose its database is. One without an ordinal is left aside.
     pub fn note(&mut self, pilot: &PilotName, identity: &DatabaseIdentity) {
         let Some(ordinal) = pilot.ordinal().filter(|ordinal| *ordinal <= MOST_ORDINAL) else { return };
-        if self.of.get(&ordinal) == Some(identity) {
+        if self.of.get(pilot.set()).and_then(|set| set.get(&ordinal)) == Some(identity) {
             return;
         }
-        if let Some(before) = self.of.insert(ordinal, identity.clone()) {
+        if let Some(before) = self.of.entry(pilot.set().to_owned()).or_default().insert(ordinal, identity.clone()) {
             self.by.remove(&before);
         }
-        self.by.insert(identity.clone(), ordinal);
+        self.by.insert(identity.clone(), pilot.clone());
         self.revision += 1;
     }
 
@@ -45,9 +46,12 @@ const MOST_ORDINAL: u32 = 3_000;
 /// A ring as it is told where its lines do not fit.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct RingSet {
-    /// A bit for each ordinal from 0, four to a hexadecimal digit, the lowest ordinal in the highest bit: its database is
+    /// A bit for each ordinal of the first set from 0, four to a hexadecimal digit, the lowest ordinal in the highest bit: its database is
     /// seen normal and up.
     bits: String,
+    /// The same for the sets of further racks, by their names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    racks: BTreeMap<String, String>,
     /// Everything else, a line each.
     lines: Vec<String>,
     /// Of all lines in order, so that a reader who knows other identities notices.
@@ -56,13 +60,14 @@ pub struct RingSet {
 
 impl RingSet {
     fn of(ring: &[RingMember], known: &Identities) -> Self {
-        let mut digits: Vec<u8> = Vec::new();
+        let mut sets: BTreeMap<&str, Vec<u8>> = BTreeMap::new();
         let mut lines = Vec::new();
         for line in ring {
             let whole = line.status == RingStatus::Normal && line.up == Some(true);
-            let ordinal = known.by.get(&line.identity).and_then(|o| usize::try_from(*o).ok()).filter(|_| whole);
-            match ordinal {
-                Some(ordinal) => {
+            let pilot = known.by.get(&line.identity).filter(|_| whole);
+            match pilot.and_then(|pilot| Some((pilot.set(), usize::try_from(pilot.ordinal()?).ok()?))) {
+                Some((set, ordinal)) => {
+                    let digits = sets.entry(set).or_default();
                     let at = ordinal / 4;
                     if digits.len() <= at {
                         digits.resize(at + 1, 0);
@@ -74,8 +79,11 @@ impl RingSet {
                 None => lines.push(write_line(line)),
             }
         }
-        let bits = digits.iter().filter_map(|digit| char::from_digit(u32::from(*digit), 16)).collect();
-        Self { bits, lines, hash: hash(ring) }
+        let text =
+            |digits: Vec<u8>| digits.iter().filter_map(|digit| char::from_digit(u32::from(*digit), 16)).collect();
+        let bits = known.of.keys().next().and_then(|first| sets.remove(first.as_str())).map(text).unwrap_or_default();
+        let racks = sets.into_iter().map(|(set, digits)| (set.to_owned(), text(digits))).collect();
+        Self { bits, racks, lines, hash: hash(ring) }
     }
 
     /// What was told, if it was told so.
@@ -86,11 +94,14 @@ impl RingSet {
     /// The ring; nothing where this reader knows other identities than who told it, or too few.
     pub fn resolve(&self, known: &Identities) -> Option<Shared<[RingMember]>> {
         let mut ring: Vec<RingMember> = self.lines.iter().map(|line| read_line(line)).collect::<Option<_>>()?;
-        for (at, digit) in (0u32..).zip(self.bits.chars()) {
-            let digit = digit.to_digit(16)?;
-            for bit in (0..4).filter(|bit| digit & (8 >> bit) != 0) {
-                let identity = known.of.get(&(at * 4 + bit))?.clone();
-                ring.push(RingMember { identity, status: RingStatus::Normal, up: Some(true) });
+        let first = known.of.keys().next().map(|first| (first, &self.bits));
+        for (set, bits) in first.into_iter().chain(&self.racks) {
+            for (at, digit) in (0u32..).zip(bits.chars()) {
+                let digit = digit.to_digit(16)?;
+                for bit in (0..4).filter(|bit| digit & (8 >> bit) != 0) {
+                    let identity = known.of.get(set)?.get(&(at * 4 + bit))?.clone();
+                    ring.push(RingMember { identity, status: RingStatus::Normal, up: Some(true) });
+                }
             }
         }
         let ring = RingMember::in_order(ring);
@@ -176,6 +187,17 @@ mod tests {
         other.note(&PilotName::parse("c-5").expect("valid"), &DatabaseIdentity::new("another"));
         assert!(set.resolve(&other).is_none());
         assert!(set.resolve(&identities(500)).is_some(), "more are no harm");
+    }
+
+    #[test]
+    fn members_of_several_racks_are_told_apart_although_their_ordinals_are_the_same() {
+        let (report, mut known) = (sample(600), Identities::default());
+        for n in 0..600 {
+            let name = PilotName::parse(&format!("{}-{}", ["c", "c-a", "c-b"][n % 3], n / 3)).expect("valid");
+            known.note(&name, &DatabaseIdentity::new(format!("{n:036}")));
+        }
+        let read = RingSet::read(&told(&report, &known)).expect("told").resolve(&known);
+        assert_eq!(read.as_deref(), report.ring.as_deref());
     }
 
     #[test]

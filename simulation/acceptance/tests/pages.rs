@@ -120,6 +120,15 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n orders delete pod cassandra-2",
         ],
     ),
+    ("simulation/acceptance/tests/kubernetes_story/drift.rs", &["kubectl -n shop annotate service orders "]),
+    (
+        "simulation/acceptance/tests/kubernetes_story/racks.rs",
+        &[
+            "kubectl -n shop get statefulsets ",
+            r#"kubectl -n shop patch cassandracluster orders --type=json -p '[{"op":"add"#,
+            r#"kubectl -n shop patch cassandracluster orders --type=json -p '[{"op":"remove"#,
+        ],
+    ),
     (
         "simulation/acceptance/tests/kubernetes_story/rolls.rs",
         &[

@@ -6,10 +6,15 @@ use super::{KIB, Outcome, Target};
 use agent::kubernetes::call::{Answer, Call, EventContent, Failure, LeaseContent};
 use agent::kubernetes::translate::{self, CLUSTER, EPOCH, IDENTITY, Names};
 use bootstrap::cluster;
+use bootstrap::owned::racks::RACK_OF;
+use bootstrap::owned::rendered;
+use bootstrap::pod::DEFAULT_RACK;
 use policies::document::{DocumentStatus, Kept};
+use policies::drift::{Drift, Owned};
 use policies::fence::{OUT_OF_SERVICE, Question};
 use policies::pilots::PilotStatus;
 use policies::plan::ClaimMarks;
+use policies::racks::Rack;
 use policies::world::{GivenImage, ObjectRead, ResourceVersion, Size, Target as WriteTarget};
 use protocol::database::DatabasePhase;
 use protocol::epoch::Epoch;
@@ -106,6 +111,8 @@ fn calls() -> Vec<Call> {
         Call::GetOutside(Question::Volume("volume".to_owned())),
         Call::GetOutside(Question::Node("node".to_owned())),
         Call::GetRevision("c-0".to_owned()),
+        Call::ListSets,
+        Call::GetOwned(Owned::Service("c".to_owned())),
     ]
 }
 
@@ -113,7 +120,7 @@ fn calls() -> Vec<Call> {
 const OFFERED: &str = include_str!("../../../docs/examples/cassandra.yaml");
 
 /// The kinds of calls that are answered alike.
-pub(super) const KINDS: u8 = 14;
+pub(super) const KINDS: u8 = 16;
 
 /// Which kind a call is of.
 pub(super) fn kind(call: &Call) -> u8 {
@@ -130,6 +137,8 @@ pub(super) fn kind(call: &Call) -> u8 {
         | Call::ReplaceRecord(..)
         | Call::StampSet(_)
         | Call::Scale(..)
+        | Call::Make(..)
+        | Call::Correct(..)
         | Call::MarkClaim(..)
         | Call::StampPod(_)
         | Call::EvictPod(_)
@@ -142,6 +151,8 @@ pub(super) fn kind(call: &Call) -> u8 {
         Call::ListPilots => 11,
         Call::GetOutside(_) => 12,
         Call::GetRevision(_) => 13,
+        Call::ListSets => 14,
+        Call::GetOwned(_) => 15,
     }
 }
 
@@ -265,6 +276,14 @@ pub(super) fn good_after(call: &Call, written: &Written) -> Vec<u8> {
             "data": { "spec": { "template": pod(0, json!({})) } },
             "revision": 1,
         }),
+        Call::ListSets => {
+            let spec = json!({ "replicas": 4, "selector": { "matchLabels": { RACK_OF: "c" } }, "template": pod(0, json!({})) });
+            list(["c", "c-b"].map(|name| json!({ "metadata": meta(name, "set", stamp()), "spec": spec })).into())
+        }
+        Call::GetOwned(owned) => json!({
+            "metadata": meta(owned.name(), "owned", json!({})),
+            "spec": { "selector": { "app": "c" }, "ports": [{ "name": "cql", "port": 9042 }] },
+        }),
         Call::ListPods => list((0..=3).map(|n| pod(n, stamp())).collect()),
         Call::ListClaims => list((0..=3).map(|n| claim(n, stamp())).collect()),
         Call::GetOwnPod => pod(0, stamp()),
@@ -273,6 +292,8 @@ pub(super) fn good_after(call: &Call, written: &Written) -> Vec<u8> {
         | Call::ReplaceRecord(..)
         | Call::StampSet(_)
         | Call::Scale(..)
+        | Call::Make(..)
+        | Call::Correct(..)
         | Call::MarkClaim(..)
         | Call::StampPod(_)
         | Call::EvictPod(_)
@@ -337,7 +358,21 @@ fn answer(bytes: &[u8]) -> Outcome {
                 assert_eq!(again.record, facts.record);
             }
         }
+        Answer::Sets(sets, _) => {
+            let named = [DEFAULT_RACK, "b", "c"].map(|name| Rack { name: name.to_owned(), zone: "z".to_owned() });
+            if let Some((_, racks)) = sets.facts("c", &named, &["c-d"].into()) {
+                assert!(racks.drift.keys().all(|set| !sets.foreign.contains(set)), "nobody else's set is written");
+            }
+        }
+        Answer::Owned(Some(found)) => {
+            if let Some(Drift::Changed { fields, .. }) =
+                rendered::drift(&found.0, &Owned::Service("c".to_owned()), Some(found))
+            {
+                assert!(fields.iter().all(|field| field.starts_with("spec")), "{fields:?}");
+            }
+        }
         Answer::Lease(None)
+        | Answer::Owned(None)
         | Answer::Record(None)
         | Answer::Set(_)
         | Answer::Pods(..)

@@ -207,6 +207,10 @@ impl Story {
             Call::GetLease
             | Call::GetRecord
             | Call::GetSet
+            | Call::ListSets
+            | Call::GetOwned(_)
+            | Call::Make(..)
+            | Call::Correct(..)
             | Call::GetRevision(_)
             | Call::ListPods
             | Call::ListClaims

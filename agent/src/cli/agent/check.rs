@@ -195,7 +195,7 @@ impl AgentArgs {
         let pod = door.needed("--pod", &downward("metadata.name"), self.pod.as_ref());
         let pod = pod.and_then(|text| door.name("--pod", text));
         if let (Some(set), Some(pod)) = (&set, &pod) {
-            let of_set = pod.ordinal().is_some_and(|ordinal| pod.as_str() == format!("{set}-{ordinal}"));
+            let of_set = bootstrap::names::may_be_pod_of(set.as_str(), pod);
             if !of_set {
                 door.fault(format!(
                     "--pod is `{pod}` but must be a pod of --set: `{set}`, a dash and an ordinal; correct the one or the other"

@@ -1,18 +1,23 @@
 //! What a pilot asks of the Kubernetes API, and what it may hear.
 
+use bootstrap::owned::racks::Sets;
 use bootstrap::rights::Access;
 use policies::document::{DocumentStatus, Kept};
+use policies::drift::Owned;
 use policies::fence::{Finding, Question};
 use policies::pilots::{PilotObject, PilotStatus};
 use policies::plan::ClaimMarks;
 use policies::world::{
-    ClaimFacts, DocumentFacts, GivenImage, PodFacts, RecordFacts, ResourceVersion, SetFacts, Size, Target, Template,
+    ClaimFacts, DocumentFacts, GivenImage, ObjectRead, PodFacts, RecordFacts, ResourceVersion, SetFacts, Size, Target,
+    Template,
 };
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, PilotId, PilotName, Uid};
 use protocol::record::ClusterRecord;
 use protocol::time::Millis;
+use serde_json::Value;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// What a Lease says.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,8 +67,16 @@ pub enum Call {
     CreateRecord(Box<ClusterRecord>),
     /// Replaces the record as it was read.
     ReplaceRecord(Target, Box<ClusterRecord>),
-    /// Reads the set.
+    /// Reads the first set.
     GetSet,
+    /// Lists the sets of all racks.
+    ListSets,
+    /// Reads an owned object.
+    GetOwned(Owned),
+    /// Makes one where there is none.
+    Make(Owned, Value),
+    /// Corrects one as it was read, by this merge patch.
+    Correct(Owned, Target, Value),
     /// Reads the template of a revision of the set.
     GetRevision(String),
     /// Writes the epoch on the set.
@@ -141,7 +154,16 @@ impl Call {
             Self::GetRecord => Access::GetRecord,
             Self::CreateRecord(_) => Access::CreateRecord,
             Self::ReplaceRecord(..) => Access::UpdateRecord,
-            Self::GetSet => Access::GetSet,
+            Self::GetSet | Self::GetOwned(Owned::Rack(_)) => Access::GetSet,
+            Self::ListSets => Access::ListSets,
+            Self::GetOwned(Owned::Service(_)) => Access::GetService,
+            Self::GetOwned(Owned::Budget(_)) => Access::GetBudget,
+            Self::Make(Owned::Rack(_), _) => Access::CreateRack,
+            Self::Correct(Owned::Rack(_), ..) => Access::PatchRack,
+            Self::Make(Owned::Service(_), _) => Access::CreateService,
+            Self::Correct(Owned::Service(_), ..) => Access::PatchService,
+            Self::Make(Owned::Budget(_), _) => Access::CreateBudget,
+            Self::Correct(Owned::Budget(_), ..) => Access::PatchBudget,
             Self::GetRevision(_) => Access::GetRevision,
             Self::StampSet(_) | Self::Scale(..) => Access::PatchSet,
             Self::ListPods => Access::ListPods,
@@ -170,6 +192,8 @@ impl Call {
             Self::GetLease
             | Self::GetRecord
             | Self::GetSet
+            | Self::ListSets
+            | Self::GetOwned(_)
             | Self::GetRevision(_)
             | Self::ListPods
             | Self::ListClaims
@@ -184,6 +208,8 @@ impl Call {
             | Self::ReplaceRecord(..)
             | Self::StampSet(_)
             | Self::Scale(..)
+            | Self::Make(..)
+            | Self::Correct(..)
             | Self::MarkClaim(..)
             | Self::StampPod(_)
             | Self::EvictPod(_)
@@ -204,11 +230,15 @@ pub enum Answer {
     Record(Option<Box<RecordFacts>>),
     /// The set, likewise.
     Set(Option<SetFacts>),
+    /// The sets of all racks, and the version of the list.
+    Sets(Arc<Sets>, ResourceVersion),
+    /// An owned object, also as it is written; none where the API says that there is none.
+    Owned(Option<(ObjectRead, Value)>),
     /// The template of a revision, likewise.
     Revision(Option<Template>),
     /// The pods of the set, and the version of the list: what was deleted since is in none of a lower one.
     Pods(BTreeMap<PilotName, PodFacts>, ResourceVersion),
-    /// The claims of the set, by the pod they belong to.
+    /// The claims that can be those of its sets by their names, by the pod they belong to.
     Claims(BTreeMap<PilotName, ClaimFacts>, ResourceVersion),
     /// The own pod; its grace period if it is ending.
     OwnPod(Option<OwnPod>),

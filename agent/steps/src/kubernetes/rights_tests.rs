@@ -6,6 +6,7 @@ use super::call::{Call, EventContent, LeaseContent};
 use super::translate::{HttpCall, Names, encode};
 use bootstrap::rights::Access;
 use policies::document::{DocumentStatus, Kept};
+use policies::drift::Owned;
 use policies::fence::Question;
 use policies::pilots::PilotStatus;
 use policies::plan::ClaimMarks;
@@ -15,6 +16,7 @@ use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, Generation, PilotName, Uid};
 use protocol::record::ClusterRecord;
 use protocol::time::Millis;
+use serde_json::json;
 use std::collections::BTreeSet;
 
 pub(super) fn names() -> Names {
@@ -77,6 +79,15 @@ fn calls() -> Vec<Call> {
         Call::CreateRecord(Box::new(record())),
         Call::ReplaceRecord(target("orders-pilots"), Box::new(record())),
         Call::GetSet,
+        Call::ListSets,
+        Call::Make(Owned::Rack("orders-b".into()), json!({})),
+        Call::Correct(Owned::Rack("orders-b".into()), target("orders-b"), json!({})),
+        Call::GetOwned(Owned::Service("orders-members".into())),
+        Call::Make(Owned::Service("orders-members".into()), json!({})),
+        Call::Correct(Owned::Service("orders-members".into()), target("orders-members"), json!({})),
+        Call::GetOwned(Owned::Budget("orders".into())),
+        Call::Make(Owned::Budget("orders".into()), json!({})),
+        Call::Correct(Owned::Budget("orders".into()), target("orders"), json!({})),
         Call::GetRevision("orders-1".into()),
         Call::StampSet(target("orders")),
         Call::Scale(target("orders"), Size { now: 6, wanted: 3 }),
@@ -126,6 +137,8 @@ fn attributes(call: &HttpCall) -> (&'static str, String, String, Option<String>)
         ("GET", Some(_)) => "get",
         ("POST", _) => "create",
         ("PUT", _) => "update",
+        // Of what is not there, and beside `patch`.
+        ("PATCH", _) if call.content_type.contains("apply") => "create",
         ("PATCH", _) => "patch",
         other => panic!("{other:?}"),
     };
@@ -138,9 +151,8 @@ fn each_request_is_what_its_rule_allows() {
         let right = call.access().right();
         let (verb, group, resource, object) = attributes(&encode(&names(), &call, "2026-01-01T00:00:00Z").unwrap());
         assert_eq!((verb, group.as_str(), resource.as_str()), (right.verb, right.rule.group(), right.rule.resource()));
-        if let Some(only) = right.rule.object("orders") {
-            assert_eq!(object.as_deref(), Some(only.as_str()), "{call:?}");
-        }
+        let only = right.rule.objects("orders");
+        assert!(only.is_empty() || object.is_some_and(|object| only.contains(&object)), "{call:?}");
     }
 }
 

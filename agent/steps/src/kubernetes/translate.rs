@@ -3,24 +3,28 @@
 mod encode;
 mod items;
 mod pods;
+mod sets;
 
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseContent, LeaseFacts, OwnPod};
-use bootstrap::cluster::{self, CassandraCluster, DOCUMENT};
+use bootstrap::cluster::{self, CassandraCluster};
+use bootstrap::owned::racks::RACK_OF;
 pub use encode::encode;
 pub use items::Item;
 use items::List;
-use pods::{is_made_by, pod, sidecar, template};
+use pods::{is_made_by, pod, template};
 use policies::document::{DocumentStatus, Kept};
 use policies::fence::{Finding, OUT_OF_SERVICE, Question};
 use policies::pilots::{PilotObject, PilotStatus};
 use policies::replace::APPROVE;
-use policies::world::{ClaimFacts, DocumentFacts, ObjectRead, RecordFacts, ResourceVersion, SetFacts, Size};
+use policies::world::{ClaimFacts, DocumentFacts, ObjectRead, RecordFacts, ResourceVersion};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid};
 use protocol::record::ClusterRecord;
 use protocol::time::Millis;
 use serde::Deserialize;
 use serde_json::Value;
+pub use sets::noted;
+use sets::{set, sets};
 use std::collections::BTreeMap;
 
 /// The annotation that carries the epoch of the last coordinator that wrote an object.
@@ -45,7 +49,7 @@ pub const MANAGER: &str = "pilotmesh.io/coordinator";
 pub struct Names {
     /// The namespace.
     pub namespace: String,
-    /// The StatefulSet.
+    /// The first StatefulSet.
     pub set: String,
     /// The claim template whose volume holds the data.
     pub claim_template: String,
@@ -93,7 +97,9 @@ pub struct HttpCall {
 /// # Errors
 /// As [`decode`], and when an answer that says it is good is no JSON.
 pub fn read(names: &Names, call: &Call, status: u16, body: &[u8]) -> Result<Answer, Failure> {
-    if matches!(call, Call::ListPods | Call::ListClaims | Call::ListPilots) && (200..300).contains(&status) {
+    if matches!(call, Call::ListSets | Call::ListPods | Call::ListClaims | Call::ListPilots)
+        && (200..300).contains(&status)
+    {
         let list: List = serde_json::from_slice(body).map_err(|error| unreadable(format!("the answer: {error}")))?;
         return decode_items(names, call, &list.version(), list.items);
     }
@@ -128,6 +134,7 @@ pub fn decode(names: &Names, call: &Call, status: u16, body: &Value) -> Result<A
             Call::GetLease => return Ok(Answer::Lease(None)),
             Call::GetRecord => return Ok(Answer::Record(None)),
             Call::GetSet => return Ok(Answer::Set(None)),
+            Call::GetOwned(_) => return Ok(Answer::Owned(None)),
             Call::GetRevision(_) => return Ok(Answer::Revision(None)),
             Call::GetOwnPod => return Ok(Answer::OwnPod(None)),
             Call::GetOwnClaim => return Ok(Answer::OwnClaim(None)),
@@ -139,20 +146,33 @@ pub fn decode(names: &Names, call: &Call, status: u16, body: &Value) -> Result<A
             | Call::ReplaceRecord(..)
             | Call::StampSet(_)
             | Call::Scale(..)
+            | Call::Correct(..)
             | Call::MarkClaim(..)
             | Call::StampPod(_)
             | Call::EvictPod(_)
             | Call::GiveImage { .. }
             | Call::TellDocument(..)
             | Call::TellPilot { .. } => return Err(Failure::Conflict(message())),
-            Call::CreateLease(_) | Call::CreateRecord(_) | Call::ListPods | Call::ListClaims | Call::PostEvent(_) => {
+            Call::CreateLease(_)
+            | Call::CreateRecord(_)
+            | Call::Make(..)
+            | Call::ListSets
+            | Call::ListPods
+            | Call::ListClaims
+            | Call::PostEvent(_) => {
                 return Err(Failure::Refused { status, message: message() });
             }
         },
         // These name the version that was read: were it another one by now that would be a 409. So it is a policy that says no.
         422 if matches!(
             call,
-            Call::Scale(..) | Call::GiveImage { .. } | Call::StampPod(_) | Call::StampSet(_) | Call::MarkClaim(..)
+            Call::Scale(..)
+                | Call::GiveImage { .. }
+                | Call::StampPod(_)
+                | Call::StampSet(_)
+                | Call::MarkClaim(..)
+                | Call::Make(..)
+                | Call::Correct(..)
         ) =>
         {
             return Err(Failure::Refused { status, message: message() });
@@ -177,12 +197,13 @@ pub fn decode(names: &Names, call: &Call, status: u16, body: &Value) -> Result<A
         Call::GetLease | Call::CreateLease(_) | Call::ReplaceLease { .. } => Ok(Answer::Lease(Some(lease(body)?))),
         Call::GetRecord => Ok(Answer::Record(Some(Box::new(record(body)?)))),
         Call::GetSet => Ok(Answer::Set(Some(set(body)?))),
+        Call::GetOwned(_) => Ok(Answer::Owned(Some((object(body)?, body.clone())))),
         Call::GetRevision(_) => {
             let made = Some(&body["data"]["spec"]["template"]).filter(|template| template.is_object());
             let made = made.ok_or_else(|| unreadable("a revision without a template"))?;
             Ok(Answer::Revision(Some(template(made))))
         }
-        Call::ListPods | Call::ListClaims | Call::ListPilots => {
+        Call::ListSets | Call::ListPods | Call::ListClaims | Call::ListPilots => {
             let version = body["metadata"]["resourceVersion"].as_str().unwrap_or_default();
             let items = body["items"].as_array().ok_or_else(|| unreadable("a list without items"))?;
             decode_items(names, call, &ResourceVersion(version.to_owned()), items)
@@ -205,6 +226,8 @@ pub fn decode(names: &Names, call: &Call, status: u16, body: &Value) -> Result<A
         | Call::ReplaceRecord(..)
         | Call::StampSet(_)
         | Call::Scale(..)
+        | Call::Make(..)
+        | Call::Correct(..)
         | Call::MarkClaim(..)
         | Call::StampPod(_)
         | Call::EvictPod(_)
@@ -217,9 +240,8 @@ pub fn decode(names: &Names, call: &Call, status: u16, body: &Value) -> Result<A
 
 impl Names {
     fn pod_of(&self, name: &str) -> Option<PilotName> {
-        let ordinal = name.strip_prefix(self.set.as_str())?.strip_prefix('-')?;
-        let pod = PilotName::parse(name).ok()?;
-        (pod.ordinal().map(|o| o.to_string()).as_deref() == Some(ordinal)).then_some(pod)
+        let pod = name.starts_with(&self.set).then(|| PilotName::parse(name))?.ok()?;
+        bootstrap::names::may_be_pod_of(&self.set, &pod).then_some(pod)
     }
 
     fn pod_of_claim(&self, name: &str) -> Option<PilotName> {
@@ -238,17 +260,21 @@ pub fn decode_items(
     items: impl IntoIterator<Item = impl Item>,
 ) -> Result<Answer, Failure> {
     match call {
+        Call::ListSets => Ok(Answer::Sets(sets(names, items)?.into(), version.clone())),
         Call::ListPods => {
             // One that somebody made by hand under such a name is nobody's whom pilots may touch.
-            let owned = |body: &Value| is_made_by(body, &names.set).then(|| pod(body)).transpose();
+            let owned = |name: &PilotName, body: &Value| {
+                let of_cluster = name.set() == names.set || body["metadata"]["labels"][RACK_OF] == names.set;
+                (of_cluster && is_made_by(body, name.set())).then(|| pod(body)).transpose()
+            };
             list(items, |name| names.pod_of(name), owned).map(|pods| Answer::Pods(pods, version.clone()))
         }
         Call::ListClaims => {
-            let claims = list(items, |name| names.pod_of_claim(name), |body| claim(body).map(Some))?;
+            let claims = list(items, |name| names.pod_of_claim(name), |_, body| claim(body).map(Some))?;
             Ok(Answer::Claims(claims, version.clone()))
         }
         Call::ListPilots => {
-            let pilots = list(items, |name| names.pod_of(name), |body| pilot(body).map(Some))?;
+            let pilots = list(items, |name| names.pod_of(name), |_, body| pilot(body).map(Some))?;
             Ok(Answer::Pilots(Some(pilots)))
         }
         Call::GetLease
@@ -258,9 +284,12 @@ pub fn decode_items(
         | Call::CreateRecord(_)
         | Call::ReplaceRecord(..)
         | Call::GetSet
+        | Call::GetOwned(_)
         | Call::GetRevision(_)
         | Call::StampSet(_)
         | Call::Scale(..)
+        | Call::Make(..)
+        | Call::Correct(..)
         | Call::GetOwnPod
         | Call::GetOwnClaim
         | Call::GetDocument(_)
@@ -279,12 +308,12 @@ pub fn decode_items(
 fn list<T>(
     items: impl IntoIterator<Item = impl Item>,
     whose: impl Fn(&str) -> Option<PilotName>,
-    read: impl Fn(&Value) -> Result<Option<T>, Failure>,
+    read: impl Fn(&PilotName, &Value) -> Result<Option<T>, Failure>,
 ) -> Result<BTreeMap<PilotName, T>, Failure> {
     let mut facts = BTreeMap::new();
     for item in items {
         if let Some(pod) = whose(&item.name())
-            && let Some(read) = read(&*item.whole()?)?
+            && let Some(read) = read(&pod, &*item.whole()?)?
         {
             facts.insert(pod, read);
         }
@@ -385,45 +414,15 @@ fn count(body: &Value, at: &str) -> Result<Option<u32>, Failure> {
     }
 }
 
-/// What a coordinator noted beside the size of a set.
-///
-/// # Errors
-/// When somebody has written something else there.
-pub fn noted(body: &Value) -> Result<Option<Size>, Failure> {
-    let Some(text) = annotation(body, WANTED_SIZE) else { return Ok(None) };
-    let numbers = text.split_once(OF).and_then(|(wanted, now)| Some((wanted.parse().ok()?, now.parse().ok()?)));
-    match numbers {
-        Some((wanted, now)) => Ok(Some(Size { now, wanted })),
-        None => Err(unreadable(format!("annotation {WANTED_SIZE} is `{text}`, not `3{OF}6`: remove it"))),
-    }
-}
-
-fn set(body: &Value) -> Result<SetFacts, Failure> {
-    Ok(SetFacts {
-        object: object(body)?,
-        document: annotation(body, DOCUMENT).map(str::to_owned),
-        replicas: count(body, "/spec/replicas")?.unwrap_or(1),
-        noted: noted(body)?,
-        start: count(body, "/spec/ordinals/start")?.unwrap_or(0),
-        // Of a controller that has not looked at the latest change the revision is that of an earlier template.
-        revision: body["status"]["updateRevision"]
-            .as_str()
-            .filter(|_| body["status"]["observedGeneration"] == body["metadata"]["generation"])
-            .map(str::to_owned),
-        template: template(&body["spec"]["template"]),
-        pilot: sidecar(&body["spec"]["template"]).map(|pilot| pilot.image),
-        // What the API server writes where nothing is said.
-        rolls_itself: body["spec"]["updateStrategy"]["type"] == "RollingUpdate",
-        kept_back: count(body, "/spec/updateStrategy/rollingUpdate/partition")?.unwrap_or(0),
-    })
-}
-
 fn document(body: &Value) -> Result<DocumentFacts, Failure> {
     let spec = &body["spec"];
     Ok(DocumentFacts {
         object: object(body)?,
         generation: body["metadata"]["generation"].as_u64().unwrap_or(0),
         size: count(body, "/spec/members")?,
+        racks: Option::deserialize(&spec["racks"])
+            .map_err(|error| unreadable(format!("spec.racks: {error}")))?
+            .unwrap_or_default(),
         rest: cluster::digest(spec),
         kept: Kept::Object,
         faults: None,
@@ -444,6 +443,7 @@ fn document_map(names: &Names, body: &Value) -> Result<DocumentFacts, Failure> {
         // A ConfigMap has none.
         generation: 0,
         size: read.as_ref().ok().map(|cluster| cluster.spec.members),
+        racks: read.as_ref().ok().and_then(|cluster| cluster.spec.racks.clone()).unwrap_or_default(),
         rest: cluster::digest(&written["spec"]),
         faults: read.err().map(|faults| faults.to_string()),
         status: status.and_then(|text| serde_saphyr::from_str(text).ok()),

@@ -53,6 +53,8 @@ impl Pilot {
             Act::WriteRecord(target, record) => Call::ReplaceRecord(target, record),
             Act::StampSet(target) => Call::StampSet(target),
             Act::Scale(target, size) => Call::Scale(target, size),
+            Act::Make(owned, object) => Call::Make(owned, object),
+            Act::Correct(owned, target, patch) => Call::Correct(owned, target, patch),
             Act::MarkClaim(target, marks) => Call::MarkClaim(target, marks),
             Act::StampPod(target) => Call::StampPod(target),
             Act::Evict(target) => Call::EvictPod(target),
@@ -98,6 +100,7 @@ impl Pilot {
             Err(Failure::Ambiguous(_) | Failure::Conflict(_) | Failure::Unreadable(_)) => leading.may_have_told(call),
         }
         match (call, &result) {
+            (Call::Make(owned, _) | Call::Correct(owned, ..), _) => leading.corrections.tried(now, owned, &result),
             (_, Ok(_)) => leading.rest = LOOK_AT_MOST,
             // Nothing else waits for it.
             (Call::TellDocument(..) | Call::TellPilot { .. }, Err(Failure::Refused { .. })) => {}
@@ -146,17 +149,19 @@ pub(super) fn act_word(act: &Act) -> String {
         Act::StampPod(target) | Act::Evict(target) | Act::GiveImage { pod: target, .. } => target.name().to_owned(),
         Act::Scale(_, size) => format!("size {}", size.now),
         Act::MarkClaim(target, _) => target.name().to_owned(),
+        Act::Make(owned, _) | Act::Correct(owned, ..) => owned.to_string(),
         Act::Tell(..) => "document".to_owned(),
         Act::TellPilot { name, .. } => name.to_string(),
         Act::Order { to, kind, .. } => format!("{} of {to}", kind.name()),
     }
 }
 
-fn call_word(call: &Call) -> &'static str {
+fn call_word(call: &Call) -> &str {
     match call {
         Call::CreateRecord(_) | Call::ReplaceRecord(..) => "record",
         Call::StampSet(_) => "stamp",
         Call::Scale(..) => "size",
+        Call::Make(owned, _) | Call::Correct(owned, ..) => owned.name(),
         Call::MarkClaim(..) => "claim",
         Call::StampPod(_) | Call::EvictPod(_) | Call::GiveImage { .. } => "pod",
         Call::TellDocument(..) => "document",
@@ -165,6 +170,8 @@ fn call_word(call: &Call) -> &'static str {
         Call::CreateLease(_) | Call::ReplaceLease { .. } | Call::GetLease => "lease",
         Call::GetRecord
         | Call::GetSet
+        | Call::ListSets
+        | Call::GetOwned(_)
         | Call::GetRevision(_)
         | Call::ListPods
         | Call::ListClaims

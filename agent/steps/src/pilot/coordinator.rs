@@ -109,7 +109,7 @@ impl Pilot {
     }
 
     pub(super) fn decide(&mut self, now: Timestamp, seen: Seen) {
-        let Seen { set, pods, claims, record, document, objects } = seen;
+        let Seen { set, racks, pods, claims, record, document, objects } = seen;
         let own_report = Arc::new(self.report(now));
         let mut pilots: BTreeMap<PilotName, PilotFacts> = self
             .view
@@ -131,7 +131,10 @@ impl Pilot {
         if record.as_ref().is_some_and(|facts| facts.record.intent.is_some()) {
             leading.quiet_since = now;
         }
-        let is_there = |uid: &Uid| set.object.uid == *uid || pods.values().any(|pod| pod.object.uid == *uid);
+        let is_there = |uid: &Uid| {
+            racks.sets.values().chain([&set]).any(|set| set.object.uid == *uid)
+                || pods.values().any(|pod| pod.object.uid == *uid)
+        };
         leading.evictions_refused.retain(|uid, _| is_there(uid));
         leading.sizes_refused.retain(|uid, _| is_there(uid));
         leading.images_refused.retain(|(uid, _), _| is_there(uid));
@@ -158,6 +161,9 @@ impl Pilot {
         let mut world = World {
             epoch: leading.epoch,
             set,
+            drift: leading.corrections.drift.clone(),
+            corrections_paused: leading.corrections.paused(now, &racks),
+            racks,
             pods,
             claims,
             document,
@@ -202,7 +208,6 @@ impl Pilot {
         let roster = match &leading.record {
             Some(record) => replace::electorate(&world, record),
             None => world
-                .set
                 .declared()
                 .into_iter()
                 .filter_map(|name| {
@@ -242,6 +247,7 @@ impl Pilot {
                 Some(facts) => decide::decide(limits, &world, facts),
             }
         });
+        self.look_for_drift(now, &world);
         if let Some(facts) = &world.record {
             self.ask_outside(now, fence::questions(&world, &facts.record));
             let cluster = facts.record.cluster.clone();

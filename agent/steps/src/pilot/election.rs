@@ -202,6 +202,8 @@ impl Pilot {
                 | Answer::OwnClaim(_)
                 | Answer::Document(_)
                 | Answer::Outside(_)
+                | Answer::Owned(_)
+                | Answer::Sets(..)
                 | Answer::Revision(_)
                 | Answer::Pilots(_)
                 | Answer::Written,
@@ -517,6 +519,7 @@ impl Pilot {
                 | Purpose::Grace
                 | Purpose::Whole
                 | Purpose::Outside
+                | Purpose::Drift
                 | Purpose::Tell => {}
             }
         }

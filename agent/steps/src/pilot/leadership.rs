@@ -1,12 +1,15 @@
 //! What a coordinator has and knows for as long as it is one.
 
+use super::drift::Corrections;
 use super::pause::doubled;
 use super::promises::Promises;
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseFacts};
+use bootstrap::owned::racks::Sets;
 use policies::document::DocumentStatus;
 use policies::fence::{Finding, Question};
 use policies::pilots::{PilotObject, PilotStatus};
 use policies::plan::{Act, Plan, Reason};
+use policies::racks::RackFacts;
 use policies::world::{ClaimFacts, DocumentFacts, PodFacts, RecordFacts, SetFacts, Template};
 use protocol::epoch::Epoch;
 use protocol::id::{PilotName, Uid, Voter};
@@ -17,6 +20,7 @@ use protocol::report::OperationReport;
 use protocol::time::Timestamp;
 use protocol::view::View;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Between two looks at the world when nothing changes.
@@ -44,9 +48,14 @@ impl Refused {
         why.clone_into(&mut self.why);
     }
 
+    /// Whether it is not asked for again yet.
+    pub(super) fn holds(&self, now: Timestamp) -> bool {
+        self.until.is_some_and(|until| now < until)
+    }
+
     /// Those that are not asked for again yet, and why.
     pub(super) fn lately<K: Clone + Ord>(now: Timestamp, refused: &BTreeMap<K, Self>) -> BTreeMap<K, String> {
-        let lately = refused.iter().filter(|(_, refused)| refused.until.is_some_and(|until| now < until));
+        let lately = refused.iter().filter(|(_, refused)| refused.holds(now));
         lately.map(|(what, refused)| (what.clone(), refused.why.clone())).collect()
     }
 }
@@ -105,6 +114,8 @@ pub(crate) struct Leadership {
     pub(super) evictions_refused: BTreeMap<Uid, Refused>,
     /// Likewise sizes, by the uid of the set.
     pub(super) sizes_refused: BTreeMap<Uid, Refused>,
+    /// What it knows of owned objects.
+    pub(super) corrections: Corrections,
     /// The record as it has read or written it last.
     pub(super) record: Option<ClusterRecord>,
     /// Likewise images for pilots, by the uid of the pod.
@@ -141,6 +152,8 @@ pub(super) struct Look {
     /// The Lease shows the last renewal: the server that answers keeps up.
     pub(super) keeps_up: bool,
     pub(super) set: Option<SetFacts>,
+    /// Those of all racks, or why they may not be read. Asked for only where the rest shows that there are racks.
+    pub(super) sets: Option<Result<Arc<Sets>, String>>,
     pub(super) pods: Option<BTreeMap<PilotName, PodFacts>>,
     pub(super) claims: Option<BTreeMap<PilotName, ClaimFacts>>,
     pub(super) record: Option<Option<RecordFacts>>,
@@ -151,6 +164,7 @@ pub(super) struct Look {
 /// All that a look has found.
 pub(super) struct Seen {
     pub(super) set: SetFacts,
+    pub(super) racks: RackFacts,
     pub(super) pods: BTreeMap<PilotName, PodFacts>,
     pub(super) claims: BTreeMap<PilotName, ClaimFacts>,
     pub(super) record: Option<RecordFacts>,
@@ -234,6 +248,7 @@ impl Leadership {
             sizes_refused: BTreeMap::new(),
             images_refused: BTreeMap::new(),
             record: None,
+            corrections: Corrections::default(),
             revisions: BTreeMap::new(),
             outside: BTreeMap::new(),
             volumes_refused: None,

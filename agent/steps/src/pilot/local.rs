@@ -196,6 +196,8 @@ impl Pilot {
                 | Answer::Claims(..)
                 | Answer::Document(_)
                 | Answer::Outside(_)
+                | Answer::Owned(_)
+                | Answer::Sets(..)
                 | Answer::Revision(_)
                 | Answer::Pilots(_)
                 | Answer::Written,
@@ -573,15 +575,19 @@ impl Pilot {
         }
     }
 
-    pub(crate) fn set_known(&mut self, result: &Result<Answer, Failure>) {
-        if let Ok(Answer::Set(set)) = result {
-            let beyond = |set: &SetFacts| self.own().ordinal().is_none_or(|ordinal| set.is_beyond(ordinal));
-            self.local.set_says = Some(match set {
-                None => SetSays::Gone,
-                Some(set) if beyond(set) => SetSays::Beyond,
-                Some(_) => SetSays::Return,
-            });
-        }
+    pub(crate) fn set_known(&mut self, now: Timestamp, result: &Result<Answer, Failure>) {
+        let says = |set: &SetFacts| match self.own().ordinal() {
+            Some(ordinal) if !set.is_beyond(ordinal) => SetSays::Return,
+            Some(_) | None => SetSays::Beyond,
+        };
+        self.local.set_says = Some(match result {
+            Ok(Answer::Set(None)) => SetSays::Gone,
+            Ok(Answer::Set(Some(first))) if first.object.name == self.own().set() => says(first),
+            Ok(Answer::Set(Some(_))) => return self.call(now, Purpose::Whole, Call::ListSets),
+            // That of a further rack is made again as long as the first is there.
+            Ok(Answer::Sets(sets, _)) => sets.own.get(self.own().set()).map_or(SetSays::Return, |(set, _)| says(set)),
+            Ok(_) | Err(_) => return,
+        });
     }
 
     pub(crate) fn grace_known(&mut self, now: Timestamp, sent: Timestamp, result: Result<Answer, Failure>) {

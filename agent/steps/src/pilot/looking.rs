@@ -6,8 +6,10 @@ use crate::kubernetes::call::{Answer, Call, Failure, LeaseFacts};
 use policies::document::Kept;
 use policies::fence::{Finding, Question};
 use policies::plan::{Reason, Rule, Verdict};
+use policies::racks::RackFacts;
+use policies::world::PodFacts;
 use protocol::epoch::Epoch;
-use protocol::id::PilotId;
+use protocol::id::{PilotId, PilotName};
 use protocol::time::Timestamp;
 use std::time::Duration;
 
@@ -88,23 +90,10 @@ impl Pilot {
                     fact: format!("the cluster's document cannot be followed: {failure}"),
                 });
             }
-            Ok(Answer::Set(None)) => {
-                leading.step = Step::Idle;
-                leading.hurry = false;
-                let epoch = leading.epoch;
-                self.tell(
-                    now,
-                    epoch,
-                    vec![Reason {
-                        verdict: Verdict::Wait,
-                        subject: "set".to_owned(),
-                        rule: Rule::UnknownHolds,
-                        fact: "the StatefulSet does not exist: nothing is decided".to_owned(),
-                    }],
-                );
-                return;
-            }
-            Ok(Answer::OwnPod(_) | Answer::OwnClaim(_) | Answer::Outside(_) | Answer::Written) => {
+            Ok(Answer::Sets(sets, _)) => look.sets = Some(Ok(sets)),
+            Err(Failure::Refused { message, .. }) if *call == Call::ListSets => look.sets = Some(Err(message)),
+            Ok(Answer::Set(None)) => return self.without_set(now),
+            Ok(Answer::OwnPod(_) | Answer::OwnClaim(_) | Answer::Outside(_) | Answer::Owned(_) | Answer::Written) => {
                 return;
             }
             Err(failure) => {
@@ -135,6 +124,7 @@ impl Pilot {
         let Look {
             keeps_up: true,
             set: Some(set),
+            sets,
             pods: Some(pods),
             claims: Some(claims),
             record: Some(record),
@@ -144,21 +134,43 @@ impl Pilot {
         else {
             return;
         };
+        let seen = Seen { set, racks: RackFacts::default(), pods, claims, record, document, objects };
+        let seen = match sets {
+            None if seen.shows_racks() => return self.call(now, Purpose::Observe(number), Call::ListSets),
+            None => seen,
+            Some(Err(said)) => seen.without_sets(&said),
+            Some(Ok(sets)) => match seen.with_sets(&sets) {
+                Some(seen) => seen,
+                None => return self.without_set(now),
+            },
+        };
         if let Some(leading) = &mut self.leadership {
-            let is_older = |made: &&String| set.revision.as_ref().is_some_and(|present| present != *made);
-            let unread = |made: &&String| is_older(made) && !leading.revisions.contains_key(*made);
+            let unread = |(name, pod): (&PilotName, &PodFacts)| {
+                let present = seen.racks.sets.get(name.set()).unwrap_or(&seen.set).revision.as_ref()?;
+                pod.revision.as_ref().filter(|made| *made != present && !leading.revisions.contains_key(*made)).cloned()
+            };
             // One after the other: there are seldom two.
-            if let Some(name) = pods.values().filter_map(|pod| pod.revision.as_ref()).find(unread).cloned() {
+            if let Some(name) = seen.pods.iter().find_map(unread) {
                 self.call(now, Purpose::Observe(number), Call::GetRevision(name));
                 return;
             }
             leading.blind_since = None;
         }
-        self.decide(now, Seen { set, pods, claims, record, document, objects });
+        self.decide(now, seen.without_claims_of_neighbours());
     }
-}
 
-impl Pilot {
+    fn without_set(&mut self, now: Timestamp) {
+        let Some(leading) = &mut self.leadership else { return };
+        leading.step = Step::Idle;
+        leading.hurry = false;
+        let (epoch, fact) = (leading.epoch, "the StatefulSet does not exist: nothing is decided".to_owned());
+        self.tell(
+            now,
+            epoch,
+            vec![Reason { verdict: Verdict::Wait, subject: "set".to_owned(), rule: Rule::UnknownHolds, fact }],
+        );
+    }
+
     /// Asks for what belongs to no namespace and is not known yet: some of it with each look.
     pub(super) fn ask_outside(&mut self, now: Timestamp, questions: impl Iterator<Item = Question>) {
         let Some(leading) =

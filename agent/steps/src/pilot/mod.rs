@@ -8,6 +8,7 @@ mod acting;
 mod adoption;
 mod coordinator;
 pub mod decisions;
+mod drift;
 pub mod durable;
 mod election;
 mod leadership;
@@ -22,6 +23,7 @@ mod newest;
 mod orders;
 mod pause;
 mod promises;
+mod racks;
 mod repairing;
 mod reporting;
 mod returning;
@@ -141,6 +143,8 @@ enum Purpose {
     Whole,
     /// Reading what belongs to no namespace.
     Outside,
+    /// Reading a Service or the budget.
+    Drift,
     /// An event for people.
     Tell,
 }
@@ -441,7 +445,8 @@ impl Pilot {
             Purpose::LastAct => {}
             Purpose::LastRenew => self.last_renewed(result),
             Purpose::Grace => self.grace_known(now, pending.sent, result),
-            Purpose::Whole => self.set_known(&result),
+            Purpose::Whole => self.set_known(now, &result),
+            Purpose::Drift => self.owned_read(now, &pending.call, result),
             Purpose::Outside => self.outside_told(now, &pending.call, result),
             Purpose::Release | Purpose::Tell => {}
         }

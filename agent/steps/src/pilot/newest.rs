@@ -11,6 +11,7 @@ pub(crate) struct Newest {
     lease: Option<u64>,
     record: Option<u64>,
     set: Option<u64>,
+    sets: Option<u64>,
     pods: Option<u64>,
     claims: Option<u64>,
     own_claim: Option<u64>,
@@ -32,6 +33,11 @@ impl Newest {
             }
             Answer::Record(Some(facts)) => rise(&mut self.record, &facts.object.name, &facts.object.version)?,
             Answer::Set(Some(set)) => rise(&mut self.set, &set.object.name, &set.object.version)?,
+            Answer::Sets(_, version) => {
+                // The first set is taken from it, too.
+                self.sets = self.sets.max(self.set);
+                rise(&mut self.sets, "the list of sets", version)?;
+            }
             Answer::Pods(_, version) => rise(&mut self.pods, "the list of pods", version)?,
             Answer::Claims(_, version) => rise(&mut self.claims, "the list of claims", version)?,
             Answer::OwnClaim(Some(claim)) => rise(&mut self.own_claim, &claim.object.name, &claim.object.version)?,
@@ -42,6 +48,7 @@ impl Newest {
             | Answer::OwnClaim(None)
             | Answer::Document(_)
             | Answer::Outside(_)
+            | Answer::Owned(_)
             | Answer::Revision(_)
             | Answer::Pilots(_)
             | Answer::Written => {}

@@ -374,6 +374,9 @@ impl Story {
                 self.pods.retain(|_, pod| pod.object.uid != *target.uid());
                 Some(Answer::Written)
             }
+            Call::ListSets | Call::GetOwned(_) | Call::Make(..) | Call::Correct(..) => {
+                panic!("{call:?} of a cluster without racks or a document")
+            }
             Call::GetDocument(_) => Some(Answer::Document(None)),
             Call::ListPilots => Some(Answer::Pilots(self.objects.then(BTreeMap::new))),
             Call::MarkClaim(target, marks) => {

@@ -23,7 +23,7 @@ spec:
   {{- with include "pilotmesh.pullSecrets" . }}
   {{- . | trim | nindent 2 }}
   {{- end }}
-  {{- with include "pilotmesh.where" . }}
+  {{- with include "pilotmesh.where" .Values.pod }}
   {{- . | trim | nindent 2 }}
   {{- end }}
   containers:

@@ -42,7 +42,7 @@ impl Story {
     }
 
     /// The zone of each node; none where not all nodes have one.
-    fn zones(&self) -> Result<BTreeMap<String, String>, String> {
+    pub(crate) fn zones(&self) -> Result<BTreeMap<String, String>, String> {
         let nodes: Value =
             serde_json::from_str(&kubectl(&["get", "nodes", "-o", "json"], None)?).map_err(|e| e.to_string())?;
         let zone = |node: &Value| {
@@ -50,6 +50,13 @@ impl Story {
             Some((node["metadata"]["name"].as_str()?.to_owned(), zone.to_owned()))
         };
         Ok(nodes["items"].as_array().into_iter().flatten().map(zone).collect::<Option<_>>().unwrap_or_default())
+    }
+
+    /// The rack of a member, as its database has it.
+    pub(crate) fn rack_of(&self, pod: &str) -> Result<String, String> {
+        let info = self.cluster.exec(pod, "database", &["nodetool", "info"])?;
+        let rack = info.lines().find_map(|line| line.strip_prefix("Rack")?.split_once(':'));
+        rack.map(|(_, rack)| rack.trim().to_owned()).ok_or(format!("nodetool info tells no rack: {info}"))
     }
 
     /// Each member is in the rack of its node's zone, as its database has it.
@@ -64,10 +71,8 @@ impl Story {
         for pod in pods["items"].as_array().into_iter().flatten() {
             let of = |pointer: &str| pod.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
             let (name, zone) = (of("/metadata/name"), zones.get(of("/spec/nodeName")).cloned().unwrap_or_default());
-            let info = self.cluster.exec(name, "database", &["nodetool", "info"])?;
-            let rack =
-                info.lines().find_map(|line| line.strip_prefix("Rack")?.split_once(':')).map(|(_, rack)| rack.trim());
-            must(rack == Some(&zone), format!("{name} runs in zone {zone}, and its database in rack {rack:?}"))?;
+            let rack = self.rack_of(name)?;
+            must(rack == zone, format!("{name} runs in zone {zone}, and its database in rack {rack:?}"))?;
             shown.push(format!("{name} in {zone}"));
         }
         self.evidence.fact("nodetool info tells each zone as a rack", shown.join(", "), shown.len() == 3);

@@ -23,7 +23,7 @@ const SUPERUSER: &str = "cassandra-superuser";
 /// The Secret with the certificates.
 const TLS: &str = "cassandra-tls";
 /// The file of values that the page names.
-const VALUES: &str = "docs/examples/orders-values.yaml";
+pub(crate) const VALUES: &str = "docs/examples/orders-values.yaml";
 
 fn program() -> String {
     std::env::var("PILOT_E2E_HELM").unwrap_or_else(|_| "helm".to_owned())

@@ -13,10 +13,10 @@
 //! | `PILOT_E2E_HELM` | a Helm; default `helm` |
 //! | `PILOT_E2E_KEEP` | the namespaces are left behind |
 //!
-//! There are nine lines of stories, each in a namespace of its own: `manifest`, with the manifest of the documentation, `adopt`, with a
+//! There are ten lines of stories, each in a namespace of its own: `manifest`, with the manifest of the documentation, `adopt`, with a
 //! Cassandra that ran without pilots, `document`, with one whose document is an object of the API (its kind is installed in the cluster
 //! and stays), `outage`, without an API for a while, `lag`, with an API server that lags, `helm`, with the chart, `pairs`, where two
-//! things happen at once, `cost`, which measures what pilots use, and `power`, with nodes that lose theirs. The stories of a line build
+//! things happen at once, `racks`, with a StatefulSet for each, `cost`, which measures what pilots use, and `power`, with nodes that lose theirs. The stories of a line build
 //! on each other, so this program runs them itself, in order, and prints what the test runner prints. A word after `--` runs only the
 //! lines whose name has it. What cannot be shown here says `NOT SHOWN`.
 
@@ -26,6 +26,7 @@ mod adopt;
 mod cluster;
 mod cost;
 mod document;
+mod drift;
 mod helm;
 mod losses;
 mod manifest;
@@ -33,6 +34,7 @@ mod outage;
 mod pages;
 mod pairs;
 mod power;
+mod racks;
 mod rolls;
 mod story;
 mod typed;
@@ -65,6 +67,7 @@ const LINES: &[Line] = &[
     Line { name: "lag", parts: LAG, needs: outage::needs },
     Line { name: "helm", parts: HELM, needs: helm::needs },
     Line { name: "pairs", parts: PAIRS, needs: || Ok(()) },
+    Line { name: "racks", parts: RACKS, needs: racks::needs },
     Line { name: "cost", parts: COST, needs: || Ok(()) },
     // Last: where it fails a node may stay without power.
     Line { name: "power", parts: POWER, needs: power::needs },
@@ -93,6 +96,21 @@ const DOCUMENT: &[Part] = &[
     ("a_neighbour_in_the_namespace_and_a_namesake_in_another_are_strangers", |s| Box::pin(s.neighbours())),
     ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
     ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+];
+
+const RACKS: &[Part] = &[
+    ("three_members_form_in_two_racks_each_with_its_set_in_its_zone", |s| Box::pin(s.form_in_racks())),
+    ("rows_are_written_from_here_on", |s| Box::pin(s.write())),
+    ("what_racks_cannot_be_is_refused_at_admission_or_in_the_status", |s| Box::pin(s.racks_refused())),
+    ("a_rack_is_added_by_the_document_alone_and_its_member_joins_before_another_leaves", |s| Box::pin(s.add_rack())),
+    ("drift_of_services_budget_and_a_racks_set_is_corrected_and_foreign_fields_stay", |s| Box::pin(s.drift())),
+    ("a_racks_set_that_is_deleted_is_made_again_and_its_member_returns", |s| Box::pin(s.delete_rack())),
+    ("a_restart_of_the_first_set_goes_through_all_racks_one_member_at_a_time", |s| Box::pin(s.roll())),
+    ("a_rack_is_given_up_by_the_document", |s| Box::pin(s.give_up_rack())),
+    ("a_fourth_member_joins_the_smaller_rack", |s| Box::pin(s.grow_racks())),
+    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    ("what_pilots_made_goes_with_the_release_and_all_racks_return_with_the_next", |s| Box::pin(s.racks_again())),
 ];
 
 const OUTAGE: &[Part] = &[

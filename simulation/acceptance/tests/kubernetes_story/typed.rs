@@ -11,13 +11,14 @@ use tempfile::TempDir;
 /// The pilot's image, as the pages name it.
 pub(crate) const IMAGE: &str = "registry.example/pilot:0.1.0";
 
-const PAGES: [&str; 10] = [
+const PAGES: [&str; 11] = [
     include_str!("../../../../README.md"),
     include_str!("../../../../docs/document.md"),
     include_str!("../../../../docs/formation.md"),
     include_str!("../../../../docs/install.md"),
     include_str!("../../../../docs/kubernetes.md"),
     include_str!("../../../../docs/operations.md"),
+    include_str!("../../../../docs/racks.md"),
     include_str!("../../../../docs/replacement.md"),
     include_str!("../../../../docs/rollout.md"),
     include_str!("../../../../docs/security.md"),

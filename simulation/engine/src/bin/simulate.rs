@@ -66,6 +66,9 @@ struct Arguments {
     /// In all of the seeds some of the faults that are rarer than the others, instead of in three of ten.
     #[arg(long, conflicts_with_all = ["planted", "plans", "bench", "etcd", "adopted", "losing", "elasticsearch", "away"])]
     rarer: bool,
+    /// In all of the seeds a StatefulSet for each rack, instead of in one of ten.
+    #[arg(long, conflicts_with_all = ["planted", "plans", "bench", "minutes", "etcd", "adopted", "losing", "elasticsearch", "away", "rarer"])]
+    racks: bool,
     /// Run so many at a time; by default as many as this machine has cores.
     #[arg(long)]
     threads: Option<usize>,
@@ -107,6 +110,7 @@ impl Arguments {
             Some(options) => options,
             None if self.etcd => Options::etcd(seed),
             None if self.adopted => Options::adopted(seed),
+            None if self.racks => Options::racked(seed),
             None if self.away => Options::away(seed),
             None if self.losing => Options::losing(seed),
             None if self.elasticsearch => Options::elasticsearch(seed),

@@ -75,7 +75,14 @@ impl World {
             Action::Declare(size) => {
                 self.cluster.ask_for_size(self.now, *size);
             }
-            Action::DeletePod(ordinal) => self.cluster.delete_pod(self.now, &format!("{}-{ordinal}", cluster::SET)),
+            Action::DeletePod(ordinal) => {
+                if let Some(pod) = cluster::pod_name(*ordinal) {
+                    self.cluster.delete_pod(self.now, pod.as_str());
+                }
+            }
+            Action::Racks(further) => self.cluster.name_racks(self.now, further),
+            Action::ToRack(rack, done) => self.cluster.meddle_with_rack(self.now, *rack, *done),
+            Action::Drift { deleted } => self.cluster.meddle_with_service(self.now, *deleted),
             Action::DeleteByForce(ordinal, frozen, runs) => self.delete_by_force(*ordinal, *frozen, *runs),
             Action::ForeignPod(ordinal) => self.cluster.make_foreign_pod(self.now, *ordinal),
             Action::Template(version) => self.cluster.change_template(self.now, *version),

@@ -6,6 +6,7 @@ use super::oracle::Rule;
 use super::plan::Step;
 use super::planted::Planted;
 use super::pods::Pod;
+use super::racks::OnMachine;
 use super::{Happening, Request, World, consensus, gossip, older, planted, repairs, versions, written};
 use protocol::database::{DatabasePhase, DatabaseState, RingMember, Versions};
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, PilotId, PilotName, Uid};
@@ -80,7 +81,7 @@ impl World {
         let generation = Generation((before + 1).max(self.now + 1));
         durable.generation = Some(generation);
         volume.remember(durable.clone());
-        let ordinal = name.ordinal().unwrap_or(0);
+        let ordinal = name.machine().unwrap_or(0);
         let address = std::net::IpAddr::from([
             10,
             0,
@@ -163,7 +164,7 @@ impl World {
         {
             return;
         }
-        let ordinal = agent.place.ordinal();
+        let ordinal = agent.place.machine();
         let Some(event) = self.as_read(ordinal, event) else { return };
         let now = self.now;
         let Some(agent) = self.agents.get_mut(&life) else { return };
@@ -214,7 +215,7 @@ impl World {
                 self.at(at, Happening::Disk(life, number, durable));
             }
             Effect::Publish(report) => {
-                let older = agent.place.ordinal().is_some_and(|ordinal| self.older.contains(&ordinal));
+                let older = agent.place.machine().is_some_and(|ordinal| self.older.contains(&ordinal));
                 agent.gossip.publish(if older { older::as_said(*report) } else { *report });
             }
             Effect::Streams(wanted) => {

@@ -3,6 +3,7 @@
 use super::cluster::{NAMESPACE, SET, TEMPLATE, pod_name};
 use super::oracle::Commit;
 use super::planted::Planted;
+use super::racks::OnMachine;
 use super::written::Done;
 use super::{Happening, Request, World, plan, planted};
 use crate::kubernetes::{Body, Response};
@@ -103,12 +104,12 @@ impl World {
     /// Of the pod that it runs in.
     fn ordinal_of_sender(&self, request: &Request) -> u32 {
         let place = self.agents.get(&request.life).map_or(&request.from.name, |agent| agent.place());
-        place.ordinal().unwrap_or(0)
+        place.machine().unwrap_or(0)
     }
 
     /// S-BOOT: a cluster is founded only where every declared member has been looked at and is empty.
     fn judge_founding(&mut self, by: &PilotId) {
-        let declared = (0..self.cluster.replicas().unwrap_or(0)).filter_map(pod_name);
+        let declared = self.cluster.sizes().unwrap_or_default().machines().filter_map(pod_name);
         let is_empty = |name: &PilotName| {
             let volume = self.cluster.claim(name).and_then(|claim| self.volumes.get(&claim));
             volume.is_some_and(|v| (v.durable.is_some() || v.forgot) && v.data.is_none())
@@ -152,7 +153,8 @@ impl World {
             // Nor can anything be lost with a pilot that does not run.
             self.pods.iter().all(|(name, own)| name.as_str() != pod.name() || own.agent.is_none())
         } else {
-            false
+            // What is meant of owned objects is the same whoever coordinates.
+            matches!(*call, Call::Correct(..))
         };
         let held_by = self.cluster.lease().map(|l| l.holder);
         let revision = self.cluster.revision();
@@ -269,6 +271,10 @@ pub(crate) fn word(call: &Call) -> String {
             None => format!("writes the record, {} members", record.members.len()),
         },
         Call::GetSet => "reads the set".to_owned(),
+        Call::ListSets => "lists sets".to_owned(),
+        Call::GetOwned(owned) => format!("reads {owned}"),
+        Call::Make(owned, _) => format!("makes {owned}"),
+        Call::Correct(owned, ..) => format!("corrects {owned}"),
         Call::GetRevision(name) => format!("reads the revision {name}"),
         Call::StampPod(target) => format!("stamps the pod {} with {}", target.name(), target.epoch()),
         Call::EvictPod(target) => format!("evicts {}", target.name()),
@@ -276,7 +282,7 @@ pub(crate) fn word(call: &Call) -> String {
         Call::StampSet(target) => format!("stamps the set with {}", target.epoch()),
         Call::Scale(target, Size { now, wanted }) => {
             let until = if now == wanted { String::new() } else { format!(" until there are {wanted} members") };
-            format!("sets the size to {now}{until} at epoch {}", target.epoch())
+            format!("sets the size to {now}{until} at epoch {} ({})", target.epoch(), target.name())
         }
         Call::ListPods => "lists pods".to_owned(),
         Call::ListClaims => "lists claims".to_owned(),

@@ -2,6 +2,7 @@
 
 use super::agents::Life;
 use super::cluster::Cluster;
+use super::racks::OnMachine;
 use super::{World, database};
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ impl World {
     /// The ordinal of the pod whose agent coordinates at the highest epoch.
     pub fn coordinator_ordinal(&self) -> Option<u32> {
         let (life, _) = self.coordinators().pop()?;
-        self.agents.get(&life)?.place().ordinal()
+        self.agents.get(&life)?.place().machine()
     }
 
     /// How many databases have been started so far by this pod's launcher, kept on its volume.

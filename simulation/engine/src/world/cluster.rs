@@ -1,6 +1,9 @@
 //! The model Kubernetes as the world meets it: requests of pilots, its own controllers, and what a kubelet reads.
 
+mod racks;
+
 use super::clock::WALL;
+pub(crate) use super::racks::pod_name;
 use crate::kubernetes::{DeleteOptions, KindId, Method, ModelApi, ModelTime, Request, Resource, Response, controllers};
 use bootstrap::cluster;
 use bootstrap::names;
@@ -18,11 +21,6 @@ pub const NAMESPACE: &str = "default";
 pub const SET: &str = "db";
 /// The claim template that holds the data.
 pub const TEMPLATE: &str = "data";
-
-/// The pod of this ordinal.
-pub(crate) fn pod_name(ordinal: u32) -> Option<PilotName> {
-    PilotName::parse(&format!("{SET}-{ordinal}")).ok()
-}
 
 /// The claim of a pod, as its StatefulSet names it.
 pub(crate) fn claim_name(pod: &PilotName) -> String {
@@ -392,7 +390,11 @@ impl Cluster {
 
     /// A user sets the size, as `kubectl scale` does.
     pub fn scale(&mut self, now: u64, replicas: u32) {
-        let path = format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/{SET}/scale");
+        self.scale_set(now, SET, replicas);
+    }
+
+    fn scale_set(&mut self, now: u64, set: &str, replicas: u32) {
+        let path = format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/{set}/scale");
         let body = json!({"spec": {"replicas": replicas}});
         let request = Request::patch("user", &path, crate::kubernetes::PatchKind::Merge, body);
         self.api.handle(time(now), request);
@@ -546,7 +548,7 @@ impl Cluster {
     /// Whether this pod was made from the template that the set has now.
     pub(crate) fn is_of_present_template(&self, name: &PilotName) -> bool {
         let revision = |set: &Arc<Value>| set["status"]["updateRevision"].clone();
-        let wanted = self.object(KindId::STATEFUL_SETS, SET).as_ref().map(revision);
+        let wanted = self.object(KindId::STATEFUL_SETS, name.set()).as_ref().map(revision);
         let pod = self.object(KindId::PODS, name.as_str());
         pod.is_some_and(|pod| Some(&pod["metadata"]["labels"]["controller-revision-hash"]) == wanted.as_ref())
     }

@@ -34,12 +34,14 @@ impl Door {
         match call {
             Call::CreateLease(_) | Call::ReplaceLease { .. } => Some(Self::Lease),
             Call::CreateRecord(_) | Call::ReplaceRecord(..) => Some(Self::Record),
-            Call::StampSet(_) | Call::Scale(..) => Some(Self::Set),
+            Call::StampSet(_) | Call::Scale(..) | Call::Make(..) | Call::Correct(..) => Some(Self::Set),
             Call::MarkClaim(..) => Some(Self::Claims),
             Call::StampPod(_) | Call::EvictPod(_) | Call::GiveImage { .. } => Some(Self::Pods),
             Call::GetLease
             | Call::GetRecord
             | Call::GetSet
+            | Call::ListSets
+            | Call::GetOwned(_)
             | Call::GetRevision(_)
             | Call::ListPods
             | Call::ListClaims
@@ -59,7 +61,7 @@ impl Door {
         match call {
             Call::GetLease => Some(Self::Lease),
             Call::GetRecord => Some(Self::Record),
-            Call::GetSet => Some(Self::Set),
+            Call::GetSet | Call::ListSets | Call::GetOwned(_) => Some(Self::Set),
             Call::ListClaims | Call::GetOwnClaim => Some(Self::Claims),
             Call::ListPods | Call::GetOwnPod => Some(Self::Pods),
             Call::GetRevision(_)
@@ -72,6 +74,8 @@ impl Door {
             | Call::ReplaceRecord(..)
             | Call::StampSet(_)
             | Call::Scale(..)
+            | Call::Make(..)
+            | Call::Correct(..)
             | Call::MarkClaim(..)
             | Call::StampPod(_)
             | Call::EvictPod(_)

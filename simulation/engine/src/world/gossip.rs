@@ -98,7 +98,7 @@ pub(crate) struct Gossip {
 }
 
 fn place(name: &PilotName) -> usize {
-    name.ordinal().and_then(|ordinal| usize::try_from(ordinal).ok()).unwrap_or(0)
+    super::racks::dense(name)
 }
 
 impl Gossip {

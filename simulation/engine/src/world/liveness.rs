@@ -8,6 +8,8 @@ use super::cluster::pod_name;
 use super::database::Stage;
 use super::oracle::Rule;
 use super::pods::Pod;
+use super::racks::OnMachine;
+use super::racks::Sizes;
 use super::run::Options;
 use super::schedule::{Action, Whom};
 use super::{World, marks};
@@ -63,7 +65,7 @@ struct Core {
 
 impl Core {
     /// A majority of who counts, at least; whoever else is wanted is in it or not.
-    fn draw(seed: u64, voters: &[u32], wanted: u32) -> Self {
+    fn draw(seed: u64, voters: &[u32], wanted: Sizes) -> Self {
         let mut chance = Chance::of(seed, "core");
         let mut left: Vec<u32> = voters.to_vec();
         let fewest = voters.len() / 2 + 1;
@@ -73,7 +75,7 @@ impl Core {
             let at = usize::try_from(chance.below(left.len() as u64)).unwrap_or(0);
             whole.insert(left.swap_remove(at));
         }
-        for other in (0..wanted).filter(|ordinal| !voters.contains(ordinal)) {
+        for other in wanted.machines().filter(|ordinal| !voters.contains(ordinal)) {
             if chance.happens(500) {
                 whole.insert(other);
             } else {
@@ -103,17 +105,17 @@ impl World {
     pub fn judge_core(&mut self) {
         self.heal();
         self.answer_lost_quorum();
-        let replicas = self.cluster.replicas().unwrap_or(0);
+        let sizes = self.cluster.sizes().unwrap_or_default();
         let (voters, all) = self.voters();
         // A pod whose image cannot be had is whole only when somebody has made it anew.
         let stuck: BTreeSet<u32> =
-            self.cluster.pods().iter().filter(|pod| !pod.pulled).filter_map(|pod| pod.name.ordinal()).collect();
+            self.cluster.pods().iter().filter(|pod| !pod.pulled).filter_map(|pod| pod.name.machine()).collect();
         let present: Vec<u32> =
-            voters.into_iter().filter(|ordinal| *ordinal < replicas && !stuck.contains(ordinal)).collect();
+            voters.into_iter().filter(|ordinal| sizes.include(*ordinal) && !stuck.contains(ordinal)).collect();
         if present.len() * 2 <= all {
             return;
         }
-        let core = Core::draw(self.options.seed, &present, replicas);
+        let core = Core::draw(self.options.seed, &present, sizes);
         if !self.can_decide(&core) {
             return;
         }
@@ -148,7 +150,7 @@ impl World {
                 (able.collect(), record.roster.len())
             }
             None => {
-                let declared: Vec<u32> = (0..self.cluster.replicas().unwrap_or(0)).collect();
+                let declared: Vec<u32> = self.cluster.sizes().unwrap_or_default().machines().collect();
                 let all = declared.len();
                 (declared, all)
             }
@@ -158,13 +160,13 @@ impl World {
     /// Whether this pilot has died in a pod that ends, where nobody starts it again.
     fn is_silenced(&self, ordinal: u32) -> bool {
         let runs = |name: &PilotName| self.agents.values().any(|agent| agent.place() == name);
-        self.pods.iter().any(|(name, pod)| name.ordinal() == Some(ordinal) && pod.is_ending() && !runs(name))
+        self.pods.iter().any(|(name, pod)| name.machine() == Some(ordinal) && pod.is_ending() && !runs(name))
     }
 
     /// Whose pilots could promise something if they ran: one that has another claim now is not who counts.
     pub(crate) fn able_voters(&self, record: &ClusterRecord) -> impl Iterator<Item = u32> {
         let on_its_claim = |voter: &&Voter| self.cluster.claim(&voter.name).as_ref() == Some(&voter.claim);
-        record.roster.iter().filter(on_its_claim).filter_map(|voter| voter.name.ordinal())
+        record.roster.iter().filter(on_its_claim).filter_map(|voter| voter.name.machine())
     }
 
     fn ruin(&mut self, ordinal: u32, ruin: Ruin) {
@@ -220,7 +222,7 @@ impl World {
     /// A member that nobody restarts or lets leave just now, and that is wanted.
     fn has_to_serve(&self, record: &ClusterRecord, name: &PilotName) -> bool {
         let subject = record.intent.as_ref().map(|intent| &intent.kind.subject().name);
-        let wanted = name.ordinal().zip(self.cluster.replicas()).is_some_and(|(ordinal, size)| ordinal < size);
+        let wanted = name.machine().zip(self.cluster.sizes()).is_some_and(|(machine, sizes)| sizes.include(machine));
         record.members.contains_key(name) && subject != Some(name) && wanted
     }
 

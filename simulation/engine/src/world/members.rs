@@ -4,6 +4,7 @@ use super::World;
 use super::database::{DOWN_AFTER, Kind, Stage};
 use super::marks;
 use super::oracle::Rule;
+use super::racks::OnMachine;
 use protocol::id::{PilotId, PilotName};
 use std::collections::{BTreeMap, VecDeque};
 use steps::kubernetes::call::Call;
@@ -74,8 +75,8 @@ impl World {
 
     /// Fewer than the majority of the roster have pods in the set as it is.
     pub(crate) fn size_takes_the_majority(&self) -> bool {
-        let (Some(replicas), Some(record)) = (self.cluster.replicas(), self.cluster.record()) else { return false };
-        self.able_voters(&record).filter(|ordinal| *ordinal < replicas).count() * 2 <= record.roster.len()
+        let (Some(sizes), Some(record)) = (self.cluster.sizes(), self.cluster.record()) else { return false };
+        self.able_voters(&record).filter(|machine| sizes.include(*machine)).count() * 2 <= record.roster.len()
     }
 
     fn watch_majority(&mut self) {
@@ -91,11 +92,11 @@ impl World {
     fn somebody_can_decide(&self) -> bool {
         let Some(record) = self.cluster.record() else { return false };
         let Some(leader) = self.coordinators().pop().and_then(|(life, _)| self.agents.get(&life)) else { return false };
-        if leader.place().ordinal().is_none_or(|ordinal| self.broken.hinders_calls(self.now, ordinal)) {
+        if leader.place().machine().is_none_or(|ordinal| self.broken.hinders_calls(self.now, ordinal)) {
             return false;
         }
         let hears = |ordinal: u32| {
-            let mut others = self.agents.values().filter(|agent| agent.place().ordinal() == Some(ordinal));
+            let mut others = self.agents.values().filter(|agent| agent.place().machine() == Some(ordinal));
             others.any(|agent| !agent.paused && self.reaches(leader.place(), agent.place()))
         };
         let heard = self.able_voters(&record).filter(|ordinal| hears(*ordinal)).count();

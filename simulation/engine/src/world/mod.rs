@@ -34,6 +34,7 @@ pub mod plan;
 pub mod planted;
 mod pods;
 mod prepared;
+pub mod racks;
 mod repairs;
 mod rows;
 pub mod rule;
@@ -58,6 +59,7 @@ use oracle::Oracle;
 use pods::Pod;
 use protocol::id::{DatabaseIdentity, OperationId, PilotId, PilotName, Uid};
 use protocol::time::Timestamp;
+use racks::OnMachine;
 use run::Options;
 use schedule::{Action, Whom};
 use serde_json::Value;
@@ -289,6 +291,7 @@ impl World {
         let mut clocks = Chance::of(seed, "clocks");
         let (slow, fast) = options.rates;
         let clocks = (0..options.members.max(64))
+            .chain(racks::further_machines())
             .map(|ordinal| {
                 let offset = clocks.between(1_000_000, 1_000_000_000);
                 (ordinal, Clock::new(offset, clocks.between(slow, fast)))
@@ -358,6 +361,9 @@ impl World {
         if let Some(kept) = world.options.document {
             let members = world.cluster.replicas().unwrap_or(0);
             world.cluster.make_document(0, members, kept);
+        }
+        if let Some(further) = &world.options.further_racks {
+            world.cluster.deploy_racks(further, world.options.prepared, world.options.budget.is_some());
         }
         if world.options.adopts {
             world.prepare_without_pilots();
@@ -457,7 +463,7 @@ impl World {
     }
 
     pub(crate) fn clock(&self, pod: &PilotName) -> Clock {
-        let ordinal = pod.ordinal().unwrap_or(0);
+        let ordinal = pod.machine().unwrap_or(0);
         self.clocks.get(&ordinal).cloned().unwrap_or_else(|| Clock::new(0, 1_000_000))
     }
 
@@ -467,7 +473,7 @@ impl World {
 
     /// Whether what one pod sends arrives at the other.
     pub(crate) fn arrives(&self, from: &PilotName, to: &PilotName) -> bool {
-        let (Some(from), Some(to)) = (from.ordinal(), to.ordinal()) else { return false };
+        let (Some(from), Some(to)) = (from.machine(), to.machine()) else { return false };
         let cut =
             |(side, until): &(BTreeSet<u32>, u64)| self.now < *until && side.contains(&from) != side.contains(&to);
         let lost = |ordinal| self.nodes.is_lost(ordinal, self.now);
@@ -485,7 +491,7 @@ impl World {
 
     /// Whether what is said over a stream between them gets on.
     pub(crate) fn streams_flow(&self, a: &PilotName, b: &PilotName) -> bool {
-        let (Some(one), Some(other)) = (a.ordinal(), b.ordinal()) else { return false };
+        let (Some(one), Some(other)) = (a.machine(), b.machine()) else { return false };
         self.reaches(a, b) && !self.broken.clogs.iter().any(|clog| self.is_between(clog, one, other))
     }
 
@@ -496,7 +502,7 @@ impl World {
 
     /// Who is meant.
     fn whom(&self, whom: Whom) -> Option<Life> {
-        let of = |ordinal: u32| self.agents.values().find(|a| a.place().ordinal() == Some(ordinal)).map(|a| a.life);
+        let of = |ordinal: u32| self.agents.values().find(|a| a.place().machine() == Some(ordinal)).map(|a| a.life);
         match whom {
             Whom::Ordinal(ordinal) => of(ordinal),
             Whom::Coordinator => self.coordinators().last().map(|(life, _)| *life).or_else(|| of(0)),
@@ -506,7 +512,7 @@ impl World {
 
     /// The ordinal of who is meant.
     fn ordinal_of(&self, whom: Whom) -> Option<u32> {
-        self.agents.get(&self.whom(whom)?)?.place().ordinal()
+        self.agents.get(&self.whom(whom)?)?.place().machine()
     }
 
     /// The one that coordinates; what is wrong where there is none, or another.

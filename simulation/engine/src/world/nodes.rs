@@ -3,6 +3,7 @@
 
 use super::World;
 use super::cluster::{PodSeen, pod_name};
+use super::racks::OnMachine;
 use policies::fence::{Finding, Question};
 use protocol::id::Uid;
 use std::collections::BTreeMap;
@@ -69,7 +70,7 @@ impl World {
     /// What becomes of a pod whose node is lost; false where it is not.
     pub(crate) fn tend_pod_of_lost_node(&mut self, seen: &PodSeen) -> bool {
         let now = self.now;
-        let Some(lost) = seen.name.ordinal().and_then(|ordinal| self.nodes.lost.get_mut(&ordinal)) else {
+        let Some(lost) = seen.name.machine().and_then(|ordinal| self.nodes.lost.get_mut(&ordinal)) else {
             return false;
         };
         if now >= lost.until {

@@ -2,6 +2,7 @@
 
 use super::World;
 use super::cluster::pod_name;
+use super::racks::OnMachine;
 use super::run::Options;
 use super::schedule::{Action, Whom};
 use protocol::id::PilotName;
@@ -31,7 +32,7 @@ impl Noticed {
             if !world.settle(600_000) {
                 return Err(format!("no rest: {:?}", world.oracle.verdict));
             }
-            let ordinal = name.ordinal().unwrap_or(0);
+            let ordinal = name.machine().unwrap_or(0);
             world.act(&Action::LoseNode(ordinal, 30_000));
             let lost = world.until_noticed(|world| world.live_to(&name) == 0)?;
             // The node comes back, and its pod is made again: the life that is measured is the one after that.

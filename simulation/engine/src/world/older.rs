@@ -6,6 +6,7 @@
 //! build: that none goes which another build needs is held by `agent/steps/tests/pilot/earlier_builds.rs`.
 
 use super::World;
+use super::racks::OnMachine;
 use protocol::message::Message;
 use protocol::order::OrderKind;
 use protocol::record::IntentKind;
@@ -22,7 +23,7 @@ impl World {
     /// is not.
     pub(crate) fn change_build(&mut self, ordinal: u32, older: bool) {
         let changed = if older { self.older.insert(ordinal) } else { self.older.remove(&ordinal) };
-        let runs = self.agents.values().find(|agent| agent.place().ordinal() == Some(ordinal)).map(|agent| agent.life);
+        let runs = self.agents.values().find(|agent| agent.place().machine() == Some(ordinal)).map(|agent| agent.life);
         if let Some(life) = runs.filter(|_| changed) {
             self.end_agent(life, true);
         }

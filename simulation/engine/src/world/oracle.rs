@@ -4,6 +4,7 @@ use super::agents::Life;
 use super::bounds::Bounds;
 use super::cluster::LeaseSeen;
 use super::planted::Planted;
+use super::racks::OnMachine;
 pub use super::rule::Rule;
 use super::volumes::given_up_by;
 use super::written::{decided_on, epoch_of};
@@ -344,6 +345,8 @@ impl Oracle {
             }
             Call::StampSet(_)
             | Call::Scale(..)
+            | Call::Make(..)
+            | Call::Correct(..)
             | Call::MarkClaim(..)
             | Call::StampPod(_)
             | Call::EvictPod(_)
@@ -351,6 +354,8 @@ impl Oracle {
             Call::GetLease
             | Call::GetRecord
             | Call::GetSet
+            | Call::ListSets
+            | Call::GetOwned(_)
             | Call::GetRevision(_)
             | Call::ListPods
             | Call::ListClaims
@@ -508,7 +513,7 @@ impl World {
         let count = |roster: &[Voter]| roster.iter().filter(|v| v.name != id.name && witness(&v.name)).count();
         let enough = |roster: &[Voter]| count(roster) * 2 > roster.len();
         // The roster it counts by is the one its front end shows, or showed when it was read: the record before the Lease.
-        let (ordinal, read) = (by.name.ordinal().unwrap_or(0), self.now.saturating_sub(READ_BEFORE));
+        let (ordinal, read) = (by.name.machine().unwrap_or(0), self.now.saturating_sub(READ_BEFORE));
         let mut shown = [self.now, read].into_iter().filter_map(|at| self.broken.fronts.shown(at, ordinal)?.record());
         if !enough(&record.roster) && !shown.any(|shown| enough(&shown.roster)) {
             let why = format!(

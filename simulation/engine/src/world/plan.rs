@@ -102,6 +102,10 @@ impl Step {
             Call::GetLease
             | Call::GetRecord
             | Call::GetSet
+            | Call::ListSets
+            | Call::GetOwned(_)
+            | Call::Make(..)
+            | Call::Correct(..)
             | Call::GetRevision(_)
             | Call::ListPods
             | Call::ListClaims

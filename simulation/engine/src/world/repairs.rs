@@ -65,7 +65,7 @@ impl World {
 
     /// Whatever one of these holds all of its homes among them have; or only what has one of them for a home.
     fn make_agree(&mut self, members: &[Member], of: Option<&DatabaseIdentity>) {
-        let racks = self.options.racks;
+        let racks = self.options.placement();
         let holds = self.rows_held();
         let held = members.iter().filter_map(|member| holds.get(&member.identity));
         let held: BTreeSet<u32> = held.flat_map(|rows| rows.iter().copied()).collect();

@@ -7,6 +7,7 @@
 
 use super::database::{Data, Kind, REPLICATION, Stage};
 use super::oracle::Rule;
+use super::racks::Placement;
 use super::{Happening, World};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,24 +82,18 @@ fn weight(row: u32, identity: &DatabaseIdentity) -> u64 {
     hash.wrapping_mul(0xbf58_476d_1ce4_e5b9) ^ (hash >> 32)
 }
 
-/// The rack of a member: that of its pod's node.
-fn rack(identity: &DatabaseIdentity, racks: u32) -> u32 {
-    let ordinal = identity.as_str().rsplit('-').next().and_then(|ordinal| ordinal.parse::<u32>().ok());
-    ordinal.unwrap_or(0) % racks.max(1)
-}
-
 /// Which of these hold the copies of a row: each in a rack of its own, as far as there are so many (`NetworkTopologyStrategy`).
 pub(super) fn homes<'a>(
     row: u32,
     members: impl Iterator<Item = &'a DatabaseIdentity>,
-    racks: u32,
+    racks: Placement,
 ) -> Vec<&'a DatabaseIdentity> {
     let mut ranked: Vec<(u64, &DatabaseIdentity)> = members.map(|identity| (weight(row, identity), identity)).collect();
     ranked.sort();
     let mut taken = BTreeSet::new();
     let (mut homes, mut others) = (Vec::new(), Vec::new());
     for (_, identity) in ranked.into_iter().rev() {
-        let first = racks < 2 || taken.insert(rack(identity, racks));
+        let first = racks.of(identity).is_none_or(|rack| taken.insert(rack));
         if first { &mut homes } else { &mut others }.push(identity);
     }
     homes.extend(others);
@@ -169,7 +164,7 @@ impl World {
     }
 
     fn write_row_to_ring(&mut self) {
-        let racks = self.options.racks;
+        let racks = self.options.placement();
         let members = self.full_members();
         let row = self.rows.next;
         self.rows.next += 1;
@@ -196,7 +191,7 @@ impl World {
 
     /// A member has taken its part over: from whoever held it before.
     pub(crate) fn rows_arrive(&mut self, joined: &DatabaseIdentity, replaces: bool) {
-        let racks = self.options.racks;
+        let racks = self.options.placement();
         let members = self.full_members();
         let holds = self.rows_held();
         let mut rows = BTreeSet::new();
@@ -226,7 +221,7 @@ impl World {
     /// A member that leaves hands over what it holds. False where somebody who is to take something cannot be written to:
     /// then nothing has left, and the leave has failed.
     pub(crate) fn hand_rows_over(&mut self, leaver: &PilotName) -> bool {
-        let racks = self.options.racks;
+        let racks = self.options.placement();
         let Some(claim) = self.databases.processes.get(leaver).map(|p| p.claim.clone()) else { return false };
         let members = self.full_members();
         let Some(own) = members.iter().find(|m| m.claim == claim) else { return false };
@@ -330,7 +325,7 @@ impl World {
 
     /// C-QUORUM: an eviction leaves a majority of the copies of each row, unless those that were away had taken that already.
     pub(crate) fn judge_quorum_without(&mut self, evicted: &PilotName, sent: u64) {
-        let racks = self.options.racks;
+        let racks = self.options.placement();
         let Some(record) = self.cluster.record() else { return };
         let members = self.full_members();
         // Who went a moment ago nobody has to have noticed.
@@ -367,7 +362,7 @@ impl World {
     }
 
     fn judge_rows_of_ring(&mut self) {
-        let racks = self.options.racks;
+        let racks = self.options.placement();
         let members = self.full_members();
         let holds = self.rows_held();
         let missing: Vec<u32> = self

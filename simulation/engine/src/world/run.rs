@@ -5,6 +5,8 @@ use super::oracle::Rule;
 use super::outcome::Outcome;
 use super::planted::Planted;
 use super::pods::Pod;
+use super::racks::OnMachine;
+use super::racks::Sizes;
 use super::schedule::{Action, FAMILIES, OF_ELASTICSEARCH, OF_ETCD, Schedule, Whom, draw, draw_rarer, draw_schemas};
 use super::{World, cluster};
 use policies::decide::{Limits, SIZE_REFUSED};
@@ -44,6 +46,8 @@ pub struct Options {
     pub duplicates: u64,
     /// So many racks the pods are in, one after the other.
     pub racks: u32,
+    /// Its document names racks, each with a set of its own: the first, and at the beginning these, by their numbers from 1.
+    pub further_racks: Option<Vec<usize>>,
     /// The longest way of a message, in milliseconds.
     pub latency: u64,
     /// For how many seconds the database keeps tombstones, where that matters.
@@ -93,6 +97,7 @@ impl Options {
             loss: 0,
             duplicates: 0,
             racks: 1,
+            further_racks: None,
             latency: 20,
             tombstones: None,
             budget: None,
@@ -264,9 +269,15 @@ impl Options {
         options
     }
 
-    /// What `simulate` runs of a seed: as [`Self::drawn`], three in ten with the rarer faults, too, and three in ten with pilots that may read
-    /// what belongs to no namespace.
+    /// What `simulate` runs of a seed: one in ten [`Self::racked`], else [`Self::in_one_set`].
     pub fn of_seed(seed: u64) -> Self {
+        let racked = super::chance::Chance::of(seed, "a set for each rack or not").happens(100);
+        if racked { Self::racked(seed) } else { Self::in_one_set(seed) }
+    }
+
+    /// As [`Self::drawn`], three in ten with the rarer faults, too, and three in ten with pilots that may read
+    /// what belongs to no namespace.
+    pub fn in_one_set(seed: u64) -> Self {
         let options = Self::drawn(seed);
         let rarer = super::chance::Chance::of(seed, "rarer faults or not").happens(300);
         let nodes = super::chance::Chance::of(seed, "nodes are read or not").happens(300);
@@ -356,7 +367,7 @@ impl Options {
         self
     }
 
-    fn drawn_on_others(seed: u64) -> Self {
+    pub(super) fn drawn_on_others(seed: u64) -> Self {
         let options = match super::chance::Chance::of(seed, "founded or not").below(1_000) {
             0..300 => Self::standing(seed),
             300..400 => return Self::losing(seed),
@@ -507,7 +518,7 @@ impl World {
         if self.now() < self.last_write_arrives {
             return rest("a write is still on its way to the API".to_owned());
         }
-        let Some(replicas) = self.cluster.replicas() else {
+        let (Some(replicas), Some(sizes)) = (self.cluster.replicas(), self.cluster.sizes()) else {
             return rest("there is no set".to_owned());
         };
         let Some(record) = self.cluster.record() else {
@@ -520,12 +531,16 @@ impl World {
             return rest(format!("{wanted} members are wanted, and the set still has {replicas}"));
         }
         let asked = self.cluster.document_size().filter(|_| self.options.document.is_some());
-        if let Some(asked) = asked.filter(|asked| *asked != replicas)
+        if let Some(asked) = asked.filter(|asked| !self.cluster.is_shared_out(*asked))
             && record.condition(SIZE_REFUSED).is_none()
         {
-            return rest(format!("the document asks for {asked} members, and the set has {replicas}"));
+            return rest(format!("the document asks for {asked} members, and the sets have {sizes:?}"));
         }
-        let wanted: BTreeSet<String> = (0..replicas).map(|n| format!("{}-{n}", cluster::SET)).collect();
+        if let Some(what) = self.cluster.drifted() {
+            return rest(format!("{what} has drifted"));
+        }
+        let wanted: BTreeSet<String> =
+            sizes.machines().filter_map(cluster::pod_name).map(|name| name.to_string()).collect();
         let members: BTreeSet<String> = record.members.keys().map(ToString::to_string).collect();
         if members != wanted {
             return rest(format!("members are {members:?}, wanted are {wanted:?}"));
@@ -618,13 +633,14 @@ impl World {
     /// has taken the quorum away. That is never healed automatically; here the user notices and raises the size again.
     pub fn answer_lost_quorum(&mut self) {
         self.delete_pods_where_no_pilot_runs();
-        let (Some(replicas), Some(record)) = (self.cluster.replicas(), self.cluster.record()) else { return };
+        let (Some(sizes), Some(record)) = (self.cluster.sizes(), self.cluster.record()) else { return };
         // As long as their pods have not ended the pilots may raise it themselves.
-        let pods: BTreeSet<u32> = self.cluster.pods().iter().filter_map(|pod| pod.name.ordinal()).collect();
-        let is_there = |ordinal: &u32| *ordinal < replicas || pods.contains(ordinal);
+        let pods: BTreeSet<u32> = self.cluster.pods().iter().filter_map(|pod| pod.name.machine()).collect();
+        let is_there = |machine: &u32| sizes.include(*machine) || pods.contains(machine);
         let have = self.able_voters(&record).filter(is_there).count();
-        let needed = record.roster.iter().filter_map(|v| v.name.ordinal()).max().map_or(0, |o| o + 1);
-        if have * 2 <= record.roster.len() && needed > replicas {
+        let enough = Sizes::including(record.roster.iter().map(|voter| &voter.name));
+        let needed = enough.sum();
+        if have * 2 <= record.roster.len() && !enough.machines().all(|machine| sizes.include(machine)) {
             self.rescued = true;
             let led = self.led_to_minority();
             self.tell(format!("a user raises the size to {needed}: too few pilots are left to decide anything"));
@@ -632,6 +648,9 @@ impl World {
                 let why = format!("somebody coordinated for {led} ms and let the size take the majority's pods");
                 self.oracle.broken(Rule::Coordinator, why);
                 return;
+            }
+            if self.options.further_racks.is_some() {
+                return self.cluster.scale_racks(self.now, enough);
             }
             self.act(&super::schedule::Action::Scale(needed));
             if self.options.document.is_some() {
@@ -651,7 +670,7 @@ impl World {
         if stuck.iter().any(|pod| pod.pulled || pod.ending.is_some()) {
             return;
         }
-        for ordinal in stuck.iter().filter_map(|pod| pod.name.ordinal()) {
+        for ordinal in stuck.iter().filter_map(|pod| pod.name.machine()) {
             self.rescued = true;
             self.act(&super::schedule::Action::DeletePod(ordinal));
         }
@@ -673,6 +692,8 @@ pub fn run(options: Options) -> Outcome {
         // Members join one after the other, and a roll takes each in turn.
         let members = world.cluster.record().and_then(|record| u32::try_from(record.members.len()).ok());
         let each = members.max(world.cluster.replicas()).unwrap_or(0);
+        // With racks as many may join as leave.
+        let each = if world.options.further_racks.is_some() { each * 3 } else { each };
         if world.settle(patience + world.unnoticed() + 60_000 * u64::from(each)) {
             rested = Some(world.now().saturating_sub(faults_end + STAYS));
             world.judge_rest();

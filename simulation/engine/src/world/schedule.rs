@@ -4,6 +4,7 @@ use super::chance::Chance;
 use super::cluster::{CRASHES, HANGS, NO_IMAGE};
 use super::consensus::{CutCall, MemberCallKind, Moment, What};
 use super::front::Door;
+use super::racks::Meddling;
 use std::fmt;
 
 /// Whom a fault meets.
@@ -51,6 +52,15 @@ pub enum Action {
     Scale(u32),
     /// A user sets the size in the cluster's document, or takes that field out of it.
     Declare(Option<u32>),
+    /// A user names these racks in the cluster's document after the first, by their numbers from 1.
+    Racks(Vec<usize>),
+    /// Somebody does this to the set of a further rack.
+    ToRack(usize, Meddling),
+    /// Somebody gives the clients' Service another selector.
+    Drift {
+        /// Or deletes it.
+        deleted: bool,
+    },
     /// A user deletes a pod.
     DeletePod(u32),
     /// A user deletes a pod by force, or its kubelet works from an old list: what runs there stands still for so long and then goes on for so
@@ -123,6 +133,66 @@ pub enum Action {
 }
 
 impl Action {
+    /// The pods that it names.
+    pub(super) fn pods_mut(&mut self) -> Vec<&mut u32> {
+        match self {
+            Self::KillAgent(whom)
+            | Self::Pause(whom, _)
+            | Self::CutApi(whom, _)
+            | Self::HoldWrite(whom, _)
+            | Self::LoseReply(whom)
+            | Self::StaleReads(whom, _)
+            | Self::StaleObjects(whom, ..)
+            | Self::LaggingFront(whom, _)
+            | Self::StaleRestart(whom, _) => match whom {
+                Whom::Ordinal(pod) => vec![pod],
+                Whom::Coordinator | Whom::Writer => Vec::new(),
+            },
+            Self::Cut(side, _) => side.iter_mut().collect(),
+            Self::Part(pairs, _) => pairs.iter_mut().flat_map(|(one, other)| [one, other]).collect(),
+            Self::Clog(one, other, _) => vec![one, other],
+            Self::WallJump(pod, _)
+            | Self::DeletePod(pod)
+            | Self::DeleteByForce(pod, ..)
+            | Self::ForeignPod(pod)
+            | Self::KillDatabase(pod)
+            | Self::LoseMemory(pod)
+            | Self::RollBackMemory(pod)
+            | Self::Deaf(pod, _)
+            | Self::HangDatabase(pod, _)
+            | Self::ChangeSchema(pod, _)
+            | Self::FailMove(pod)
+            | Self::LoseVolume(pod)
+            | Self::LoseClaim(pod)
+            | Self::OlderPilot(pod)
+            | Self::NewerPilot(pod)
+            | Self::LoseNode(pod, _)
+            | Self::FillDisk(pod, _) => vec![pod],
+            Self::ApiOutage(_)
+            | Self::ApiFates(..)
+            | Self::DeleteLease
+            | Self::EmptyLease
+            | Self::DeleteRecord { .. }
+            | Self::Scale(_)
+            | Self::Declare(_)
+            | Self::Racks(_)
+            | Self::ToRack(..)
+            | Self::Drift { .. }
+            | Self::Template(_)
+            | Self::PilotImage(_)
+            | Self::Pilots(_)
+            | Self::Approve
+            | Self::NoStoreQuorum(_)
+            | Self::Refuse(..)
+            | Self::Strip
+            | Self::Budget(_)
+            | Self::SecondBudget(_)
+            | Self::Recreate(_)
+            | Self::CutMemberCall(_)
+            | Self::Replicas(_) => Vec::new(),
+        }
+    }
+
     /// The family it belongs to: whole families are left out of half of the runs.
     pub fn family(&self) -> &'static str {
         match self {
@@ -145,6 +215,8 @@ impl Action {
             Self::DeleteRecord { .. } => "record",
             Self::WallJump(..) => "wall",
             Self::Scale(_) | Self::Declare(_) => "scale",
+            Self::Racks(_) | Self::ToRack(..) => "racks",
+            Self::Drift { .. } => "drift",
             Self::DeletePod(_) => "delete",
             Self::DeleteByForce(..) => "force",
             Self::ForeignPod(_) => "foreign",

@@ -6,6 +6,7 @@ use super::cluster::pod_name;
 use super::database::Kind;
 use super::oracle::Rule;
 use super::planted::Planted;
+use super::racks::OnMachine;
 use protocol::id::{PilotName, Uid};
 use std::collections::BTreeMap;
 
@@ -155,7 +156,7 @@ impl World {
     /// Whether nothing has kept this pod from the API since then.
     fn asks_well_since(&self, pod: &PilotName, since: u64) -> bool {
         let broken = &self.broken;
-        let ordinal = pod.ordinal().unwrap_or(0);
+        let ordinal = pod.machine().unwrap_or(0);
         broken.outage_until <= since
             && broken.fates.1 <= since
             && broken.api_cuts.get(&ordinal).is_none_or(|until| *until <= since)

@@ -5,6 +5,7 @@ use super::cluster::claim_name;
 use super::consensus::quorum;
 use super::database::{Data, Kind, Stage};
 use super::planted::Planted;
+use super::racks::OnMachine;
 use super::versions::holding;
 use super::{World, marks};
 use policies::replace::{APPROVE, DATA_LOST, with_repairs_done};
@@ -98,7 +99,7 @@ impl World {
 
     /// The epoch of the record that this pod can read, through whichever front end it has.
     fn record_shown_to(&self, name: &PilotName) -> u64 {
-        let still = name.ordinal().and_then(|ordinal| self.broken.fronts.shown(self.now, ordinal));
+        let still = name.machine().and_then(|ordinal| self.broken.fronts.shown(self.now, ordinal));
         still.unwrap_or(&self.cluster).record().map_or(0, |r| r.epoch.0)
     }
 
@@ -215,11 +216,12 @@ impl World {
 
     /// A pod that is no member, between others that are, whose image is of another release than theirs: no size is without it.
     fn waits_for_a_roll_in_the_middle(&self, record: &ClusterRecord) -> Option<PilotName> {
-        let last = record.members.keys().filter_map(PilotName::ordinal).max();
+        let last =
+            |set: &str| record.members.keys().filter(|name| name.set() == set).filter_map(PilotName::ordinal).max();
         let release = |name: &PilotName| self.pods.get(name).map(|pod| pod.template / holding(1));
         let waits = |name: &&PilotName| {
             let other = record.members.keys().any(|member| release(member) != release(name));
-            self.options.versions && !record.members.contains_key(*name) && name.ordinal() < last && other
+            self.options.versions && !record.members.contains_key(*name) && name.ordinal() < last(name.set()) && other
         };
         self.options.budget.and_then(|_| self.pods.keys().find(waits).cloned())
     }

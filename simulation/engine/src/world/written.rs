@@ -2,7 +2,9 @@
 //! was decided on what its sender had seen last.
 
 use super::World;
+use super::cluster::pod_name;
 use super::oracle::Rule;
+use super::racks::OnMachine;
 use policies::world::{ObjectRead, ResourceVersion};
 use protocol::epoch::Epoch;
 use protocol::id::{PilotId, PilotName, Uid, Voter};
@@ -27,6 +29,7 @@ impl Shown {
         match answer {
             Answer::Record(Some(facts)) => self.see(now, &facts.object),
             Answer::Set(Some(set)) => self.see(now, &set.object),
+            Answer::Sets(sets, _) => sets.own.values().for_each(|(set, _)| self.see(now, &set.object)),
             Answer::Pods(pods, _) => pods.values().for_each(|pod| self.see(now, &pod.object)),
             Answer::Claims(claims, _) => claims.values().for_each(|claim| self.see(now, &claim.object)),
             // Who holds the Lease renews it without a look.
@@ -37,6 +40,7 @@ impl Shown {
             | Answer::OwnClaim(_)
             | Answer::Document(_)
             | Answer::Outside(_)
+            | Answer::Owned(_)
             | Answer::Revision(_)
             | Answer::Pilots(_)
             | Answer::Written => {}
@@ -90,8 +94,8 @@ impl World {
             self.oracle.broken(Rule::Own, why);
         }
         let Some(record) = record else { return };
-        if let Call::Scale(_, size) = call {
-            self.judge_size(from, record, size.now);
+        if let Call::Scale(set, size) = call {
+            self.judge_size(from, record, set.name(), size.now);
         }
         let changes = if let Call::ReplaceRecord(_, after) = call {
             self.judge_leaver(from, record, after);
@@ -109,9 +113,13 @@ impl World {
     }
 
     /// L-COORD: no pilot takes away the pods of those without whom nobody can coordinate.
-    fn judge_size(&mut self, from: &PilotId, record: &ClusterRecord, size: u32) {
+    fn judge_size(&mut self, from: &PilotId, record: &ClusterRecord, set: &str, size: u32) {
         let able: Vec<u32> = self.able_voters(record).collect();
-        let stay = able.iter().filter(|ordinal| **ordinal < size).count();
+        let stay = able
+            .iter()
+            .filter_map(|machine| pod_name(*machine))
+            .filter(|pod| pod.set() != set || pod.ordinal() < Some(size))
+            .count();
         if able.len() * 2 > record.roster.len() && stay * 2 <= record.roster.len() {
             let why = format!(
                 "{from} sets the size to {size}: of the {} who count {stay} keep their pods",
@@ -150,11 +158,12 @@ impl World {
         if before.intent.as_ref().is_some_and(|known| known.operation == intent.operation) {
             return;
         }
-        let last = after.members.keys().filter_map(PilotName::ordinal).max();
+        let last =
+            after.members.keys().filter(|name| name.set() == leaver.name.set()).filter_map(PilotName::ordinal).max();
         if last == leaver.name.ordinal() {
             return;
         }
-        let ordinal = from.name.ordinal().unwrap_or(0);
+        let ordinal = from.name.machine().unwrap_or(0);
         let shown = self.broken.fronts.smallest_size(self.now, ordinal);
         let smallest = self.smallest_size_lately().into_iter().chain(shown).min();
         if smallest.is_some_and(|size| leaver.name.ordinal().is_some_and(|leaves| leaves < size)) {
@@ -185,6 +194,7 @@ pub(super) fn epoch_of(call: &Call) -> Option<Epoch> {
         Call::ReplaceRecord(target, _)
         | Call::StampSet(target)
         | Call::Scale(target, _)
+        | Call::Correct(_, target, _)
         | Call::MarkClaim(target, _)
         | Call::StampPod(target)
         | Call::EvictPod(target)
@@ -192,6 +202,9 @@ pub(super) fn epoch_of(call: &Call) -> Option<Epoch> {
         Call::GetLease
         | Call::GetRecord
         | Call::GetSet
+        | Call::ListSets
+        | Call::GetOwned(_)
+        | Call::Make(..)
         | Call::GetRevision(_)
         | Call::ListPods
         | Call::ListClaims
@@ -212,6 +225,7 @@ pub(super) fn decided_on(call: &Call) -> Option<(&Uid, &ResourceVersion)> {
         Call::ReplaceRecord(target, _)
         | Call::StampSet(target)
         | Call::Scale(target, _)
+        | Call::Correct(_, target, _)
         | Call::MarkClaim(target, _)
         | Call::StampPod(target)
         | Call::EvictPod(target)
@@ -224,6 +238,9 @@ pub(super) fn decided_on(call: &Call) -> Option<(&Uid, &ResourceVersion)> {
         | Call::GetLease
         | Call::GetRecord
         | Call::GetSet
+        | Call::ListSets
+        | Call::GetOwned(_)
+        | Call::Make(..)
         | Call::GetRevision(_)
         | Call::ListPods
         | Call::ListClaims

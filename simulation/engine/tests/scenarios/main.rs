@@ -12,6 +12,7 @@ mod leading;
 mod membership;
 mod network;
 mod pilots;
+mod racks;
 mod searching;
 mod support;
 mod versions;

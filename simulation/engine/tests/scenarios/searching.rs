@@ -375,7 +375,7 @@ fn seeds_that_showed_a_bug_since_show_none() {
     let searched = MENDED_ELASTICSEARCH.iter().map(|(seed, fault)| (Options::elasticsearch(*seed), fault));
     let rarer = MENDED_RARER.iter().map(|(seed, fault)| (Options::drawn(*seed).with_rarer_faults(), fault));
     let long = MENDED_LONG.iter().map(|(seed, fault)| (Options::long(*seed, 120 * 60_000), fault));
-    let of_seed = MENDED_OF_SEED.iter().map(|(seed, fault)| (Options::of_seed(*seed), fault));
+    let of_seed = MENDED_OF_SEED.iter().map(|(seed, fault)| (Options::in_one_set(*seed), fault));
     for (options, fault) in of_seed
         .chain(long)
         .chain(rarer)

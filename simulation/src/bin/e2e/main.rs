@@ -119,13 +119,15 @@ const ACCEPTANCE: &[(&str, &str)] = &[
 const OF_LINES: &[(&str, &[&str])] = &[
     ("adopt", &["adopt"]),
     ("cost", &["cost"]),
-    ("document", &["document", "helm"]),
-    ("helm", &["helm"]),
+    ("document", &["document", "helm", "racks"]),
+    ("drift", &["racks"]),
+    ("helm", &["helm", "racks"]),
     ("losses", &["manifest", "power"]),
     ("outage", &["outage", "lag"]),
     ("pairs", &["pairs"]),
     ("power", &["power"]),
-    ("rolls", &["manifest", "pairs"]),
+    ("racks", &["racks"]),
+    ("rolls", &["manifest", "pairs", "racks"]),
 ];
 
 /// A part of `.ci/kubernetes`: each is a namespace of its own, and half of them take longer than ten minutes.
@@ -412,6 +414,7 @@ const SHARDS: &[Shard] = &[
     on_kubernetes!("lag", "a real Kubernetes with an API server that lags"),
     on_kubernetes!("helm", "the chart on a real Kubernetes, with Helm"),
     on_kubernetes!("pairs", "on a real Kubernetes two things at once, and two members lost at once"),
+    on_kubernetes!("racks", "a StatefulSet for each rack on a real Kubernetes, and drift that is corrected"),
     on_kubernetes!("cost", "what pilots use on a real Kubernetes, and how long nobody coordinates after a kill"),
     on_kubernetes!("power", "nodes of a real Kubernetes that lose their power, for a while or for ever"),
 ];

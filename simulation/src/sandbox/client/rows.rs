@@ -140,7 +140,7 @@ async fn make(session: &Session, settings: &WriterSettings) -> Result<(), String
     for statement in [
         format!(
             "CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = \
-             {{'class': 'SimpleStrategy', 'replication_factor': {}}}",
+             {{'class': 'NetworkTopologyStrategy', 'replication_factor': {}}}",
             settings.replication
         ),
         format!(

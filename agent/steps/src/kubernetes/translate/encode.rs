@@ -7,6 +7,7 @@ use bootstrap::cluster;
 use bootstrap::labels::Labels;
 use bootstrap::pod::PILOT;
 use policies::document::{DocumentStatus, Kept};
+use policies::drift::Owned;
 use policies::fence::Question;
 use policies::world::{ResourceVersion, Target};
 use protocol::id::Uid;
@@ -15,6 +16,7 @@ use serde_json::{Value, json};
 
 const JSON: &str = "application/json";
 const MERGE: &str = "application/merge-patch+json";
+const APPLY: &str = "application/apply-patch+yaml";
 /// Merges lists by the names of their items: other containers stay as they are.
 const MERGE_BY_NAME: &str = "application/strategic-merge-patch+json";
 
@@ -34,7 +36,13 @@ pub fn encode(names: &Names, call: &Call, wall: &str) -> Result<HttpCall, Failur
     let ns = &names.namespace;
     let core = |kind: &str| format!("/api/v1/namespaces/{ns}/{kind}");
     let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{ns}/leases");
-    let set = format!("/apis/apps/v1/namespaces/{ns}/statefulsets/{}", names.set);
+    let sets = format!("/apis/apps/v1/namespaces/{ns}/statefulsets");
+    let set = |name: &str| format!("{sets}/{name}");
+    let path_of = |owned: &Owned| match owned {
+        Owned::Rack(name) => set(name),
+        Owned::Service(name) => format!("{}/{name}", core("services")),
+        Owned::Budget(name) => format!("/apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/{name}"),
+    };
     Ok(match call {
         Call::GetLease => get(format!("{leases}/{}", names.lease())),
         Call::CreateLease(content) => send("POST", leases, JSON, lease_body(names, content, None, wall)),
@@ -52,13 +60,26 @@ pub fn encode(names: &Names, call: &Call, wall: &str) -> Result<HttpCall, Failur
             JSON,
             record_body(names, record, Some(target))?,
         ),
-        Call::GetSet => get(set),
+        Call::GetSet => get(set(&names.set)),
+        Call::ListSets => get(sets),
+        Call::GetOwned(owned) => get(path_of(owned)),
+        Call::Make(Owned::Rack(_), object) => send("POST", sets, JSON, object.clone()),
+        // Unlike a POST it names its object, so that a Role can allow just that one. Not forced: it overwrites nobody's fields.
+        Call::Make(owned @ (Owned::Service(_) | Owned::Budget(_)), object) => {
+            send("PATCH", format!("{}?fieldManager={MANAGER}", path_of(owned)), APPLY, object.clone())
+        }
+        Call::Correct(owned, target, patch) => {
+            let mut patch = patch.clone();
+            patch["metadata"]["uid"] = json!(target.uid());
+            patch["metadata"]["resourceVersion"] = json!(target.version().0);
+            send("PATCH", path_of(owned), MERGE, patch)
+        }
         Call::GetRevision(name) => get(format!("/apis/apps/v1/namespaces/{ns}/controllerrevisions/{name}")),
-        Call::StampSet(target) => send("PATCH", set, MERGE, json!({ "metadata": guard(target, &[]) })),
+        Call::StampSet(target) => send("PATCH", set(target.name()), MERGE, json!({ "metadata": guard(target, &[]) })),
         Call::Scale(target, size) => {
             let note = size.note().map(|size| format!("{}{OF}{}", size.wanted, size.now));
             let metadata = guard(target, &[(WANTED_SIZE, note)]);
-            send("PATCH", set, MERGE, json!({ "metadata": metadata, "spec": { "replicas": size.now } }))
+            send("PATCH", set(target.name()), MERGE, json!({ "metadata": metadata, "spec": { "replicas": size.now } }))
         }
         // A namespace may be full of others', those of jobs that are done among them.
         Call::ListPods => get(format!("{}?labelSelector={POD_NAME}", core("pods"))),

@@ -2,7 +2,7 @@
 
 use super::{PILOT_IMAGE, annotation, object};
 use crate::kubernetes::call::Failure;
-use bootstrap::pod::PILOT;
+use bootstrap::pod::{PILOT, RESTARTED};
 use policies::world::{GivenImage, PodFacts, SidecarFacts, Template};
 use protocol::id::Generation;
 use serde_json::Value;
@@ -80,9 +80,6 @@ pub(super) const TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// The annotation in which admission tells what a LimitRange gave: `cpu, memory request for container database; ...`.
 pub(super) const LIMIT_RANGER: &str = "kubernetes.io/limit-ranger";
-
-/// The annotation that `kubectl rollout restart` writes.
-pub(super) const RESTARTED: &str = "kubectl.kubernetes.io/restartedAt";
 
 fn parts(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flatten()

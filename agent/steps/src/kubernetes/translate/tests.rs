@@ -1,7 +1,8 @@
-use super::pods::{LIMIT_RANGER, POD_NAME, RESTARTED, TOKEN, stuck};
+use super::pods::{LIMIT_RANGER, POD_NAME, TOKEN, sidecar, stuck};
 use super::*;
 use crate::kubernetes::call::EventContent;
 use crate::kubernetes::rights_tests::{lease, names, record, target};
+use bootstrap::pod::RESTARTED;
 use policies::document::{StatusCondition, Truth};
 use policies::fence::{Finding, Question};
 use policies::plan::ClaimMarks;

@@ -6,6 +6,7 @@ use super::super::database::{Kind, Seed};
 use super::super::schedule::{Action, Whom};
 use super::super::{Happening, World, elasticsearch, etcd};
 use super::errands::Errand;
+use crate::world::racks::OnMachine;
 use protocol::id::PilotName;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -257,7 +258,7 @@ impl World {
 
     fn cut_caller(&mut self, pod: &PilotName, request: &Request, what: What) {
         self.tell(format!("{} from {pod} is cut: {what:?}", request.call));
-        let Some(ordinal) = pod.ordinal() else { return };
+        let Some(ordinal) = pod.machine() else { return };
         match what {
             What::Pilot => self.act(&Action::KillAgent(Whom::Ordinal(ordinal))),
             What::Database => self.kill_database(pod, None),

@@ -1,0 +1,66 @@
+//! What the API shows of StatefulSets.
+
+use super::pods::{sidecar, template};
+use super::{Item, Names, OF, WANTED_SIZE, annotation, count, object, unreadable};
+use crate::kubernetes::call::Failure;
+use bootstrap::cluster::DOCUMENT;
+use bootstrap::names::rack_of;
+use bootstrap::owned::racks::{RACK_OF, Sets};
+use policies::world::{SetFacts, Size};
+use serde_json::Value;
+
+/// What a coordinator noted beside the size of a set.
+///
+/// # Errors
+/// When somebody has written something else there.
+pub fn noted(body: &Value) -> Result<Option<Size>, Failure> {
+    let Some(text) = annotation(body, WANTED_SIZE) else { return Ok(None) };
+    let numbers = text.split_once(OF).and_then(|(wanted, now)| Some((wanted.parse().ok()?, now.parse().ok()?)));
+    match numbers {
+        Some((wanted, now)) => Ok(Some(Size { now, wanted })),
+        None => Err(unreadable(format!("annotation {WANTED_SIZE} is `{text}`, not `3{OF}6`: remove it"))),
+    }
+}
+
+pub(super) fn set(body: &Value) -> Result<SetFacts, Failure> {
+    Ok(SetFacts {
+        object: object(body)?,
+        document: annotation(body, DOCUMENT).map(str::to_owned),
+        replicas: count(body, "/spec/replicas")?.unwrap_or(1),
+        noted: noted(body)?,
+        start: count(body, "/spec/ordinals/start")?.unwrap_or(0),
+        // Of a controller that has not looked at the latest change the revision is that of an earlier template.
+        revision: body["status"]["updateRevision"]
+            .as_str()
+            .filter(|_| body["status"]["observedGeneration"] == body["metadata"]["generation"])
+            .map(str::to_owned),
+        template: template(&body["spec"]["template"]),
+        pilot: sidecar(&body["spec"]["template"]).map(|pilot| pilot.image),
+        // What the API server writes where nothing is said.
+        rolls_itself: body["spec"]["updateStrategy"]["type"] == "RollingUpdate",
+        kept_back: count(body, "/spec/updateStrategy/rollingUpdate/partition")?.unwrap_or(0),
+    })
+}
+
+/// Those of a namespace whose names can be the cluster's.
+pub(super) fn sets(names: &Names, items: impl IntoIterator<Item = impl Item>) -> Result<Sets, Failure> {
+    let mut sets = Sets::default();
+    for item in items {
+        let name = item.name().into_owned();
+        let is_first = name == names.set;
+        if !is_first && rack_of(&names.set, &name).is_none() {
+            continue;
+        }
+        let mut body = item.whole()?.into_owned();
+        if is_first || body["spec"]["selector"]["matchLabels"][RACK_OF] == names.set {
+            // Half of its bytes, and of no use here.
+            if let Some(metadata) = body.get_mut("metadata").and_then(Value::as_object_mut) {
+                metadata.remove("managedFields");
+            }
+            sets.own.insert(name, (set(&body)?, body));
+        } else {
+            sets.foreign.insert(name);
+        }
+    }
+    Ok(sets)
+}

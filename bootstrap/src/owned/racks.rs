@@ -1,0 +1,209 @@
+//! The sets of further racks: each is the first set once more, in another rack and zone.
+
+use super::{merge, owner, put, remove};
+use crate::names::{self, MAX_SET_CHARS};
+use crate::pod::{DEFAULT_RACK, PILOT, PilotParts, RACK, RACK_VARIABLE, RESTARTED, ZONE};
+use policies::drift::Drift;
+use policies::racks::{Rack, RackFacts};
+use policies::world::SetFacts;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The label that names the cluster of a further rack's set and pods. It is in the set's selector, which nobody can change.
+pub const RACK_OF: &str = "pilotmesh.io/rack-of";
+/// The label that names their rack.
+pub const RACK_NAME: &str = "pilotmesh.io/rack";
+/// The annotation of such a set with the template that it was given last: what else is in its template is somebody else's.
+pub const CLONED: &str = "pilotmesh.io/cloned-template";
+
+/// The sets of a namespace whose names can be those of a cluster's, all as of one moment.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Sets {
+    /// Its own by name, each also as it is written.
+    pub own: BTreeMap<String, (SetFacts, Value)>,
+    /// The names of the others.
+    pub foreign: BTreeSet<String>,
+}
+
+impl Sets {
+    /// The first set, and how the racks stand that the document names. `needed` are the names of the sets that members or pods are of.
+    /// Nothing where the first set is not there.
+    pub fn facts(&self, name: &str, named: &[Rack], needed: &BTreeSet<&str>) -> Option<(SetFacts, RackFacts)> {
+        let (first, written) = self.own.get(name)?;
+        let mut racks = RackFacts { refused: self.refuse(first, written, named), ..RackFacts::default() };
+        if racks.refused.is_none() {
+            let further = named.iter().skip(1).map(|rack| names::rack(name, &rack.name));
+            racks.named = std::iter::once(name.to_owned()).chain(further).collect();
+        }
+        let all: BTreeSet<&str> =
+            racks.named.iter().chain(self.own.keys()).map(String::as_str).chain(needed.iter().copied()).collect();
+        // Kubernetes takes the others away just now.
+        let ends = written["metadata"]["deletionTimestamp"].is_string();
+        for set in all.into_iter().filter(|set| !self.foreign.contains(*set)) {
+            let Some(rack) = names::rack_of(name, set) else { continue };
+            let found = self.own.get(set);
+            // Where nobody says it any more, volumes hold their pods where they are.
+            let as_it_is = || found?.1["spec"]["template"]["spec"]["nodeSelector"][ZONE].as_str();
+            let zone = named.iter().find(|one| one.name == rack).map(|rack| rack.zone.as_str()).or_else(as_it_is);
+            let further = Further { first, written, rack, zone };
+            let drift = match found {
+                Some((facts, found)) => further.drift(facts, found),
+                None => Some(Drift::Missing(further.whole())),
+            };
+            if let Some((facts, _)) = found {
+                let revision = facts.revision.clone().filter(|_| drift.is_none());
+                racks.sets.insert(set.to_owned(), SetFacts { revision, ..facts.clone() });
+            }
+            racks.drift.extend(drift.filter(|_| !ends).map(|drift| (set.to_owned(), drift)));
+        }
+        Some((first.clone(), racks))
+    }
+
+    /// Why these racks cannot be had.
+    fn refuse(&self, first: &SetFacts, written: &Value, named: &[Rack]) -> Option<String> {
+        let name = &first.object.name;
+        let Some((own, further)) = named.split_first() else {
+            let remedy = "name them there; name only the first to give the others up";
+            return Some(format!(
+                "the cluster has several racks, and no document names any: each keeps its members; {remedy}"
+            ));
+        };
+        let is_in = rack_of(written);
+        if is_in != Some(&own.name) {
+            return Some(match is_in {
+                Some(rack) => format!(
+                    "the first rack is {}, but the set {name} is the rack {rack}: name that one first",
+                    own.name
+                ),
+                None => {
+                    format!("each pod of the set {name} takes its zone for its rack: remove `racks` from the document")
+                }
+            });
+        }
+        if first.rolls_itself {
+            return Some(format!(
+                "the set {name} restarts its pods without regard to other racks: set its updateStrategy to OnDelete"
+            ));
+        }
+        let mut seen = BTreeSet::from([&own.name]);
+        further.iter().find_map(|rack| {
+            let set = names::rack(name, &rack.name);
+            let why = if !seen.insert(&rack.name) {
+                "is named twice".to_owned()
+            } else if set.len() > MAX_SET_CHARS || !names::is_service(&rack.name) {
+                format!(
+                    "would have the set {set}, which is no name of at most {MAX_SET_CHARS} letters, digits and dashes"
+                )
+            } else if self.foreign.contains(&set) {
+                format!("would have the set {set}, which is somebody else's")
+            } else {
+                return None;
+            };
+            Some(format!("the rack {} {why}: choose another name", rack.name))
+        })
+    }
+}
+
+/// Where the pilot's container is in a template, as a JSON pointer.
+fn pilot_in(template: &Value) -> Option<String> {
+    ["initContainers", "containers"].into_iter().find_map(|list| {
+        let place = template["spec"][list].as_array()?.iter().position(|container| container["name"] == PILOT)?;
+        Some(format!("/spec/{list}/{place}"))
+    })
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn rack_in(argument: &Value) -> Option<&str> {
+    argument.as_str()?.strip_prefix(RACK)?.strip_prefix('=')
+}
+
+/// The rack that the pilots of this set are told; none where it is not the same for all.
+fn rack_of(set: &Value) -> Option<&str> {
+    let template = &set["spec"]["template"];
+    let pilot = template.pointer(&pilot_in(template)?)?;
+    let variable = items(&pilot["env"]).find(|variable| variable["name"] == RACK_VARIABLE);
+    items(&pilot["args"])
+        .find_map(rack_in)
+        .or_else(|| variable.map_or(Some(DEFAULT_RACK), |variable| variable["value"].as_str()))
+}
+
+/// The first set, for another rack.
+struct Further<'a> {
+    first: &'a SetFacts,
+    written: &'a Value,
+    rack: &'a str,
+    zone: Option<&'a str>,
+}
+
+impl Further<'_> {
+    fn labelled(&self, labels: &Value) -> Value {
+        let mut labels = labels.clone();
+        put(&mut labels, &[RACK_OF], json!(self.first.object.name));
+        put(&mut labels, &[RACK_NAME], json!(self.rack));
+        labels
+    }
+
+    fn template(&self) -> Value {
+        let of_first = &self.written["spec"]["template"];
+        let mut template = of_first.clone();
+        put(&mut template, &["metadata", "labels"], self.labelled(&of_first["metadata"]["labels"]));
+        match self.zone {
+            Some(zone) => put(&mut template, &["spec", "nodeSelector", ZONE], json!(zone)),
+            None => remove(&mut template, "/spec/nodeSelector", ZONE),
+        }
+        // The API does not keep an empty one: it would differ for ever.
+        if template["spec"]["nodeSelector"] == json!({}) {
+            remove(&mut template, "/spec", "nodeSelector");
+        }
+        if let Some(pilot) = pilot_in(of_first).and_then(|at| template.pointer_mut(&at)) {
+            let others = items(&pilot["args"]).filter(|argument| rack_in(argument).is_none()).cloned();
+            pilot["args"] = others.chain([json!(format!("{RACK}={}", self.rack))]).collect();
+        }
+        template
+    }
+
+    /// What is kept in step.
+    fn followed(&self) -> Value {
+        let (template, mut spec) = (self.template(), json!(PilotParts::set_rules()));
+        let metadata =
+            json!({ "annotations": { CLONED: template.to_string() }, "ownerReferences": owner(&self.first.object) });
+        spec["template"] = template;
+        json!({ "metadata": metadata, "spec": spec })
+    }
+
+    /// That, and what cannot be changed once it is there. Without a size.
+    fn whole(&self) -> Value {
+        let (mut set, of_first) = (self.followed(), &self.written["spec"]);
+        // Not those of the first set itself: tools take what has their labels for theirs, and prune it.
+        let labels = self.labelled(&of_first["selector"]["matchLabels"]);
+        set["apiVersion"] = json!("apps/v1");
+        set["kind"] = json!("StatefulSet");
+        set["metadata"]["name"] = json!(names::rack(&self.first.object.name, self.rack));
+        set["metadata"]["labels"] = labels.clone();
+        set["spec"]["selector"] = json!({ "matchLabels": labels });
+        for field in ["serviceName", "volumeClaimTemplates"] {
+            set["spec"][field] = of_first[field].clone();
+        }
+        set
+    }
+
+    fn drift(&self, facts: &SetFacts, found: &Value) -> Option<Drift> {
+        // Where somebody has taken the note away, or spoilt it, nothing is known to have been ours.
+        let cloned = found["metadata"]["annotations"][CLONED].as_str();
+        let cloned: Value = cloned.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+        // The second comes with another strategy than ours, and may not stay without it.
+        let before = json!({ "spec": { "template": cloned, "updateStrategy": { "rollingUpdate": {} } } });
+        let meant = self.followed();
+        let mut merged = merge::merge(&before, &meant, found);
+        // `kubectl rollout restart` of this rack alone holds until the next one of the first set.
+        let path = ["spec", "template", "metadata", "annotations", RESTARTED];
+        let restarted = |set: &Value| path.iter().fold(set, |value, key| &value[key]).clone();
+        if restarted(&before) == restarted(&meant) && restarted(found).is_string() {
+            put(&mut merged, &path, restarted(found));
+        }
+        merge::drift(&facts.object, found, &merged)
+    }
+}

@@ -1,0 +1,80 @@
+//! The Services and the disruption budget of a cluster: as they are rendered, and so as pilots keep them.
+
+use super::{merge, owner, remove};
+use crate::cassandra::CQL_PORT;
+use crate::labels::Labels;
+use crate::manifest::tree::{Map, list, map};
+use crate::names;
+use crate::pod::HTTP_PORT;
+use policies::drift::{Drift, Owned};
+use policies::world::ObjectRead;
+use serde_json::{Value, json};
+
+/// With this annotation, `ignore`, a person takes one of them over.
+pub const DRIFT: &str = "pilotmesh.io/drift";
+
+/// Those of the cluster of this name.
+pub fn objects(set: &str, namespace: Option<&String>) -> [(Owned, Map); 3] {
+    let labels = Labels::cassandra(set);
+    let object = |api: &str, kind: &str, owned: Owned, spec: Map, about: &str| {
+        let metadata = map! { "name": owned.name() }.with("namespace", namespace).with("labels", Some(labels.object()));
+        (owned, map! { "apiVersion": api, "kind": kind, "metadata": metadata, "spec": spec }.about(about))
+    };
+    let members = map! {
+        "clusterIP": "None",
+        "publishNotReadyAddresses": true,
+        "selector": labels.selector(),
+        "ports": list![map! { "name": "cql", "port": CQL_PORT }, map! { "name": "pilot", "port": HTTP_PORT }],
+    };
+    let clients = map! {
+        "selector": labels.selector(),
+        "ports": list![map! { "name": "cql", "port": CQL_PORT, "targetPort": "cql" }],
+    };
+    let budget = map! {
+        "maxUnavailable": 1,
+        "unhealthyPodEvictionPolicy": "AlwaysAllow",
+        "selector": map! { "matchLabels": labels.selector() },
+    };
+    [
+        object(
+            "v1",
+            "Service",
+            Owned::Service(names::members(set)),
+            members,
+            "Members one by one: pilots find each other through it before any of them is ready.",
+        ),
+        object(
+            "v1",
+            "Service",
+            Owned::Service(set.to_owned()),
+            clients,
+            "Clients connect here, to members that serve.",
+        ),
+        object(
+            "policy/v1",
+            "PodDisruptionBudget",
+            Owned::Budget(set.to_owned()),
+            budget,
+            "One member at a time may be evicted; one that does not serve anyway may always be.",
+        ),
+    ]
+}
+
+/// How one of them has drifted, in the cluster whose first set is this; none where it has not, or is not for pilots to correct.
+pub fn drift(first: &ObjectRead, owned: &Owned, found: Option<&(ObjectRead, Value)>) -> Option<Drift> {
+    let (_, meant) = objects(&first.name, None).into_iter().find(|(one, _)| one == owned)?;
+    let mut meant = json!(meant);
+    let Some((object, found)) = found else {
+        meant["metadata"]["ownerReferences"] = owner(first);
+        return Some(Drift::Missing(meant));
+    };
+    if found["metadata"]["annotations"][DRIFT] == "ignore" {
+        return None;
+    }
+    // Whoever forbids evictions means it: pilots honour a budget, and do not loosen it to get past. And of the two numbers only one may be.
+    let most = &found["spec"]["maxUnavailable"];
+    if *most == 0 || most == "0%" || !found["spec"]["minAvailable"].is_null() {
+        remove(&mut meant, "/spec", "maxUnavailable");
+    }
+    merge::drift(object, found, &merge::merge(&Value::Null, &json!({ "spec": meant["spec"] }), found))
+}

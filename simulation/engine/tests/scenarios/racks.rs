@@ -1,0 +1,132 @@
+//! Clusters with a StatefulSet for each rack.
+
+use crate::support::{at_rest, pass, size, until, world};
+use engine::world::World;
+use engine::world::racks::{Meddling, Sizes, machine};
+use engine::world::run::{Options, run};
+use engine::world::schedule::Action;
+
+const WITHIN: u64 = 1_200_000;
+
+fn founded(members: u32, further: &[usize]) -> World {
+    let mut world = world(Options { budget: Some(1), ..Options::calm(7, members) }.with_racks(further));
+    at_rest(&mut world, WITHIN);
+    world
+}
+
+/// How many members each rack has.
+fn members(world: &World) -> [u32; 4] {
+    world.kubernetes().record().map(|record| Sizes::including(record.members.keys())).unwrap_or_default().0
+}
+
+/// Each of those that it has on the way to rest, after this.
+fn way(world: &mut World, action: &Action) -> Vec<[u32; 4]> {
+    world.act(action);
+    let mut way = vec![members(world)];
+    for _ in 0..600 {
+        pass(world, 1_000);
+        way.push(members(world));
+    }
+    at_rest(world, WITHIN);
+    way.dedup();
+    way
+}
+
+#[test]
+fn racks_grow_and_shrink_in_turn() {
+    let mut world = founded(3, &[1, 2]);
+    let mut steps = [[1, 1, 1, 0], [2, 1, 1, 0], [2, 2, 1, 0], [2, 2, 2, 0], [3, 2, 2, 0]];
+    assert_eq!(way(&mut world, &Action::Declare(Some(7))), steps);
+    steps.reverse();
+    assert_eq!(way(&mut world, &Action::Declare(Some(3))), steps);
+}
+
+#[test]
+fn the_members_of_a_rack_that_is_added_join_before_others_leave_and_so_where_one_is_given_up() {
+    let mut world = founded(6, &[1]);
+    let added = [[3, 3, 0, 0], [3, 3, 1, 0], [3, 3, 2, 0], [3, 2, 2, 0], [2, 2, 2, 0]];
+    assert_eq!(way(&mut world, &Action::Racks(vec![1, 2])), added);
+    let given_up = [[2, 2, 2, 0], [3, 2, 2, 0], [3, 2, 3, 0], [3, 1, 3, 0], [3, 0, 3, 0]];
+    assert_eq!(way(&mut world, &Action::Racks(vec![2])), given_up);
+}
+
+#[test]
+fn nobody_leaves_for_a_rack_whose_zone_is_dark() {
+    let mut world = founded(4, &[1]);
+    world.act(&Action::LoseNode(machine(2, 0), 900_000));
+    world.act(&Action::Racks(vec![1, 2]));
+    pass(&mut world, 600_000);
+    assert_eq!(members(&world), [2, 2, 0, 0]);
+    at_rest(&mut world, WITHIN);
+    assert_eq!(members(&world), [2, 1, 1, 0]);
+}
+
+#[test]
+fn fewer_members_than_racks_are_refused_and_sizes_of_single_sets_are_set_back() {
+    let mut world = founded(4, &[1, 2, 3]);
+    let before = world.identities();
+    for action in
+        [Action::Declare(Some(3)), Action::ToRack(1, Meddling::Scale(3)), Action::ToRack(2, Meddling::Scale(0))]
+    {
+        assert_eq!(way(&mut world, &action), [[1, 1, 1, 1]], "{action}");
+    }
+    assert_eq!(world.identities(), before);
+}
+
+#[test]
+fn sets_that_are_deleted_are_made_again_although_the_majority_went_with_them() {
+    let mut world = founded(6, &[1, 2]);
+    let before = world.identities();
+    world.act(&Action::ApiOutage(200_000));
+    world.act(&Action::ToRack(1, Meddling::Delete));
+    world.act(&Action::ToRack(2, Meddling::Delete));
+    until(&mut world, 200_000, "two pods", |world| world.pilots() == 2);
+    until(&mut world, WITHIN, "six pods", |world| world.pilots() == 6);
+    at_rest(&mut world, WITHIN);
+    assert_eq!((world.identities(), world.rescued()), (before, false));
+}
+
+#[test]
+fn drift_is_corrected_and_restarts_nobody() {
+    let mut world = founded(4, &[1]);
+    let before = world.database_starts();
+    let of_rack = [Meddling::Template(2), Meddling::Orphan].map(|done| Action::ToRack(1, done));
+    for action in of_rack.into_iter().chain([false, true].map(|deleted| Action::Drift { deleted })) {
+        world.act(&action);
+        until(&mut world, 2_000, "drift", |world| world.unrest().is_some());
+        at_rest(&mut world, 120_000);
+        assert_eq!(world.database_starts(), before, "{action}");
+    }
+}
+
+#[test]
+fn all_racks_follow_the_first_template_and_its_pilots() {
+    let mut world = founded(4, &[1, 2]);
+    let mut starts = world.database_starts();
+    world.act(&Action::PilotImage(1));
+    at_rest(&mut world, WITHIN);
+    assert_eq!(world.database_starts(), starts);
+    world.act(&Action::Template(1));
+    at_rest(&mut world, WITHIN);
+    starts.values_mut().for_each(|starts| *starts += 1);
+    assert_eq!(world.database_starts(), starts);
+}
+
+#[test]
+fn a_record_that_is_lost_is_written_anew_with_the_members_of_all_racks() {
+    let mut world = founded(5, &[1, 2]);
+    let before = world.identities();
+    world.act(&Action::DeleteRecord { lease: true });
+    world.act(&Action::ToRack(1, Meddling::Delete));
+    at_rest(&mut world, WITHIN);
+    assert_eq!((size(&world), world.identities()), (5, before));
+}
+
+#[test]
+fn seeds_with_racks_that_showed_a_bug_show_none() {
+    for (seed, fault) in
+        [(38, "whether the document's size was followed went by the sum of the sizes, which following it changed")]
+    {
+        assert_eq!(run(Options::racked(seed)).verdict, None, "simulate --racks --seed {seed}: {fault}");
+    }
+}
