@@ -209,7 +209,7 @@ fn all_faults_of_the_arguments_are_named_together() {
 
 #[test]
 fn a_pod_of_another_set_is_refused() {
-    for pod in ["orders-a-1", "orders", "order-1", "orders-01"] {
+    for pod in ["ordersa-1", "orders", "order-1", "orders-01"] {
         let mut args = agent(&RIGHT);
         args.pod = Some(pod.into());
         let faults = args.check().unwrap_err().to_string();

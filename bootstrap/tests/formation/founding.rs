@@ -199,3 +199,18 @@ fn a_pod_beyond_the_size_neither_founds_nor_is_waited_for() {
     (world.set.start, world.set.replicas) = (1, 3);
     assert_eq!(founder(&world), Some(voter(1)), "c-0 is not declared");
 }
+
+#[test]
+fn nothing_is_founded_before_the_members_of_every_rack_have_answered() {
+    let mut world = all_empty(2);
+    let first = world.set.object.name.clone();
+    let second = format!("{first}-b");
+    world.racks.refused = Some("no right".to_owned());
+    nothing_but(&world, Verdict::Refuse, &first, "no right");
+    (world.racks.refused, world.racks.named) = (None, vec![first, second.clone()]);
+    nothing_but(&world, Verdict::Wait, &second, "not made yet");
+    let mut set = world.set.clone();
+    (set.object.name, set.replicas) = (second.clone(), 1);
+    world.racks.sets.insert(second.clone(), set);
+    nothing_but(&world, Verdict::Wait, &format!("{second}-0"), "has not answered");
+}

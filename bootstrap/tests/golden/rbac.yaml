@@ -134,6 +134,38 @@ rules:
       - list
       - create
       - patch
+  # Keeping the Services as they were rendered. One that is missing is made by server-side apply, which names it.
+  - apiGroups:
+      - ""
+    resources:
+      - services
+    resourceNames:
+      - orders
+      - orders-members
+    verbs:
+      - get
+      - patch
+      - create
+  # Keeping the disruption budget as it was rendered, likewise.
+  - apiGroups:
+      - policy
+    resources:
+      - poddisruptionbudgets
+    resourceNames:
+      - orders
+    verbs:
+      - get
+      - patch
+      - create
+  # A set for each further rack of the document, kept in step with the first. Names of racks to come are not known here.
+  - apiGroups:
+      - apps
+    resources:
+      - statefulsets
+    verbs:
+      - list
+      - create
+      - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -8,6 +8,7 @@ mod leaves;
 mod losses;
 mod peers;
 mod pilots;
+mod racks;
 mod replacements;
 mod restarts;
 mod strangers;

@@ -16,7 +16,7 @@ async fn set(client: &kube::Client) -> Value {
 async fn a_set_made_without_a_size_gets_its_first_one_once() {
     let server = served().await;
     let client = client(&server, "user").await;
-    let said = give(&client, "default", "s", 3, false).await.expect_err("there is none");
+    let said = give(&client, "default", "s", 3, 1, false).await.expect_err("there is none");
     assert!(said.contains("there is no StatefulSet s in namespace default"), "{said}");
 
     let made = stateful_set("s", 1, |set| {
@@ -24,7 +24,7 @@ async fn a_set_made_without_a_size_gets_its_first_one_once() {
     });
     post(&client, SETS, &made).await;
     assert_eq!(set(&client).await["spec"]["replicas"], 1, "as Kubernetes makes it");
-    let said = give(&client, "default", "s", 3, false).await.expect("given");
+    let said = give(&client, "default", "s", 3, 1, false).await.expect("given");
     assert!(said.contains("1 -> 3"), "{said}");
     let now = set(&client).await;
     assert_eq!(now["spec"]["replicas"], 3);
@@ -34,7 +34,7 @@ async fn a_set_made_without_a_size_gets_its_first_one_once() {
     let scale = json!({"spec": {"replicas": 5}}).to_string().into_bytes();
     let request = http::Request::patch(format!("{SETS}/s")).header("content-type", "application/merge-patch+json");
     client.request::<Value>(request.body(scale).expect("a request")).await.expect("scaled");
-    let said = give(&client, "default", "s", 3, false).await.expect("nothing to do");
+    let said = give(&client, "default", "s", 3, 1, false).await.expect("nothing to do");
     assert!(said.contains("nothing is changed"), "{said}");
     assert_eq!(set(&client).await["spec"]["replicas"], 5);
 }
@@ -44,7 +44,7 @@ async fn a_document_gets_the_first_size_as_well_and_keeps_one_that_it_has() {
     let server = served().await;
     let client = client(&server, "user").await;
     post(&client, SETS, &stateful_set("s", 1, |_| {})).await;
-    let said = give(&client, "default", "s", 3, true).await.expect_err("there is none");
+    let said = give(&client, "default", "s", 3, 1, true).await.expect_err("there is none");
     assert!(said.contains("there is no document s"), "{said}");
     assert_eq!(set(&client).await["spec"]["replicas"], 1, "nothing is given by halves");
 }

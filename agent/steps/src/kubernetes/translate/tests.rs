@@ -570,3 +570,28 @@ fn the_token_that_admission_mounts_makes_no_container_another_one() {
     assert_eq!(container(json!([data, token])), container(json!([data])));
     assert_ne!(container(json!([data])), without);
 }
+
+#[test]
+fn a_neighbour_whose_name_could_be_that_of_a_rack_is_none() {
+    let item = |name: &str, rack_of: Option<&str>| {
+        let labels = json!({ RACK_OF: rack_of, POD_NAME: name });
+        json!({ "metadata": { "name": name, "uid": "u", "resourceVersion": "1", "labels": labels }, "spec": { "selector": { "matchLabels": labels } } })
+    };
+    let listed = |call: Call, end: &str| {
+        let all = [
+            ("orders", None),
+            ("orders-b", Some("orders")),
+            ("orders-eu", None),
+            ("orders-eu-b", Some("orders-eu")),
+            ("other", Some("orders")),
+        ];
+        decode(&names(), &call, 200, &json!({ "items": all.map(|(set, of)| item(&format!("{set}{end}"), of)) }))
+    };
+    let Ok(Answer::Sets(sets, _)) = listed(Call::ListSets, "") else { panic!("no sets") };
+    assert!(
+        sets.own.keys().eq(["orders", "orders-b"]) && sets.foreign.iter().eq(["orders-eu", "orders-eu-b"]),
+        "{sets:?}"
+    );
+    let Ok(Answer::Pods(pods, _)) = listed(Call::ListPods, "-0") else { panic!("no pods") };
+    assert!(pods.keys().map(PilotName::as_str).eq(["orders-0", "orders-b-0"]), "{pods:?}");
+}

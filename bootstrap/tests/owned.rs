@@ -1,0 +1,241 @@
+//! What the objects that pilots keep are meant to be, and what counts as drift.
+
+#![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
+
+use bootstrap::cluster::{CassandraCluster, digest, render};
+use bootstrap::owned::racks::{RACK_OF, Sets};
+use bootstrap::owned::rendered::{self, DRIFT};
+use bootstrap::pod::{RESTARTED, ZONE};
+use policies::drift::{Drift, Owned};
+use policies::racks::{Rack, RackFacts};
+use policies::world::{ObjectRead, ResourceVersion, SetFacts, Template};
+use protocol::epoch::Epoch;
+use protocol::id::Uid;
+use serde_json::{Value, json};
+
+const DOCUMENT: &str = "apiVersion: pilotmesh.io/v1alpha1
+kind: CassandraCluster
+metadata: {name: db}
+spec:
+  members: 5
+  pilot: {image: p}
+  storage: {size: 1Gi}
+  resources: {limits: {memory: 1Gi}}
+  racks: [{name: a, zone: za}, {name: b, zone: zb}]
+";
+
+fn object(name: &str) -> ObjectRead {
+    ObjectRead { name: name.into(), uid: Uid::new(name), version: ResourceVersion("1".into()), stamp: Epoch::NONE }
+}
+
+fn first() -> Value {
+    json!(render(&CassandraCluster::parse(DOCUMENT, "document").unwrap()).unwrap().last())
+}
+
+fn sets(written: &[&Value]) -> Sets {
+    let read = |set: &&Value| {
+        let name = set["metadata"]["name"].as_str().unwrap();
+        let facts = SetFacts {
+            object: object(name),
+            replicas: 1,
+            noted: None,
+            start: 0,
+            revision: Some("r".into()),
+            template: Template::default(),
+            pilot: None,
+            document: None,
+            rolls_itself: set["spec"]["updateStrategy"]["type"] != "OnDelete",
+            kept_back: 0,
+        };
+        (name.to_owned(), (facts, (*set).clone()))
+    };
+    Sets { own: written.iter().map(read).collect(), foreign: ["db-other".to_owned()].into() }
+}
+
+fn racks(written: &[&Value], named: &[&str]) -> RackFacts {
+    let named: Vec<Rack> =
+        named.iter().map(|name| Rack { name: (*name).to_owned(), zone: format!("z{name}") }).collect();
+    sets(written).facts("db", &named, &[].into()).unwrap().1
+}
+
+/// RFC 7386.
+fn patched(mut object: Value, patch: &Value) -> Value {
+    let Some(fields) = patch.as_object() else { return patch.clone() };
+    for (key, value) in fields {
+        object[key] = patched(object[key].take(), value);
+        object.as_object_mut().unwrap().retain(|_, value| !value.is_null());
+    }
+    object
+}
+
+fn corrected(found: &Value, drift: Option<&Drift>) -> Value {
+    match drift {
+        None => found.clone(),
+        Some(Drift::Missing(whole)) => whole.clone(),
+        Some(Drift::Changed { patch, .. }) => patched(found.clone(), patch),
+    }
+}
+
+/// The set of the second rack after one correction, which is enough.
+fn second(first: &Value, found: Option<&Value>) -> Value {
+    let before = racks(&[first].into_iter().chain(found).collect::<Vec<_>>(), &["a", "b"]);
+    assert!(
+        before.sets.values().all(|set| set.revision.is_some() == before.drift.is_empty()),
+        "pods roll to what is in step alone"
+    );
+    let second = corrected(found.unwrap_or(&Value::Null), before.drift.get("db-b"));
+    assert_eq!(racks(&[first, &second], &["a", "b"]).drift, [].into());
+    second
+}
+
+fn with_template(set: &Value, template: &Value) -> Value {
+    patched(set.clone(), &json!({ "spec": { "template": template } }))
+}
+
+#[test]
+fn a_further_set_is_the_first_in_another_rack_and_zone_and_belongs_to_it() {
+    let (first, second) = (first(), second(&first(), None));
+    assert_eq!(first["spec"]["replicas"], 3);
+    let pod = |set: &Value| set["spec"]["template"]["spec"].to_string();
+    assert_eq!(second["spec"]["template"]["spec"]["nodeSelector"][ZONE], "zb");
+    assert_eq!(pod(&second), pod(&first).replace("--rack=a", "--rack=b").replace("\"za\"", "\"zb\""));
+    assert_eq!(second["spec"]["selector"]["matchLabels"][RACK_OF], "db");
+    assert_eq!(second["spec"]["volumeClaimTemplates"], first["spec"]["volumeClaimTemplates"]);
+    assert_eq!(second["metadata"]["ownerReferences"][0]["uid"], "db");
+}
+
+#[test]
+fn what_comes_to_the_first_template_and_goes_again_does_so_in_the_others_and_what_others_add_stays() {
+    let volumes = "/spec/template/spec/volumes";
+    let mut meddled = with_template(&second(&first(), None), &json!({ "metadata": { "labels": { "team": "shop" } } }));
+    meddled.pointer_mut(volumes).unwrap().as_array_mut().unwrap().insert(1, json!({ "name": "theirs" }));
+    assert_eq!(second(&first(), Some(&meddled)), meddled);
+    let mut more = with_template(&first(), &json!({ "spec": { "priorityClassName": "high" } }));
+    more.pointer_mut(volumes).unwrap().as_array_mut().unwrap().push(json!({ "name": "ours" }));
+    let followed = second(&more, Some(&meddled));
+    let template = followed["spec"]["template"].to_string();
+    assert!(["high", "ours", "theirs", "team"].iter().all(|word| template.contains(word)), "{template}");
+    assert_eq!(second(&first(), Some(&followed)), meddled);
+}
+
+#[test]
+fn a_further_set_never_rolls_itself_or_deletes_claims() {
+    let meant = second(&first(), None);
+    let strategy = json!({ "type": "RollingUpdate", "rollingUpdate": { "partition": 0 } });
+    let drift = json!({ "spec": { "updateStrategy": strategy, "persistentVolumeClaimRetentionPolicy": { "whenScaled": "Delete" } } });
+    assert_eq!(second(&first(), Some(&patched(meant.clone(), &drift))), meant);
+}
+
+#[test]
+fn a_restart_of_one_rack_holds_until_the_next_of_all() {
+    let restarted =
+        |set: &Value, at: &str| with_template(set, &json!({ "metadata": { "annotations": { RESTARTED: at } } }));
+    let (first, later) = (restarted(&first(), "1"), restarted(&first(), "3"));
+    let alone = restarted(&second(&first, None), "2");
+    assert_eq!(second(&first, Some(&alone)), alone);
+    assert_eq!(second(&later, Some(&alone)), second(&later, None));
+}
+
+#[test]
+fn a_rack_that_is_not_named_any_more_keeps_its_zone_and_is_made_again_only_for_its_members() {
+    let (first, second) = (first(), second(&first(), None));
+    assert_eq!(racks(&[&first, &second], &["a"]).drift, [].into());
+    assert_eq!(racks(&[&first], &["a"]).drift, [].into());
+    let needed = sets(&[&first]).facts("db", &[], &["db-b", "db-other"].into()).unwrap().1;
+    assert_eq!(needed.drift.keys().collect::<Vec<_>>(), ["db-b"]);
+    assert_eq!(corrected(&Value::Null, needed.drift.get("db-b"))["spec"]["template"]["spec"].get("nodeSelector"), None);
+}
+
+#[test]
+fn nothing_is_made_while_the_first_set_is_being_deleted() {
+    let ends = patched(first(), &json!({ "metadata": { "deletionTimestamp": "now" } }));
+    assert_eq!(racks(&[&ends], &["a", "b"]).drift, [].into());
+}
+
+#[test]
+fn racks_that_cannot_be_had_are_refused_and_nothing_is_made() {
+    let rolls = patched(first(), &json!({ "spec": { "updateStrategy": { "type": "RollingUpdate" } } }));
+    let by_zone = DOCUMENT.replace("racks: [{name: a, zone: za}, {name: b, zone: zb}]", "spread: {racks: zones}");
+    let by_zone = json!(render(&CassandraCluster::parse(&by_zone, "document").unwrap()).unwrap().last());
+    for (first, named, told) in [
+        (first(), &[][..], "no document names any"),
+        (first(), &["b", "a"], "the set db is the rack a"),
+        (first(), &["a", "b", "a"], "named twice"),
+        (first(), &["a", "b", "other"], "somebody else's"),
+        (first(), &["a", &"b".repeat(50)], "at most 52"),
+        (first(), &["a", "7"], "which is no name"),
+        (rolls, &["a", "b"], "OnDelete"),
+        (by_zone, &["rack1", "b"], "takes its zone for its rack"),
+    ] {
+        let racks = racks(&[&first], named);
+        assert!(racks.refused.as_ref().is_some_and(|why| why.contains(told)), "{told}: {:?}", racks.refused);
+        assert!(racks.named.is_empty() && racks.drift.is_empty(), "{told}");
+    }
+    assert_eq!(racks(&[&first()], &["a", &"b".repeat(49)]).refused, None);
+}
+
+#[test]
+fn faults_of_a_documents_racks_are_named() {
+    for (word, instead, told) in [
+        ("members: 5", "members: 1", "no more than there are members (1)"),
+        ("name: b", "name: a", "spec.racks.1.name"),
+        ("name: b", "name: B", "spec.racks.1.name"),
+        ("name: db", &format!("name: {}", "d".repeat(51)), "spec.racks.1.name"),
+        (", zone: zb", "", "spec.racks.1.zone"),
+        ("zone: zb", "zone: z b", "spec.racks.1.zone"),
+        ("[{name: a, zone: za}, {name: b, zone: zb}]", "[]", "1 to 16 racks"),
+        ("members: 5", "members: 5\n  rack: r", "beside spec.rack"),
+        ("members: 5", "members: 5\n  spread: {racks: zones}", "beside spec.spread.racks"),
+        ("members: 5", &format!("members: 5\n  pod: {{nodeSelector: {{{ZONE}: z}}}}"), "beside a zone"),
+    ] {
+        let faults = CassandraCluster::parse(&DOCUMENT.replace(word, instead), "document").unwrap_err().to_string();
+        assert!(faults.contains(told), "{instead}: {faults}");
+    }
+}
+
+#[test]
+fn a_further_rack_needs_no_rendering_and_another_first_one_does() {
+    let of = |racks: &[&str]| digest(&json!({ "racks": racks }));
+    assert_eq!((of(&["a"]) == of(&["a", "b"]), of(&["a"]) == of(&["b"])), (true, false));
+}
+
+/// The object as it is rendered, with this change, and after its correction.
+fn changed(owned: &Owned, change: &Value) -> [Value; 3] {
+    let (_, meant) = rendered::objects("db", None).into_iter().find(|(one, _)| one == owned).unwrap();
+    let found = patched(json!(meant), change);
+    let after =
+        corrected(&found, rendered::drift(&object("db"), owned, Some(&(object(owned.name()), found.clone()))).as_ref());
+    [json!(meant), found, after]
+}
+
+#[test]
+fn rendered_fields_are_set_back() {
+    let (service, budget) = (Owned::Service("db".into()), Owned::Budget("db".into()));
+    for (owned, spec) in [
+        (&service, json!({ "selector": { "canary": "true" } })),
+        (&service, json!({ "ports": [{ "name": "cql", "port": 1 }] })),
+        (&service, json!({ "ports": [{ "name": "renamed", "port": 9042 }] })),
+        (&Owned::Service("db-members".into()), json!({ "publishNotReadyAddresses": null })),
+        (&budget, json!({ "maxUnavailable": 2, "unhealthyPodEvictionPolicy": null })),
+    ] {
+        let [meant, _, after] = changed(owned, &json!({ "spec": spec }));
+        assert_eq!(after, meant, "{spec}");
+    }
+}
+
+#[test]
+fn foreign_fields_a_stricter_budget_and_what_a_person_has_taken_over_are_left_alone() {
+    let (service, budget) = (Owned::Service("db".into()), Owned::Budget("db".into()));
+    let ports =
+        json!([{ "name": "more", "port": 1 }, { "name": "cql", "port": 9042, "targetPort": "cql", "nodePort": 30000 }]);
+    for (owned, change) in [
+        (&service, json!({ "metadata": { "labels": null }, "spec": { "type": "NodePort", "ports": ports } })),
+        (&service, json!({ "metadata": { "annotations": { DRIFT: "ignore" } }, "spec": { "selector": null } })),
+        (&budget, json!({ "spec": { "maxUnavailable": 0 } })),
+        (&budget, json!({ "spec": { "maxUnavailable": "0%" } })),
+        (&budget, json!({ "spec": { "maxUnavailable": null, "minAvailable": 3 } })),
+    ] {
+        let [_, found, after] = changed(owned, &change);
+        assert_eq!(after, found, "{change}");
+    }
+}

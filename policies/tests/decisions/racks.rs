@@ -1,0 +1,214 @@
+//! Several sets, and objects that have drifted.
+
+use crate::world::{
+    LIMITS, asks, healthy, intent_of, name, newcomer, object, pilot, plan, record, template, waits_for,
+};
+use policies::decide::{Limits, SIZE_REFUSED, decide, without_majority};
+use policies::drift::{Drift, Owned};
+use policies::plan::{Act, Plan, Rule};
+use policies::racks::share;
+use policies::world::{SetFacts, World};
+use protocol::database::VolumeState;
+use protocol::epoch::Epoch;
+use protocol::id::PilotName;
+use serde_json::json;
+use std::collections::BTreeMap;
+
+/// The set of the second rack.
+const SECOND: &str = "c-b";
+
+/// Of two racks each has so many members and so many pods; the document asks for so many.
+fn two(members: [u32; 2], pods: [u32; 2], asked: u32) -> World {
+    fn rename<T>(of: &mut BTreeMap<PilotName, T>) {
+        *of = std::mem::take(of).into_iter().map(|(name, value)| (moved(&name), value)).collect();
+    }
+    /// They are made as pods of one set, those of the second from 10 on.
+    fn moved(name: &PilotName) -> PilotName {
+        let ordinal = name.ordinal().and_then(|ordinal| ordinal.checked_sub(10));
+        ordinal.map_or(name.clone(), |n| PilotName::parse(&format!("{SECOND}-{n}")).expect("valid"))
+    }
+    let mut world = healthy(&(0..members[0]).chain(10..10 + members[1]).collect::<Vec<_>>(), pods[0]);
+    (members[0]..pods[0])
+        .chain(10 + members[1]..10 + pods[1])
+        .for_each(|n| newcomer(&mut world, n, VolumeState::Empty));
+    rename(&mut world.pods);
+    rename(&mut world.claims);
+    rename(&mut world.pilots);
+    rename(&mut record(&mut world).members);
+    record(&mut world).roster.iter_mut().for_each(|voter| voter.name = moved(&voter.name));
+    world.pods.iter_mut().for_each(|(name, pod)| pod.object.name = name.to_string());
+    world.racks.named = vec!["c".to_owned(), SECOND.to_owned()];
+    world
+        .racks
+        .sets
+        .insert(SECOND.to_owned(), SetFacts { object: object(SECOND), replicas: pods[1], ..world.set.clone() });
+    asks(&mut world, asked);
+    world
+}
+
+fn second(world: &mut World) -> &mut SetFacts {
+    world.racks.sets.get_mut(SECOND).expect("there")
+}
+
+/// The sizes that are given one after the other, as `set now/wanted`, and the plan after them.
+fn sized(world: &mut World) -> (Vec<String>, Plan) {
+    let mut given = Vec::new();
+    loop {
+        let plan = plan(world);
+        let Some(Act::Scale(target, size)) = &plan.act else {
+            return (given, plan);
+        };
+        given.push(format!("{} {}/{}", target.name(), size.now, size.wanted));
+        assert!(given.len() < 4, "sizes are given without end: {given:?}");
+        let set = if target.name() == SECOND { second(world) } else { &mut world.set };
+        (set.replicas, set.noted) = (size.now, size.note());
+    }
+}
+
+fn begun(plan: &Plan) -> Option<String> {
+    intent_of(plan).map(|kind| format!("{} {}", kind.word(), kind.subject().name))
+}
+
+fn untold(mut plan: Plan) -> Plan {
+    plan.act.take_if(|act| act.only_tells());
+    plan
+}
+
+#[test]
+fn shares_add_up_fall_by_at_most_one_and_never_fall_as_the_cluster_grows() {
+    for (members, racks) in (0..40).flat_map(|members| (1..=16).map(move |racks| (members, racks))) {
+        let shares: Vec<u32> = (0..racks).map(|place| share(members, racks, place)).collect();
+        assert_eq!(shares.iter().sum::<u32>(), members);
+        assert!(shares.is_sorted_by(|a, b| a >= b) && shares[0] - shares[racks - 1] <= 1, "{shares:?}");
+        assert!((0..racks).all(|place| share(members + 1, racks, place) >= shares[place]));
+    }
+}
+
+#[test]
+fn each_set_is_stamped_and_gets_its_share_whatever_somebody_has_set_there() {
+    let mut world = two([2, 2], [2, 2], 7);
+    assert_eq!(sized(&mut world).0, ["c 4/4", "c-b 3/3"]);
+    second(&mut world).replicas = 1;
+    assert_eq!(sized(&mut world).0, ["c-b 3/3"]);
+    second(&mut world).object.stamp = Epoch(1);
+    assert!(matches!(plan(&world).act, Some(Act::StampSet(target)) if target.name() == SECOND));
+}
+
+#[test]
+fn sizes_come_to_rest_while_no_member_tells_its_replication() {
+    let mut world = two([1, 0], [1, 3], 4);
+    pilot(&mut world, 0).database.replication = None;
+    assert_eq!(sized(&mut world).0, ["c 2/2", "c-b 2/2"]);
+}
+
+#[test]
+fn racks_keep_their_members_without_a_document_or_where_its_racks_are_refused() {
+    let mut world = two([3, 1], [4, 2], 6);
+    world.racks.named.clear();
+    assert_eq!(sized(&mut World { document: None, ..world.clone() }).0, ["c 3/3", "c-b 1/1"]);
+    let mut world = healthy(&[0, 1, 2], 3);
+    asks(&mut world, 9);
+    world.racks.refused = Some("no".to_owned());
+    let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("the first set gets the members of all racks") };
+    assert!(status.conditions.iter().any(|told| told.kind == "RacksRefused" && told.message == "no"));
+}
+
+#[test]
+fn a_rack_without_a_member_is_refused() {
+    let refusal = |asked| match plan(&two([1, 1], [1, 1], asked)).act {
+        Some(Act::WriteRecord(_, record)) => record.condition(SIZE_REFUSED).map(|told| told.reason.clone()),
+        _ => None,
+    };
+    assert_eq!((refusal(1).as_deref(), refusal(2)), (Some("RacksBalanced"), None));
+}
+
+#[test]
+fn the_smaller_rack_grows_first_and_the_larger_waits_for_it() {
+    let mut world = two([2, 1], [3, 2], 5);
+    assert_eq!(begun(&plan(&world)).as_deref(), Some("join c-b-1"));
+    world.pilots.retain(|name, _| name.as_str() != "c-b-1");
+    assert!(waits_for(&untold(plan(&world)), Rule::RacksBalanced));
+    let mut even = two([2, 2], [3, 3], 6);
+    even.pilots.remove(&name(2));
+    assert_eq!(begun(&plan(&even)).as_deref(), Some("join c-b-2"));
+}
+
+#[test]
+fn the_larger_rack_shrinks_first_and_pods_stay_until_their_members_have_left() {
+    let mut world = two([3, 2], [3, 2], 3);
+    second(&mut world).replicas = 1;
+    let (given, plan) = sized(&mut world);
+    assert_eq!((given.join(", "), begun(&plan).as_deref()), ("c 3/2, c-b 2/1".to_owned(), Some("leave c-2")));
+}
+
+#[test]
+fn a_member_leaves_for_another_rack_after_the_new_ones_have_joined_or_where_there_is_no_room_for_them() {
+    let mut world = two([4, 0], [4, 2], 4);
+    assert_eq!(begun(&sized(&mut world).1).as_deref(), Some("join c-b-0"));
+    let full = decide(Limits { max: 4, ..LIMITS }, &world, world.record.as_ref().expect("there")).expect("coordinates");
+    assert_eq!(begun(&full).as_deref(), Some("leave c-3"));
+    world.pilots.retain(|name, _| name.set() != SECOND);
+    let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("something is begun") };
+    assert!(status.conditions.iter().any(|told| told.message == "c has 4 members, its share is 2"), "{status:?}");
+}
+
+#[test]
+fn pods_are_rolled_to_the_template_of_their_own_set_once_that_is_known() {
+    let mut world = two([3, 2], [3, 2], 5);
+    (second(&mut world).revision, second(&mut world).template) = (None, template("newer"));
+    assert_eq!(begun(&plan(&world)), None);
+    second(&mut world).revision = Some("newer".to_owned());
+    assert_eq!(begun(&plan(&world)).as_deref(), Some("restart c-b-1"));
+}
+
+fn without_second(mut world: World) -> World {
+    world.racks.sets.clear();
+    world.racks.drift.insert(SECOND.to_owned(), Drift::Missing(json!({ "spec": {} })));
+    world
+}
+
+#[test]
+fn a_missing_set_is_made_without_a_majority_for_its_members_its_pods_or_its_founders() {
+    let made = |world: World, replicas: u32| {
+        let act = Act::Make(Owned::Rack(SECOND.to_owned()), json!({ "spec": { "replicas": replicas } }));
+        assert_eq!(without_majority(&without_second(world)).expect("coordinates").act, Some(act));
+    };
+    made(World { pods: BTreeMap::new(), ..two([3, 2], [3, 2], 9) }, 2);
+    made(two([3, 2], [3, 3], 9), 3);
+    made(two([3, 0], [3, 0], 9), 0);
+    made(World { record: None, ..two([3, 0], [3, 0], 9) }, 4);
+    made(World { record: None, document: None, ..two([3, 0], [3, 0], 9) }, 1);
+}
+
+#[test]
+fn nothing_is_decided_while_the_set_of_a_member_cannot_be_made() {
+    let mut world = without_second(two([3, 2], [3, 2], 3));
+    assert!(matches!(plan(&world).act, Some(Act::Make(..))));
+    world.corrections_paused.insert(Owned::Rack(SECOND.to_owned()), "a quota".to_owned());
+    let plan = untold(plan(&world));
+    assert!(
+        waits_for(&plan, Rule::UnknownHolds) && plan.reasons.iter().any(|why| why.fact.contains("a quota")),
+        "{plan:?}"
+    );
+}
+
+#[test]
+fn drift_is_corrected_by_name_and_one_object_that_is_refused_holds_no_other_up() {
+    let mut world = healthy(&[0, 1, 2], 3);
+    let (service, budget) = (Owned::Service("c".to_owned()), Owned::Budget("c".to_owned()));
+    let changed = |fields: &str| Drift::Changed {
+        object: object("c"),
+        fields: fields.chars().map(String::from).collect(),
+        patch: json!({}),
+    };
+    world.drift = [(service.clone(), changed("abcdef")), (budget.clone(), changed("abcde"))].into();
+    for (owned, told) in
+        [(service, "service/c a, b, c, d, e and more:"), (budget, "poddisruptionbudget/c a, b, c, d, e:")]
+    {
+        let plan = plan(&world);
+        assert!(matches!(&plan.act, Some(Act::Correct(which, ..)) if *which == owned), "{plan:?}");
+        assert!(format!("{} {}", plan.reasons[0].subject, plan.reasons[0].fact).starts_with(told), "{plan:?}");
+        world.corrections_paused.insert(owned, "refused".to_owned());
+    }
+    assert_eq!(plan(&world).act, None);
+}
