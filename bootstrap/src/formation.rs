@@ -106,7 +106,9 @@ fn was_here(world: &World) -> Vec<(String, String)> {
 fn answer(world: &World, name: &PilotName) -> Result<Voter, (Verdict, String)> {
     let wait = |fact: &str| Err((Verdict::Wait, fact.to_owned()));
     let Some(report) = world.live_report(name) else {
-        return wait("it is declared and has not answered");
+        let given_up = !world.racks.named.is_empty() && world.racks.named.iter().all(|set| set != name.set());
+        let remedy = if given_up { "; the document names its rack no more: delete its StatefulSet" } else { "" };
+        return wait(&format!("it is declared and has not answered{remedy}"));
     };
     let Some(claim) = world.claims.get(name) else {
         return wait("it has no claim yet");

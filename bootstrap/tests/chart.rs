@@ -85,6 +85,7 @@ fn beside(program: &OsStr, mut there: Value) -> Command {
     let kind = |kind: &str, name: &str| json!({ "kind": kind, "name": name, "namespaced": true });
     there["/api/v1"] = json!({ "groupVersion": "v1", "resources": [kind("Pod", "pods"), kind("Secret", "secrets")] });
     there["/apis/apps/v1"] = json!({ "groupVersion": "apps/v1", "resources": [kind("StatefulSet", "statefulsets")] });
+    there["/apis/pilotmesh.io/v1alpha1"] = json!({ "groupVersion": "pilotmesh.io/v1alpha1", "resources": [kind("CassandraCluster", "cassandraclusters")] });
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     std::thread::spawn(move || {
@@ -266,6 +267,26 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
                     && verbs.iter().all(|verb| given["verbs"].as_array().unwrap().contains(&json!(verb)))
             });
             assert!(there, "{verbs:?} on {}", rule.resource());
+        }
+    }
+}
+
+#[test]
+fn an_upgrade_neither_hides_racks_from_their_pilots_nor_shares_out_another_size_than_it_says() {
+    let Some(helm) = helm("racks of a cluster that is there") else { return };
+    for (spec, racks, told) in [
+        (json!({ "members": 4, "racks": [{}, {}] }), "", Some("racks is absent")),
+        (json!({ "members": 3 }), RACKS, Some("the cluster's 3 would be shared out anew")),
+        (json!({ "members": 4 }), RACKS, None),
+        (json!({ "members": 6, "racks": [{}, {}] }), RACKS, None),
+        (json!({ "members": 6 }), "", None),
+    ] {
+        let document = json!({ "apiVersion": "pilotmesh.io/v1alpha1", "kind": "CassandraCluster", "spec": spec });
+        let there = json!({ "/apis/pilotmesh.io/v1alpha1/namespaces/shop/cassandraclusters/a": document });
+        let values = format!("{}document: true\n{racks}\n", values(LEAST).replace("members: 1", "members: 4"));
+        match (template(beside(helm.get_program(), there), "a", &values).err(), told) {
+            (Some(said), Some(told)) => assert!(said.contains(told), "{spec}: {said}"),
+            (said, told) => assert_eq!(said.as_deref(), told, "{spec}"),
         }
     }
 }

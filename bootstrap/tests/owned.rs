@@ -119,6 +119,23 @@ fn what_comes_to_the_first_template_and_goes_again_does_so_in_the_others_and_wha
 }
 
 #[test]
+fn a_volume_with_another_source_gets_ours_instead_and_not_both() {
+    let meant = second(&first(), None);
+    let mut found = meant.clone();
+    found["spec"]["template"]["spec"]["volumes"][0] = json!({ "name": "pilot-bin", "hostPath": { "path": "/" } });
+    assert_eq!(second(&first(), Some(&found)), meant);
+}
+
+#[test]
+fn a_rack_follows_its_zone_in_the_document_unless_that_is_refused() {
+    let moves = |names: [&str; 2]| {
+        let named = names.map(|name| Rack { name: name.to_owned(), zone: "elsewhere".to_owned() });
+        !sets(&[&first(), &second(&first(), None)]).facts("db", &named, &[].into()).unwrap().1.drift.is_empty()
+    };
+    assert_eq!((moves(["a", "b"]), moves(["b", "a"])), (true, false));
+}
+
+#[test]
 fn a_further_set_never_rolls_itself_or_deletes_claims() {
     let meant = second(&first(), None);
     let strategy = json!({ "type": "RollingUpdate", "rollingUpdate": { "partition": 0 } });

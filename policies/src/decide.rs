@@ -111,7 +111,7 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
         return Ok(plan.wait(
             name,
             Rule::UnknownHolds,
-            "the StatefulSet of its rack does not exist: nothing is decided",
+            "the StatefulSet of its rack is missing, or may not be read: nothing is decided",
         ));
     }
     if let Some(plan) = upgrade::tell(&mut plan, world, facts)? {

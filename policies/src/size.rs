@@ -12,6 +12,7 @@ use crate::{document, leave};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::record::{ClusterRecord, IntentKind, MemberRecord};
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 /// A size that the cluster never has.
@@ -29,6 +30,13 @@ pub(crate) fn of_members(world: &World, record: &ClusterRecord) -> u32 {
     world.sets().map(|set| set.including(with_whom_is_replaced(record))).fold(0, u32::saturating_add)
 }
 
+/// Whether with this size one rack has to grow and another to shrink.
+fn moves_members(world: &World, record: &ClusterRecord, size: u32) -> bool {
+    let beside_share =
+        |set: &SetFacts| set.including(with_whom_is_replaced(record)).cmp(&world.racks.share(&set.object.name, size));
+    [Ordering::Less, Ordering::Greater].into_iter().all(|so| world.sets().any(|set| beside_share(set) == so))
+}
+
 /// Why the cluster never has this size; `None` where it may have it.
 pub(crate) fn never(limits: Limits, world: &World, record: &ClusterRecord, size: u32) -> Option<Refused> {
     let members = of_members(world, record);
@@ -42,6 +50,13 @@ pub(crate) fn never(limits: Limits, world: &World, record: &ClusterRecord, size:
     if size > most {
         let why = format!("the policy allows at most {}", limits.max);
         return Some(Refused { rule: Rule::Bounds, why, instead: most });
+    }
+    if size >= limits.max && moves_members(world, record, size) {
+        let why = format!(
+            "members move to another rack by joining first, and the policy allows at most {}: raise scale.bounds.max",
+            limits.max
+        );
+        return Some(Refused { rule: Rule::RacksBalanced, why, instead: members });
     }
     let (rule, least) = leave::least(limits, world, record).filter(|(_, least)| size < *least && size < members)?;
     // It may be a slip, as of who applies a set without a size: nobody leaves by it.

@@ -231,7 +231,15 @@ pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> R
         cluster::render(&cluster)
     };
     let rendered = rendered.map_err(|error| error.to_string())?;
-    Ok(Told { out: objects(&rendered, form)?, remarks: Vec::new() })
+    let shared = cluster.spec.racks.as_ref().filter(|racks| racks.len() > 1).map(|racks| {
+        format!(
+            "this gives the set {} its share of the members, {}. If it has more now, those pods end at once: change racks and members in \
+             the API first, and apply this when they have left (docs/racks.md)",
+            cluster.metadata.name,
+            policies::racks::share(cluster.spec.members, racks.len(), 0)
+        )
+    });
+    Ok(Told { out: objects(&rendered, form)?, remarks: shared.into_iter().collect() })
 }
 
 /// The kinds of the cluster document and of the pilots' objects, for a Kubernetes, and who may use them.

@@ -6,23 +6,29 @@ use policies::drift::Drift;
 use policies::world::ObjectRead;
 use serde_json::{Map, Value};
 
+/// Fields that are one value, or lists of such. One label more selects other pods; and a variable, a volume or a probe that has our source
+/// beside somebody else's is refused by the API.
+const WHOLE: [&str; 6] = ["selector", "env", "volumes", "startupProbe", "livenessProbe", "readinessProbe"];
+
 /// What `found` is to be, where `meant` is ours now and `before` was.
 pub(super) fn merge(before: &Value, meant: &Value, found: &Value) -> Value {
+    merge_field("", before, meant, found)
+}
+
+fn merge_field(field: &str, before: &Value, meant: &Value, found: &Value) -> Value {
     match (meant, found) {
-        (Value::Object(ours), Value::Object(fields)) => {
+        (Value::Object(ours), Value::Object(fields)) if !WHOLE.contains(&field) => {
             let mut merged = fields.clone();
             merged.retain(|key, _| before.get(key).is_none());
-            for (key, value) in ours {
-                // One label more selects other pods.
-                let value = if key == "selector" { value.clone() } else { merge(&before[key], value, &found[key]) };
-                merged.insert(key.clone(), value);
-            }
+            merged.extend(
+                ours.iter().map(|(key, value)| (key.clone(), merge_field(key, &before[key], value, &found[key]))),
+            );
             merged.into()
         }
         (Value::Array(ours), Value::Array(items)) if are_named(ours) => {
             let before = before.as_array().map_or(&[][..], Vec::as_slice);
             let mut merged: Vec<Value> =
-                ours.iter().map(|one| merge(same(before, one), one, same(items, one))).collect();
+                ours.iter().map(|one| merge_field(field, same(before, one), one, same(items, one))).collect();
             for (place, item) in items.iter().enumerate() {
                 if same(ours, item).is_null() && same(before, item).is_null() {
                     merged.insert(place.min(merged.len()), item.clone());

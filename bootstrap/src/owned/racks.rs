@@ -44,7 +44,11 @@ impl Sets {
             let found = self.own.get(set);
             // Where nobody says it any more, volumes hold their pods where they are.
             let as_it_is = || found?.1["spec"]["template"]["spec"]["nodeSelector"][ZONE].as_str();
-            let zone = named.iter().find(|one| one.name == rack).map(|rack| rack.zone.as_str()).or_else(as_it_is);
+            let zone = named
+                .iter()
+                .find(|one| one.name == rack && racks.refused.is_none())
+                .map(|rack| rack.zone.as_str())
+                .or_else(as_it_is);
             let further = Further { first, written, rack, zone };
             let drift = match found {
                 Some((facts, found)) => further.drift(facts, found),

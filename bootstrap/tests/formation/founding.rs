@@ -213,4 +213,6 @@ fn nothing_is_founded_before_the_members_of_every_rack_have_answered() {
     (set.object.name, set.replicas) = (second.clone(), 1);
     world.racks.sets.insert(second.clone(), set);
     nothing_but(&world, Verdict::Wait, &format!("{second}-0"), "has not answered");
+    world.racks.named.pop();
+    nothing_but(&world, Verdict::Wait, &format!("{second}-0"), "delete its StatefulSet");
 }

@@ -151,7 +151,7 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
             continue;
         }
         let joiner = Voter { name: name.clone(), claim };
-        let fact = format!("{name} asks to start and {} members are wanted: it joins", world.replicas());
+        let fact = format!("{name} asks to start and {} members are wanted: it joins", wanted.sum());
         return write(
             plan,
             world,

@@ -142,11 +142,18 @@ fn the_larger_rack_shrinks_first_and_pods_stay_until_their_members_have_left() {
 }
 
 #[test]
-fn a_member_leaves_for_another_rack_after_the_new_ones_have_joined_or_where_there_is_no_room_for_them() {
+fn a_member_leaves_for_another_rack_only_after_as_many_have_joined_as_there_is_room_for() {
     let mut world = two([4, 0], [4, 2], 4);
     assert_eq!(begun(&sized(&mut world).1).as_deref(), Some("join c-b-0"));
-    let full = decide(Limits { max: 4, ..LIMITS }, &world, world.record.as_ref().expect("there")).expect("coordinates");
-    assert_eq!(begun(&full).as_deref(), Some("leave c-3"));
+    let at_most = |max, world: &World| {
+        decide(Limits { max, ..LIMITS }, world, world.record.as_ref().expect("there")).expect("coordinates")
+    };
+    let mut full = two([4, 1], [4, 2], 4);
+    sized(&mut full);
+    assert_eq!(begun(&at_most(5, &full)).as_deref(), Some("leave c-3"));
+    let refused = at_most(4, &world);
+    assert!(begun(&refused).is_none() && refused.reasons[0].fact.contains("raise scale.bounds.max"), "{refused:?}");
+    assert_eq!(begun(&at_most(4, &two([2, 1], [2, 2], 4))).as_deref(), Some("join c-b-1"), "nobody moves");
     world.pilots.retain(|name, _| name.set() != SECOND);
     let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("something is begun") };
     assert!(status.conditions.iter().any(|told| told.message == "c has 4 members, its share is 2"), "{status:?}");

@@ -39,7 +39,8 @@ impl Story {
         let mut fewest = usize::MAX;
         let there = |seen: &Seen| {
             fewest = fewest.min(seen.mesh.record.as_ref().map_or(usize::MAX, |record| record.members.len()));
-            seen.mesh.is_settled(pods.len()) && pods.iter().all(|pod| seen.pods.contains_key(&named(pod)))
+            seen.mesh.is_settled(pods.len())
+                && pods.iter().all(|pod| seen.mesh.pods.iter().any(|up| up.name == named(pod)))
         };
         let (seen, zones) =
             (self.watcher.until(&format!("the members {pods:?}"), PATIENCE, there).await?, self.zones()?);

@@ -519,6 +519,7 @@ impl Cluster {
         let image = database(&set["spec"]["template"]["spec"]);
         let outdated = |pod: &&Arc<Value>| {
             pod["metadata"]["labels"]["controller-revision-hash"] != wanted && database(&pod["spec"]) != image
+                || self.is_for_another_zone(pod)
         };
         let pod = self.api.store().list(KindId::PODS, Some(NAMESPACE)).find(outdated)?;
         PilotName::parse(pod["metadata"]["name"].as_str()?).ok()

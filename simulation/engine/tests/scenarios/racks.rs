@@ -124,9 +124,10 @@ fn a_record_that_is_lost_is_written_anew_with_the_members_of_all_racks() {
 
 #[test]
 fn seeds_with_racks_that_showed_a_bug_show_none() {
-    for (seed, fault) in
-        [(38, "whether the document's size was followed went by the sum of the sizes, which following it changed")]
-    {
+    for (seed, fault) in [
+        (38, "whether the document's size was followed went by the sum of the sizes, which following it changed"),
+        (1247, "the judge's: a pod that was due for its rack's zone was taken to be at rest"),
+    ] {
         assert_eq!(run(Options::racked(seed)).verdict, None, "simulate --racks --seed {seed}: {fault}");
     }
 }

@@ -104,6 +104,14 @@ impl Cluster {
         even && sizes.sum() == members && of_named.iter().sum::<u32>() == members
     }
 
+    /// Whether this pod was made while its set named another zone, or none.
+    pub(super) fn is_for_another_zone(&self, pod: &Value) -> bool {
+        let set = pod["metadata"]["ownerReferences"][0]["name"]
+            .as_str()
+            .and_then(|set| self.object(KindId::STATEFUL_SETS, set));
+        set.is_some_and(|set| set["spec"]["template"]["spec"]["nodeSelector"] != pod["spec"]["nodeSelector"])
+    }
+
     /// An object that pilots keep and that is not as it is meant.
     pub(crate) fn drifted(&self) -> Option<&'static str> {
         let first = self.object(KindId::STATEFUL_SETS, SET)?;
