@@ -40,8 +40,8 @@ fn every_rule_and_every_condition_is_told_in_the_operations_guide() {
     for rule in policies::plan::Rule::ALL {
         assert!(told(rule.word()), "docs/operations.md does not tell the rule {}", rule.word());
     }
-    for condition in [policies::decide::SIZE_REFUSED, policies::replace::DATA_LOST, policies::upgrade::VERSION_REFUSED]
-    {
+    let of_record = [policies::decide::SIZE_REFUSED, policies::replace::DATA_LOST, policies::upgrade::VERSION_REFUSED];
+    for condition in of_record.into_iter().chain(policies::document::CONDITIONS) {
         assert!(told(condition), "docs/operations.md does not tell the condition {condition}");
     }
 }

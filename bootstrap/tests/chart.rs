@@ -5,7 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
 use bootstrap::chart::values_schema;
-use bootstrap::cluster::{CassandraCluster, DOCUMENT, digest, render, render_with_document};
+use bootstrap::cluster::{CassandraCluster, DOCUMENT, digests, render, render_with_document};
 use bootstrap::manifest::print;
 use bootstrap::rights::rules;
 use policies::document::Kept;
@@ -82,10 +82,28 @@ fn template_for(version: &str, mut helm: Command, release: &str, values: &str) -
 
 /// A Helm that can look things up in a cluster which has these objects, each under its path, and no other.
 fn beside(program: &OsStr, mut there: Value) -> Command {
-    let kind = |kind: &str, name: &str| json!({ "kind": kind, "name": name, "namespaced": true });
-    there["/api/v1"] = json!({ "groupVersion": "v1", "resources": [kind("Pod", "pods"), kind("Secret", "secrets")] });
-    there["/apis/apps/v1"] = json!({ "groupVersion": "apps/v1", "resources": [kind("StatefulSet", "statefulsets")] });
-    there["/apis/pilotmesh.io/v1alpha1"] = json!({ "groupVersion": "pilotmesh.io/v1alpha1", "resources": [kind("CassandraCluster", "cassandraclusters")] });
+    // Helm 4 wants to know the server's version, and every kind that the chart makes.
+    there["/version"] = json!({ "major": "1", "minor": "37", "gitVersion": "v1.37.0" });
+    there["/api"] = json!({ "versions": ["v1"] });
+    let mut groups = Vec::new();
+    for (version, kinds) in [
+        ("v1", &["Pod", "Secret", "ConfigMap", "Service", "ServiceAccount"][..]),
+        ("apps/v1", &["StatefulSet"]),
+        ("policy/v1", &["PodDisruptionBudget"]),
+        ("networking.k8s.io/v1", &["NetworkPolicy"]),
+        ("rbac.authorization.k8s.io/v1", &["Role", "RoleBinding"]),
+        ("pilotmesh.io/v1alpha1", &["CassandraCluster"]),
+    ] {
+        let resource =
+            |kind: &&str| json!({ "kind": kind, "name": format!("{}s", kind.to_lowercase()), "namespaced": true });
+        let group = version.split_once('/');
+        let path = format!("/{}/{version}", if group.is_some() { "apis" } else { "api" });
+        there[path] = json!({ "groupVersion": version, "resources": kinds.iter().map(resource).collect::<Value>() });
+        groups.extend(
+            group.map(|(name, own)| json!({ "name": name, "versions": [{ "groupVersion": version, "version": own }] })),
+        );
+    }
+    there["/apis"] = json!({ "groups": groups });
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     std::thread::spawn(move || {
@@ -104,6 +122,7 @@ fn beside(program: &OsStr, mut there: Value) -> Command {
     });
     let mut helm = Command::new(program);
     helm.env("KUBECONFIG", "/dev/null").args([&format!("--kube-apiserver=http://{address}"), "--dry-run=server"]);
+    helm.args(["--disable-openapi-validation=true", "--take-ownership=true"]);
     helm
 }
 
@@ -255,7 +274,7 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
         let mut wanted = spec.clone();
         wanted.as_object_mut().unwrap().remove("members");
         assert_eq!(one("CassandraCluster")["spec"], wanted);
-        assert_eq!(one("StatefulSet")["metadata"]["annotations"][DOCUMENT], json!(digest(&spec)));
+        assert_eq!(one("StatefulSet")["metadata"]["annotations"][DOCUMENT], json!(digests(&spec).to_string()));
         if cluster.spec.racks.is_some() {
             assert_eq!(one("StatefulSet")["spec"]["template"], json!(rendered.last())["spec"]["template"]);
             assert!(text.contains("- --racks=2\n"), "{text}");
@@ -289,6 +308,13 @@ fn an_upgrade_neither_hides_racks_from_their_pilots_nor_shares_out_another_size_
             (said, told) => assert_eq!(said.as_deref(), told, "{spec}"),
         }
     }
+}
+
+#[test]
+fn the_values_of_the_page_make_a_release() {
+    let Some(helm) = helm("the values of the page") else { return };
+    let made = template(helm, "orders", include_str!("../../docs/examples/orders-values.yaml")).unwrap();
+    assert!(made.contains("--members=3") && made.contains("storageClassName: \"fast\""), "{made}");
 }
 
 #[test]

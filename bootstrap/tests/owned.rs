@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
-use bootstrap::cluster::{CassandraCluster, digest, render};
+use bootstrap::cluster::{CassandraCluster, digests, render};
 use bootstrap::owned::racks::{RACK_OF, Sets};
 use bootstrap::owned::rendered::{self, DRIFT};
 use bootstrap::pod::{RESTARTED, ZONE};
@@ -212,7 +212,7 @@ fn faults_of_a_documents_racks_are_named() {
 
 #[test]
 fn a_further_rack_needs_no_rendering_and_another_first_one_does() {
-    let of = |racks: &[&str]| digest(&json!({ "racks": racks }));
+    let of = |racks: &[&str]| digests(&json!({ "racks": racks }));
     assert_eq!((of(&["a"]) == of(&["a", "b"]), of(&["a"]) == of(&["b"])), (true, false));
 }
 

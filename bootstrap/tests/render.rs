@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
-use bootstrap::cluster::{CassandraCluster, DOCUMENT, TEXT, digest, render, render_with_document, schema};
+use bootstrap::cluster::{CassandraCluster, DOCUMENT, TEXT, digests, render, render_with_document, schema};
 use bootstrap::manifest::{Map, Value, print};
 use policies::document::Kept;
 use std::path::Path;
@@ -232,7 +232,7 @@ fn a_document_to_be_followed_comes_first_and_the_set_says_of_what_it_was_made() 
                 )
             }
         };
-        let digest = digest(&serde_json::to_value(spec.at(&["spec"]).unwrap()).unwrap());
+        let digest = digests(&serde_json::to_value(spec.at(&["spec"]).unwrap()).unwrap()).to_string();
         let set = object(&objects, "StatefulSet", "cassandra");
         assert_eq!(set.text_at(&["metadata", "annotations", DOCUMENT]), Some(digest.as_str()), "{kept:?}");
         let said = format!("--document={}", kept.word());

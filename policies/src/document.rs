@@ -1,12 +1,13 @@
 //! The cluster document in the Kubernetes API: the size that is asked for there, and what people are told there.
 
 use crate::decide::{Limits, SIZE_REFUSED, record_refusal, write};
+use crate::digests::Digests;
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{DocumentFacts, Outranked, RecordFacts, World};
 use crate::{leave, size, upgrade};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, Condition};
+use protocol::record::{ClusterRecord, Condition, IntentKind};
 use protocol::report::Role;
 use serde::{Deserialize, Serialize};
 
@@ -31,6 +32,13 @@ impl Kept {
         }
     }
 }
+
+/// The types of the conditions that a document tells beside those of the record.
+pub const CONDITIONS: [&str; 4] = [READY, PROGRESSING, RENDERED, RACKS_REFUSED];
+const READY: &str = "Ready";
+const PROGRESSING: &str = "Progressing";
+const RENDERED: &str = "Rendered";
+const RACKS_REFUSED: &str = "RacksRefused";
 
 /// What a document tells of its cluster: its `status`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,6 +79,9 @@ pub struct StatusCondition {
     pub reason: String,
     /// Why, in a sentence.
     pub message: String,
+    /// The generation of the document that this is about; 0 where an earlier build wrote it, or a ConfigMap holds the document.
+    #[serde(default)]
+    pub observed_generation: u64,
     /// When `status` changed last, for people; none is filled in when it is written.
     #[serde(default)]
     pub last_transition_time: Option<String>,
@@ -179,41 +190,39 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
         Some(_) if ready => ("AllServing", counted),
         Some(_) => ("MembersAway", counted),
     };
-    let mut conditions = vec![condition("Ready", ready, reason, message)];
+    let condition = |kind: &str, status: Truth, reason: &str, message: String| StatusCondition {
+        kind: kind.to_owned(),
+        status,
+        reason: reason.to_owned(),
+        message,
+        observed_generation: document.generation,
+        last_transition_time: None,
+    };
+    let mut conditions = vec![condition(READY, ready.into(), reason, message)];
     let wanted = document.size.unwrap_or_else(|| world.wanted());
-    let (moving, reason, message) = match &operation {
-        Some(operation) => (true, "Operation", operation.clone()),
-        None if members != wanted => (true, "Size", format!("{members} are members, {wanted} are asked for")),
-        None => match record.and_then(|record| uneven(world, record, wanted)) {
+    let restarted = intent.filter(|intent| matches!(intent.kind, IntentKind::Restart { .. }));
+    let stops = restarted.and_then(|intent| roll_stops(world, &intent.kind.subject().name));
+    let (moving, reason, message) = match (stops, &operation) {
+        (Some(why), _) => (true, Rule::RollStops.word(), why),
+        (None, Some(operation)) => (true, "Operation", operation.clone()),
+        (None, None) if members != wanted => (true, "Size", format!("{members} are members, {wanted} are asked for")),
+        (None, None) => match record.and_then(|record| uneven(world, record, wanted)) {
             Some(why) => (true, "Racks", why),
             None => (false, "AtRest", format!("{members} members, as it was asked")),
         },
     };
-    conditions.push(condition("Progressing", moving, reason, message));
+    conditions.push(condition(PROGRESSING, moving.into(), reason, message));
     if let Some(faults) = &document.faults {
-        conditions.push(condition("Rendered", false, "Unreadable", faults.clone()));
+        conditions.push(condition(RENDERED, Truth::False, "Unreadable", faults.clone()));
     } else if let Some(made_of) = &world.set.document {
-        let rendered = *made_of == document.rest;
-        let (reason, message) = if rendered {
-            ("AsWritten", "the set is what this document says".to_owned())
-        } else {
-            (
-                "NotRendered",
-                format!(
-                    "beside the number of members it says something else than the set: write the present number into `members` of your \
-                     file, for it is applied, too; then `pilot render --document={} -f FILE | kubectl apply -f -` brings the rest into \
-                     the set",
-                    document.kept.word()
-                ),
-            )
-        };
-        conditions.push(condition("Rendered", rendered, reason, message));
+        let (holds, reason, message) = rendered(document, made_of);
+        conditions.push(condition(RENDERED, holds, reason, message));
     }
     if let Some(why) = &world.racks.refused {
-        conditions.push(condition("RacksRefused", true, Rule::OneSetPerRack.word(), why.clone()));
+        conditions.push(condition(RACKS_REFUSED, Truth::True, Rule::OneSetPerRack.word(), why.clone()));
     }
     let said = record.into_iter().flat_map(|record| &record.conditions);
-    conditions.extend(said.map(|said| condition(&said.kind, said.status, &said.reason, said.message.clone())));
+    conditions.extend(said.map(|said| condition(&said.kind, said.status.into(), &said.reason, said.message.clone())));
     DocumentStatus {
         observed_generation: document.generation,
         members,
@@ -222,6 +231,34 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
         operation,
         conditions,
     }
+}
+
+/// Whether the set was made of what the document says now, with reason and message.
+fn rendered(document: &DocumentFacts, made_of: &Digests) -> (Truth, &'static str, String) {
+    let remedy = format!(
+        "write the present number into `members` of your file, for it is applied, too; then `pilot render --document={} -f FILE | kubectl \
+         apply -f -`, or upgrade its release",
+        document.kept.word()
+    );
+    if made_of.0.is_empty() {
+        return (
+            Truth::Unknown,
+            "NotComparable",
+            format!("the set does not tell of which fields it was made: {remedy}"),
+        );
+    }
+    let fields: Vec<String> = made_of.differing(&document.rest).iter().map(|name| format!("spec.{name}")).collect();
+    if fields.is_empty() {
+        return (Truth::True, "AsWritten", "the set is what this document says".to_owned());
+    }
+    (Truth::False, "NotRendered", format!("not applied to the set: {}. To apply it, {remedy}", fields.join(", ")))
+}
+
+/// Why the roll stands still at this member, which is being restarted.
+fn roll_stops(world: &World, name: &PilotName) -> Option<String> {
+    world.pods.get(name).filter(|pod| !pod.terminating && !world.is_outdated(pod))?;
+    let why = away_for_a_reason(world, name)?;
+    Some(format!("{name} does not come up in its new pod: {why}. The roll stops until that is mended or reverted"))
 }
 
 /// A rack that does not have its share of so many members.
@@ -240,14 +277,4 @@ fn away_for_a_reason(world: &World, name: &PilotName) -> Option<String> {
         return Some("its database ends again and again; its log says why".to_owned());
     }
     world.pods.get(name)?.stuck.clone()
-}
-
-fn condition(kind: &str, holds: bool, reason: &str, message: String) -> StatusCondition {
-    StatusCondition {
-        kind: kind.to_owned(),
-        status: holds.into(),
-        reason: reason.to_owned(),
-        message,
-        last_transition_time: None,
-    }
 }

@@ -4,6 +4,7 @@
 
 pub mod absence;
 pub mod decide;
+pub mod digests;
 pub mod document;
 pub mod drift;
 pub mod election;
@@ -23,7 +24,7 @@ mod repair;
 pub mod replace;
 mod restart;
 pub mod setting;
-mod sidecar;
+pub mod sidecar;
 mod size;
 mod stranger;
 pub mod upgrade;

@@ -7,6 +7,11 @@ use protocol::database::DatabasePhase;
 use protocol::id::{Generation, PilotName};
 use protocol::report::Role;
 use std::cmp::Reverse;
+use std::time::Duration;
+
+/// A kubelet that follows a changed image ends the container within seconds, before it pulls the new one. It looks at each of its pods
+/// once a minute at least (`syncFrequency`): this is twice that.
+pub const KUBELET_FOLLOWS_WITHIN: Duration = Duration::from_secs(120);
 
 /// The pilots in pods that stay.
 fn sidecars(world: &World) -> impl Iterator<Item = (&PilotName, &PodFacts, &SidecarFacts)> {
@@ -21,6 +26,15 @@ fn sidecars(world: &World) -> impl Iterator<Item = (&PilotName, &PodFacts, &Side
 /// anyway, and who coordinates last.
 pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Outranked> {
     let Some(wanted) = &world.set.pilot else { return Ok(None) };
+    if let Some(name) = image_ignored(world).filter(|_| world.image_ignored_for >= KUBELET_FOLLOWS_WITHIN) {
+        let fact = format!(
+            "its kubelet has ignored another image for its pilot for {}, as those before Kubernetes 1.33 do: the others keep theirs. \
+             `kubectl rollout restart` brings {wanted} with new pods",
+            humantime::format_duration(KUBELET_FOLLOWS_WITHIN)
+        );
+        plan.note(Verdict::Refuse, name, Rule::PilotsInPlace, fact);
+        return Ok(None);
+    }
     let away = sidecars(world).find_map(|(name, _, sidecar)| Some((name, why_away(world, name, sidecar, wanted)?)));
     if let Some((name, why)) = away {
         let fact = format!("the pilot of {name} is to run the image {wanted}, and {why}: the others keep theirs");
@@ -127,13 +141,22 @@ fn why_away(world: &World, name: &PilotName, sidecar: &SidecarFacts, wanted: &st
     {
         return Some(format!("does not ({why})"));
     }
-    // Whatever it was given: where that is taken back before its kubelet has seen it, nothing is ever restarted.
-    if sidecar.waits.is_none() && life(world, name) <= given?.life {
-        let fact = "its kubelet has not restarted it yet (before Kubernetes 1.33 it never does: then the pod has to be made anew)";
-        return Some(fact.to_owned());
+    if is_not_restarted(world, name, sidecar) {
+        return Some("its kubelet has not restarted it yet".to_owned());
     }
     let silent = given?.image == wanted && world.live_report(name).is_none();
     silent.then(|| "has not been heard since".to_owned())
+}
+
+/// A pilot that is still heard in the life in which it was given another image. Of one that is not heard the node may be away.
+pub fn image_ignored(world: &World) -> Option<&PilotName> {
+    let goes_on = |name, sidecar| is_not_restarted(world, name, sidecar) && world.live_report(name).is_some();
+    sidecars(world).find_map(|(name, _, sidecar)| goes_on(name, sidecar).then_some(name))
+}
+
+/// Whatever it was given: where that is taken back before its kubelet has seen it, nothing is ever restarted.
+fn is_not_restarted(world: &World, name: &PilotName, sidecar: &SidecarFacts) -> bool {
+    sidecar.waits.is_none() && sidecar.given.as_ref().is_some_and(|given| life(world, name) <= given.life)
 }
 
 /// The newest life of this pilot that is known.

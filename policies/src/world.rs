@@ -3,6 +3,7 @@
 //! A write can only be aimed by a [`Target`], and a `Target` can only be had from a fact that was read and whose
 //! stamp is not above the writer's epoch. So a coordinator cannot build a write to something it has not read.
 
+use crate::digests::Digests;
 use crate::document::{DocumentStatus, Kept};
 use crate::drift::{Drift, Owned};
 use crate::fence::{Finding, Question};
@@ -128,8 +129,8 @@ pub struct SetFacts {
     pub template: Template,
     /// The image of the pilot's container in it, if there is one.
     pub pilot: Option<String>,
-    /// The digest of the document that it was rendered from, but for the number of members; none where it tells of none.
-    pub document: Option<String>,
+    /// Those of the document that it was rendered from, but for the number of members; none where it tells of none.
+    pub document: Option<Digests>,
     /// Its own controller makes pods anew when the template changes (`RollingUpdate`): then nobody else does.
     pub rolls_itself: bool,
     /// So many of the first pods it then makes from the template before (`partition`).
@@ -274,8 +275,8 @@ pub struct DocumentFacts {
     pub size: Option<u32>,
     /// The racks that it names.
     pub racks: Vec<Rack>,
-    /// A digest of all else that it says.
-    pub rest: String,
+    /// Those of all else that it says.
+    pub rest: Digests,
     /// Why it cannot be read: nobody has checked it where it is kept.
     pub faults: Option<String>,
     /// What it tells; none where that is nothing that can be read.
@@ -363,6 +364,8 @@ pub struct World {
     pub quiet_for: Duration,
     /// For so long it has seen every member serve whose pod is of the set's present template.
     pub steady_for: Duration,
+    /// For so long it has heard a pilot go on as it was, although its pod was given another image for it.
+    pub image_ignored_for: Duration,
     /// How the database's versions follow each other; none where it has no such rules.
     pub versions: Option<VersionRules>,
     /// The templates that pods were made from, by their revisions, as far as they could be read.

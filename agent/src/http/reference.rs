@@ -23,7 +23,7 @@ it is read-only: only `GET` and `HEAD` are served, and things are changed throug
 | `/state` | one [StateDocument](#statedocument); `?pretty` for people. 503 until the pilot has looked around |
 | `/state/watch` | a StateDocument at once and on every change, one JSON document a line; an empty line after 10 s without one. Changes of `self.now`, `phi` and `timeout` alone are not told. A reader that is slow misses documents in between, never the last; one that takes nothing for 10 s is dropped. At most 48 watch a pilot, more are answered 503 |
 | `/decisions` | one [DecisionsDocument](#decisionsdocument); `?pretty` for people |
-| `/metrics` | OpenMetrics |
+| `/metrics` | OpenMetrics: [metrics.md](../metrics.md) |
 | `/livez` | 200 while this process lives; says nothing of peers, the API or the database. `?verbose`, `?exclude=<check>` |
 | `/startupz` | 200 once the pilot has begun its work |
 | `/readyz` | 200 while its member serves and does not drain; otherwise 503 with each check and its reason |

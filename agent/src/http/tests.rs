@@ -381,6 +381,10 @@ async fn metrics_are_whole_and_their_series_do_not_grow_with_the_mesh() {
     once.sort_unstable();
     once.dedup();
     assert_eq!(once.len(), names.len(), "no family is told twice");
+    let page = include_str!("../../../docs/metrics.md");
+    for name in names.iter().filter_map(|family| family.split(' ').next()) {
+        assert!(page.contains(&format!("\n| `{name}")), "docs/metrics.md does not tell {name}");
+    }
 
     board.set(large(), decisions(), health());
     let (_, grown) = get(handle.address(), "/metrics").await;

@@ -55,11 +55,15 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- toJson $spec -}}
 {{- end -}}
 
-{{/* Its digest. Further racks are no part of it: pilots follow those without another rendering. */}}
-{{- define "pilotmesh.documentDigest" -}}
+{{/* A digest of each of its fields. Further racks are no part of it: pilots follow those without another rendering. */}}
+{{- define "pilotmesh.documentDigests" -}}
 {{- $spec := include "pilotmesh.document" . | fromJson -}}
-{{- with $spec.racks }}{{ $_ := set $spec "racks" (slice . 0 1) }}{{ end -}}
-{{- toJson $spec | sha256sum | trunc 16 -}}
+{{- with $spec.racks }}{{ $_ := set $spec "racks" (first .) }}{{ end -}}
+{{- $digests := list -}}
+{{- range $name, $value := $spec -}}
+{{- $digests = append $digests (printf "%s=%s" $name (toJson $value | sha256sum | trunc 16)) -}}
+{{- end -}}
+{{- join "," $digests -}}
 {{- end -}}
 
 {{- define "pilotmesh.account" -}}

@@ -20,7 +20,7 @@ metadata:
     app.kubernetes.io/version: {{ .Values.version | default "5.0" | quote }}
   {{- if .Values.document }}
   annotations:
-    pilotmesh.io/document: {{ include "pilotmesh.documentDigest" . | quote }}
+    pilotmesh.io/document: {{ include "pilotmesh.documentDigests" . | quote }}
   {{- end }}
 spec:
   serviceName: {{ include "pilotmesh.name" . }}-members

@@ -3,23 +3,25 @@
 
 use super::{API_VERSION, GROUP, KIND, PILOTS, PLURAL, Spec};
 use crate::pod::DEFAULT_RACK;
+use policies::digests::Digests;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 
-/// A digest of what a document says beside the number of its members and its further racks, which are followed without another rendering.
-///
+/// Those of what a document says beside the number of its members and its further racks, which are followed without another rendering.
+pub fn digests(spec: &Value) -> Digests {
+    let fields = spec.as_object().into_iter().flatten().filter(|(name, _)| *name != "members");
+    let of = |(name, value): (&String, &Value)| {
+        let first = value.get(0).filter(|_| name == "racks");
+        (name.clone(), digest(first.unwrap_or(value)))
+    };
+    Digests(fields.map(of).collect())
+}
+
 /// Names are sorted and texts written as Go writes them, so that a Helm template comes to the same.
-pub fn digest(spec: &Value) -> String {
-    let mut spec = spec.clone();
-    if let Some(fields) = spec.as_object_mut() {
-        fields.remove("members");
-        if let Some(racks) = fields.get_mut("racks").and_then(Value::as_array_mut) {
-            racks.truncate(1);
-        }
-    }
+pub(super) fn digest(value: &Value) -> String {
     let mut text = String::new();
-    canonical(&mut text, &spec);
+    canonical(&mut text, value);
     Sha256::digest(text).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -240,6 +242,7 @@ fn status() -> Value {
                         "status": { "type": "string", "enum": ["True", "False", "Unknown"] },
                         "reason": text(),
                         "message": text(),
+                        "observedGeneration": count(),
                         "lastTransitionTime": { "type": "string", "format": "date-time" },
                     },
                 },
@@ -304,8 +307,10 @@ mod tests {
     fn a_document_has_the_same_digest_however_many_members_and_in_whatever_order_it_is_written() {
         let one = json!({ "members": 3, "heap": "4G", "settings": { "a": 1, "b": "x" } });
         let same = json!({ "settings": { "b": "x", "a": 1 }, "heap": "4G", "members": 5 });
-        assert_eq!(digest(&one), digest(&same));
-        assert_ne!(digest(&one), digest(&json!({ "heap": "8G", "settings": { "a": 1, "b": "x" } })));
+        assert_eq!(digests(&one), digests(&same));
+        assert_eq!(Digests::read(&digests(&one).to_string()), digests(&one));
+        let other = digests(&json!({ "heap": "8G", "settings": { "a": 1, "b": "x" }, "rack": "a" }));
+        assert_eq!(digests(&one).differing(&other), ["heap", "rack"].into());
         let mut text = String::new();
         canonical(&mut text, &json!({ "b": "a<b & c", "a": [1, null, true] }));
         assert_eq!(text, r#"{"a":[1,null,true],"b":"a\u003cb \u0026 c"}"#);

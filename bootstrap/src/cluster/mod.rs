@@ -10,7 +10,7 @@ pub mod schema;
 mod spec;
 mod tls;
 
-pub use definition::{definitions, digest, roles};
+pub use definition::{definitions, digests, roles};
 pub use quantity::Quantity;
 pub use render::{render, render_with_document};
 pub use spec::*;
@@ -28,7 +28,7 @@ pub const KIND: &str = "CassandraCluster";
 pub const PLURAL: &str = "cassandraclusters";
 /// What the Kubernetes API calls the objects of pilots.
 pub const PILOTS: &str = "pilots";
-/// The annotation of a set that says what it was rendered from: the document's [`digest`].
+/// The annotation of a set that says what it was rendered from: the document's [`digests`].
 pub const DOCUMENT: &str = "pilotmesh.io/document";
 /// The annotation of a set's pods that changes with the database's settings, so that a change of these is rolled like any other.
 pub const SETTINGS: &str = "pilotmesh.io/settings";

@@ -51,7 +51,7 @@ pub fn render_with_document(cluster: &CassandraCluster, mut document: Map, kept:
         part.into_iter().for_each(write_fractions_out);
     }
     let spec = document.get("spec").map(serde_json::to_value).transpose().map_err(|error| PrintError::new(&error))?;
-    let digest = cluster::digest(&spec.unwrap_or_default());
+    let digest = cluster::digests(&spec.unwrap_or_default()).to_string();
     let mut objects = objects(cluster, Some(Document { kept, digest }))?;
     let mut document = match kept {
         Kept::Object => document,
@@ -216,7 +216,7 @@ impl Render<'_> {
             .with("settings", spec.settings.clone().filter(|settings| !settings.entries().is_empty()))
             .with("tls", spec.tls.as_ref().and_then(driver_tls));
         let said = serde_json::to_value(said).map_err(|error| PrintError::new(&error))?;
-        Ok(said.as_object().is_some_and(|said| !said.is_empty()).then(|| cluster::digest(&said)))
+        Ok(said.as_object().is_some_and(|said| !said.is_empty()).then(|| super::definition::digest(&said)))
     }
 
     /// What the document says, or a part of the memory limit.

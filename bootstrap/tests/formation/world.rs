@@ -126,6 +126,7 @@ pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
         patience: false,
         quiet_for: std::time::Duration::ZERO,
         steady_for: std::time::Duration::ZERO,
+        image_ignored_for: std::time::Duration::ZERO,
         versions: None,
         revisions: BTreeMap::new(),
         outside: BTreeMap::new(),

@@ -2,6 +2,7 @@
 
 use crate::world::*;
 use policies::decide::{Limits, SIZE_REFUSED, without_majority};
+use policies::digests::Digests;
 use policies::document::{DocumentStatus, Kept, StatusCondition, Truth};
 use policies::plan::{Act, Rule, Verdict};
 use policies::world::{Size, World};
@@ -111,6 +112,7 @@ fn a_document_tells_who_serves_and_what_is_under_way_and_when_a_condition_change
     };
     let mut first = told(&world);
     assert_eq!((first.members, first.serving, first.observed_generation), (3, 3, 2));
+    assert!(first.conditions.iter().all(|condition| condition.observed_generation == 2), "{first:?}");
     for condition in &mut first.conditions {
         condition.last_transition_time = Some("then".to_owned());
     }
@@ -233,25 +235,46 @@ fn a_document_tells_whether_the_cluster_is_as_it_was_asked() {
         assert_eq!(told(&world, "Progressing"), Some((moving.0, moving.1.to_owned())));
     }
     assert_eq!(told(&world, "Rendered"), None, "the set was made from no document");
-    for (made_of, rendered) in [("digest", (Truth::True, "AsWritten")), ("another", (Truth::False, "NotRendered"))] {
-        world.set.document = Some(made_of.to_owned());
+    for (made_of, rendered) in [
+        ("heap=1,image=2", (Truth::True, "AsWritten")),
+        ("heap=1,image=3", (Truth::False, "NotRendered")),
+        ("0123456789abcdef", (Truth::Unknown, "NotComparable")),
+    ] {
+        world.set.document = Some(Digests::read(made_of));
         assert_eq!(told(&world, "Rendered"), Some((rendered.0, rendered.1.to_owned())));
     }
 }
 
 #[test]
-fn a_document_tells_to_render_it_to_where_it_is_kept() {
+fn a_document_names_the_fields_that_are_not_applied_and_tells_to_render_it_to_where_it_is_kept() {
     let mut world = healthy(&[0, 1, 2], 3);
     asks(&mut world, 3);
-    world.set.document = Some("another".to_owned());
+    world.set.document = Some(Digests::read("grace=0,heap=0,image=2"));
     for kept in Kept::ALL {
         world.document.as_mut().expect("there").kept = kept;
         let Some(Act::Tell(_, _, status)) = without_majority(&world).expect("coordinates").act else {
             panic!("nothing is told")
         };
         let remedy = format!("`pilot render --document={} -f FILE", kept.word());
-        assert!(status.conditions.iter().any(|one| one.message.contains(&remedy)), "{status:?}");
+        let tells = |message: &str| message.contains(&remedy) && message.contains(": spec.grace, spec.heap. ");
+        assert!(status.conditions.iter().any(|one| tells(&one.message)), "{status:?}");
     }
+}
+
+#[test]
+fn a_document_tells_that_a_roll_stops_at_a_member_whose_new_pod_does_not_come_up() {
+    let mut world = healthy(&[0, 1, 2], 3);
+    asks(&mut world, 3);
+    outdated(&mut world, &[2]);
+    written(&mut world);
+    let reason = |world: &World| told(world, "Progressing").map(|(_, reason)| reason).unwrap_or_default();
+    let pod = world.pods.get_mut(&name(2)).expect("there");
+    pod.stuck = Some("its image cannot be had".to_owned());
+    assert_eq!(reason(&world), "Operation", "it is still its old pod");
+    world.pods.get_mut(&name(2)).expect("there").revision = Some("new".into());
+    assert_eq!(reason(&world), "RollStops");
+    world.pods.get_mut(&name(2)).expect("there").stuck = None;
+    assert_eq!(reason(&world), "Operation");
 }
 
 #[test]

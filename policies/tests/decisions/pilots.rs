@@ -3,7 +3,8 @@
 use crate::world::*;
 use policies::decide::without_majority;
 use policies::pilots::PilotObject;
-use policies::plan::Act;
+use policies::plan::{Act, Verdict};
+use policies::sidecar::KUBELET_FOLLOWS_WITHIN;
 use policies::world::{GivenImage, World};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{Generation, Uid};
@@ -25,6 +26,24 @@ fn a_pilot_of_another_image_is_changed_in_place_and_the_next_when_it_is_back() {
     assert_eq!(given(&world), None, "it has not been heard");
     world.pilots.get_mut(&name(1)).expect("there").liveness = Liveness::Live;
     assert_eq!(given(&world), Some(("c-0".to_owned(), image)));
+}
+
+#[test]
+fn a_kubelet_that_ignores_a_pilots_image_is_warned_of_unless_its_node_may_be_away() {
+    let mut world = with_pilots(&[0, 1, 2], "pilot:1", "pilot:2");
+    let image = GivenImage { image: "pilot:2".to_owned(), life: Generation(1) };
+    (sidecar(&mut world, 2).image, sidecar(&mut world, 2).given) = ("pilot:2".to_owned(), Some(image));
+    let warned = |world: &World| {
+        let plan = plan(world);
+        assert_eq!(plan.act, None);
+        plan.reasons.iter().any(|reason| reason.verdict == Verdict::Refuse && reason.fact.contains("1.33"))
+    };
+    world.image_ignored_for = KUBELET_FOLLOWS_WITHIN / 2;
+    assert!(!warned(&world));
+    world.image_ignored_for = KUBELET_FOLLOWS_WITHIN;
+    assert!(warned(&world));
+    world.pilots.get_mut(&name(2)).expect("there").liveness = Liveness::Silent;
+    assert!(!warned(&world));
 }
 
 #[test]

@@ -183,6 +183,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         patience: false,
         quiet_for: Duration::from_secs(3600),
         steady_for: Duration::from_secs(3600),
+        image_ignored_for: Duration::ZERO,
         versions: Some(VersionRules { line: 2, step: 0 }),
         revisions: BTreeMap::new(),
         outside: BTreeMap::new(),
@@ -377,7 +378,7 @@ pub(crate) fn asks(world: &mut World, members: u32) {
         kept: Kept::Object,
         generation: 2,
         size: Some(members),
-        rest: "digest".to_owned(),
+        rest: policies::digests::Digests::read("heap=1,image=2"),
         faults: None,
         status: None,
     });

@@ -423,7 +423,7 @@ fn document(body: &Value) -> Result<DocumentFacts, Failure> {
         racks: Option::deserialize(&spec["racks"])
             .map_err(|error| unreadable(format!("spec.racks: {error}")))?
             .unwrap_or_default(),
-        rest: cluster::digest(spec),
+        rest: cluster::digests(spec),
         kept: Kept::Object,
         faults: None,
         status: DocumentStatus::deserialize(&body["status"]).ok(),
@@ -444,7 +444,7 @@ fn document_map(names: &Names, body: &Value) -> Result<DocumentFacts, Failure> {
         generation: 0,
         size: read.as_ref().ok().map(|cluster| cluster.spec.members),
         racks: read.as_ref().ok().and_then(|cluster| cluster.spec.racks.clone()).unwrap_or_default(),
-        rest: cluster::digest(&written["spec"]),
+        rest: cluster::digests(&written["spec"]),
         faults: read.err().map(|faults| faults.to_string()),
         status: status.and_then(|text| serde_saphyr::from_str(text).ok()),
     })

@@ -185,6 +185,7 @@ impl Pilot {
             patience: now < leading.patience_until,
             quiet_for: now.since(leading.quiet_since),
             steady_for: Duration::ZERO,
+            image_ignored_for: Duration::ZERO,
             versions: self.setup.versions,
             revisions: leading
                 .revisions
@@ -202,6 +203,9 @@ impl Pilot {
             leading.steady_since = now;
         }
         world.steady_for = now.since(leading.steady_since);
+        leading.image_ignored_since =
+            policies::sidecar::image_ignored(&world).map(|_| leading.image_ignored_since.unwrap_or(now));
+        world.image_ignored_for = leading.image_ignored_since.map_or(Duration::ZERO, |since| now.since(since));
         if let Some(facts) = &world.record {
             leading.record = Some(facts.record.clone());
         }

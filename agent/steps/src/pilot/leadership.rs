@@ -130,6 +130,8 @@ pub(crate) struct Leadership {
     pub(super) quiet_since: Timestamp,
     /// Since then it has seen every member serve whose pod is of the set's present template.
     pub(super) steady_since: Timestamp,
+    /// Since when a pilot goes on that was given another image.
+    pub(super) image_ignored_since: Option<Timestamp>,
     /// Since then no look at the world has come to its end.
     pub(super) blind_since: Option<Timestamp>,
 }
@@ -254,6 +256,7 @@ impl Leadership {
             volumes_refused: None,
             quiet_since: now,
             steady_since: now,
+            image_ignored_since: None,
             blind_since: None,
         }
     }

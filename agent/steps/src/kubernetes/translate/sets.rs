@@ -6,6 +6,7 @@ use crate::kubernetes::call::Failure;
 use bootstrap::cluster::DOCUMENT;
 use bootstrap::names::rack_of;
 use bootstrap::owned::racks::{RACK_OF, Sets};
+use policies::digests::Digests;
 use policies::world::{SetFacts, Size};
 use serde_json::Value;
 
@@ -25,7 +26,7 @@ pub fn noted(body: &Value) -> Result<Option<Size>, Failure> {
 pub(super) fn set(body: &Value) -> Result<SetFacts, Failure> {
     Ok(SetFacts {
         object: object(body)?,
-        document: annotation(body, DOCUMENT).map(str::to_owned),
+        document: annotation(body, DOCUMENT).map(Digests::read),
         replicas: count(body, "/spec/replicas")?.unwrap_or(1),
         noted: noted(body)?,
         start: count(body, "/spec/ordinals/start")?.unwrap_or(0),

@@ -190,6 +190,7 @@ fn status() -> DocumentStatus {
         status: Truth::True,
         reason: "Why".to_owned(),
         message: String::new(),
+        observed_generation: 2,
         last_transition_time: since.map(str::to_owned),
     };
     DocumentStatus {
