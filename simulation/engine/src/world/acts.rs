@@ -80,6 +80,7 @@ impl World {
                     self.cluster.delete_pod(self.now, pod.as_str());
                 }
             }
+            Action::Drain(machine, length) => self.nodes.drain(*machine, self.now + length),
             Action::Racks(further) => self.cluster.name_racks(self.now, further),
             Action::ToRack(rack, done) => self.cluster.meddle_with_rack(self.now, *rack, *done),
             Action::Drift { deleted } => self.cluster.meddle_with_service(self.now, *deleted),

@@ -340,19 +340,37 @@ impl Cluster {
 
     /// The node controller tells of a pod whose node is not heard of.
     pub fn hold_unready(&mut self, now: u64, name: &PilotName, uid: &Uid) {
+        self.tell_of_pod(now, "node-controller", name, uid, json!({"type": "Ready", "status": "False"}));
+    }
+
+    /// The scheduler tells of a pod that no node takes.
+    pub(crate) fn hold_unschedulable(&mut self, now: u64, name: &PilotName, uid: &Uid) {
+        let condition =
+            json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "it is cordoned"});
+        self.tell_of_pod(now, "scheduler", name, uid, condition);
+    }
+
+    fn tell_of_pod(&mut self, now: u64, who: &str, name: &PilotName, uid: &Uid, condition: Value) {
         let Some(pod) = self.object(KindId::PODS, name.as_str()).filter(|p| p["metadata"]["uid"] == uid.as_str())
         else {
             return;
         };
         let mut pod = Value::clone(&pod);
-        pod["status"]["conditions"] = json!([{"type": "Ready", "status": "False"}]);
-        let _changed_meanwhile = self.api.update_status(time(now), "node-controller", KindId::PODS, pod);
+        pod["status"]["conditions"] = json!([condition]);
+        let _changed_meanwhile = self.api.update_status(time(now), who, KindId::PODS, pod);
     }
 
     /// The kubelet has ended everything in the pod: the object goes.
     pub fn finish_pod(&mut self, now: u64, name: &PilotName, uid: &Uid) {
         let options = DeleteOptions { grace_period_seconds: Some(0), ..DeleteOptions::of_uid(uid.as_str()) };
         let _gone = self.api.delete(time(now), "kubelet", KindId::PODS, NAMESPACE, name.as_str(), &options);
+    }
+
+    /// A user evicts a pod, which a budget may refuse.
+    pub(crate) fn evict_pod(&mut self, now: u64, name: &PilotName) {
+        let path = format!("/api/v1/namespaces/{NAMESPACE}/pods/{name}/eviction");
+        let body = json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}});
+        self.api.handle(time(now), Request::post("user", &path, body));
     }
 
     /// A user deletes a pod.

@@ -1,5 +1,5 @@
 //! Nodes that are lost: nothing on them runs or answers, their pods stay in the API, and nobody may make another pod of
-//! the same name. Each ordinal has a node of its own, as pods on local disks have.
+//! the same name; and nodes that are drained. Each ordinal has a node of its own, as pods on local disks have.
 
 use super::World;
 use super::cluster::{PodSeen, pod_name};
@@ -16,6 +16,17 @@ const NOT_READY_AFTER: u64 = 50_000;
 /// deleted; with no kubelet to end them they stay as they are.
 const DELETED_AFTER: u64 = NOT_READY_AFTER + 300_000;
 
+/// `kubectl drain` asks again so long after an eviction was refused.
+const ASKS_AGAIN: u64 = 5_000;
+
+/// One node that takes no pod.
+#[derive(Debug, Clone)]
+struct Drained {
+    until: u64,
+    /// When its pod is evicted next.
+    evicts: u64,
+}
+
 /// One node that is lost.
 #[derive(Debug, Clone)]
 struct Lost {
@@ -25,10 +36,11 @@ struct Lost {
     deleted: bool,
 }
 
-/// The nodes that are lost just now, by the ordinal of their pod.
+/// The nodes that are lost or drained just now, by the ordinal of their pod.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Nodes {
     lost: BTreeMap<u32, Lost>,
+    drained: BTreeMap<u32, Drained>,
     /// How often what is still the same pod was cut off its power.
     cuts: BTreeMap<Uid, u32>,
 }
@@ -49,8 +61,14 @@ impl Nodes {
         self.cuts.get(pod).map_or_else(|| pod.clone(), |cuts| Uid::new(format!("{pod}+{cuts}")))
     }
 
+    /// Until then this one takes no pod, and the one that it has is evicted as soon as the budget allows that.
+    pub(crate) fn drain(&mut self, machine: u32, until: u64) {
+        self.drained.insert(machine, Drained { until, evicts: 0 });
+    }
+
     /// All are back.
     pub(crate) fn come_back(&mut self) {
+        self.drained.clear();
         self.lost.clear();
     }
 }
@@ -85,9 +103,26 @@ impl World {
         }
         true
     }
-}
 
-impl World {
+    /// What becomes of a pod whose node is drained; true where it has to wait for that node.
+    pub(crate) fn tend_pod_of_drained_node(&mut self, seen: &PodSeen) -> bool {
+        let now = self.now;
+        if self.nodes.drained.is_empty() || seen.ending.is_some() {
+            return false;
+        }
+        let drained = seen.name.machine().and_then(|machine| self.nodes.drained.get_mut(&machine));
+        let Some(drained) = drained.filter(|drained| now < drained.until) else { return false };
+        if !self.pods.contains_key(&seen.name) {
+            self.cluster.hold_unschedulable(now, &seen.name, &seen.uid);
+            return true;
+        }
+        if now >= drained.evicts {
+            drained.evicts = now + ASKS_AGAIN;
+            self.cluster.evict_pod(now, &seen.name);
+        }
+        false
+    }
+
     /// What pilots read that belongs to no namespace. Each volume here is on a node of its own.
     pub(crate) fn outside(&self, question: &Question) -> Result<Answer, Failure> {
         if !self.options.nodes {

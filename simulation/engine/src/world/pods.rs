@@ -83,7 +83,7 @@ impl World {
 
     fn tend_pod(&mut self, seen: &PodSeen) {
         let name = &seen.name;
-        if self.tend_pod_of_lost_node(seen) {
+        if self.tend_pod_of_lost_node(seen) || self.tend_pod_of_drained_node(seen) {
             return;
         }
         if !self.pods.contains_key(name) {

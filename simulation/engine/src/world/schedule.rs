@@ -63,6 +63,8 @@ pub enum Action {
     },
     /// A user deletes a pod.
     DeletePod(u32),
+    /// A user drains the node of a pod, and lets it take pods again so much later.
+    Drain(u32, u64),
     /// A user deletes a pod by force, or its kubelet works from an old list: what runs there stands still for so long and then goes on for so
     /// long, beside the next pod of that name.
     DeleteByForce(u32, u64, u64),
@@ -153,6 +155,7 @@ impl Action {
             Self::Clog(one, other, _) => vec![one, other],
             Self::WallJump(pod, _)
             | Self::DeletePod(pod)
+            | Self::Drain(pod, _)
             | Self::DeleteByForce(pod, ..)
             | Self::ForeignPod(pod)
             | Self::KillDatabase(pod)
@@ -217,7 +220,7 @@ impl Action {
             Self::Scale(_) | Self::Declare(_) => "scale",
             Self::Racks(_) | Self::ToRack(..) => "racks",
             Self::Drift { .. } => "drift",
-            Self::DeletePod(_) => "delete",
+            Self::DeletePod(_) | Self::Drain(..) => "delete",
             Self::DeleteByForce(..) => "force",
             Self::ForeignPod(_) => "foreign",
             Self::KillDatabase(_) => "database",

@@ -11,6 +11,7 @@ mod large;
 mod leading;
 mod membership;
 mod network;
+mod pairs;
 mod pilots;
 mod racks;
 mod searching;
