@@ -48,7 +48,8 @@ const TYPED: &[(&str, &[&str])] = &[
     (
         "simulation/acceptance/tests/kubernetes_story/adopt.rs",
         &[
-            "kubectl -n shop apply -f orders-with-pilots.yaml",
+            "kubectl -n shop get -o yaml ",
+            "kubectl -n shop patch statefulset orders -p ",
             "kubectl -n shop apply -f orders-rights.yaml",
             "kubectl -n shop create secret generic orders-mesh-keys ",
             "kubectl -n shop create configmap orders-policy ",
@@ -57,6 +58,19 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop exec orders-2 ",
             "kubectl -n shop auth can-i delete pods ",
         ],
+    ),
+    (
+        "simulation/acceptance/tests/kubernetes_story/inject.rs",
+        &[
+            "kubectl -n shop apply -f orders-with-pilots.yaml",
+            "kubectl -n orders apply edit-last-applied ",
+            "kubectl -n shop port-forward ",
+            "kubectl -n orders set image pod/",
+        ],
+    ),
+    (
+        "simulation/acceptance/tests/kubernetes_story/readme.rs",
+        &["helm install cassandra ", "kubectl -n shop scale statefulset orders "],
     ),
     (
         "simulation/acceptance/tests/kubernetes_story/cluster.rs",
@@ -70,6 +84,7 @@ const TYPED: &[(&str, &[&str])] = &[
             "pilot render --document=config-map -f orders.yaml ",
             "kubectl -n shop get cassandraclusters",
             "kubectl -n shop get pilots",
+            "kubectl -n shop wait ",
             "kubectl -n shop autoscale cassandracluster ",
             "kubectl -n shop edit configmap ",
         ],
@@ -77,7 +92,8 @@ const TYPED: &[(&str, &[&str])] = &[
     (
         "simulation/acceptance/tests/kubernetes_story/helm.rs",
         &[
-            "helm install cassandra ",
+            "kubectl -n shop exec -it ",
+            "kubectl -n shop delete cassandracluster ",
             "helm install orders ",
             "helm test orders ",
             "helm upgrade orders bootstrap/chart -n shop -f docs/examples/orders-values.yaml --set policy",
@@ -97,7 +113,13 @@ const TYPED: &[(&str, &[&str])] = &[
     ),
     (
         "simulation/acceptance/tests/kubernetes_story/losses.rs",
-        &["pilot approve -n orders", "pilot approve -n orders 7-repair-and-replace-cassandra-2"],
+        &[
+            "pilot approve -n orders",
+            "pilot approve -n orders 7-repair-and-replace-cassandra-2",
+            "kubectl -n orders annotate pvc data-cassandra-2 pilotmesh.io/approve=7-",
+            "kubectl -n orders annotate pvc data-cassandra-2 pilotmesh.io/approve=9-",
+            "kubectl -n orders annotate --overwrite pvc ",
+        ],
     ),
     (
         "simulation/acceptance/tests/kubernetes_story/pages.rs",
@@ -110,12 +132,12 @@ const TYPED: &[(&str, &[&str])] = &[
             "pilot approve -n orders 7-repair-and-replace-cassandra-1+",
         ],
     ),
-    ("simulation/acceptance/tests/kubernetes_story/losses.rs", &["kubectl -n orders annotate --overwrite pvc "]),
     (
         "simulation/acceptance/tests/kubernetes_story/power.rs",
         &[
             "pilot rbac cassandra -n orders --nodes",
             "kubectl taint nodes worker-3 ",
+            "kubectl -n orders delete --force pod ",
             "kubectl -n orders delete pvc data-cassandra-2 ",
             "kubectl -n orders delete pod cassandra-2",
         ],
@@ -134,6 +156,7 @@ const TYPED: &[(&str, &[&str])] = &[
         &[
             "kubectl -n orders set image statefulset/cassandra pilot=",
             "kubectl -n orders set image statefulset/cassandra database=",
+            "kubectl -n shop rollout restart ",
         ],
     ),
     (
@@ -143,6 +166,7 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n orders create secret generic cassandra-mesh-keys ",
             "kubectl -n orders apply -f cassandra-statefulset.yaml",
             "kubectl -n orders scale statefulset ",
+            "kubectl -n orders delete pod cassandra-1",
             "kubectl -n shop scale cassandracluster ",
         ],
     ),
@@ -186,7 +210,6 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("export KUBECONFIG", "names that the reader has to fill in"),
     ("CONFORMANCE_RECORD=1 ", "it writes down anew what the others are compared with"),
     ("sudo ctr ", "it is typed on a node"),
-    ("kubectl -n shop scale statefulset orders ", "the same as of the set cassandra, which is typed"),
     ("kubectl create namespace shop", "the same as of the namespace orders, which is typed"),
     ("kubectl label namespace shop ", "likewise"),
     (
@@ -209,7 +232,7 @@ fn pages() -> Vec<String> {
     pages
 }
 
-/// Each command of each page, with the page.
+/// Each command of each page, with the page: those of its shell blocks, and those within sentences that name a namespace and so are whole.
 fn commands() -> Vec<(String, String)> {
     let mut commands = Vec::new();
     for page in pages() {
@@ -223,7 +246,12 @@ fn commands() -> Vec<(String, String)> {
                 _ if shell && !command.is_empty() && !command.starts_with('#') => {
                     commands.push((page.clone(), command.to_owned()));
                 }
-                _ => {}
+                // That page tells of what is past.
+                _ if page == "docs/reliability.md" => {}
+                _ => {
+                    let within = line.split('`').skip(1).step_by(2).filter(|code| code.starts_with("kubectl -n "));
+                    commands.extend(within.map(|command| (page.clone(), command.to_owned())));
+                }
             }
         }
     }
@@ -263,7 +291,8 @@ fn every_test_that_a_page_names_is_there() {
     }
     let there: BTreeSet<&str> = sources.iter().flat_map(|source| names(source)).collect();
     let mut named = 0;
-    for page in pages() {
+    // Metrics have as long names.
+    for page in pages().into_iter().filter(|page| page != "docs/metrics.md") {
         let text = read(&page);
         // What is in code, and is one word.
         for name in text.split('`').filter(|code| names(code).contains(code)) {
@@ -326,6 +355,9 @@ fn what_only_builds_or_simulates_works_as_it_stands() {
         }
     }
     let ended = shell.args(["-xc", &script]).current_dir(ROOT).status().expect("sh starts");
-    let _ = std::fs::remove_file(Path::new(ROOT).join("pilot.tar"));
     assert!(ended.success(), "the last command that was told has ended with {ended}");
+    let image = Path::new(ROOT).join("pilot.tar");
+    let bytes = image.metadata().expect("the pilot's image was made").len();
+    std::fs::remove_file(image).expect("it can be removed");
+    assert!(bytes <= 15_000_000, "the pilot's image has {bytes} bytes, and is promised to have at most 15 MB");
 }

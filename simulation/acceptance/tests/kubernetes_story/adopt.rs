@@ -9,7 +9,7 @@ use std::time::Instant;
 
 impl Story {
     /// As many have it: the official image with its entry point, settings as variables, one claim for all data.
-    fn plain(&self) -> [Value; 2] {
+    pub(crate) fn plain(&self) -> [Value; 2] {
         let labels = json!({ "app.kubernetes.io/name": SET });
         let variable = |name: &str, value: &str| json!({ "name": name, "value": value });
         let service = json!({
@@ -147,9 +147,6 @@ impl Story {
 
     /// Three nodes, and nobody of ours.
     pub(crate) async fn run_plain(&mut self) -> Outcome {
-        // A set that has not run yet gets pilots likewise: that the cluster would take it is shown, and no more.
-        self.types("pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.1.0 > ", &[])?;
-        self.types("kubectl -n shop apply -f orders-with-pilots.yaml", &[(" apply", " apply --dry-run=server")])?;
         let begun = Instant::now();
         for object in self.plain() {
             self.cluster.apply(&object)?;
@@ -167,7 +164,7 @@ impl Story {
 
     /// The set as it is in the cluster becomes this file, as the page advises where the file is lost.
     fn take_live(&self, file: &str) -> Result<(), String> {
-        self.desk.put(file, &self.cluster.kubectl(&["get", "statefulset", SET, "-o", "yaml"])?)
+        self.desk.put(file, &self.types("kubectl -n shop get -o yaml ", &[])?)
     }
 
     /// Failed calls to the API are told at this level: the story reads them.
@@ -180,6 +177,18 @@ impl Story {
         self.desk.put(file, &set.to_string())
     }
 
+    /// Their rights, keys and policy.
+    pub(crate) fn provide_for_pilots(&self) -> Result<(), String> {
+        [
+            "pilot rbac orders -n shop > ",
+            "kubectl -n shop apply -f orders-rights.yaml",
+            "kubectl -n shop create secret generic orders-mesh-keys ",
+            "kubectl -n shop create configmap orders-policy ",
+        ]
+        .into_iter()
+        .try_for_each(|begin| self.types(begin, &[]).map(drop))
+    }
+
     /// The pilots come, and the three stay who they are.
     pub(crate) async fn adopt(&mut self) -> Outcome {
         let before = self.hosts().await?;
@@ -188,15 +197,8 @@ impl Story {
         let inject = "pilot inject -f docs/examples/orders.yaml --adopt --image registry.example/pilot:0.1.0 > ";
         self.types(inject, &[(IMAGE, &format!("{} --image-pull-policy IfNotPresent", self.images.pilot))])?;
         self.tell_more("orders-adopted.yaml")?;
-        for begin in [
-            "pilot rbac orders -n shop > ",
-            "kubectl -n shop apply -f orders-rights.yaml",
-            "kubectl -n shop create secret generic orders-mesh-keys ",
-            "kubectl -n shop create configmap orders-policy ",
-            "kubectl -n shop apply -f orders-adopted.yaml",
-        ] {
-            self.types(begin, &[])?;
-        }
+        self.provide_for_pilots()?;
+        self.types("kubectl -n shop apply -f orders-adopted.yaml", &[])?;
         let at_once = self.rolled("every pod with a pilot", 3, true).await?;
         let rolled = begun.elapsed();
         must(at_once <= 1, format!("{at_once} members were away at once"))?;
@@ -220,6 +222,15 @@ impl Story {
             Some(rolled),
             "rolled by the set itself, one away at a time; recorded with the host ids they had; 3 x UN",
         );
+        Ok(Told::Shown)
+    }
+
+    /// Afterwards it is the set's own again, which has to roll the pilots out.
+    pub(crate) async fn hand_roll_over(&mut self) -> Outcome {
+        self.types("kubectl -n shop patch statefulset orders -p ", &[])?;
+        self.roll().await?;
+        let own = json!({ "spec": { "updateStrategy": { "type": "RollingUpdate" } } });
+        self.cluster.kubectl(&["patch", "statefulset", SET, "-p", &own.to_string()])?;
         Ok(Told::Shown)
     }
 

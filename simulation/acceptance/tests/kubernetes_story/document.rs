@@ -24,6 +24,15 @@ struct At<'a> {
     kept: Kept,
 }
 
+/// A condition of a status; null where it has none of this type.
+fn condition<'a>(status: &'a Value, kind: &str) -> &'a Value {
+    status["conditions"].as_array().into_iter().flatten().find(|one| one["type"] == kind).unwrap_or(&Value::Null)
+}
+
+fn message<'a>(status: &'a Value, kind: &str) -> &'a str {
+    condition(status, kind)["message"].as_str().unwrap_or_default()
+}
+
 impl Story {
     /// That of the story's cluster.
     fn own(&self) -> At<'_> {
@@ -122,6 +131,7 @@ impl Story {
     /// `kubectl get cassandraclusters,pilots` says how three members stand.
     pub(crate) async fn objects_tell(&mut self) -> Result<(), String> {
         let told = self.told(self.own(), "Ready", |status| status["serving"] == 3).await?;
+        self.types("kubectl -n shop wait ", &[])?;
         must(told["conditions"].to_string().contains("AsWritten"), format!("it is not as it was written: {told}"))?;
         let shown = self.types("kubectl -n shop get cassandraclusters", &[])?;
         let leads = self.watcher.now().mesh.coordinator().map(|(name, _)| name).unwrap_or_default();
@@ -158,9 +168,7 @@ impl Story {
                     serde_saphyr::from_str(text).map_err(|error| format!("{path}: {error}"))?
                 }
             };
-            let conditions = status["conditions"].as_array().into_iter().flatten();
-            let there = conditions.filter(|one| one["type"] == holds).any(|one| one["status"] == "True");
-            let told = there && so(&status);
+            let told = condition(&status, holds)["status"] == "True" && so(&status);
             Ok(if told { Ok(status) } else { Err(format!("the document does not tell {holds}: {status}")) })
         })
         .await
@@ -261,13 +269,55 @@ impl Story {
         self.cluster.kubectl(&["scale", KIND, SET, "--replicas=3"])?;
         let withdrawn = |status: &Value| !status["conditions"].to_string().contains("SizeRefused");
         self.told(self.own(), "Ready", withdrawn).await?;
-        let refused = told["conditions"].as_array().into_iter().flatten().find(|one| one["type"] == "SizeRefused");
-        let message = refused.and_then(|one| one["message"].as_str()).unwrap_or_default().to_owned();
+        let message = message(&told, "SizeRefused");
         self.evidence.step(
             "the document asks for 2",
             took,
             None,
             format!("refused in its status, no pod ended: {message}"),
+        );
+        Ok(Told::Shown)
+    }
+
+    /// A change of the document alone that only a rendering brings into the set.
+    pub(crate) async fn not_applied(&mut self) -> Outcome {
+        for (heap, holds, tells) in [("300M", "False", ": spec.heap."), ("256M", "True", "what this document says")] {
+            let patch = json!({ "spec": { "heap": heap } }).to_string();
+            let change = ["patch", KIND, SET, "--type=merge", "-p", &patch, "-o", "jsonpath={.metadata.generation}"];
+            let generation: u64 = self.cluster.kubectl(&change)?.parse().map_err(|error| format!("{error}"))?;
+            let seen = |status: &Value| condition(status, "Rendered")["observedGeneration"] == generation;
+            let told = self.told(self.own(), "Ready", seen).await?;
+            let so = condition(&told, "Rendered")["status"] == holds && message(&told, "Rendered").contains(tells);
+            must(so, format!("with the heap {heap} it tells {told}"))?;
+        }
+        self.evidence.fact(
+            "another heap in the document alone",
+            "named by the condition Rendered, of that generation",
+            true,
+        );
+        Ok(Told::Shown)
+    }
+
+    /// An image that is not there, and the one before again.
+    pub(crate) async fn roll_stops(&mut self) -> Outcome {
+        let (before, begun) = (self.watcher.now(), Instant::now());
+        let give =
+            |image: &str| self.cluster.kubectl(&["set", "image", "statefulset", SET, &format!("database={image}")]);
+        give("lab.local/cassandra:is-not-there")?;
+        let stops = |status: &Value| condition(status, "Progressing")["reason"] == "RollStops";
+        let told = self.told(self.own(), "Progressing", stops).await?;
+        let why = message(&told, "Progressing");
+        must(why.contains("is-not-there") && told["serving"] == 2, format!("it tells {told}"))?;
+        give(&self.images.cassandra)?;
+        self.told(self.own(), "Ready", |status| condition(status, "Progressing")["status"] == "False").await?;
+        let seen = self.watcher.until("all three back", PATIENCE, |seen| seen.mesh.is_settled(3)).await?;
+        self.same_members(&before, &seen)?;
+        self.unchanged_but(&before, &seen, &format!("{SET}-2"))?;
+        self.evidence.step(
+            "an image that is not there, and the one before",
+            begun.elapsed(),
+            None,
+            format!("the status: {why}"),
         );
         Ok(Told::Shown)
     }
@@ -301,9 +351,9 @@ impl Story {
         must(now.mesh.is_settled(3), format!("the first cluster is disturbed: {}", now.mesh.describe()))?;
         self.unchanged(&before, &now)?;
         self.nodetool_shows(3)?;
-        // With an editor that leaves the document as it is.
-        let there = [("kubectl", "KUBE_EDITOR=true kubectl"), (&*own, &*other)];
+        let there = [("kubectl", "KUBE_EDITOR='sed -i s/256M/300M/' kubectl"), (&*own, &*other)];
         self.types("kubectl -n shop edit configmap ", &there)?;
+        self.told(others[1], "Ready", |status| message(status, "Rendered").contains(": spec.heap.")).await?;
         kubectl(&["delete", "namespace", &other, "--wait=false"], None)?;
         self.cluster.kubectl(&["delete", "cassandracluster/neighbour", "statefulset/neighbour", "--wait=false"])?;
         self.evidence.step(

@@ -58,6 +58,8 @@ impl Story {
             self.spec_becomes(object, meant).await?;
         }
         let took = begun.elapsed();
+        // Helm takes what pilots have made and corrected for its own again.
+        self.upgrade_with_third_rack()?;
 
         // The budget is read with the Service: when the one is made again the other has been seen.
         self.types("kubectl -n shop annotate service orders ", &[])?;
@@ -74,7 +76,10 @@ impl Story {
         must(said.contains("forbidden"), format!("a pilot may make any Service: {said}"))?;
         let told = self.cluster.kubectl(&["get", "events", "--field-selector=reason=DriftCorrected", "-o", "name"])?;
         must(!told.is_empty(), "no Event tells of it")?;
-        let seen = format!("all as they were, foreign fields kept, nobody restarted; {} Events", told.lines().count());
+        let seen = format!(
+            "all as they were, foreign fields kept, helm upgrade goes through, nobody restarted; {} Events",
+            told.lines().count()
+        );
         self.evidence.step("a Service deleted; the other, the budget and a rack's set changed", took, None, seen);
         Ok(Told::Shown)
     }

@@ -2,14 +2,14 @@
 
 use crate::manifest::small;
 use crate::story::{Outcome, PATIENCE, Story, Told, answered, must};
-use crate::typed::IMAGE;
 use crate::watch::{SET, Seen};
 use scylla::client::session_builder::SessionBuilder;
 use serde_json::{Value, json};
-use simulation::sandbox::certificates::Authority;
+use simulation::sandbox::certificates::{Authority, Secret};
 use simulation::sandbox::client::{ClientTls, through};
 use std::collections::BTreeMap;
 use std::io::Write;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Instant;
@@ -20,10 +20,15 @@ const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../bootstrap/chart"
 const ROLE: &str = "cassandra-pilot-role";
 /// The Secret with the superuser.
 const SUPERUSER: &str = "cassandra-superuser";
+/// Its password.
+const PASSWORD: &str = "wide";
 /// The Secret with the certificates.
 const TLS: &str = "cassandra-tls";
 /// The file of values that the page names.
 pub(crate) const VALUES: &str = "docs/examples/orders-values.yaml";
+/// How the page changes the policy.
+pub(crate) const UPGRADE: &str =
+    "helm upgrade orders bootstrap/chart -n shop -f docs/examples/orders-values.yaml --set policy";
 
 fn program() -> String {
     std::env::var("PILOT_E2E_HELM").unwrap_or_else(|_| "helm".to_owned())
@@ -57,49 +62,79 @@ pub(crate) fn needs() -> Result<(), String> {
     helm(&["version", "--short"], "").map(|_| ()).map_err(|error| format!("needs Helm (.ci/helm builds one): {error}"))
 }
 
+/// The value that names the Secrets of [`Story::put_passwords`].
+pub(crate) fn authentication() -> Value {
+    json!({ "secret": ROLE, "superuser": SUPERUSER })
+}
+
 impl Story {
     /// As a person would, with little memory and short waits of the database.
-    fn values(&self, most: u32) -> String {
+    fn values(&self) -> String {
         let mut values = small(&self.images, 3);
-        // As the front page has it.
         values["storage"]["size"] = json!("10Gi");
-        values["resources"]["limits"]["memory"] = json!("2Gi");
         values["imagePullPolicy"] = json!("IfNotPresent");
         values["document"] = json!(true);
         values["dataCenter"] = json!("dc1");
-        values["authentication"] = json!({ "secret": ROLE, "superuser": SUPERUSER });
+        values["authentication"] = authentication();
         let client = json!({ "secret": TLS, "requireClientCertificate": true });
         values["tls"] = json!({ "client": client, "internode": { "secret": TLS } });
         // Pods that end together take all of it.
         values["grace"] = json!("60s");
-        values["policy"] = json!({ "scale": { "bounds": { "min": 3, "max": most } } });
+        values["policy"] = json!({ "scale": { "bounds": { "min": 3, "max": 12 } } });
         values.to_string()
     }
 
     /// From nothing to three members.
     pub(crate) async fn install(&mut self) -> Outcome {
         let begun = Instant::now();
-        const PASSWORD: &str = "\"$(openssl rand -hex 24)\"";
-        self.types("kubectl -n shop create secret generic orders-pilot-role ", &[])?;
-        self.types("kubectl -n shop create secret generic orders-superuser ", &[(PASSWORD, "wide")])?;
+        self.put_passwords()?;
         self.put_certificates()?;
-        self.role = Some(("admin".to_owned(), "wide".to_owned()));
         self.bring_kinds()?;
-        // As the front page says, with less memory and with passwords.
-        self.desk.put("values.yaml", &self.values(12))?;
-        let own = [(" --create-namespace", " --values values.yaml"), (IMAGE, &*self.images.pilot)];
-        self.types("helm install cassandra ", &own)?;
+        self.desk.put(VALUES, &self.values())?;
+        self.types("helm install orders ", &[])?;
         let formed = self.formed("helm install, with passwords and TLS", begun).await?;
         must(!self.types("kubectl -n shop get pods -w ", &[])?.is_empty(), "the pods have not the release's label")?;
         self.objects_tell().await?;
         Ok(formed)
     }
 
-    /// A Secret as cert-manager would write it; the writing client comes with a certificate of its own.
+    /// The Secrets of the page; the writing client comes as the superuser.
+    pub(crate) fn put_passwords(&mut self) -> Result<(), String> {
+        self.types("kubectl -n shop create secret generic orders-pilot-role ", &[])?;
+        let known = [("\"$(openssl rand -hex 24)\"", PASSWORD)];
+        self.types("kubectl -n shop create secret generic orders-superuser ", &known)?;
+        self.role = Some(("admin".to_owned(), PASSWORD.to_owned()));
+        Ok(())
+    }
+
+    /// Who is asked for the password at a terminal is told it by a pipe.
+    pub(crate) async fn log_in(&mut self) -> Outcome {
+        let piped = format!("printf '{PASSWORD}\\nLIST ROLES;\\n' | kubectl");
+        let typed = [("kubectl", &*piped), (" -it ", " -i ")];
+        // While the roles are copied a login may be refused.
+        let roles = answered(async || Ok(self.types("kubectl -n shop exec -it ", &typed))).await?;
+        must(roles.contains("pilot"), format!("the roles are {roles}"))?;
+        Ok(Told::Shown)
+    }
+
+    /// Members and the writing client, which comes with a certificate of its own, believe the next authority from the beginning.
     fn put_certificates(&mut self) -> Result<(), String> {
-        let authority = Authority::new("orders").map_err(|error| error.to_string())?;
         let server = format!("{SET}.{}.svc", self.cluster.namespace);
-        let secret = authority.issue(&server).map_err(|error| error.to_string())?;
+        let issue = |authority: &str| {
+            let authority = Authority::new(authority)?;
+            authority.issue(&server).and_then(|secret| Ok((secret, authority.issue("a-client")?)))
+        };
+        let issued = issue("orders").and_then(|first| Ok((first, issue("orders-next")?.0)));
+        let ((secret, client), renewed) = issued.map_err(|error| error.to_string())?;
+        let authority = format!("{}{}", secret.authority, renewed.authority);
+        self.put_secret(&Secret { authority: authority.clone(), ..secret })?;
+        self.tls = Some(ClientTls { secret: Secret { authority, ..client }, server });
+        self.renewed = Some(renewed);
+        Ok(())
+    }
+
+    /// As cert-manager would write it.
+    fn put_secret(&self, secret: &Secret) -> Result<(), String> {
         let object = json!({
             "apiVersion": "v1",
             "kind": "Secret",
@@ -107,9 +142,59 @@ impl Story {
             "type": "kubernetes.io/tls",
             "stringData": { "ca.crt": secret.authority, "tls.crt": secret.certificate, "tls.key": secret.key },
         });
-        let client = authority.issue("a-client").map_err(|error| error.to_string())?;
-        self.tls = Some(ClientTls { secret: client, server });
-        self.cluster.apply(&object).map(|_| ())
+        self.cluster.apply(&object).map(drop)
+    }
+
+    /// A client that believes only the next authority reaches a member once that shows the next certificate.
+    pub(crate) async fn renew(&mut self) -> Outcome {
+        if self.writer.is_none() {
+            return Ok(Told::NotShown("pod addresses cannot be reached from here: run it where they can".to_owned()));
+        }
+        let (mut strict, renewed) = self.tls.clone().zip(self.renewed.take()).ok_or("no certificates were made")?;
+        let both = std::mem::replace(&mut strict.secret.authority, renewed.authority.clone());
+        let reaches = async |member: SocketAddr| {
+            let session =
+                through(SessionBuilder::new(), &[member], &strict).await?.user("admin", PASSWORD).build().await;
+            Ok(session.map(drop).map_err(|error| format!("{member}: {error}")))
+        };
+        let (before, begun, members) = (self.watcher.now(), Instant::now(), self.watcher.contacts().borrow().clone());
+        for member in &members {
+            must(reaches(*member).await?.is_err(), format!("{member} is believed with the old certificate"))?;
+        }
+        self.put_secret(&Secret { authority: both, ..renewed })?;
+        for member in &members {
+            answered(async || reaches(*member).await).await?;
+        }
+        let seen = self.watcher.until("a settled mesh", PATIENCE, |seen| seen.mesh.is_settled(3)).await?;
+        self.same_pods(&before, &seen)?;
+        self.evidence.step(
+            "the Secret renewed",
+            begun.elapsed(),
+            None,
+            "all members show the new certificate; nobody restarted",
+        );
+        Ok(Told::Shown)
+    }
+
+    /// As the pilots' own role reads them, over TLS.
+    pub(crate) async fn metrics(&mut self) -> Outcome {
+        for pod in self.watcher.now().pods.keys() {
+            answered(async || {
+                let text = self.cluster.pilot(pod, "/metrics").await.unwrap_or_default();
+                let counts = |name: &str| {
+                    let value = text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok());
+                    value.is_some_and(|value| value > 0.0)
+                };
+                let names = [
+                    "cassandra_client_connections",
+                    "cassandra_cache_requests_total{cache=\"keys\"}",
+                    "pilot_roster_voters",
+                ];
+                Ok(must(names.into_iter().all(counts), format!("the metrics of {pod} are {text}")))
+            })
+            .await?;
+        }
+        Ok(Told::Shown)
     }
 
     /// Who may log in, and that whoever is away the others can tell: what the page of security says that pilots do.
@@ -186,11 +271,7 @@ impl Story {
         let before = self.policy("one policy", |_| true).await?;
         let (old, keys) = (Self::hash(&before)?, self.secret().await?);
         let begun = Instant::now();
-        self.desk.put(VALUES, &self.values(12))?;
-        self.types(
-            "helm upgrade orders bootstrap/chart -n shop -f docs/examples/orders-values.yaml --set policy",
-            &[],
-        )?;
+        self.types(UPGRADE, &[])?;
         let seen = self.policy("the new policy everywhere", |hash| hash != old).await?;
         self.same_pods(&before, &seen)?;
         must(self.secret().await? == keys, "the keys were changed")?;
@@ -239,7 +320,7 @@ impl Story {
             managers.contains("helm") && !managers.contains("kubectl-create"),
             format!("its managers are {managers}"),
         )?;
-        self.cluster.kubectl(&["delete", "cassandracluster", SET])?;
+        self.types("kubectl -n shop delete cassandracluster ", &[])?;
         self.types(
             "helm upgrade orders bootstrap/chart -n shop -f docs/examples/orders-values.yaml --set storage",
             &[("200Gi", "20Gi")],
@@ -321,7 +402,6 @@ impl Story {
         let path = format!("/api/v1/namespaces/{ns}/configmaps/{SET}-pilots");
         let before = members(&self.object(&path).await?)?;
         let begun = Instant::now();
-        self.desk.put(VALUES, &self.values(12))?;
         self.types("helm install orders ", &[])?;
         self.watcher.until("the four members back", PATIENCE, |seen| seen.mesh.is_settled(4)).await?;
         let took = begun.elapsed();

@@ -5,11 +5,32 @@ use crate::story::{Outcome, PATIENCE, Story, Told, answered, must};
 use crate::watch::{SET, Seen};
 use policies::replace::APPROVE;
 use protocol::database::DatabasePhase;
-use protocol::id::DatabaseIdentity;
+use protocol::id::{DatabaseIdentity, OperationId};
 use protocol::record::{ClusterRecord, Missed};
+use protocol::repair::RepairState;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
+
+/// The two ways in which the page approves a replacement.
+pub(crate) const BY_PILOT: &str = "pilot approve -n orders 7-repair-and-replace-cassandra-2";
+const BY_KUBECTL: &str = "kubectl -n orders annotate pvc data-cassandra-2 pilotmesh.io/approve=7-";
+
+/// What waits for a person's word, and why.
+fn awaited(seen: &Seen) -> Option<(String, OperationId)> {
+    let record = seen.mesh.record.as_ref()?;
+    record.awaited().next().map(|(condition, approval)| (condition.message.clone(), approval.operation.clone()))
+}
+
+/// Whether each of the others says that it is repaired; nothing where one is not heard.
+fn others_are_repaired(seen: &Seen, pod: &str) -> Option<bool> {
+    let is_repaired = |other: &String| {
+        let state = seen.mesh.states.get(other)?;
+        let own = state.members.iter().find(|member| member.name == state.me.name)?;
+        Some(matches!(own.database.as_ref()?.repair, Some(RepairState::Done(_))))
+    };
+    seen.pods.keys().filter(|other| *other != pod).try_fold(true, |all, other| Some(is_repaired(other)? && all))
+}
 
 impl Story {
     /// A claim deleted, and its data with it: what the record says is done.
@@ -21,7 +42,7 @@ impl Story {
         // It goes with the pod that uses it.
         self.cluster.kubectl(&["delete", "pvc", &claim, "--wait=false"])?;
         self.cluster.kubectl(&["delete", "pod", &pod, "--wait=true"])?;
-        self.replaced(&before, &pod, &lost, &format!("kubectl delete pvc {claim}, and its pod")).await
+        self.replaced(&before, &pod, &lost, &format!("kubectl delete pvc {claim}, and its pod"), BY_PILOT).await
     }
 
     /// What all decisions rest on is deleted under a cluster that runs.
@@ -86,7 +107,7 @@ impl Story {
     }
 
     /// A member was away for longer than the others keep tombstones: ten days that the test writes into the record, as it has no time.
-    pub(crate) async fn outlived(&mut self) -> Outcome {
+    async fn away_for_ten_days(&self) -> Result<(Seen, String, String), String> {
         let pod = format!("{SET}-2");
         let before = self.watcher.until("a settled mesh", PATIENCE, |seen| seen.mesh.is_settled(3)).await?;
         let old = before.mesh.identity(&pod).ok_or_else(|| format!("{pod} has no identity"))?;
@@ -106,23 +127,50 @@ impl Story {
         })
         .await;
         kubectl(&["uncordon", &node], None)?;
-        written?;
-        self.replaced(&before, &pod, &old, &format!("{pod} back after ten days, by the record")).await?;
+        written.map(|_| (before, pod, old))
+    }
+
+    /// A person has it start as it is.
+    pub(crate) async fn outlived_and_started(&mut self) -> Outcome {
+        let (before, pod, _) = self.away_for_ten_days().await?;
+        let held = |seen: &Seen| awaited(seen).is_some() && seen.mesh.phase(&pod) == Some(DatabasePhase::Held);
+        let seen = self.watcher.until("it is held, and that is told", PATIENCE, held).await?;
+        let (message, _) = awaited(&seen).ok_or("it is told no more")?;
+        let word = message.split([' ', '=', '`']).find(|word| word.ends_with(&format!("-start-{pod}")));
+        let word = word.ok_or(format!("it is not said how it is started: {message}"))?;
+        let begun = Instant::now();
+        let start = "kubectl -n orders annotate pvc data-cassandra-2 pilotmesh.io/approve=9-";
+        self.types(start, &[("9-start-cassandra-2", word)])?;
+        let back = |seen: &Seen| seen.mesh.is_settled(3) && awaited(seen).is_none();
+        let seen = self.watcher.until("all three back", PATIENCE, back).await?;
+        self.same_members(&before, &seen)?;
+        let done = format!("{pod} back after ten days, by the record; its start approved");
+        self.evidence.step(&done, begun.elapsed(), None, "held until then; the same host id");
+        Ok(Told::Shown)
+    }
+
+    /// A person has it replaced.
+    pub(crate) async fn outlived(&mut self) -> Outcome {
+        let (before, pod, old) = self.away_for_ten_days().await?;
+        self.replaced(&before, &pod, &old, &format!("{pod} back after ten days, by the record"), BY_KUBECTL).await?;
         let aside = self.cluster.exec(&pod, "database", &["ls", "/var/lib/cassandra"])?;
         must(aside.contains("retired"), format!("the old data is not beside the new: {aside}"))?;
         Ok(Told::Shown)
     }
 
     /// The volume of this pod is another one now, and empty: the record says what to do, and that is done.
-    pub(crate) async fn replaced(&mut self, before: &Seen, pod: &str, lost: &str, done: &str) -> Outcome {
+    pub(crate) async fn replaced(
+        &mut self,
+        before: &Seen,
+        pod: &str,
+        lost: &str,
+        done: &str,
+        approve: &str,
+    ) -> Outcome {
         let gone = Instant::now();
-        let told = |seen: &Seen| {
-            let record = seen.mesh.record.as_ref()?;
-            record.awaited().next().map(|(condition, approval)| (condition.message.clone(), approval.operation.clone()))
-        };
-        let seen = self.watcher.until("the loss told in the record", PATIENCE, |seen| told(seen).is_some()).await?;
+        let seen = self.watcher.until("the loss told in the record", PATIENCE, |seen| awaited(seen).is_some()).await?;
         let after = gone.elapsed();
-        let (message, operation) = told(&seen).ok_or("it is told no more")?;
+        let (message, operation) = awaited(&seen).ok_or("it is told no more")?;
         let word = format!("{APPROVE}={operation}");
         must(message.contains(&word), format!("it is not said how this is approved: {message}"))?;
         let events = self.cluster.kubectl(&["get", "events", "-o", "jsonpath={.items[*].note}{.items[*].message}"])?;
@@ -131,19 +179,25 @@ impl Story {
         let waiting = self.types("pilot approve -n orders  ", &[])?;
         must(waiting.contains(operation.as_str()), format!("`pilot approve` lists {waiting}"))?;
         let typed = [("7-repair-and-replace-cassandra-2", operation.as_str())];
-        self.types("pilot approve -n orders 7-repair-and-replace-cassandra-2", &typed)?;
+        self.types(approve, &typed)?;
+        let mut repaired_before = None;
         let seen = self
             .watcher
             .until("three members again, one of them new", PATIENCE, |seen| {
+                let intent = seen.mesh.record.as_ref().and_then(|record| record.intent.as_ref());
+                if intent.is_some_and(|intent| intent.kind.replaces().is_some()) {
+                    repaired_before = repaired_before.or(others_are_repaired(seen, pod));
+                }
                 seen.mesh.is_settled(3) && seen.mesh.identity(pod).is_some_and(|new| new != lost)
             })
             .await?;
+        must(repaired_before == Some(true), "the others were not repaired when the replacement began")?;
         let retired = |record: &ClusterRecord| record.retired.keys().any(|identity| identity.as_str() == lost);
         must(seen.mesh.record.as_ref().is_some_and(retired), format!("{lost} is not retired in the record"))?;
         self.unchanged_but(before, &seen, pod)?;
         self.nodetool_shows(3)?;
         self.evidence.step(
-            &format!("{done}; the replacement approved by pilot approve"),
+            &format!("{done}; the replacement approved"),
             begun.elapsed(),
             None,
             format!(

@@ -13,12 +13,9 @@
 //! | `PILOT_E2E_HELM` | a Helm; default `helm` |
 //! | `PILOT_E2E_KEEP` | the namespaces are left behind |
 //!
-//! There are ten lines of stories, each in a namespace of its own: `manifest`, with the manifest of the documentation, `adopt`, with a
-//! Cassandra that ran without pilots, `document`, with one whose document is an object of the API (its kind is installed in the cluster
-//! and stays), `outage`, without an API for a while, `lag`, with an API server that lags, `helm`, with the chart, `pairs`, where two
-//! things happen at once, `racks`, with a StatefulSet for each, `cost`, which measures what pilots use, and `power`, with nodes that lose theirs. The stories of a line build
-//! on each other, so this program runs them itself, in order, and prints what the test runner prints. A word after `--` runs only the
-//! lines whose name has it. What cannot be shown here says `NOT SHOWN`.
+//! Each line of stories ([`LINES`]; docs/kubernetes.md tells what each shows) has a namespace of its own. Its stories build on each other,
+//! so this program runs them itself, in order, and prints what the test runner prints. Without a word after `--` it runs the first line,
+//! with `all` every one, and with another word those whose name has it. What cannot be shown here says `NOT SHOWN`.
 
 #![allow(missing_docs, reason = "a program, not a library")]
 
@@ -28,6 +25,7 @@ mod cost;
 mod document;
 mod drift;
 mod helm;
+mod inject;
 mod losses;
 mod manifest;
 mod outage;
@@ -35,6 +33,7 @@ mod pages;
 mod pairs;
 mod power;
 mod racks;
+mod readme;
 mod rolls;
 mod story;
 mod typed;
@@ -60,8 +59,10 @@ struct Line {
 }
 
 const LINES: &[Line] = &[
+    Line { name: "readme", parts: README, needs: helm::needs },
     Line { name: "manifest", parts: MANIFEST, needs: || Ok(()) },
     Line { name: "adopt", parts: ADOPT, needs: || Ok(()) },
+    Line { name: "inject", parts: INJECT, needs: || Ok(()) },
     Line { name: "document", parts: DOCUMENT, needs: || Ok(()) },
     Line { name: "outage", parts: OUTAGE, needs: outage::needs },
     Line { name: "lag", parts: LAG, needs: outage::needs },
@@ -73,10 +74,35 @@ const LINES: &[Line] = &[
     Line { name: "power", parts: POWER, needs: power::needs },
 ];
 
+const README: &[Part] = &[
+    ("the_command_of_the_front_page_forms_three_members", |s| Box::pin(s.install_as_it_stands())),
+    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    ("the_heap_goes_by_the_memory_limit_and_members_are_spread_over_nodes", |s| Box::pin(s.defaults())),
+    ("whatever_the_documentation_offers_to_look_with_shows_something", |s| Box::pin(s.pages_to_look())),
+    ("a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale_release())),
+    ("helm_upgrade_changes_the_policy_and_no_size_and_no_pod", |s| Box::pin(s.upgrade())),
+    ("helm_rollback_to_the_revision_of_three_takes_the_policy_back_and_no_member", |s| Box::pin(s.rollback())),
+    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+];
+
+const INJECT: &[Part] = &[
+    ("a_set_with_injected_pilots_in_plain_containers_forms_three_members", |s| Box::pin(s.form_injected())),
+    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    ("the_size_is_taken_out_of_what_is_applied_and_stays", |s| Box::pin(s.leave_size_to_others())),
+    ("the_plugin_of_kubectl_asks_a_pilot_through_a_forwarded_port", |s| Box::pin(s.ask_by_plugin())),
+    ("a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
+    ("a_member_leaves_and_a_pod_returns_while_pilots_take_other_images_in_place", |s| Box::pin(s.upgrade_pilots())),
+    ("one_pilot_is_restarted_by_another_image_in_its_pod", |s| Box::pin(s.restart_one_pilot())),
+    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+];
+
 const ADOPT: &[Part] = &[
     ("three_nodes_run_as_their_image_starts_them_without_a_pilot", |s| Box::pin(s.run_plain())),
     ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
     ("pilots_are_injected_one_by_one_and_adopt_the_three_as_who_they_are", |s| Box::pin(s.adopt())),
+    ("pilots_roll_the_set_once_that_is_handed_to_them", |s| Box::pin(s.hand_roll_over())),
     ("a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
     ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
     ("the_pilots_are_taken_out_and_the_four_run_on_as_who_they_are", |s| Box::pin(s.give_back())),
@@ -92,6 +118,8 @@ const DOCUMENT: &[Part] = &[
     ("two_that_set_sizes_in_a_race_leave_the_documents_last_word", |s| Box::pin(s.race_of_writers())),
     ("the_fourth_leaves_by_scaling_the_document", |s| Box::pin(s.scale_document(3))),
     ("a_size_that_is_refused_is_told_in_the_document_and_ends_no_pod", |s| Box::pin(s.refused_in_document())),
+    ("a_field_that_is_not_applied_is_named_in_the_document", |s| Box::pin(s.not_applied())),
+    ("a_roll_that_stops_is_told_in_the_document_and_the_template_before_heals_it", |s| Box::pin(s.roll_stops())),
     ("a_document_that_is_deleted_and_made_again_is_the_same_clusters", |s| Box::pin(s.made_again())),
     ("a_neighbour_in_the_namespace_and_a_namesake_in_another_are_strangers", |s| Box::pin(s.neighbours())),
     ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
@@ -101,6 +129,7 @@ const DOCUMENT: &[Part] = &[
 const RACKS: &[Part] = &[
     ("three_members_form_in_two_racks_each_with_its_set_in_its_zone", |s| Box::pin(s.form_in_racks())),
     ("rows_are_written_from_here_on", |s| Box::pin(s.write())),
+    ("the_superuser_logs_in_as_the_security_page_says", |s| Box::pin(s.log_in())),
     ("what_racks_cannot_be_is_refused_at_admission_or_in_the_status", |s| Box::pin(s.racks_refused())),
     ("a_rack_is_added_by_the_document_alone_and_its_member_joins_before_another_leaves", |s| Box::pin(s.add_rack())),
     ("drift_of_services_budget_and_a_racks_set_is_corrected_and_foreign_fields_stay", |s| Box::pin(s.drift())),
@@ -179,6 +208,8 @@ const HELM: &[Part] = &[
     ("helm_install_forms_three_members_in_a_restricted_namespace", |s| Box::pin(s.install())),
     ("rows_are_written_from_here_on", |s| Box::pin(s.write())),
     ("pilots_make_the_roles_as_the_security_page_says", |s| Box::pin(s.roles())),
+    ("the_databases_metrics_stand_beside_the_pilots", |s| Box::pin(s.metrics())),
+    ("renewed_certificates_reach_every_database_without_a_restart", |s| Box::pin(s.renew())),
     ("helm_test_hears_a_pilot_and_its_coordinator", |s| Box::pin(s.helm_test())),
     ("a_fourth_member_joins_by_scaling_the_document", |s| Box::pin(s.scale_document(4))),
     ("helm_upgrade_changes_the_policy_and_no_size_and_no_pod", |s| Box::pin(s.upgrade())),
@@ -194,7 +225,6 @@ const MANIFEST: &[Part] = &[
     ("three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
     ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
     ("the_narrow_role_is_enough_and_allows_nothing_else", |s| Box::pin(s.rights())),
-    ("whatever_the_documentation_offers_to_look_with_shows_something", |s| Box::pin(s.pages_to_look())),
     ("a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
     ("the_fourth_leaves_by_kubectl_scale_its_identity_retired_and_its_claim_marked", |s| Box::pin(s.scale(3))),
     ("a_record_and_a_lease_that_somebody_deletes_are_written_anew_as_the_same_clusters", |s| {
@@ -216,6 +246,9 @@ const MANIFEST: &[Part] = &[
     }),
     ("a_scale_in_below_the_bounds_is_undone_and_the_member_returns", |s| Box::pin(s.refused_scale_in())),
     ("a_deleted_claim_is_told_and_its_member_replaced_once_a_person_approves_it", |s| Box::pin(s.lost_claim())),
+    ("a_member_that_was_away_for_too_long_is_held_and_starts_as_it_is_once_a_person_approves_that", |s| {
+        Box::pin(s.outlived_and_started())
+    }),
     ("a_member_that_was_away_for_too_long_is_held_and_replaced_once_a_person_approves_it", |s| Box::pin(s.outlived())),
     ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
     ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
@@ -231,8 +264,11 @@ fn main() -> ExitCode {
         return code;
     }
     let begun = Instant::now();
-    let word = std::env::args().skip(1).find(|argument| !argument.starts_with('-')).unwrap_or_default();
-    let lines: Vec<&Line> = LINES.iter().filter(|line| line.name.contains(&word)).collect();
+    let lines: Vec<&Line> = match std::env::args().skip(1).find(|argument| !argument.starts_with('-')) {
+        // All of them take hours: that is for `cargo e2e`.
+        None => LINES.iter().take(1).collect(),
+        Some(word) => LINES.iter().filter(|line| word == "all" || line.name.contains(&word)).collect(),
+    };
     let mut sum = Sum::default();
     match needs() {
         Err(missing) => {

@@ -51,6 +51,11 @@ impl Story {
         let now = self.watcher.look_on(|_| {}).await?;
         self.unchanged(&before, &seen)?;
         self.unchanged(&before, &now)?;
+        for pod in before.pods.keys() {
+            let same = now.container(pod, "pilot") == before.container(pod, "pilot");
+            must(same, format!("the pilot of {pod} was restarted"))?;
+        }
+        now.epochs_of_one_coordinator()?;
         let members =
             |seen: &Seen| seen.mesh.record.as_ref().map(|record| (record.members.clone(), record.next_operation));
         must(members(&now) == members(&before), format!("something was decided: {:?}", members(&now)))?;
@@ -61,7 +66,7 @@ impl Story {
             took,
             None,
             format!(
-                "{written} rows written meanwhile; no database restarted, nothing decided; {led} at epoch {epoch} -> {leads} at {later}"
+                "{written} rows written meanwhile; no database and no pilot restarted, nothing decided; {led} at epoch {epoch} -> {leads} at {later}"
             ),
         );
         Ok(Told::Shown)
@@ -83,6 +88,16 @@ impl Story {
         self.scale(4).await?;
         let killed = self.kill_pilot_that_coordinates().await?;
         self.evidence.step("SIGKILL to the coordinator's container beside it", killed.took, None, killed.told);
-        self.scale(3).await
+        self.scale(3).await?;
+        let now = self.watcher.now();
+        let retired = now.mesh.record.as_ref().map(|record| record.retired.len());
+        must(retired == Some(1), format!("one joined and left, and {retired:?} are retired"))?;
+        let epochs = now.epochs_of_one_coordinator()?;
+        self.evidence.fact(
+            "decided once",
+            format!("one joined and left; one coordinator in each of {epochs} epochs"),
+            true,
+        );
+        Ok(Told::Shown)
     }
 }

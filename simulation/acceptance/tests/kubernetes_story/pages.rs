@@ -4,9 +4,10 @@ use crate::story::{Outcome, Story, Told, must};
 use std::collections::BTreeSet;
 
 /// All are about a cluster as the manifest makes it, in the namespace `orders`.
-const PAGES: [&str; 3] = [
+const PAGES: [&str; 4] = [
     include_str!("../../../../README.md"),
     include_str!("../../../../docs/kubernetes.md"),
+    include_str!("../../../../docs/metrics.md"),
     include_str!("../../../../docs/operations.md"),
 ];
 
@@ -28,7 +29,7 @@ impl Story {
     /// Whatever the pages offer for looking at a cluster shows something.
     pub(crate) async fn pages_to_look(&mut self) -> Outcome {
         let commands = commands(&["kubectl -n orders get ", "kubectl -n orders exec ", "kubectl get --raw "]);
-        must(commands.len() == 10, format!("the pages have other commands than they had: {commands:?}"))?;
+        must(commands.len() == 11, format!("the pages have other commands than they had: {commands:?}"))?;
         for command in &commands {
             // Whoever asks at a terminal is told by a pipe.
             let typed = match command.split_once(" -it ") {

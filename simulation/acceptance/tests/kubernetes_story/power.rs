@@ -1,6 +1,7 @@
 //! Nodes that lose their power: one that comes back, and one that does not.
 
 use crate::cluster::{hook, kubectl, run_hook};
+use crate::losses::BY_PILOT;
 use crate::story::{Outcome, PATIENCE, Story, Told, must, uid};
 use crate::watch::{Container, SET, Seen, node_of};
 use policies::replace::APPROVE;
@@ -57,9 +58,8 @@ impl Story {
         self.unchanged_but(before, &now, dark)
     }
 
-    /// A person knows that a node will not come back, and gives up the disk in it.
-    async fn give_up(&self, before: &Seen, pod: &str, node: &str) -> Result<(), String> {
-        self.types("kubectl taint nodes worker-3 ", &[("worker-3", node)])?;
+    /// A person who knows that a node will not come back has had its pod taken away, and gives up the disk in it.
+    async fn give_up(&self, before: &Seen, pod: &str) -> Result<(), String> {
         let old = uid(before, pod);
         self.watcher.until("another pod", PATIENCE, |seen| uid(seen, pod).is_some_and(|new| Some(new) != old)).await?;
         self.types("kubectl -n orders delete pvc data-cassandra-2 ", &[("cassandra-2", pod)])?;
@@ -142,9 +142,11 @@ impl Story {
         power("off", &node)?;
         self.watcher.until("its pod told to end", PATIENCE, |seen| is_let_go(seen, &pod)).await?;
         self.nobody_is_given_up(&before, &pod).await?;
-        self.give_up(&before, &pod, &node).await?;
-        let done = format!("power cut of {node} for good, its taint out-of-service, kubectl delete pvc data-{pod}");
-        let told = self.replaced(&before, &pod, &lost, &done).await?;
+        self.types("kubectl -n orders delete --force pod ", &[("cassandra-2", &pod)])?;
+        self.give_up(&before, &pod).await?;
+        let done =
+            format!("power cut of {node} for good, no taint, its pod deleted by force, kubectl delete pvc data-{pod}");
+        let told = self.replaced(&before, &pod, &lost, &done, BY_PILOT).await?;
         let now = self.watcher.now();
         must(node_of(&now, &pod).is_some_and(|now| now != node), format!("{pod} is on {node}, which is dark"))?;
         Ok(told)
@@ -162,7 +164,8 @@ impl Story {
         let lost = before.mesh.identity(&pod).ok_or_else(|| format!("{pod} has no identity"))?;
         power("off", &node)?;
         let begun = Instant::now();
-        self.give_up(&before, &pod, &node).await?;
+        self.types("kubectl taint nodes worker-3 ", &[("worker-3", &node)])?;
+        self.give_up(&before, &pod).await?;
         let given_up = Instant::now();
         let replaced = |seen: &Seen| seen.mesh.is_settled(3) && seen.mesh.identity(&pod).is_some_and(|new| new != lost);
         let seen = self.watcher.until("three members again, one of them new", PATIENCE, replaced).await?;
@@ -193,14 +196,16 @@ impl Story {
             &["get", "nodes", "-o", "jsonpath={range .items[*]}{.metadata.name} {.spec.taints}{\"\\n\"}{end}"],
             None,
         )?;
-        let Some(node) = nodes.lines().find(|line| line.contains("out-of-service")).and_then(|l| l.split(' ').next())
-        else {
-            return Ok(Told::NotShown("no node is out of service".to_owned()));
+        let dark = nodes.lines().find(|line| line.contains("node.kubernetes.io/unreachable"));
+        let Some((node, taints)) = dark.and_then(|line| line.split_once(' ')) else {
+            return Ok(Told::NotShown("no node is dark".to_owned()));
         };
         let before = self.watcher.until("a settled mesh", PATIENCE, |seen| seen.mesh.is_settled(3)).await?;
         power("on", node)?;
         kubectl(&["wait", "--for=condition=Ready", &format!("node/{node}"), "--timeout=180s"], None)?;
-        kubectl(&["taint", "nodes", node, &format!("{TAINT}-")], None)?;
+        if taints.contains("out-of-service") {
+            kubectl(&["taint", "nodes", node, &format!("{TAINT}-")], None)?;
+        }
         let seen = self.watcher.look_on(|_| {}).await?;
         must(seen.mesh.is_settled(3), format!("the mesh is disturbed: {}", seen.mesh.describe()))?;
         for ordinal in 0..3 {

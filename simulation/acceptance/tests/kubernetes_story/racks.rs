@@ -62,6 +62,8 @@ impl Story {
         let mut values = small(&self.images, 3);
         values["racks"] = self.racks(&["a", "b"])?;
         values["grace"] = json!("60s");
+        values["authentication"] = helm::authentication();
+        self.put_passwords()?;
         let document = json!({ "apiVersion": "pilotmesh.io/v1alpha1", "kind": "CassandraCluster", "metadata": { "name": SET }, "spec": values });
         self.desk.put("orders.yaml", &document.to_string())?;
         self.types("pilot render --document -f orders.yaml ", &[(" apply", " apply --dry-run=server")])?;
@@ -152,6 +154,12 @@ impl Story {
         self.reshaped(ADD, &[("eu-west-1c", &zone)], "a third rack in the document", &["0", "b-0", "c-0"]).await?;
         self.objects_tell().await?;
         Ok(Told::Shown)
+    }
+
+    /// With the third rack written into the values, as the page says; the file stays as it is for the next release.
+    pub(crate) fn upgrade_with_third_rack(&self) -> Result<(), String> {
+        let with = format!("--set-json 'racks={}' --set ", self.racks(&["a", "b", "c"])?);
+        self.types(helm::UPGRADE, &[("--set ", &with)]).map(drop)
     }
 
     pub(crate) async fn give_up_rack(&mut self) -> Outcome {

@@ -3,15 +3,31 @@
 use crate::story::{Outcome, PATIENCE, Story, Told, answered, is_retired, must, uid};
 use crate::watch::{SET, Seen};
 use protocol::database::DatabasePhase;
-use protocol::epoch::Epoch;
 use protocol::record::IntentKind;
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
+
+/// The other image of the pilot, as the page names it.
+const TOLD: &str = "registry.example/pilot:0.2.0";
+
+/// The pilot's entry in one of these two lists of a pod: it is a native sidecar or a plain container.
+fn pilot_in<'a>(part: &'a Value, lists: [&str; 2]) -> &'a Value {
+    let mut entries = lists.into_iter().flat_map(|list| part[list].as_array().into_iter().flatten());
+    entries.find(|entry| entry["name"] == "pilot").unwrap_or(&Value::Null)
+}
+
+fn image(pod: &Value) -> &str {
+    pilot_in(&pod["spec"], ["initContainers", "containers"])["image"].as_str().unwrap_or_default()
+}
+
+/// One whose image is not there yet is told as ended for as long as its kubelet tries.
+fn runs(pod: &Value) -> bool {
+    pilot_in(&pod["status"], ["initContainerStatuses", "containerStatuses"])["state"]["running"].is_object()
+}
 
 impl Story {
     /// Other images for the pilots: one that is there, one that is not, and the one that was there again. The fourth member leaves
-    /// meanwhile, so that each build goes on with what the other has begun.
+    /// meanwhile, so that each build goes on with what the other has begun; and a pod is made anew, so that each has the other's launcher.
     pub(crate) async fn upgrade_pilots(&mut self) -> Outcome {
         let Some(next) = self.images.next_pilot.clone() else {
             return Ok(Told::NotShown("needs a second image of the pilot: set PILOT_E2E_NEXT_PILOT_IMAGE".to_owned()));
@@ -20,15 +36,6 @@ impl Story {
         let leaver = format!("{SET}-3");
         let left = before.mesh.identity(&leaver).ok_or_else(|| format!("{leaver} has no identity"))?;
         let restarts = |seen: &Seen, pod: &str| seen.container(pod, "pilot").map_or(0, |container| container.restarts);
-        let image = |pod: &Value| {
-            let containers = pod["spec"]["initContainers"].as_array().into_iter().flatten();
-            containers.filter(|c| c["name"] == "pilot").find_map(|c| c["image"].as_str()).unwrap_or_default().to_owned()
-        };
-        // One whose image is not there yet is told as ended for as long as its kubelet tries.
-        let runs = |pod: &Value| {
-            let statuses = pod["status"]["initContainerStatuses"].as_array().into_iter().flatten();
-            statuses.filter(|status| status["name"] == "pilot").any(|status| status["state"]["running"].is_object())
-        };
         let leaves = |seen: &Seen| {
             let intent = seen.mesh.record.as_ref().and_then(|record| record.intent.as_ref());
             intent.is_some_and(|intent| matches!(intent.kind, IntentKind::Leave { .. }))
@@ -37,11 +44,9 @@ impl Story {
         self.cluster.kubectl(&["scale", "statefulset", SET, "--replicas=3"])?;
         self.watcher.until("the fourth leaves", PATIENCE, leaves).await?;
         let begun = Instant::now();
-        let image_told = [("registry.example/pilot:0.2.0", next.as_str())];
-        self.types("kubectl -n orders set image statefulset/cassandra pilot=", &image_told)?;
+        self.types("kubectl -n orders set image statefulset/cassandra pilot=", &[(TOLD, &next)])?;
         let given = |seen: &Seen| seen.pods.values().filter(|pod| image(pod) == next).count();
         let (mut at_once, mut both) = (0usize, false);
-        let mut leaders: BTreeMap<Epoch, BTreeSet<String>> = BTreeMap::new();
         let seen = self
             .watcher
             .until("every pilot restarted with the other image, and three members", PATIENCE, |seen| {
@@ -49,7 +54,6 @@ impl Story {
                 let stays = |(name, _): &(&String, &Value)| **name != leaver;
                 at_once = at_once.max(seen.pods.iter().filter(stays).filter(|(_, pod)| !runs(pod)).count());
                 both |= leaves(seen) && (1..seen.pods.len()).contains(&given(seen));
-                seen.mesh.note_leaders(&mut leaders);
                 let changed = |(name, pod): (&String, &Value)| {
                     image(pod) == next && restarts(seen, name) > restarts(&before, name)
                 };
@@ -78,28 +82,31 @@ impl Story {
             .await?;
         self.unchanged(&before, &seen)?;
         let healed = healed.elapsed();
-        let first = self.images.pilot.clone();
-        self.cluster.kubectl(&["set", "image", "statefulset", SET, &format!("pilot={first}")])?;
+        self.delete_pod().await?;
+        let before = self.watcher.until("a coordinator", PATIENCE, |seen| seen.mesh.coordinator().is_some()).await?;
+        let (led, epoch) = before.mesh.coordinator().ok_or("nobody coordinates")?;
+        let (first, mut out_of_turn) = (self.images.pilot.clone(), false);
+        self.types("kubectl -n orders set image statefulset/cassandra pilot=", &[(TOLD, &first)])?;
         let seen = self
             .watcher
             .until("all pilots with the first image again", PATIENCE, |seen| {
-                seen.mesh.note_leaders(&mut leaders);
+                let has_it = |pod: &Value| image(pod) == first;
+                out_of_turn |= seen.pods.get(&led).is_some_and(has_it) && !seen.pods.values().all(has_it);
                 seen.pods.values().all(|pod| image(pod) == first && runs(pod)) && seen.mesh.is_settled(3)
             })
             .await?;
         self.unchanged(&before, &seen)?;
-        let two = leaders.iter().find(|(_, pilots)| pilots.len() > 1);
-        must(two.is_none(), format!("two pilots coordinated at one epoch: {two:?}"))?;
+        must(!out_of_turn, format!("{led}, which coordinated at epoch {epoch}, got the image before another"))?;
+        let epochs = seen.epochs_of_one_coordinator()?;
         self.evidence.step(
             "kubectl set image statefulset pilot=..., and back",
             all,
             None,
             format!(
                 "pilots changed in place one at a time while the fourth member left; with an image that is not there one was \
-                 away, and back {:.0} s after the image was put right; then back to the first; never two coordinators at one \
-                 epoch ({} epochs); no database restarted, no pod made anew",
+                 away, and back {:.0} s after the image was put right; then back to the first, the coordinator last, one beside the \
+                 other build's launcher; never two coordinators at one epoch ({epochs} epochs); no database restarted by it",
                 healed.as_secs_f64(),
-                leaders.len()
             ),
         );
         Ok(Told::Shown)
@@ -202,7 +209,7 @@ impl Story {
     }
 
     pub(crate) fn ask_for_a_roll(&self) -> Result<(), String> {
-        self.cluster.kubectl(&["rollout", "restart", &format!("statefulset/{SET}")]).map(drop)
+        self.types("kubectl -n shop rollout restart ", &[]).map(drop)
     }
 
     /// Waits until so many members serve in other pods than before, as who they were; never may two be away at once.

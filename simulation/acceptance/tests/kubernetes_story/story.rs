@@ -5,6 +5,7 @@ use crate::manifest::{Images, objects};
 use crate::typed::Desk;
 use crate::watch::{SET, Seen, Watcher};
 use serde_json::{Value, json};
+use simulation::sandbox::certificates::Secret;
 use simulation::sandbox::client::{ClientTls, RowWriter, WriterSettings};
 use simulation::story::evidence::Evidence;
 use std::collections::BTreeMap;
@@ -60,6 +61,8 @@ pub(crate) struct Story {
     pub(crate) role: Option<(String, String)>,
     /// With which certificates, where the database speaks TLS.
     pub(crate) tls: Option<ClientTls>,
+    /// The members' next certificate, with just its own authority.
+    pub(crate) renewed: Option<Secret>,
     /// Where commands of the documentation are typed.
     pub(crate) desk: Desk,
     /// When API servers were starting, from and until.
@@ -100,6 +103,7 @@ impl Story {
             writer: None,
             role: None,
             tls: None,
+            renewed: None,
             servers_started: Vec::new(),
             ended: Vec::new(),
             dark: None,
@@ -380,7 +384,7 @@ impl Story {
         let pod = format!("{SET}-1");
         let before = self.watcher.now();
         let begun = Instant::now();
-        self.cluster.kubectl(&["delete", "pod", &pod, "--wait=true"])?;
+        self.types("kubectl -n orders delete pod cassandra-1", &[])?;
         let gone = begun.elapsed();
         let old = uid(&before, &pod);
         let seen = self

@@ -49,7 +49,8 @@ impl Desk {
             Ok(helm) => helm,
             Err(_) => "helm".to_owned(),
         };
-        for (name, program) in [("pilot", format!("\"{}\" pilot", own.display())), ("helm", format!("\"{helm}\""))] {
+        let pilot = format!("\"{}\" pilot", own.display());
+        for (name, program) in [("pilot", &pilot), ("kubectl-pilot", &pilot), ("helm", &format!("\"{helm}\""))] {
             let script = at("bin").join(name);
             write(&script, format!("#!/bin/sh\nexec {program} \"$@\"\n")).map_err(failed)?;
             std::fs::set_permissions(&script, PermissionsExt::from_mode(0o755)).map_err(failed)?;
@@ -68,10 +69,12 @@ impl Desk {
     }
 }
 
-/// The first command of the pages that begins so, without its comment.
+/// The first command of the pages that begins so, without its comment: on a line of its own, or else within a sentence.
 pub(crate) fn told(begin: &str) -> Result<&'static str, String> {
-    let mut lines = PAGES.iter().flat_map(|page| page.lines());
-    let line = lines.find(|line| line.starts_with(begin)).ok_or(format!("no page tells to type `{begin}` any more"))?;
+    let lines = PAGES.iter().flat_map(|page| page.lines());
+    let within = lines.clone().flat_map(|line| line.split('`').skip(1).step_by(2));
+    let line = lines.chain(within).find(|line| line.starts_with(begin));
+    let line = line.ok_or(format!("no page tells to type `{begin}` any more"))?;
     Ok(line.split("  #").next().unwrap_or(line).trim())
 }
 

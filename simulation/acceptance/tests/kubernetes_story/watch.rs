@@ -2,10 +2,11 @@
 
 use crate::cluster::Cluster;
 use agent::pilot::state::StateDocument;
+use protocol::epoch::Epoch;
 use serde_json::Value;
 use simulation::sandbox::engine::PodView;
 use simulation::story::observer::Snapshot;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -24,6 +25,8 @@ pub(crate) struct Seen {
     pub(crate) mesh: Snapshot,
     /// The pods as objects, by name.
     pub(crate) pods: BTreeMap<String, Value>,
+    /// Who has said that it coordinates, at this look or at any before.
+    leaders: BTreeMap<Epoch, BTreeSet<String>>,
 }
 
 /// What Kubernetes tells of one container.
@@ -57,6 +60,14 @@ impl Seen {
         self.pods.keys().map(|pod| (pod.clone(), self.container(pod, "database"))).collect()
     }
 
+    /// How many epochs were seen so far; an error where two pilots coordinated at one of them.
+    pub(crate) fn epochs_of_one_coordinator(&self) -> Result<usize, String> {
+        match self.leaders.iter().find(|(_, pilots)| pilots.len() > 1) {
+            Some((epoch, pilots)) => Err(format!("{pilots:?} coordinated at epoch {epoch}")),
+            None => Ok(self.leaders.len()),
+        }
+    }
+
     /// Where clients reach the members.
     fn contacts(&self) -> Vec<SocketAddr> {
         self.mesh.pods.iter().map(|p| SocketAddr::new(p.address, 9042)).collect()
@@ -76,8 +87,9 @@ impl Watcher {
         let (to, seen) = watch::channel(Seen::default());
         let (at, contacts) = watch::channel(Vec::new());
         let task = tokio::spawn(async move {
+            let mut leaders = BTreeMap::new();
             loop {
-                let seen = look(&cluster).await;
+                let seen = look(&cluster, &mut leaders).await;
                 let known = seen.contacts();
                 // Without an API the members are where they were.
                 at.send_if_modified(|old| {
@@ -146,7 +158,7 @@ impl Drop for Watcher {
     }
 }
 
-async fn look(cluster: &Arc<Cluster>) -> Seen {
+async fn look(cluster: &Arc<Cluster>, leaders: &mut BTreeMap<Epoch, BTreeSet<String>>) -> Seen {
     let ns = &cluster.namespace;
     let list = cluster.get(&format!("/api/v1/namespaces/{ns}/pods?labelSelector=app.kubernetes.io/name={SET}")).await;
     let record = cluster.get(&format!("/api/v1/namespaces/{ns}/configmaps/{SET}-pilots")).await;
@@ -186,7 +198,8 @@ async fn look(cluster: &Arc<Cluster>) -> Seen {
         api,
         decisions: Vec::new(),
     };
-    Seen { mesh, pods }
+    mesh.note_leaders(leaders);
+    Seen { mesh, pods, leaders: leaders.clone() }
 }
 
 /// The node on which this pod is.

@@ -117,17 +117,19 @@ const ACCEPTANCE: &[(&str, &str)] = &[
 
 /// Files of the stories on Kubernetes that have nothing for all lines, and for which they have something.
 const OF_LINES: &[(&str, &[&str])] = &[
-    ("adopt", &["adopt"]),
+    ("adopt", &["adopt", "inject"]),
     ("cost", &["cost"]),
-    ("document", &["document", "helm", "racks"]),
+    ("document", &["document", "helm", "racks", "readme"]),
     ("drift", &["racks"]),
-    ("helm", &["helm", "racks"]),
+    ("helm", &["helm", "racks", "readme"]),
+    ("inject", &["inject"]),
     ("losses", &["manifest", "power"]),
     ("outage", &["outage", "lag"]),
     ("pairs", &["pairs"]),
     ("power", &["power"]),
     ("racks", &["racks"]),
-    ("rolls", &["manifest", "pairs", "racks"]),
+    ("readme", &["readme"]),
+    ("rolls", &["adopt", "inject", "manifest", "pairs", "racks"]),
 ];
 
 /// A part of `.ci/kubernetes`: each is a namespace of its own, and half of them take longer than ten minutes.
@@ -401,11 +403,13 @@ const SHARDS: &[Shard] = &[
         argv: &["cargo", "run", "--release", "--bin", "sandbox"],
     },
     on_kubernetes!("conformance", "a real Kubernetes answers as the model does"),
+    on_kubernetes!("readme", "the commands of the front page on a real Kubernetes, with Cassandra's own waits"),
     on_kubernetes!(
         "manifest",
         "the manifest of the documentation on a real Kubernetes: sizes, rolls, upgrades, broken templates, lost claims"
     ),
     on_kubernetes!("adopt", "a Cassandra on a real Kubernetes that ran without pilots gets them, and gives them back"),
+    on_kubernetes!("inject", "a new set on a real Kubernetes with injected pilots in plain containers"),
     on_kubernetes!("document", "a cluster's document on a real Kubernetes, and two more clusters beside it"),
     on_kubernetes!(
         "outage",
