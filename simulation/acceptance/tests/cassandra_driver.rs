@@ -131,6 +131,15 @@ async fn grow(rig: &mut RealCassandra, members: &mut Vec<Member>) {
     next.start().expect("starts");
     next.wait_for(DatabasePhase::Serving, BOOT).await.expect("serves");
     members.push(next);
+    // It serves before the others have heard that. Killed in between, it would be no member to them.
+    let all = members.len();
+    let knows_all = |state: &DatabaseState| {
+        let ring = state.ring.as_deref().unwrap_or_default();
+        ring.iter().filter(|line| line.status == RingStatus::Normal).count() == all
+    };
+    for member in members {
+        member.wait("all as members", NEWS, knows_all).await.expect("seen by its peers");
+    }
 }
 
 async fn rig(folder: &Folder, story: u8) -> RealCassandra {
