@@ -2,7 +2,7 @@
 
 use crate::support::{at_rest, pass, size, until, world};
 use engine::world::World;
-use engine::world::racks::{Meddling, Sizes, machine};
+use engine::world::racks::{Meddling, machine};
 use engine::world::run::{Options, run};
 use engine::world::schedule::Action;
 
@@ -14,13 +14,15 @@ fn founded(members: u32, further: &[usize]) -> World {
     world
 }
 
-/// How many members each rack has.
-fn members(world: &World) -> [u32; 4] {
-    world.kubernetes().record().map(|record| Sizes::including(record.members.keys())).unwrap_or_default().0
+/// How many members each rack has. Within one they join as they ask, not by their ordinals.
+fn members(world: &World) -> [usize; 4] {
+    let record = world.kubernetes().record();
+    let of = |set| record.iter().flat_map(|record| record.members.keys()).filter(|name| name.set() == set).count();
+    ["db", "db-b", "db-c", "db-d"].map(of)
 }
 
 /// Each of those that it has on the way to rest, after this.
-fn way(world: &mut World, action: &Action) -> Vec<[u32; 4]> {
+fn way(world: &mut World, action: &Action) -> Vec<[usize; 4]> {
     world.act(action);
     let mut way = vec![members(world)];
     for _ in 0..600 {

@@ -47,7 +47,10 @@ struct Line {
 }
 
 /// What the simulator is made of: the decisions, the step machines, and the models. Nothing of this is what only tests read.
-const SIMULATOR: &[&[&str]] = &[&[
+const SIMULATOR: &[&[&str]] = &[SIMULATED, &[":(exclude)simulation/engine/tests"]];
+/// The same with its own tests.
+const SCENARIOS: &[&[&str]] = &[SIMULATED];
+const SIMULATED: &[&str] = &[
     "Cargo.toml",
     "Cargo.lock",
     "protocol/src",
@@ -55,7 +58,7 @@ const SIMULATOR: &[&[&str]] = &[&[
     "bootstrap/src",
     "agent/steps/src",
     "simulation/engine",
-]];
+];
 /// What decides, with its tests.
 const DECISIONS: &[&[&str]] =
     &[&["Cargo.toml", "Cargo.lock", ".ci/mutants", "protocol", "policies", "bootstrap", "agent/steps"]];
@@ -285,7 +288,7 @@ const SHARDS: &[Shard] = &[
     Shard {
         name: "scenarios",
         shows: "the simulator's named scenarios, and what every commit is tried with",
-        reads: SIMULATOR,
+        reads: SCENARIOS,
         env: &[],
         argv: &["cargo", "test", "-p", "engine", "--test", "scenarios", "--test", "gate"],
     },
