@@ -151,10 +151,11 @@ fn needed(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule
 /// Why nobody may begin to leave; `None` where somebody may. Somebody who waited until all members run one version would
 /// keep them from it: with him away, nobody else is restarted.
 pub(crate) fn not_now(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
-    needed(limits, world, record).or_else(|| Some((Rule::OneVersion, upgrade::mixed(world, record)?))).or_else(|| {
-        let wanted = size::wanted(limits, world, record);
-        Some((Rule::RacksBalanced, racks::joins_come_first(limits, world, record, &wanted)?))
-    })
+    // This first: until those have joined too few may stay, and that is nothing for a person to mend.
+    racks::joins_come_first(limits, world, record)
+        .map(|why| (Rule::RacksBalanced, why))
+        .or_else(|| needed(limits, world, record))
+        .or_else(|| Some((Rule::OneVersion, upgrade::mixed(world, record)?)))
 }
 
 /// What a leave waits for before it begins.

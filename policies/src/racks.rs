@@ -6,7 +6,7 @@
 use crate::decide::Limits;
 use crate::drift::{self, Drift, Owned};
 use crate::plan::{Plan, Rule, Verdict};
-use crate::size::{Shares, with_whom_is_replaced};
+use crate::size::{self, Shares, with_whom_is_replaced};
 use crate::world::{Outranked, SetFacts, World};
 use protocol::id::PilotName;
 use protocol::record::ClusterRecord;
@@ -119,13 +119,11 @@ pub(crate) fn is_ahead(world: &World, record: &ClusterRecord, wanted: &Shares<'_
 }
 
 /// Why nobody leaves yet: where members move from one rack to another the new ones come first, as far as the policy has room for them.
-pub(crate) fn joins_come_first(
-    limits: Limits,
-    world: &World,
-    record: &ClusterRecord,
-    wanted: &Shares<'_>,
-) -> Option<String> {
-    let (set, ordinal) = next_to_join(world, record, wanted)?;
+pub(crate) fn joins_come_first(limits: Limits, world: &World, record: &ClusterRecord) -> Option<String> {
+    if world.racks.named.is_empty() {
+        return None;
+    }
+    let (set, ordinal) = next_to_join(world, record, &size::wanted(limits, world, record))?;
     let has_room = u32::try_from(record.members.len()).is_ok_and(|members| members < limits.max);
     has_room.then(|| format!("{set}-{ordinal} joins before anybody leaves another rack"))
 }

@@ -55,7 +55,7 @@ pub(super) async fn run(args: ApproveArgs) -> Done {
     let found = api::client_of_a_person(args.kubeconfig.as_deref(), args.context.as_deref()).await;
     let (client, own) = found.map_err(|error| match error {
         ApiError::Proxy => format!(
-            "{error}. Else give the word by kubectl, as the Event `ReplaceByApproval` tells: `kubectl annotate pvc CLAIM {APPROVE}=OPERATION`"
+            "{error}. Else give the word by kubectl, as the Event `ReplaceByApproval` tells: `kubectl annotate --overwrite pvc CLAIM {APPROVE}=OPERATION`"
         ),
         ApiError::Kubeconfig { .. } | ApiError::InCluster(_) | ApiError::Person(_) | ApiError::Client(_) => error.to_string(),
     })?;
@@ -176,7 +176,7 @@ mod tests {
             output: Output::Text,
         };
         let said = run(args).await.expect_err("no way there");
-        assert!(said.contains("kubectl annotate pvc CLAIM pilotmesh.io/approve=OPERATION"), "{said}");
+        assert!(said.contains("kubectl annotate --overwrite pvc CLAIM pilotmesh.io/approve=OPERATION"), "{said}");
         assert!(!said.contains("secret"), "{said}");
     }
 

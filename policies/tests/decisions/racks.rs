@@ -142,6 +142,13 @@ fn the_larger_rack_shrinks_first_and_pods_stay_until_their_members_have_left() {
 }
 
 #[test]
+fn nobody_is_told_to_lower_the_replication_while_a_member_joins_in_the_place_of_one_that_leaves() {
+    let plan = sized(&mut two([3, 0], [3, 1], 3)).1;
+    let of_leaver = plan.reasons.iter().filter(|reason| reason.subject == "c-2");
+    assert_eq!(of_leaver.map(|reason| reason.rule).collect::<Vec<_>>(), [Rule::RacksBalanced]);
+}
+
+#[test]
 fn a_member_leaves_for_another_rack_only_after_as_many_have_joined_as_there_is_room_for() {
     let mut world = two([4, 0], [4, 2], 4);
     assert_eq!(begun(&sized(&mut world).1).as_deref(), Some("join c-b-0"));

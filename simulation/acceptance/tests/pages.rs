@@ -116,9 +116,9 @@ const TYPED: &[(&str, &[&str])] = &[
         &[
             "pilot approve -n orders",
             "pilot approve -n orders 7-repair-and-replace-cassandra-2",
-            "kubectl -n orders annotate pvc data-cassandra-2 pilotmesh.io/approve=7-",
-            "kubectl -n orders annotate pvc data-cassandra-2 pilotmesh.io/approve=9-",
-            "kubectl -n orders annotate --overwrite pvc ",
+            "kubectl -n orders annotate --overwrite pvc data-cassandra-2 pilotmesh.io/approve=7-",
+            "kubectl -n orders annotate --overwrite pvc data-cassandra-2 pilotmesh.io/approve=9-",
+            "kubectl -n orders annotate --overwrite pvc data-cassandra-0 ",
         ],
     ),
     (
