@@ -2,7 +2,7 @@
 
 use crate::story::*;
 use policies::document::Kept;
-use policies::world::{ClaimFacts, PodFacts, ResourceVersion, Template};
+use policies::world::{ClaimFacts, GivenImage, PodFacts, ResourceVersion, SidecarFacts, Template};
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Progress, RingMember, RingStatus, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotName, Uid, Voter};
@@ -336,6 +336,28 @@ fn a_refused_eviction_is_asked_for_again_after_a_pause_that_grows_from_half_a_mi
             assert_eq!(tries(&story), tried + 1, "after {pause} seconds");
         }
     }
+}
+
+#[test]
+fn a_pilot_that_goes_on_for_two_minutes_with_another_image_in_its_pod_is_warned_of_each_time_anew() {
+    let mut story = Story::coordinating_three();
+    story.image = Some("pilot:2".to_owned());
+    story.sees_peers([story.peer(1, |_| {}), story.peer(2, |_| {})]);
+    let given_in = |life: u64| {
+        let given = Some(GivenImage { image: "pilot:2".to_owned(), life: Generation(life) });
+        PodFacts {
+            sidecar: Some(SidecarFacts { image: "pilot:2".to_owned(), native: true, given, waits: None }),
+            ..pod(1)
+        }
+    };
+    // Its present life is the fifth: in between it counts as restarted.
+    for life in [5, 4, 5] {
+        story.pods.insert(name(1), given_in(life));
+        story.pass(100 * SECOND);
+    }
+    assert!(story.says("has not restarted it yet") && !story.says("has ignored"), "{:?}", story.decisions());
+    story.pass(40 * SECOND);
+    assert!(story.says("has ignored"), "{:?}", story.decisions());
 }
 
 #[test]

@@ -162,6 +162,8 @@ pub(crate) struct Story {
     pub(crate) size: Option<u32>,
     /// The revision of the set's template.
     pub(crate) revision: Option<String>,
+    /// The image of the pilots in that template.
+    pub(crate) image: Option<String>,
     /// What older revisions say, where they are there.
     pub(crate) made: Option<Template>,
     /// The set carries this epoch.
@@ -246,6 +248,7 @@ impl Story {
             listed: 7,
             behind: None,
             size: None,
+            image: None,
             revision: None,
             made: None,
             set_stamp: 1,
@@ -343,7 +346,7 @@ impl Story {
                 start: 0,
                 revision: self.revision.clone(),
                 template: Template::default(),
-                pilot: None,
+                pilot: self.image.clone(),
                 document: None,
                 rolls_itself: false,
                 kept_back: 0,

@@ -64,7 +64,9 @@ fn a_second_node_is_drained_only_when_the_member_of_the_first_is_back() {
     world.act(&Action::Drain(0, CORDONED));
     until(&mut world, 60_000, "the first member gone", |world| !world.database_runs("db-0"));
     world.act(&Action::Drain(1, 2 * CORDONED));
-    until(&mut world, 2 * CORDONED, "the second member gone", |world| !world.database_runs("db-1"));
+    let evicted =
+        |world: &World| world.kubernetes().pods().iter().any(|pod| pod.name.as_str() == "db-1" && pod.ending.is_some());
+    until(&mut world, 2 * CORDONED, "the second pod evicted", evicted);
     assert!(world.database_runs("db-0"));
     at_rest(&mut world, WITHIN);
 }
