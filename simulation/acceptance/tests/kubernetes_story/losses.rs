@@ -22,12 +22,12 @@ fn awaited(seen: &Seen) -> Option<(String, OperationId)> {
     record.awaited().next().map(|(condition, approval)| (condition.message.clone(), approval.operation.clone()))
 }
 
-/// Whether each of the others says that it is repaired; nothing where one is not heard.
-fn others_are_repaired(seen: &Seen, pod: &str) -> Option<bool> {
+/// Whether each of the others says that it is repaired for this operation; nothing where one is not heard.
+fn others_are_repaired(seen: &Seen, pod: &str, operation: &OperationId) -> Option<bool> {
     let is_repaired = |other: &String| {
         let state = seen.mesh.states.get(other)?;
         let own = state.members.iter().find(|member| member.name == state.me.name)?;
-        Some(matches!(own.database.as_ref()?.repair, Some(RepairState::Done(_))))
+        Some(own.database.as_ref()?.repair == Some(RepairState::Done(operation.clone())))
     };
     seen.pods.keys().filter(|other| *other != pod).try_fold(true, |all, other| Some(is_repaired(other)? && all))
 }
@@ -186,7 +186,7 @@ impl Story {
             .until("three members again, one of them new", PATIENCE, |seen| {
                 let intent = seen.mesh.record.as_ref().and_then(|record| record.intent.as_ref());
                 if intent.is_some_and(|intent| intent.kind.replaces().is_some()) {
-                    repaired_before = repaired_before.or(others_are_repaired(seen, pod));
+                    repaired_before = repaired_before.or(others_are_repaired(seen, pod, &operation));
                 }
                 seen.mesh.is_settled(3) && seen.mesh.identity(pod).is_some_and(|new| new != lost)
             })
