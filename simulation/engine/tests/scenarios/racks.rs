@@ -93,7 +93,8 @@ fn drift_is_corrected_and_restarts_nobody() {
     let mut world = founded(4, &[1]);
     let before = world.database_starts();
     let of_rack = [Meddling::Template(2), Meddling::Orphan].map(|done| Action::ToRack(1, done));
-    for action in of_rack.into_iter().chain([false, true].map(|deleted| Action::Drift { deleted })) {
+    let of_service = [false, true].map(|deleted| Action::Drift { deleted });
+    for action in of_rack.into_iter().chain(of_service).chain([Action::Budget(2)]) {
         world.act(&action);
         until(&mut world, 2_000, "drift", |world| world.unrest().is_some());
         at_rest(&mut world, 120_000);
@@ -132,4 +133,9 @@ fn seeds_with_racks_that_showed_a_bug_show_none() {
     ] {
         assert_eq!(run(Options::racked(seed)).verdict, None, "simulate --racks --seed {seed}: {fault}");
     }
+}
+
+#[test]
+fn a_budget_whose_correction_met_a_conflict_is_corrected_before_the_cluster_is_at_rest() {
+    assert_eq!(run(Options::drawn(2_719_104_716)).verdict, None);
 }

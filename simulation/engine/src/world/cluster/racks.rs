@@ -5,6 +5,7 @@ use crate::kubernetes::{KindId, Method, PatchKind, Request};
 use crate::world::racks::{Meddling, RACKS, SETS, Sizes};
 use bootstrap::cluster::DOCUMENT;
 use bootstrap::labels::Labels;
+use bootstrap::names;
 use serde_json::{Value, json};
 
 fn set_path(set: &str) -> String {
@@ -117,8 +118,14 @@ impl Cluster {
         let first = self.object(KindId::STATEFUL_SETS, SET)?;
         if first["metadata"]["annotations"][DOCUMENT].is_string() {
             let selector = json!(Labels::cassandra(SET).selector());
-            if self.object(KindId::SERVICES, SET).is_none_or(|service| service["spec"]["selector"] != selector) {
-                return Some("the Service");
+            for (what, kind, name, selects) in [
+                ("the clients' Service", KindId::SERVICES, SET, "/spec/selector"),
+                ("the members' Service", KindId::SERVICES, &names::members(SET), "/spec/selector"),
+                ("the budget", KindId::BUDGETS, SET, "/spec/selector/matchLabels"),
+            ] {
+                if self.object(kind, name).is_none_or(|object| object.pointer(selects) != Some(&selector)) {
+                    return Some(what);
+                }
             }
         }
         let database = "/spec/template/spec/containers";
