@@ -19,6 +19,11 @@ const SECOND: &str = "c-b";
 
 /// Of two racks each has so many members and so many pods; the document asks for so many.
 fn two(members: [u32; 2], pods: [u32; 2], asked: u32) -> World {
+    two_from(0, members, pods, asked)
+}
+
+/// The same, where the ordinals of the first set begin with `start`.
+fn two_from(start: u32, members: [u32; 2], pods: [u32; 2], asked: u32) -> World {
     fn rename<T>(of: &mut BTreeMap<PilotName, T>) {
         *of = std::mem::take(of).into_iter().map(|(name, value)| (moved(&name), value)).collect();
     }
@@ -27,8 +32,8 @@ fn two(members: [u32; 2], pods: [u32; 2], asked: u32) -> World {
         let ordinal = name.ordinal().and_then(|ordinal| ordinal.checked_sub(10));
         ordinal.map_or(name.clone(), |n| PilotName::parse(&format!("{SECOND}-{n}")).expect("valid"))
     }
-    let mut world = healthy(&(0..members[0]).chain(10..10 + members[1]).collect::<Vec<_>>(), pods[0]);
-    (members[0]..pods[0])
+    let mut world = healthy(&(start..start + members[0]).chain(10..10 + members[1]).collect::<Vec<_>>(), pods[0]);
+    (start + members[0]..start + pods[0])
         .chain(10 + members[1]..10 + pods[1])
         .for_each(|n| newcomer(&mut world, n, VolumeState::Empty));
     rename(&mut world.pods);
@@ -42,6 +47,7 @@ fn two(members: [u32; 2], pods: [u32; 2], asked: u32) -> World {
         .racks
         .sets
         .insert(SECOND.to_owned(), SetFacts { object: object(SECOND), replicas: pods[1], ..world.set.clone() });
+    world.set.start = start;
     asks(&mut world, asked);
     world
 }
@@ -139,6 +145,23 @@ fn the_larger_rack_shrinks_first_and_pods_stay_until_their_members_have_left() {
     second(&mut world).replicas = 1;
     let (given, plan) = sized(&mut world);
     assert_eq!((given.join(", "), begun(&plan).as_deref()), ("c 3/2, c-b 2/1".to_owned(), Some("leave c-2")));
+}
+
+#[test]
+fn who_joins_or_leaves_is_told_how_many_are_wanted_in_all_racks() {
+    for (mut world, told) in [
+        (two([2, 1], [3, 2], 5), "c-b-1 asks to start and 5 members are wanted: it joins"),
+        (two([3, 2], [3, 2], 4), "c-2 is beyond the 4 that are wanted: it leaves for good"),
+    ] {
+        let plan = sized(&mut world).1;
+        assert!(plan.reasons.iter().any(|reason| reason.fact == told), "{plan:?}");
+        assert!(plan.act.is_some_and(|act| !act.only_tells()));
+    }
+}
+
+#[test]
+fn nobody_waits_for_an_ordinal_that_is_below_the_start_of_the_first_set() {
+    assert_eq!(begun(&sized(&mut two_from(5, [3, 2], [3, 2], 4)).1).as_deref(), Some("leave c-7"));
 }
 
 #[test]
