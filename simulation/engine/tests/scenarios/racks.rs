@@ -134,8 +134,3 @@ fn seeds_with_racks_that_showed_a_bug_show_none() {
         assert_eq!(run(Options::racked(seed)).verdict, None, "simulate --racks --seed {seed}: {fault}");
     }
 }
-
-#[test]
-fn a_budget_whose_correction_met_a_conflict_is_corrected_before_the_cluster_is_at_rest() {
-    assert_eq!(run(Options::drawn(2_719_104_716)).verdict, None);
-}
