@@ -6,7 +6,7 @@ use super::oracle::Rule;
 use super::plan::Step;
 use super::planted::Planted;
 use super::pods::Pod;
-use super::racks::OnMachine;
+use super::racks::{OnMachine, Sizes};
 use super::{Happening, Request, World, consensus, gossip, older, planted, repairs, versions, written};
 use protocol::database::{DatabasePhase, DatabaseState, RingMember, Versions};
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, PilotId, PilotName, Uid};
@@ -58,6 +58,8 @@ pub(crate) struct Agent {
     pub(crate) asked: Option<Promise>,
     /// Which versions of objects it has been shown.
     pub(super) shown: written::Shown,
+    /// The sizes that the sets had when it read them last; what it has never read excuses nothing.
+    pub(super) declared: Sizes,
     /// What its driver has told of versions.
     pub(super) versions: Option<Versions>,
     /// Only planted bugs keep anything here.
@@ -125,6 +127,7 @@ impl World {
             read: (false, false),
             asked: None,
             shown: written::Shown::default(),
+            declared: Sizes([u32::MAX; 4]),
             versions: None,
             kept: planted::Kept::default(),
         };
@@ -142,9 +145,18 @@ impl World {
     pub(crate) fn tick(&mut self, life: Life) {
         let Some(agent) = self.agents.get(&life).filter(|a| !a.paused) else { return };
         if let Some(call) = planted::again(self.options.planted, &agent.kept, self.now) {
-            let (from, id) = (agent.id.clone(), CallId(u64::MAX - self.now));
+            let (from, id, declared) = (agent.id.clone(), CallId(u64::MAX - self.now), agent.declared);
             let sent = self.sent(&call);
-            self.dispatch(Request { life, from, id, call: Box::new(call), answer_after: None, held: false, sent });
+            self.dispatch(Request {
+                life,
+                from,
+                id,
+                call: Box::new(call),
+                answer_after: None,
+                held: false,
+                sent,
+                declared,
+            });
         }
         let Some(agent) = self.agents.get(&life) else { return };
         let wait = self.clock(agent.place()).wait(TICK) + planted::happens_to_be(self.options.planted);
@@ -251,11 +263,11 @@ impl World {
                     self.after(5, Happening::Hear(life, Box::new(Event::Api { id, result })));
                     return;
                 }
-                let (from, place) = (agent.id.clone(), agent.place.clone());
+                let (from, place, declared) = (agent.id.clone(), agent.place.clone(), agent.declared);
                 let wait = self.clock(&place).wait(within.0);
                 self.after(wait, Happening::Timeout(life, id));
                 let sent = self.sent(&call);
-                self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent });
+                self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent, declared });
             }
             Effect::Local(number, act) => {
                 self.local_act(life, number, act);

@@ -1,9 +1,10 @@
 //! Requests on their way to the API and back: late, lost, applied without an answer, applied long after.
 
+use super::agents::Life;
 use super::cluster::{NAMESPACE, SET, TEMPLATE, pod_name};
 use super::oracle::Commit;
 use super::planted::Planted;
-use super::racks::OnMachine;
+use super::racks::{OnMachine, Sizes};
 use super::written::Done;
 use super::{Happening, Request, World, plan, planted};
 use crate::kubernetes::{Body, Response};
@@ -107,9 +108,21 @@ impl World {
         place.machine().unwrap_or(0)
     }
 
-    /// S-BOOT: a cluster is founded only where every declared member has been looked at and is empty.
-    fn judge_founding(&mut self, by: &PilotId) {
-        let declared = self.cluster.sizes().unwrap_or_default().machines().filter_map(pod_name);
+    /// Notes how many members are declared as a pilot reads that, whatever it is told.
+    fn note_declared(&mut self, life: Life, call: &Call) {
+        if matches!(call, Call::GetSet | Call::ListSets)
+            && let (Some(agent), Some(Sizes(sizes))) = (self.agents.get_mut(&life), self.cluster.sizes())
+        {
+            let read = if matches!(call, Call::GetSet) { 0..1 } else { 1..sizes.len() };
+            agent.declared.0[read.clone()].copy_from_slice(&sizes[read]);
+        }
+    }
+
+    /// S-BOOT: a cluster is founded only where every declared member has been looked at and is empty. No write is conditional on another
+    /// object than its own: who is declared after the founder has `read` the sets is declared after the founding.
+    fn judge_founding(&mut self, by: &PilotId, read: Sizes) {
+        let declared = self.cluster.sizes().unwrap_or_default().machines();
+        let declared = declared.filter(|machine| read.include(*machine)).filter_map(pod_name);
         let is_empty = |name: &PilotName| {
             let volume = self.cluster.claim(name).and_then(|claim| self.volumes.get(&claim));
             volume.is_some_and(|v| (v.durable.is_some() || v.forgot) && v.data.is_none())
@@ -134,7 +147,8 @@ impl World {
     /// A request has reached the API.
     pub(crate) fn execute(&mut self, request: Request) {
         let ordinal = self.ordinal_of_sender(&request);
-        let Request { life, from, id, call, answer_after, held, sent } = request;
+        let Request { life, from, id, call, answer_after, held, sent, declared } = request;
+        self.note_declared(life, &call);
         let names = names(&from.name);
         let wall = self.clock(&from.name).wall(self.now);
         let text = crate::kubernetes::ModelTime(wall).rfc3339_micro();
@@ -193,7 +207,7 @@ impl World {
                 if self.oracle.is_as_deleted(made) {
                     // It is the same again.
                 } else if made.members.is_empty() {
-                    self.judge_founding(&from);
+                    self.judge_founding(&from, declared);
                 } else {
                     self.judge_whole_adoption(&from, made);
                 }

@@ -29,7 +29,7 @@ const WATCHED: u64 = 120_000;
 /// Who takes over from a coordinator whose pod is restarted has so long for it.
 const HANDS_OVER: u64 = 30_000;
 /// So many writes it may need meanwhile, renewals of the Lease aside: what one operation takes. As many again for each member that
-/// comes or goes.
+/// comes or goes; and each new coordinator stamps the sets of further racks.
 const WRITES: u64 = 30;
 
 /// How a pod outside of the core is broken.
@@ -240,12 +240,13 @@ impl World {
     fn watch_core(&mut self, core: &Core, until: u64) {
         let (writes, members) = (self.oracle.writes, self.members());
         let mut leader: Option<(Life, u64)> = None;
-        let mut unexplained = Vec::new();
+        let (mut unexplained, mut handed_over) = (Vec::new(), 0);
         let end = self.now + WATCHED;
         while self.oracle.verdict.is_none() && self.now < end {
             if let Some(now) = self.coordinators().last().copied()
                 && leader != Some(now)
             {
+                handed_over += u64::from(leader.is_some());
                 // One whose pod is restarted hands over.
                 if let Some((life, epoch)) = leader.replace(now)
                     && let Some(agent) = self.agents.get(&life)
@@ -273,7 +274,7 @@ impl World {
             }
             self.run_until(self.now + 1_000);
         }
-        if written > WRITES * (came_or_went + 1) {
+        if written > WRITES * (came_or_went + 1) + handed_over * self.cluster.further_sets() {
             let why = format!("{written} writes within {WATCHED} ms, by a mesh that can do next to nothing");
             self.oracle.broken(Rule::Quiet, why);
         }

@@ -91,6 +91,11 @@ impl Cluster {
         self.replicas().map(|_| Sizes(SETS.map(|set| size(set).unwrap_or(0))))
     }
 
+    /// How many sets there are beside the first.
+    pub(crate) fn further_sets(&self) -> u64 {
+        SETS.iter().skip(1).filter(|set| self.api.get(KindId::STATEFUL_SETS, NAMESPACE, set).is_some()).count() as u64
+    }
+
     /// Whether the sets have so many pods together, none in a rack that is not named, and in no rack two more than in another.
     pub(crate) fn is_shared_out(&self, members: u32) -> bool {
         let sizes = self.sizes().unwrap_or_default();
