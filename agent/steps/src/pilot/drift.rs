@@ -47,6 +47,8 @@ impl Corrections {
         let why = result.as_ref().map_or_else(ToString::to_string, |_| "it was written a moment ago".to_owned());
         let (first, longest) = match owned {
             Owned::Rack(_) => RACK_PAUSES,
+            // Nobody has refused it or set it back: a budget's status changes with each pod. It is read anew in its time.
+            Owned::Service(_) | Owned::Budget(_) if matches!(result, Err(Failure::Conflict(_))) => return,
             Owned::Service(_) | Owned::Budget(_) => PAUSES,
         };
         self.tried.entry(owned.clone()).or_default().once_more(now, &why, first, longest);
@@ -92,5 +94,23 @@ impl Pilot {
             // That the API is away is told by each look.
             Ok(_) | Err(Failure::Ambiguous(_) | Failure::Conflict(_)) => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_correction_that_meets_a_conflict_is_not_paused_but_for_a_rack_which_is_read_with_each_look() {
+        let is_paused = |owned: Owned, result: Result<Answer, Failure>| {
+            let (mut known, now) = (Corrections::default(), Timestamp::default());
+            known.tried(now, &owned, &result);
+            known.paused(now, &RackFacts::default()).contains_key(&owned)
+        };
+        let (name, conflict) = (|| "db".to_owned(), || Err(Failure::Conflict("modified".to_owned())));
+        assert!(!is_paused(Owned::Budget(name()), conflict()));
+        assert!(is_paused(Owned::Budget(name()), Ok(Answer::Written)));
+        assert!(is_paused(Owned::Rack(name()), conflict()));
     }
 }
