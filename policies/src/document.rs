@@ -4,7 +4,7 @@ use crate::decide::{Limits, SIZE_REFUSED, record_refusal, write};
 use crate::digests::Digests;
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{DocumentFacts, Outranked, RecordFacts, World};
-use crate::{leave, size, upgrade};
+use crate::{leave, restart, size, upgrade};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::record::{ClusterRecord, Condition, IntentKind};
@@ -145,12 +145,14 @@ pub(crate) fn allowed(limits: Limits, world: &World, record: &ClusterRecord) -> 
     (is_known && size::never(limits, world, record, asked).is_none()).then_some(asked)
 }
 
+/// Whether a new pod that waited for a roll was in its way, and the size was set back until it is over.
+pub(crate) fn gave_way(record: &ClusterRecord) -> bool {
+    record.condition(SIZE_REFUSED).is_some_and(|said| said.reason == Rule::OneVersion.word())
+}
+
 /// Why new pods would only be in the way of a roll.
 pub(crate) fn not_before_the_roll(world: &World, record: &ClusterRecord) -> Option<String> {
-    // One that waited for it was, and the size was set back until it is over.
-    let gave_way = record.condition(SIZE_REFUSED).is_some_and(|said| said.reason == Rule::OneVersion.word());
-    let due = |name| world.pods.get(name).is_some_and(|pod| world.is_outdated(pod));
-    let rolls = gave_way && (record.intent.is_some() || record.members.keys().any(due));
+    let rolls = gave_way(record) && (record.intent.is_some() || restart::is_due(world, record));
     upgrade::mixed(world, record).or_else(|| rolls.then(|| "first all members get the present template".to_owned()))
 }
 

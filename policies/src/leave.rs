@@ -153,6 +153,7 @@ fn needed(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule
 pub(crate) fn not_now(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
     // This first: until those have joined too few may stay, and that is nothing for a person to mend.
     racks::joins_come_first(limits, world, record)
+        .filter(|_| !racks::joins_wait_for_a_leave(limits, world, record) || too_few(limits, world, record).is_some())
         .map(|why| (Rule::RacksBalanced, why))
         .or_else(|| needed(limits, world, record))
         .or_else(|| Some((Rule::OneVersion, upgrade::mixed(world, record)?)))

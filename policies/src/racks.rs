@@ -8,8 +8,9 @@ use crate::drift::{self, Drift, Owned};
 use crate::plan::{Plan, Rule, Verdict};
 use crate::size::{self, Shares, with_whom_is_replaced};
 use crate::world::{Outranked, SetFacts, World};
+use crate::{document, restart};
 use protocol::id::PilotName;
-use protocol::record::ClusterRecord;
+use protocol::record::{ClusterRecord, IntentKind};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
@@ -126,4 +127,17 @@ pub(crate) fn joins_come_first(limits: Limits, world: &World, record: &ClusterRe
     let (set, ordinal) = next_to_join(world, record, &size::wanted(limits, world, record))?;
     let has_room = u32::try_from(record.members.len()).is_ok_and(|members| members < limits.max);
     has_room.then(|| format!("{set}-{ordinal} joins before anybody leaves another rack"))
+}
+
+/// Whether those joins wait for a leave in their turn. They have given way to a roll, and a disruption budget keeps that back for a pod that
+/// is no member and is not wanted: it stays as long as a member above it does. (Simulator, seed 102218 with racks)
+pub(crate) fn joins_wait_for_a_leave(limits: Limits, world: &World, record: &ClusterRecord) -> bool {
+    // That they gave way is said no more once the leave has begun.
+    let begun = record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, IntentKind::Leave { .. }));
+    let wanted = size::wanted(limits, world, record);
+    let is_kept = |idle: &PilotName| {
+        let is_above = |member: &PilotName| member.set() == idle.set() && member.ordinal() > idle.ordinal();
+        !record.members.contains_key(idle) && wanted.exclude(world, idle) && record.members.keys().any(is_above)
+    };
+    (begun || document::gave_way(record)) && restart::is_due(world, record) && world.pods.keys().any(is_kept)
 }

@@ -68,6 +68,11 @@ fn next<'a>(world: &'a World, record: &'a ClusterRecord) -> Option<Next<'a>> {
     })
 }
 
+/// Whether the pod of some member is of an older template.
+pub(crate) fn is_due(world: &World, record: &ClusterRecord) -> bool {
+    record.members.keys().filter_map(|name| world.pods.get(name)).any(|pod| world.is_outdated(pod))
+}
+
 /// Why nobody but a person ends this pod: Kubernetes removes a claim that somebody has deleted as soon as its pod ends, and mostly the volume
 /// with it.
 pub(crate) fn disk_would_go(world: &World, name: &PilotName) -> Option<&'static str> {

@@ -1,7 +1,7 @@
 //! Several sets, and objects that have drifted.
 
 use crate::world::{
-    LIMITS, asks, healthy, intent_of, name, newcomer, object, pilot, plan, record, template, waits_for,
+    LIMITS, asks, healthy, intent_of, name, newcomer, object, pilot, plan, record, template, waits_for, written,
 };
 use policies::decide::{Limits, SIZE_REFUSED, decide, without_majority};
 use policies::drift::{Drift, Owned};
@@ -11,6 +11,7 @@ use policies::world::{SetFacts, World};
 use protocol::database::VolumeState;
 use protocol::epoch::Epoch;
 use protocol::id::PilotName;
+use protocol::record::{Condition, IntentKind};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -24,6 +25,11 @@ fn two(members: [u32; 2], pods: [u32; 2], asked: u32) -> World {
 
 /// The same, where the ordinals of the first set begin with `start`.
 fn two_from(start: u32, members: [u32; 2], pods: [u32; 2], asked: u32) -> World {
+    two_with(start, &(start..start + members[0]).chain(10..10 + members[1]).collect::<Vec<_>>(), pods, asked)
+}
+
+/// The same with just these members.
+fn two_with(start: u32, members: &[u32], pods: [u32; 2], asked: u32) -> World {
     fn rename<T>(of: &mut BTreeMap<PilotName, T>) {
         *of = std::mem::take(of).into_iter().map(|(name, value)| (moved(&name), value)).collect();
     }
@@ -32,9 +38,10 @@ fn two_from(start: u32, members: [u32; 2], pods: [u32; 2], asked: u32) -> World 
         let ordinal = name.ordinal().and_then(|ordinal| ordinal.checked_sub(10));
         ordinal.map_or(name.clone(), |n| PilotName::parse(&format!("{SECOND}-{n}")).expect("valid"))
     }
-    let mut world = healthy(&(start..start + members[0]).chain(10..10 + members[1]).collect::<Vec<_>>(), pods[0]);
-    (start + members[0]..start + pods[0])
-        .chain(10 + members[1]..10 + pods[1])
+    let mut world = healthy(members, pods[0]);
+    (start..start + pods[0])
+        .chain(10..10 + pods[1])
+        .filter(|n| !members.contains(n))
         .for_each(|n| newcomer(&mut world, n, VolumeState::Empty));
     rename(&mut world.pods);
     rename(&mut world.claims);
@@ -187,6 +194,36 @@ fn a_member_leaves_for_another_rack_only_after_as_many_have_joined_as_there_is_r
     world.pilots.retain(|name, _| name.set() != SECOND);
     let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("something is begun") };
     assert!(status.conditions.iter().any(|told| told.message == "c has 4 members, its share is 2"), "{status:?}");
+}
+
+/// The second rack lacks a member, whose pod has given way to a roll that is due there.
+fn after_giving_way(members: &[u32], pods: [u32; 2], asked: u32) -> World {
+    let mut world = two_with(0, members, pods, asked);
+    (second(&mut world).revision, second(&mut world).template) = (Some("newer".to_owned()), template("newer"));
+    let (kind, reason) = (SIZE_REFUSED.to_owned(), Rule::OneVersion.word().to_owned());
+    record(&mut world).say(Condition { kind, status: true, reason, message: String::new(), approval: None });
+    world
+}
+
+#[test]
+fn a_member_leaves_first_where_the_join_waits_for_a_roll_and_that_for_a_pod_below_the_member() {
+    let next = |mut world: World| begun(&sized(&mut world).1);
+    let mut world = after_giving_way(&[0, 1, 3, 10], [4, 1], 4);
+    assert_eq!(next(world.clone()).as_deref(), Some("leave c-3"));
+    let mut never_gave_way = world.clone();
+    record(&mut never_gave_way).say_no_more(SIZE_REFUSED);
+    for (other, why) in
+        [(never_gave_way, "the next may join"), (after_giving_way(&[0, 1, 2, 3, 10], [4, 1], 4), "no pod is kept")]
+    {
+        assert_eq!(next(other).as_deref(), Some("restart c-b-0"), "{why}");
+    }
+    sized(&mut world);
+    let too_few =
+        decide(Limits { min: 4, ..LIMITS }, &world, world.record.as_ref().expect("there")).expect("coordinates");
+    assert!(too_few.reasons.iter().any(|why| why.subject == "c-3" && why.rule == Rule::RacksBalanced), "{too_few:?}");
+    written(&mut world);
+    let granted = intent_of(&sized(&mut world).1);
+    assert!(matches!(granted, Some(IntentKind::Leave { granted: true, .. })), "{granted:?}");
 }
 
 #[test]

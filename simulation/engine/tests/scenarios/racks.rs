@@ -130,6 +130,9 @@ fn seeds_with_racks_that_showed_a_bug_show_none() {
     for (seed, fault) in [
         (38, "whether the document's size was followed went by the sum of the sizes, which following it changed"),
         (1247, "the judge's: a pod that was due for its rack's zone was taken to be at rest"),
+        (100_692, "the judge's: a member that was declared between the founder's look and its write had to be asked"),
+        (102_216, "the judge's: the stamps of four sets by three coordinators in turn were too many writes"),
+        (102_218, "a leave waited for a join, that for a roll, and that for a pod which only the leave takes away"),
     ] {
         assert_eq!(run(Options::racked(seed)).verdict, None, "simulate --racks --seed {seed}: {fault}");
     }
