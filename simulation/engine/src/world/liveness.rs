@@ -24,6 +24,8 @@ const IN_FLIGHT: u64 = 120_000;
 /// After that the core has so long to find its coordinator and to bring its members up: two Leases of the longest kind,
 /// and the longest pause of a launcher before it starts a database again.
 const WITHIN: u64 = 60_000 + 300_000;
+/// A member whose pod ends serves on for at most so long, waiting for another that is on its way back.
+const SERVES_ON: u64 = 600_000;
 /// Then it is watched for so long.
 const WATCHED: u64 = 120_000;
 /// Who takes over from a coordinator whose pod is restarted has so long for it.
@@ -124,8 +126,11 @@ impl World {
         for (ordinal, ruin) in &core.ruined {
             self.ruin(*ordinal, *ruin);
         }
-        let within = WITHIN + self.unnoticed();
+        let mut within = WITHIN + self.unnoticed();
         self.run_until(self.now + IN_FLIGHT);
+        if self.cluster.a_set_is_held_up() {
+            within += SERVES_ON;
+        }
         let until = self.now + within;
         while let Some((rule, why)) = self.lacking(&core) {
             if self.oracle.verdict.is_some() {

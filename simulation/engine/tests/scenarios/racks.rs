@@ -89,6 +89,20 @@ fn sets_that_are_deleted_are_made_again_although_the_majority_went_with_them() {
 }
 
 #[test]
+fn a_pod_of_a_deleted_set_that_serves_on_keeps_the_one_above_it_away_for_ten_minutes_and_not_for_its_grace() {
+    let mut world = world(Options { grace: 3_600, ..Options::calm(7, 6) }.with_racks(&[1, 2]));
+    at_rest(&mut world, WITHIN);
+    let before = world.identities();
+    world.act(&Action::DeletePod(machine(1, 1)));
+    pass(&mut world, 1_500);
+    world.act(&Action::ToRack(1, Meddling::Delete));
+    pass(&mut world, 500_000);
+    assert_eq!(world.pilots(), 5, "the limit that docs/reliability.md tells of is gone");
+    at_rest(&mut world, 300_000);
+    assert_eq!(world.identities(), before);
+}
+
+#[test]
 fn drift_is_corrected_and_restarts_nobody() {
     let mut world = founded(4, &[1]);
     let before = world.database_starts();

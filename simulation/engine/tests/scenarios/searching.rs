@@ -364,6 +364,10 @@ const MENDED_ELASTICSEARCH: &[(u64, &str)] = &[
     (60_001_071, "the judge's: a pilot that had died in a pod that ended was counted as one that decides"),
     (60_000_848, "whoever might have said that a joiner owned data had been scaled away with it, and was waited for"),
     (2_719_104_716, "the judge's: a cluster whose budget was still to be corrected was taken to be at rest"),
+    (
+        1_798_249_246_003_207,
+        "the judge's: no time was allowed for a deleted set's pod that serves on and keeps the next from being made",
+    ),
 ];
 
 #[test]

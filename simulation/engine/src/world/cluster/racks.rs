@@ -118,6 +118,22 @@ impl Cluster {
         set.is_some_and(|set| set["spec"]["template"]["spec"]["nodeSelector"] != pod["spec"]["nodeSelector"])
     }
 
+    /// Whether a set that was made again lacks a pod above one of the deleted set that still ends: its controller stops at the first name
+    /// that is taken.
+    pub(crate) fn a_set_is_held_up(&self) -> bool {
+        let sizes = self.sizes().unwrap_or_default();
+        SETS.iter().zip(sizes.0).any(|(name, size)| {
+            let Some(set) = self.object(KindId::STATEFUL_SETS, name) else { return false };
+            let is_left_over = |pod: &Value| {
+                let metadata = &pod["metadata"];
+                metadata["deletionTimestamp"].is_string()
+                    && metadata["ownerReferences"][0]["uid"] != set["metadata"]["uid"]
+            };
+            let pods = (0..size).map(|ordinal| self.object(KindId::PODS, &format!("{name}-{ordinal}")));
+            pods.skip_while(|pod| !pod.as_deref().is_some_and(is_left_over)).any(|pod| pod.is_none())
+        })
+    }
+
     /// An object that pilots keep and that is not as it is meant.
     pub(crate) fn drifted(&self) -> Option<&'static str> {
         let first = self.object(KindId::STATEFUL_SETS, SET)?;
