@@ -212,9 +212,11 @@ fn a_member_leaves_first_where_the_join_waits_for_a_roll_and_that_for_a_pod_belo
     assert_eq!(next(world.clone()).as_deref(), Some("leave c-3"));
     let mut never_gave_way = world.clone();
     record(&mut never_gave_way).say_no_more(SIZE_REFUSED);
-    for (other, why) in
-        [(never_gave_way, "the next may join"), (after_giving_way(&[0, 1, 2, 3, 10], [4, 1], 4), "no pod is kept")]
-    {
+    for (other, why) in [
+        (never_gave_way, "the next may join"),
+        (after_giving_way(&[0, 1, 2, 3, 10], [4, 1], 4), "no pod is kept"),
+        (after_giving_way(&[0, 1, 2, 10], [4, 1], 4), "the idle pod is above all members, and goes by itself"),
+    ] {
         assert_eq!(next(other).as_deref(), Some("restart c-b-0"), "{why}");
     }
     sized(&mut world);
