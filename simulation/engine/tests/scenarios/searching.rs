@@ -209,6 +209,11 @@ const MENDED_DRAWN: &[(u64, &str)] = &[
     (3_578_379_186, "a node that had left was cut off, got a vote as it came back, and ended with it"),
     (1_056_395_362, "all members hung, so that nobody was left to say of any that it was down: none was made anew"),
     (3_227_103_785, "a node was evicted in the second in which its pilot could not tell that some data was not served"),
+    (2_719_104_716, "the judge's: a cluster whose budget was still to be corrected was taken to be at rest"),
+    (
+        1_798_249_246_003_207,
+        "the judge's: no time was allowed for a deleted set's pod that serves on and keeps the next from being made",
+    ),
 ];
 
 /// Likewise of clusters that lose disks.
@@ -363,11 +368,6 @@ const MENDED_ELASTICSEARCH: &[(u64, &str)] = &[
     ),
     (60_001_071, "the judge's: a pilot that had died in a pod that ended was counted as one that decides"),
     (60_000_848, "whoever might have said that a joiner owned data had been scaled away with it, and was waited for"),
-    (2_719_104_716, "the judge's: a cluster whose budget was still to be corrected was taken to be at rest"),
-    (
-        1_798_249_246_003_207,
-        "the judge's: no time was allowed for a deleted set's pod that serves on and keeps the next from being made",
-    ),
 ];
 
 #[test]
