@@ -145,18 +145,9 @@ impl World {
     pub(crate) fn tick(&mut self, life: Life) {
         let Some(agent) = self.agents.get(&life).filter(|a| !a.paused) else { return };
         if let Some(call) = planted::again(self.options.planted, &agent.kept, self.now) {
-            let (from, id, declared) = (agent.id.clone(), CallId(u64::MAX - self.now), agent.declared);
-            let sent = self.sent(&call);
-            self.dispatch(Request {
-                life,
-                from,
-                id,
-                call: Box::new(call),
-                answer_after: None,
-                held: false,
-                sent,
-                declared,
-            });
+            let (from, id) = (agent.id.clone(), CallId(u64::MAX - self.now));
+            let sent = self.sent(&call, agent.declared);
+            self.dispatch(Request { life, from, id, call: Box::new(call), answer_after: None, held: false, sent });
         }
         let Some(agent) = self.agents.get(&life) else { return };
         let wait = self.clock(agent.place()).wait(TICK) + planted::happens_to_be(self.options.planted);
@@ -266,8 +257,8 @@ impl World {
                 let (from, place, declared) = (agent.id.clone(), agent.place.clone(), agent.declared);
                 let wait = self.clock(&place).wait(within.0);
                 self.after(wait, Happening::Timeout(life, id));
-                let sent = self.sent(&call);
-                self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent, declared });
+                let sent = self.sent(&call, declared);
+                self.dispatch(Request { life, from, id, call, answer_after: None, held: false, sent });
             }
             Effect::Local(number, act) => {
                 self.local_act(life, number, act);

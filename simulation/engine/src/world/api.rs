@@ -147,7 +147,7 @@ impl World {
     /// A request has reached the API.
     pub(crate) fn execute(&mut self, request: Request) {
         let ordinal = self.ordinal_of_sender(&request);
-        let Request { life, from, id, call, answer_after, held, sent, declared } = request;
+        let Request { life, from, id, call, answer_after, held, sent } = request;
         self.note_declared(life, &call);
         let names = names(&from.name);
         let wall = self.clock(&from.name).wall(self.now);
@@ -207,7 +207,7 @@ impl World {
                 if self.oracle.is_as_deleted(made) {
                     // It is the same again.
                 } else if made.members.is_empty() {
-                    self.judge_founding(&from, declared);
+                    self.judge_founding(&from, sent.declared);
                 } else {
                     self.judge_whole_adoption(&from, made);
                 }

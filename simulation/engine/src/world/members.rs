@@ -4,7 +4,7 @@ use super::World;
 use super::database::{DOWN_AFTER, Kind, Stage};
 use super::marks;
 use super::oracle::Rule;
-use super::racks::OnMachine;
+use super::racks::{OnMachine, Sizes};
 use protocol::id::{PilotId, PilotName};
 use std::collections::{BTreeMap, VecDeque};
 use steps::kubernetes::call::Call;
@@ -23,6 +23,8 @@ pub(crate) struct Sent {
     at: u64,
     /// Of an eviction: so many other members had been away for longer than anybody may fail to notice.
     away: usize,
+    /// The sizes that the sets had when its sender read them last.
+    pub(super) declared: Sizes,
 }
 
 /// What is kept for it.
@@ -137,10 +139,10 @@ impl World {
     }
 
     /// What the sender of this request can know now: what is held on its way is judged by that.
-    pub(crate) fn sent(&self, call: &Call) -> Sent {
-        let Call::EvictPod(target) = call else { return Sent { at: self.now, away: 0 } };
+    pub(crate) fn sent(&self, call: &Call, declared: Sizes) -> Sent {
+        let Call::EvictPod(target) = call else { return Sent { at: self.now, away: 0, declared } };
         let long = |(name, since): &(&PilotName, &u64)| name.as_str() != target.name() && self.now > **since + NOTICED;
-        Sent { at: self.now, away: self.watch.away.iter().filter(long).count() }
+        Sent { at: self.now, away: self.watch.away.iter().filter(long).count(), declared }
     }
 
     /// A write was answered: S-BUDGET, and S-QUIET.

@@ -89,8 +89,6 @@ pub(crate) struct Request {
     /// It was held on purpose.
     held: bool,
     sent: members::Sent,
-    /// The sizes that the sets had when its sender read them last.
-    declared: racks::Sizes,
 }
 
 /// Something that happens at some time.
