@@ -6,6 +6,8 @@
 //! of a line on either of its outputs, is how every test of this workspace tells what this machine cannot show.
 
 #[cfg(test)]
+mod lint;
+#[cfg(test)]
 mod mutants;
 mod shown;
 
