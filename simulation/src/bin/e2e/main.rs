@@ -1,7 +1,7 @@
 //! Everything: the gate and what takes longer, in shards that can be resumed.
 //!
 //! A shard that passed is not run again, unless `--fresh` or something that it reads has changed since. Which passed on what is kept in
-//! `simulation/shown.json`: committed, it holds on other machines too.
+//! `target/e2e/results.json`.
 //! A shard that says `NOT SHOWN` has not passed and is not marked, whatever it ended with: that line, at the beginning
 //! of a line on either of its outputs, is how every test of this workspace tells what this machine cannot show.
 

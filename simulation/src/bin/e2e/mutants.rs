@@ -45,8 +45,9 @@ fn run(has_passed: bool, code: &str, caught: &str, missed: &str) -> (Output, Str
     git(&["commit", "--quiet", "--message", "first"]);
     let commit = git(&["rev-parse", "HEAD"]);
     let passed = serde_json::json!({ "mutants": { "of": "1", "commit": commit.trim() }, "planted": { "commit": "2" } });
-    let passed = if has_passed { passed } else { serde_json::json!({}) };
-    put("simulation/shown.json", &format!("{passed:#}"));
+    if has_passed {
+        put(crate::shown::FILE, &format!("{passed:#}"));
+    }
     let path = format!("{}:{}", root.join("bin").display(), std::env::var("PATH").unwrap_or_default());
     let output = Command::new(root.join(".ci/mutants"))
         .envs([("PATH", &*path), ("CODE", code), ("CAUGHT", caught), ("MISSED", missed)])

@@ -1,5 +1,4 @@
-//! What was shown of which sources: kept in a file beside them, so that a shard that took an hour is not run again on another machine
-//! for what has not changed since.
+//! The result cache: which suite passed on which sources, so that a suite is not run again while its inputs are unchanged.
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -11,7 +10,7 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 /// Where it is kept, from the root of the working tree.
-const FILE: &str = "simulation/shown.json";
+pub(crate) const FILE: &str = "target/e2e/results.json";
 
 /// One shard that passed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,11 +48,8 @@ impl Shown {
     /// The digest of a shard's call, and of these files and folders as they are committed; `None` where any of them has changed since, or
     /// cannot be told.
     pub(crate) fn digest(&self, call: &str, reads: &[impl AsRef<OsStr>]) -> Option<String> {
-        let but = format!(":(exclude){FILE}");
-        let of_these = |arguments: &[&str]| {
-            let these = reads.iter().map(AsRef::as_ref).chain([OsStr::new(&but)]);
-            self.git(arguments.iter().map(OsStr::new).chain(these))
-        };
+        let of_these =
+            |arguments: &[&str]| self.git(arguments.iter().map(OsStr::new).chain(reads.iter().map(AsRef::as_ref)));
         let committed = of_these(&["ls-files", "--stage", "--"]).ok().filter(|files| !files.is_empty())?;
         let changed = of_these(&["status", "--porcelain", "--"]).ok()?;
         let digest = Sha256::new().chain_update(call).chain_update([0]).chain_update(committed).finalize();
@@ -72,7 +68,11 @@ impl Shown {
         let at = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
         all.0.insert(shard.to_owned(), Passed { of: digest, commit, at, seconds: took.as_secs(), seeds });
         let text = serde_json::to_string_pretty(&all)?;
-        std::fs::write(self.root.join(FILE), text + "\n")
+        let path = self.root.join(FILE);
+        if let Some(directory) = path.parent() {
+            std::fs::create_dir_all(directory)?;
+        }
+        std::fs::write(path, text + "\n")
     }
 
     fn git(&self, arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> io::Result<String> {
@@ -108,7 +108,7 @@ mod tests {
         };
         git(&["init", "--quiet"]);
         write("a/code", "1").and_then(|()| write("b/code", "1")).expect("written");
-        write(FILE, "{}").expect("written");
+        write(".gitignore", "/target\n").expect("written");
         git(&["add", "."]);
         git(&["commit", "--quiet", "--message", "first"]);
         let shown = Shown::of(folder.path());
