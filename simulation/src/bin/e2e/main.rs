@@ -24,26 +24,27 @@ const NOT_SHOWN: &str = "NOT SHOWN: ";
 /// A shard that has ended has said its last word by then, unless something it started still holds its outputs.
 const LAST_WORD: Duration = Duration::from_secs(10);
 
-/// Runs all shards, or some.
+/// Run all test suites, or the selected ones.
 #[derive(Parser)]
 #[command(
     name = "cargo e2e",
     after_help = "\
-KUBECONFIG names the cluster of the shards `kubernetes-…`; they also need PILOT_E2E_PILOT_IMAGE, and to show all of it the
-other variables of docs/kubernetes.md; conformance takes CONFORMANCE_IMAGE (see
-simulation/acceptance/tests/conformance/main.rs).
+The `kubernetes-*` suites run on the cluster that KUBECONFIG names. They need PILOT_E2E_PILOT_IMAGE, and
+kubernetes-conformance needs CONFORMANCE_IMAGE. A test that lacks a prerequisite names it in a line that starts with
+NOT SHOWN, and its suite counts as skipped.
 
-Exit codes: 0 nothing failed, though the last line may say that something was NOT SHOWN; 1 a shard failed; 2 the command
-line is wrong."
+Results are cached in target/e2e/results.json. A suite that passed runs again only if its inputs changed.
+
+Exit codes: 0 no suite failed (some may have been skipped); 1 a suite failed; 2 invalid arguments."
 )]
 struct Line {
-    /// Lists the shards and what they show.
+    /// List the suites and what they test.
     #[arg(long)]
     list: bool,
-    /// Runs only these shards; may be repeated. `kubernetes` runs all whose names begin with `kubernetes-`.
+    /// Run only this suite; may be repeated. A prefix such as `kubernetes` selects every `kubernetes-*` suite.
     #[arg(long = "shard", value_name = "NAME")]
     shards: Vec<String>,
-    /// Runs shards again that passed already on what they read.
+    /// Ignore cached results.
     #[arg(long)]
     fresh: bool,
 }
@@ -220,28 +221,28 @@ enum Outcome {
 const SHARDS: &[Shard] = &[
     Shard {
         name: "units",
-        shows: "every crate's own tests",
+        shows: "unit tests of every crate",
         reads: EVERYTHING,
         env: &[],
         argv: &["cargo", "test", "--workspace", "--lib", "--bins"],
     },
     Shard {
         name: "documentation",
-        shows: "what the documentation of the code says compiles and holds",
+        shows: "rustdoc examples",
         reads: EVERYTHING,
         env: &[],
         argv: &["cargo", "test", "--workspace", "--doc"],
     },
     Shard {
         name: "crates",
-        shows: "policies, bootstrap and agent from outside: launcher, memory, decisions, the Helm chart",
+        shows: "integration tests of policies, bootstrap and agent: launcher, state files, decisions, Helm chart",
         reads: EVERYTHING,
         env: &[("PILOT_FETCH_HELM", "1")],
         argv: &["cargo", "test", "-p", "policies", "-p", "bootstrap", "-p", "steps", "-p", "agent", "--test", "*"],
     },
     Shard {
         name: "model-kubernetes",
-        shows: "the embedded API against real clients and kubectl, and against what a real Kubernetes answered",
+        shows: "the model API server against real clients, kubectl and recorded responses of a real Kubernetes",
         reads: OTHERS,
         env: &[],
         // The shard `kubernetes-conformance` runs what is left out here.
@@ -261,70 +262,70 @@ const SHARDS: &[Shard] = &[
     },
     Shard {
         name: "model-database",
-        shows: "the model database, and the conformance suite of drivers on it",
+        shows: "the model database and the driver conformance suite",
         reads: OTHERS,
         env: &[],
         argv: &["cargo", "test", "-p", "simulation", "--test", "model_database"],
     },
     Shard {
         name: "sandbox-cli",
-        shows: "the program sandbox as its users meet it, on the model database",
+        shows: "the sandbox CLI, on the model database",
         reads: OTHERS,
         env: &[],
         argv: &["cargo", "test", "-p", "simulation", "--test", "sandbox_cli"],
     },
     Shard {
         name: "decoders",
-        shows: "every decoder of foreign bytes, on kept inputs and changed ones",
+        shows: "every decoder of untrusted input, on the corpus and mutations of it",
         reads: OTHERS,
         env: &[],
         argv: &["cargo", "test", "-p", "simulation", "--test", "decoders"],
     },
     Shard {
         name: "fuzz",
-        shows: "every decoder of foreign bytes under a fuzzer that sees the code, 15 s each",
+        shows: "every decoder of untrusted input under a coverage-guided fuzzer, 15 s each",
         reads: OTHERS,
         env: &[],
         argv: &["cargo", "run", "-p", "simulation", "--bin", "fuzz"],
     },
     Shard {
         name: "scenarios",
-        shows: "the simulator's named scenarios, and what every commit is tried with",
+        shows: "the simulator's named scenarios and required seeds",
         reads: SCENARIOS,
         env: &[],
         argv: &["cargo", "test", "-p", "engine", "--test", "scenarios", "--test", "gate"],
     },
     Shard {
         name: "in-process",
-        shows: "the real asynchronous agent on a model machine: every await of every adapter late, wrong or the last",
+        shows: "the real agent on a model machine, with a delay, error or crash injected at every await",
         reads: PROGRAMS,
         env: &[],
         argv: &["cargo", "test", "-p", "acceptance", "--test", "in_process"],
     },
     Shard {
         name: "swarm",
-        shows: "6,000 seeds of the commit, all plans on all model databases, and large clusters in the simulator, in release",
+        shows: "the simulator in a release build: 6,000 seeds, every fault plan on every model database, large clusters",
         reads: SIMULATOR,
         env: &[],
         argv: &["cargo", "run", "--release", "-p", "engine", "--bin", "simulate", "--", "--gate"],
     },
     Shard {
         name: "fresh-seeds",
-        shows: "two hours of seeds that nobody has run before",
+        shows: "two hours of new random simulator seeds",
         reads: SIMULATOR,
         env: &[],
         argv: &["cargo", "run", "--release", "-p", "engine", "--bin", "simulate", "--", "--hours", "2", "--fresh"],
     },
     Shard {
         name: "planted",
-        shows: "the planted bugs are found",
+        shows: "the simulator detects deliberately planted bugs",
         reads: SIMULATOR,
         env: &[],
         argv: &["cargo", "run", "--release", "-p", "engine", "--bin", "simulate", "--", "--planted"],
     },
     Shard {
         name: "mutants",
-        shows: "of ten things that could have been broken in what has changed since it passed last, the tests find nine",
+        shows: "mutation testing of code changed since the last pass: 90% of mutants must be caught",
         reads: DECISIONS,
         env: &[],
         argv: &[".ci/mutants"],
@@ -349,28 +350,28 @@ const SHARDS: &[Shard] = &[
     },
     Shard {
         name: "cassandra-tls",
-        shows: "real Cassandras with nothing but TLS, and three that change over to it while rows are written",
+        shows: "real Cassandra with TLS only, and a migration to TLS under write load",
         reads: REAL,
         env: &[],
         argv: &["cargo", "test", "-p", "acceptance", "--test", "cassandra_driver", "--", "--ignored", "tls::"],
     },
     Shard {
         name: "stories-first",
-        shows: "the first mesh on real Cassandra, short waits",
+        shows: "basic operations on real Cassandra, with shortened delays",
         reads: REAL,
         env: &[("PILOT_STORIES", "first")],
         argv: &["cargo", "test", "-p", "acceptance", "--test", "stories"],
     },
     Shard {
         name: "stories-slow",
-        shows: "a leave cut off by a short grace, slow streaming",
+        shows: "slow streaming, and a decommission interrupted by a short grace period",
         reads: REAL,
         env: &[("PILOT_STORIES", "slow")],
         argv: &["cargo", "test", "-p", "acceptance", "--test", "stories"],
     },
     Shard {
         name: "stories-upgrade",
-        shows: "real members taken from one major version to the next and back, and held where their data cannot go back",
+        shows: "a major upgrade and rollback of real Cassandra; an unsafe downgrade is blocked",
         reads: REAL,
         env: &[("PILOT_STORIES", "upgrade")],
         // The stories hear no filter.
@@ -388,61 +389,56 @@ const SHARDS: &[Shard] = &[
     },
     Shard {
         name: "stories-stock",
-        shows: "the first mesh with Cassandra's own waits",
+        shows: "basic operations on real Cassandra, with its default delays",
         reads: REAL,
         env: &[("PILOT_STORIES", "first"), ("PILOT_STOCK_TIMING", "1")],
         argv: &["cargo", "test", "-p", "acceptance", "--test", "stories"],
     },
     Shard {
         name: "pages",
-        shows: "commands of the documentation as they stand: the simulator's, and the build of the pilot's image",
+        shows: "documented commands: the simulator and the pilot image build",
         reads: EVERYTHING,
         env: &[],
         argv: &["cargo", "test", "-p", "acceptance", "--test", "pages", "--", "--include-ignored", "--nocapture"],
     },
     Shard {
         name: "tour",
-        shows: "the README's main command",
+        shows: "the README's tour",
         reads: REAL,
         env: &[],
         argv: &["cargo", "run", "--release", "--bin", "sandbox"],
     },
-    on_kubernetes!("conformance", "a real Kubernetes answers as the model does"),
-    on_kubernetes!("readme", "the commands of the front page on a real Kubernetes, with Cassandra's own waits"),
-    on_kubernetes!(
-        "manifest",
-        "the manifest of the documentation on a real Kubernetes: sizes, rolls, upgrades, broken templates, lost claims"
-    ),
-    on_kubernetes!("adopt", "a Cassandra on a real Kubernetes that ran without pilots gets them, and gives them back"),
-    on_kubernetes!("inject", "a new set on a real Kubernetes with injected pilots in plain containers"),
-    on_kubernetes!("document", "a cluster's document on a real Kubernetes, and two more clusters beside it"),
-    on_kubernetes!(
-        "outage",
-        "a real Kubernetes without its API server for five minutes, and without its store for one"
-    ),
-    on_kubernetes!("lag", "a real Kubernetes with an API server that lags"),
-    on_kubernetes!("helm", "the chart on a real Kubernetes, with Helm"),
-    on_kubernetes!("pairs", "on a real Kubernetes two things at once, and two members lost at once"),
-    on_kubernetes!("racks", "a StatefulSet for each rack on a real Kubernetes, and drift that is corrected"),
-    on_kubernetes!("cost", "what pilots use on a real Kubernetes, and how long nobody coordinates after a kill"),
-    on_kubernetes!("power", "nodes of a real Kubernetes that lose their power, for a while or for ever"),
+    on_kubernetes!("conformance", "a real Kubernetes responds like the model API server"),
+    on_kubernetes!("readme", "the README's Kubernetes commands, with Cassandra's default delays"),
+    on_kubernetes!("manifest", "the documented manifest: scaling, rollouts, upgrades, broken pod templates, lost PVCs"),
+    on_kubernetes!("adopt", "adopting a running Cassandra cluster, and removing the pilots again"),
+    on_kubernetes!("inject", "a new StatefulSet with pilots injected as plain containers"),
+    on_kubernetes!("document", "a CassandraCluster resource, with two more clusters beside it"),
+    on_kubernetes!("outage", "a five-minute API server outage and a one-minute etcd outage"),
+    on_kubernetes!("lag", "an API server that serves stale data"),
+    on_kubernetes!("helm", "the Helm chart"),
+    on_kubernetes!("pairs", "two concurrent operations, and two members lost at once"),
+    on_kubernetes!("racks", "one StatefulSet per rack, and drift correction"),
+    on_kubernetes!("cost", "the pilots' resource use, and failover time after the coordinator is killed"),
+    on_kubernetes!("power", "temporary and permanent power loss of nodes"),
 ];
 
 fn main() -> ExitCode {
     let line = Line::parse();
     if line.list {
         for shard in SHARDS {
-            println!("{:<18} {}", shard.name, shard.shows);
+            println!("{:<24} {}", shard.name, shard.shows);
         }
         return ExitCode::SUCCESS;
     }
-    let unknown: Vec<&String> = line.shards.iter().filter(|n| !SHARDS.iter().any(|s| s.is_meant_by(n))).collect();
+    let unknown: Vec<&str> =
+        line.shards.iter().map(String::as_str).filter(|n| !SHARDS.iter().any(|s| s.is_meant_by(n))).collect();
     if !unknown.is_empty() {
-        eprintln!("no such shard: {unknown:?}; `cargo e2e --list` tells their names");
+        eprintln!("unknown suite {}: run `cargo e2e --list` for the names", unknown.join(", "));
         return ExitCode::from(2);
     }
     let Some(root) = root() else {
-        eprintln!("`git rev-parse --show-toplevel` failed: this runs in a working tree of the repository");
+        eprintln!("`git rev-parse --show-toplevel` failed: run `cargo e2e` inside a git checkout");
         return ExitCode::FAILURE;
     };
     let shown = Shown::of(&root);
@@ -455,12 +451,12 @@ fn main() -> ExitCode {
         let digest = shown.digest(&call, &reads);
         match digest.as_ref().filter(|_| !line.fresh).map_or(Ok(None), |digest| shown.passed(shard.name, digest)) {
             Ok(Some(at)) => {
-                println!("{}: passed at {at}, and nothing that it reads has changed since", shard.name);
+                println!("{}: passed at {at} (cached, inputs unchanged)", shard.name);
                 passed += 1;
                 continue;
             }
             Ok(None) => {}
-            Err(error) => eprintln!("{}: whether it passed before cannot be told: {error}", shard.name),
+            Err(error) => eprintln!("{}: cannot read {}: {error}", shard.name, shown::FILE),
         }
         println!("{}: {}", shard.name, shard.shows);
         let begun = Instant::now();
@@ -471,11 +467,11 @@ fn main() -> ExitCode {
                 println!("{}: passed {after}", shard.name);
                 passed += 1;
                 if digest.is_none() || shown.digest(&call, &reads) != digest {
-                    println!("{}: not kept, as something that it reads is not committed", shard.name);
+                    println!("{}: result not cached, because its inputs have uncommitted changes", shard.name);
                 } else if let Some(Err(error)) =
                     digest.map(|digest| shown.keep(shard.name, digest, begun.elapsed(), seeds))
                 {
-                    eprintln!("{}: cannot be kept: {error}", shard.name);
+                    eprintln!("{}: cannot write {}: {error}", shard.name, shown::FILE);
                 }
             }
             Outcome::Failed => {
@@ -483,7 +479,7 @@ fn main() -> ExitCode {
                 failed += 1;
             }
             Outcome::NotShown(what) => {
-                println!("{}: NOT SHOWN, all or in part, {after}", shard.name);
+                println!("{}: SKIPPED in whole or in part {after}", shard.name);
                 not_shown.push((shard.name, what));
             }
         }
@@ -494,7 +490,7 @@ fn main() -> ExitCode {
             println!("{name}: {line}");
         }
     }
-    println!("{passed} shards passed, {failed} failed, NOT SHOWN: {}", not_shown.len());
+    println!("{passed} suites passed, {failed} failed, {} skipped", not_shown.len());
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
@@ -535,7 +531,7 @@ fn run(shard: &Shard, root: &Path, out: impl Write + Send + 'static, err: impl W
             Ok(Heard::Seeds(line)) => seeds = Some(line),
             Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) => {
-                eprintln!("{}: something that it started has not ended with it", shard.name);
+                eprintln!("{}: a process that the suite started is still running", shard.name);
                 return Outcome::Failed;
             }
         }
@@ -545,7 +541,7 @@ fn run(shard: &Shard, root: &Path, out: impl Write + Send + 'static, err: impl W
         Ok(status) if status.success() => Outcome::NotShown(not_shown),
         Ok(_) => Outcome::Failed,
         Err(error) => {
-            eprintln!("{}: how it ended cannot be told: {error}", shard.name);
+            eprintln!("{}: cannot read the exit status: {error}", shard.name);
             Outcome::Failed
         }
     }
