@@ -3,6 +3,7 @@
 //! The record of a cluster says which operations wait for one, and on which claim the word is given. It is an annotation, so
 //! whoever may change claims may approve, and nobody else.
 
+use super::deploy::{Told, tell};
 use super::objects::{change, read, text};
 use super::text::quiet;
 use super::{Done, Output, document, say};
@@ -15,24 +16,31 @@ use serde::Serialize;
 use serde_json::json;
 use std::path::PathBuf;
 
-/// `pilot approve`.
+/// Arguments of `pilot approve`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Without an operation it only tells what waits. Naming one is the word: it is written on the claim that the operation is about,
-and the coordinator begins as soon as nothing else speaks against it (`pilot why`).")]
+Examples:
+  pilot approve -n shop                                 list pending approvals
+  pilot approve -n shop 7-repair-and-replace-orders-2   repair the other members, then replace orders-2
+
+An approval is an annotation on the member's PVC. The coordinator starts the operation once nothing else
+blocks it; `pilot why` shows what does.
+
+The short form, 7-replace-orders-2, SKIPS THE REPAIR. Use it only if you have run a full repair on every other
+member since the data was lost. Otherwise QUORUM reads can miss acknowledged writes after the replacement.")]
 pub struct ApproveArgs {
-    /// The operation that is approved, as the record names it: `7-replace-cassandra-2` for instance.
+    /// The operation to approve, such as `7-repair-and-replace-orders-2`. Omit it to list pending approvals.
     pub operation: Option<String>,
-    /// Where the cluster is; the context's own namespace without it.
+    /// The cluster's namespace. Default: the namespace of the kubeconfig context.
     #[arg(short, long, value_name = "NAME")]
     pub namespace: Option<String>,
-    /// A kubeconfig other than the one `kubectl` uses.
+    /// The kubeconfig file. Default: the one that `kubectl` uses.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// A context of it other than the present one.
+    /// The kubeconfig context. Default: the current context.
     #[arg(long, value_name = "NAME")]
     pub context: Option<String>,
-    /// The form.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     pub output: Output,
 }
@@ -55,19 +63,16 @@ pub(super) async fn run(args: ApproveArgs) -> Done {
     let found = api::client_of_a_person(args.kubeconfig.as_deref(), args.context.as_deref()).await;
     let (client, own) = found.map_err(|error| match error {
         ApiError::Proxy => format!(
-            "{error}. Else give the word by kubectl, as the Event `ReplaceByApproval` tells: `kubectl annotate --overwrite pvc CLAIM {APPROVE}=OPERATION`"
+            "{error}. Or approve with kubectl, as the `ReplaceByApproval` Event describes: `kubectl annotate \
+             --overwrite pvc CLAIM {APPROVE}=OPERATION`"
         ),
-        ApiError::Kubeconfig { .. } | ApiError::InCluster(_) | ApiError::Person(_) | ApiError::Client(_) => error.to_string(),
+        ApiError::Kubeconfig { .. } | ApiError::InCluster(_) | ApiError::Person(_) | ApiError::Client(_) => {
+            error.to_string()
+        }
     })?;
     let namespace = args.namespace.unwrap_or(own);
     if let Some(operation) = &args.operation {
-        let given = approve(&client, &namespace, operation).await?;
-        return match args.output {
-            Output::Text | Output::Wide => {
-                say(&format!("{} is approved, on the claim {}\n", given.operation, quiet(&given.claim)))
-            }
-            Output::Json | Output::Yaml => say(&document(&given, args.output)?),
-        };
+        return tell(approve_and_report(&client, &namespace, operation, args.output).await);
     }
     let waiting = waiting(&client, &namespace).await?;
     match args.output {
@@ -76,14 +81,50 @@ pub(super) async fn run(args: ApproveArgs) -> Done {
     }
 }
 
+/// Approves an operation, with a warning if the pilots will not repair before it.
+async fn approve_and_report(
+    client: &kube::Client,
+    namespace: &str,
+    operation: &str,
+    output: Output,
+) -> Result<Told, String> {
+    let pending = waiting(client, namespace).await?;
+    let given = approve_among(client, namespace, operation, &pending).await?;
+    let out = match output {
+        Output::Text | Output::Wide => format!("approved {} on PVC {}\n", given.operation, quiet(&given.claim)),
+        Output::Json | Output::Yaml => document(&given, output)?,
+    };
+    Ok(Told { out, remarks: repair_warning(&given.operation, &pending, namespace).into_iter().collect() })
+}
+
+/// The warning for a replacement that was approved in its short form, `N-replace-…`.
+fn repair_warning(approved: &OperationId, pending: &[Awaited], namespace: &str) -> Option<String> {
+    let (_number, name) = approved.as_str().split_once('-')?;
+    if !name.starts_with("replace-") {
+        return None;
+    }
+    let repairing = pending.iter().find(|awaited| with_repairs_done(&awaited.operation).as_ref() == Some(approved));
+    let remedy = match repairing {
+        Some(awaited) => format!(
+            "To have the pilots repair first, run `pilot approve -n {namespace} {}` now, before the replacement starts",
+            awaited.operation
+        ),
+        None => "The pilots cannot run the repair for this replacement".to_owned(),
+    };
+    Some(format!(
+        "warning: {approved} skips the repair. Unless you have run a full repair on every other member since the \
+         data was lost, QUORUM reads can miss acknowledged writes after the replacement. {remedy}"
+    ))
+}
+
 fn render(waiting: &[Awaited], namespace: &str) -> String {
     if waiting.is_empty() {
-        return format!("nothing in namespace {namespace} waits for an approval\n");
+        return format!("no operation in namespace {namespace} is waiting for approval\n");
     }
     let one = |awaited: &Awaited| {
         let (operation, why) = (&awaited.operation, quiet(&awaited.why));
         let then = if awaited.approved {
-            "approved already: `pilot why` at the coordinator tells what it waits for".to_owned()
+            "already approved: run `pilot why` against the coordinator to see what it is waiting for".to_owned()
         } else {
             format!("pilot approve -n {namespace} {operation}")
         };
@@ -104,8 +145,8 @@ pub async fn waiting(client: &kube::Client, namespace: &str) -> Result<Vec<Await
     for object in list["items"].as_array().into_iter().flatten() {
         let Ok(record) = text(object, "/data/record") else { continue };
         let name = text(object, "/metadata/name")?;
-        let record: ClusterRecord =
-            serde_json::from_str(&record).map_err(|error| format!("the record {name} cannot be read: {error}"))?;
+        let record: ClusterRecord = serde_json::from_str(&record)
+            .map_err(|error| format!("cannot parse the cluster state in ConfigMap {name}: {error}"))?;
         for (condition, approval) in record.awaited() {
             let claim = read(client, &claim_path(namespace, &approval.claim)).await?.unwrap_or_default();
             let word = &claim["metadata"]["annotations"][APPROVE];
@@ -126,7 +167,15 @@ pub async fn waiting(client: &kube::Client, namespace: &str) -> Result<Vec<Await
 /// # Errors
 /// When no such operation waits, the API refuses, or the claim changes all the time.
 pub async fn approve(client: &kube::Client, namespace: &str, operation: &str) -> Result<Awaited, String> {
-    let waiting = waiting(client, namespace).await?;
+    approve_among(client, namespace, operation, &waiting(client, namespace).await?).await
+}
+
+async fn approve_among(
+    client: &kube::Client,
+    namespace: &str,
+    operation: &str,
+    waiting: &[Awaited],
+) -> Result<Awaited, String> {
     let is_meant = |awaited: &&Awaited| {
         let repaired = with_repairs_done(&awaited.operation);
         awaited.operation.as_str() == operation || repaired.is_some_and(|word| word.as_str() == operation)
@@ -134,20 +183,23 @@ pub async fn approve(client: &kube::Client, namespace: &str, operation: &str) ->
     let Some(awaited) = waiting.iter().find(is_meant) else {
         let names: Vec<&str> = waiting.iter().map(|awaited| awaited.operation.as_str()).collect();
         let others =
-            if names.is_empty() { "nothing does".to_owned() } else { format!("these do: {}", names.join(", ")) };
-        return Err(format!("no operation `{operation}` waits for an approval in namespace {namespace}; {others}"));
+            if names.is_empty() { "nothing is pending".to_owned() } else { format!("pending: {}", names.join(", ")) };
+        return Err(format!("operation `{operation}` is not waiting for approval in namespace {namespace}; {others}"));
     };
     let path = claim_path(namespace, &awaited.claim);
     for _ in 0..TRIES {
         let Some(claim) = read(client, &path).await? else {
-            return Err(format!("the claim {} is not there any more: look again what waits", awaited.claim));
+            return Err(format!(
+                "PVC {} no longer exists: run `pilot approve` to list pending operations",
+                awaited.claim
+            ));
         };
         let word = json!({ "metadata": { "annotations": { APPROVE: operation } } });
         if change(client, &path, "approve", &claim, word).await? {
             return Ok(Awaited { approved: true, operation: OperationId::new(operation), ..awaited.clone() });
         }
     }
-    Err(format!("the claim {} was changed by others {TRIES} times meanwhile: try again", awaited.claim))
+    Err(format!("PVC {} changed {TRIES} times while the approval was being written: try again", awaited.claim))
 }
 
 /// Its controller and the coordinator write on a claim, too: so often it is read anew.
@@ -160,6 +212,65 @@ fn claim_path(namespace: &str, claim: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::answered::answered;
+    use clap::CommandFactory;
+    use std::sync::{Arc, Mutex};
+
+    /// Approves `typed` while `pending` is waiting. Checks the annotation and returns the warnings.
+    async fn warnings(pending: &str, typed: &str, output: Output) -> Vec<String> {
+        let approval = json!({ "operation": pending, "claim": "data-orders-2" });
+        let condition = json!({
+            "type": "DataLost", "status": true, "reason": "ReplaceByApproval", "message": "", "approval": approval,
+        });
+        let record = json!({
+            "cluster": "k", "epoch": 4, "roster": [], "roster_revision": 1, "members": {}, "next_operation": 7,
+            "conditions": [condition],
+        });
+        let state = json!({ "metadata": { "name": "orders-pilots" }, "data": { "record": record.to_string() } });
+        let written = Arc::new(Mutex::new(Vec::new()));
+        let writes = written.clone();
+        let client = answered(move |path, sent| {
+            if !sent.is_null() {
+                writes.lock().expect("not poisoned").push(sent["metadata"]["annotations"][APPROVE].clone());
+            }
+            if path.contains("/configmaps") { json!({ "items": [state] }) } else { json!({ "metadata": {} }) }
+        });
+        let report = approve_and_report(&client, "shop", typed, output).await.expect("approved");
+        assert_eq!(*written.lock().expect("not poisoned"), [json!(typed)]);
+        assert!(report.out.contains(typed) && !report.out.contains("warning"), "{}", report.out);
+        report.remarks
+    }
+
+    #[tokio::test]
+    async fn short_form_warns_and_names_the_repairing_form() {
+        for output in [Output::Text, Output::Json] {
+            let warning = warnings("7-repair-and-replace-orders-2", "7-replace-orders-2", output).await.concat();
+            assert!(warning.starts_with("warning: 7-replace-orders-2 skips the repair"), "{warning}");
+            assert!(warning.contains("`pilot approve -n shop 7-repair-and-replace-orders-2`"), "{warning}");
+        }
+    }
+
+    #[tokio::test]
+    async fn short_form_warns_when_no_repairing_form_is_offered() {
+        let warning = warnings("7-replace-orders-2", "7-replace-orders-2", Output::Text).await.concat();
+        assert!(warning.contains("skips the repair") && !warning.contains("repair-and-replace"), "{warning}");
+    }
+
+    #[tokio::test]
+    async fn other_approvals_do_not_warn() {
+        for operation in ["7-repair-and-replace-orders-2", "7-start-orders-2", "7-start-replace-2"] {
+            assert_eq!(warnings(operation, operation, Output::Text).await, [] as [String; 0]);
+        }
+    }
+
+    #[test]
+    fn help_shows_the_repairing_form_before_the_short_one() {
+        let mut pilot = crate::cli::Cli::command();
+        let help = pilot.find_subcommand_mut("approve").expect("a command").render_help().to_string();
+        let (before, after) = help.split_once("7-replace-orders-2").expect("the short form is explained");
+        assert!(before.contains("pilot approve -n shop 7-repair-and-replace-orders-2"), "{help}");
+        assert!(after.starts_with(", SKIPS THE REPAIR"), "{help}");
+    }
 
     #[tokio::test]
     async fn who_is_behind_a_proxy_is_told_how_kubectl_gives_the_word() {
@@ -190,7 +301,7 @@ mod tests {
         };
         let told = render(&[awaited(false)], "shop");
         assert_eq!(told, "7-replace-orders-2\n  its data is lost\n  pilot approve -n shop 7-replace-orders-2\n");
-        assert!(render(&[awaited(true)], "shop").contains("approved already"));
-        assert_eq!(render(&[], "shop"), "nothing in namespace shop waits for an approval\n");
+        assert!(render(&[awaited(true)], "shop").contains("already approved"));
+        assert_eq!(render(&[], "shop"), "no operation in namespace shop is waiting for approval\n");
     }
 }

@@ -42,7 +42,7 @@ async fn an_approval_is_given_once_and_only_for_what_waits_for_one() {
     assert_eq!(told, [("7-replace-orders-2", "data-orders-2", false)]);
 
     let refused = approve(&client, "default", "8-replace-orders-2").await.expect_err("nobody asked for that");
-    assert!(refused.contains("these do: 7-replace-orders-2"), "{refused}");
+    assert!(refused.contains("pending: 7-replace-orders-2"), "{refused}");
     for _ in 0..2 {
         approve(&client, "default", "7-replace-orders-2").await.expect("given");
         assert!(waiting(&client, "default").await.expect("read")[0].approved);
