@@ -7,7 +7,7 @@ use std::task::Poll;
 
 /// The work panicked. What it had done until then is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("it panicked, which is a bug of the pilot: report it with what was logged just before")]
+#[error("the task panicked, which is a bug in the pilot: report it with the preceding log lines")]
 pub struct Panicked;
 
 /// Does the work to its end, or to its panic. What the work shares with others must be whole between any two of its steps.

@@ -135,7 +135,7 @@ impl fmt::Debug for MeshKey {
 #[derive(Debug, thiserror::Error)]
 pub enum KeyRingError {
     /// The directory, or a file in it, could not be read.
-    #[error("cannot read key ring {path}: {source}; mount the Secret with the mesh keys there")]
+    #[error("cannot read the mesh keys in {path}: {source}; mount the Secret with the mesh keys there")]
     Read {
         /// What was being read.
         path: PathBuf,
@@ -144,7 +144,8 @@ pub enum KeyRingError {
     },
     /// There is no key.
     #[error(
-        "key ring {path} holds no key: add a file with at least 32 random bytes, such as `openssl rand -base64 32`"
+        "{path} contains no mesh key: add a file with at least 32 random bytes, such as the output of `openssl rand \
+         -base64 32`"
     )]
     Empty {
         /// The directory.
@@ -161,7 +162,7 @@ pub enum KeyRingError {
         length: usize,
     },
     /// A file is no key.
-    #[error("key file `{id}` has {length} bytes but must have at most 4096: mount only mesh keys in the ring")]
+    #[error("key file `{id}` has {length} bytes but must have at most 4096: keep only mesh keys in the Secret")]
     Long {
         /// The file's name.
         id: String,
@@ -169,19 +170,19 @@ pub enum KeyRingError {
         length: u64,
     },
     /// There are more keys than a rotation needs.
-    #[error("key ring {path} holds more than 16 keys: remove those no longer sent with")]
+    #[error("{path} contains more than 16 mesh keys: remove the unused ones from the Secret")]
     Many {
         /// The directory.
         path: PathBuf,
     },
     /// A name that is no text.
-    #[error("key ring {path} holds a file whose name is not UTF-8: rename it")]
+    #[error("{path} contains a file whose name is not UTF-8: rename it")]
     Name {
         /// The directory.
         path: PathBuf,
     },
     /// The directory changed each time it was read.
-    #[error("key ring {path} changed while it was read, five times in a row: retry when its writer is done")]
+    #[error("the mesh keys in {path} changed during five reads in a row: retry when the update is complete")]
     Unsteady {
         /// The directory.
         path: PathBuf,
@@ -258,7 +259,7 @@ impl KeyRing {
         let ids: Vec<_> = self.keys.values().map(MeshKey::id).collect();
         let (held, sends) = (ids.join(", "), self.primary().id());
         self.misnamed.then(|| {
-            format!("file `primary` names no key of the ring, which holds {held}: until it does, `{sends}` sends")
+            format!("file `primary` names none of the mesh keys ({held}): sending with `{sends}` until it does")
         })
     }
 
@@ -346,7 +347,7 @@ impl Reader {
     fn read(&mut self) {
         let new = match KeyRing::load(&self.directory) {
             Ok(new) => new,
-            Err(error) => return self.complain(Some(format!("{error}; the ring of before stays in force"))),
+            Err(error) => return self.complain(Some(format!("{error}; the previous mesh keys stay in use"))),
         };
         self.complain(new.doubt());
         let changed = self.ring.send_if_modified(|old| {
@@ -358,7 +359,7 @@ impl Reader {
         });
         if changed {
             let ring = self.ring.borrow();
-            tracing::info!(keys = %ring.published(), primary = %ring.primary.to_string(), "key ring changed");
+            tracing::info!(keys = %ring.published(), primary = %ring.primary.to_string(), "mesh keys changed");
         }
     }
 
@@ -366,7 +367,7 @@ impl Reader {
     fn complain(&mut self, complaint: Option<String>) {
         if self.complaint != complaint {
             if let Some(complaint) = &complaint {
-                tracing::warn!(%complaint, "the key ring needs somebody");
+                tracing::warn!(%complaint, "the mesh keys need attention");
             }
             self.complaint = complaint;
         }
@@ -578,7 +579,11 @@ mod tests {
         let mut reader = Reader::open(mount.path().to_owned()).expect("a ring");
         assert_eq!(reader.ring.borrow().primary().id(), "two");
         let complaint = reader.complaint.clone().expect("it is told");
-        assert!(complaint.contains("holds") && complaint.contains("`two` sends") && !complaint.contains("tow"));
+        assert!(
+            complaint.contains("names none of the mesh keys")
+                && complaint.contains("sending with `two`")
+                && !complaint.contains("tow")
+        );
         std::fs::remove_file(mount.path().join("two")).expect("removed");
         reader.read();
         assert_eq!(reader.ring.borrow().published().split(',').count(), 1);

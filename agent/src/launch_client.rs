@@ -34,18 +34,16 @@ pub enum LauncherEvent {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AskError {
     /// There is no connection; the request was not sent.
-    #[error("the launcher is not connected: nothing was asked, ask again when it is")]
+    #[error("the launcher is not connected, so the request was not sent")]
     NotConnected,
     /// It cannot be sent; nothing was asked.
-    #[error("the request cannot be sent: {0}")]
+    #[error("cannot send the request to the launcher: {0}")]
     NotSendable(String),
     /// The connection ended before the answer came.
-    #[error(
-        "the connection to the launcher ended before it answered: what was asked may have been done, look at its state"
-    )]
+    #[error("the connection to the launcher closed before it replied: the request may have been carried out")]
     Lost,
     /// No answer in time.
-    #[error("the launcher has not answered within {0:?}: what was asked may still be done, look at its state")]
+    #[error("the launcher did not reply within {}: the request may still be carried out", humantime::format_duration(*.0))]
     TimedOut(Duration),
 }
 
@@ -134,7 +132,7 @@ async fn serve(
                 }
             }
             Err(error) => {
-                tracing::debug!(%error, socket = %socket.display(), "the launcher cannot be reached")
+                tracing::debug!(%error, socket = %socket.display(), "cannot connect to the launcher")
             }
         }
         let again = tokio::time::sleep(pause);
@@ -175,7 +173,7 @@ async fn talk(
                 }
                 Ok(None) => return,
                 Err(error) => {
-                    tracing::warn!(%error, "the launcher's words cannot be read");
+                    tracing::warn!(%error, "cannot read from the launcher");
                     return;
                 }
             }
@@ -226,7 +224,7 @@ async fn talk(
                     };
                     waiting.insert(id, answer);
                     if let Err(error) = write.write_all(&line).await {
-                        tracing::debug!(%error, "the launcher takes no words");
+                        tracing::debug!(%error, "cannot write to the launcher");
                         break Ok(());
                     }
                 }
@@ -255,7 +253,7 @@ fn encode(id: u64, ask: Ask) -> Result<Vec<u8>, AskError> {
     let mut line =
         serde_json::to_vec(&Request { id, ask }).map_err(|error| AskError::NotSendable(error.to_string()))?;
     if line.len() > LONGEST_LINE {
-        return Err(AskError::NotSendable(format!("it has {} bytes, but may have {LONGEST_LINE}", line.len())));
+        return Err(AskError::NotSendable(format!("it is {} bytes long but the limit is {LONGEST_LINE}", line.len())));
     }
     line.push(b'\n');
     Ok(line)
@@ -275,13 +273,13 @@ pub async fn next_line(read: &mut (impl AsyncBufRead + Unpin)) -> io::Result<Opt
         if line.last() != Some(&b'\n') {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("a line was cut off or is longer than {LONGEST_LINE} bytes"),
+                format!("a line is truncated or longer than {LONGEST_LINE} bytes"),
             ));
         }
         match serde_json::from_slice(&line) {
             Ok(line) => return Ok(Some(line)),
             Err(error) => {
-                tracing::warn!(%error, "the launcher said something that is not understood")
+                tracing::warn!(%error, "ignoring an unrecognized message from the launcher")
             }
         }
     }

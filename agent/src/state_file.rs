@@ -38,7 +38,8 @@ const LAST_SEQUENCE: u64 = u64::MAX / 2;
 pub enum StateFileError {
     /// Another process has it open.
     #[error(
-        "{path} is held by {holder}, but only one pilot may use a volume: end that one, or give this one a volume of its own"
+        "{path} is locked by {holder}, and only one pilot may use a volume: stop that process, or give this pilot \
+         its own volume"
     )]
     Held {
         /// The file.
@@ -48,7 +49,8 @@ pub enum StateFileError {
     },
     /// What was to be kept is larger than a slot.
     #[error(
-        "{found} bytes were to be kept, but {path} has room for {most}: this is a fault of the pilot, nothing was written"
+        "cannot write {found} bytes to {path}, which has room for {most}: this is a bug in the pilot; the file is \
+         unchanged"
     )]
     TooLarge {
         /// The file.
@@ -178,7 +180,7 @@ impl StateFile {
             }
         };
         if self.rehome {
-            self.write_home().map_err(|e| fail("renew", e))?;
+            self.write_home().map_err(|e| fail("rewrite", e))?;
             self.rehome = false;
         }
         self.write_slot(bytes, length).map_err(|e| fail("write to", e))?;
@@ -223,7 +225,7 @@ impl StateFile {
             Some(found) if found.inode != metadata.ino() => {
                 self.rehome = true;
                 suspicion = Some(format!(
-                    "the file was made as inode {} and is now {}: it is a copy, perhaps an old one",
+                    "the file was created as inode {} and is now inode {}: it is a copy and may be stale",
                     found.inode,
                     metadata.ino()
                 ));
@@ -302,11 +304,11 @@ fn read_holder(file: &File) -> String {
         Ok(()) => {
             let text: Vec<u8> = block.iter().copied().take_while(|b| *b != 0).collect();
             match text.is_empty() {
-                true => "a process that did not say its name".to_owned(),
+                true => "an unknown process".to_owned(),
                 false => String::from_utf8_lossy(&text).into_owned(),
             }
         }
-        Err(error) => format!("a process whose name could not be read ({error})"),
+        Err(error) => format!("an unknown process ({error})"),
     }
 }
 
@@ -389,7 +391,7 @@ fn judge([first, second]: [Slot; 2]) -> Verdict {
         let name = ["first", "second"][(1 - slot) as usize];
         let reason = match other {
             Slot::Unwritten if sequence == 1 => None,
-            Slot::Unwritten => Some(format!("the {name} slot was written once and is empty")),
+            Slot::Unwritten => Some(format!("the {name} slot was written before but is now empty")),
             Slot::Mismatch { sequence: other } if *other < sequence => None,
             Slot::Mismatch { .. } => {
                 Some(format!("the content of the newest write, in the {name} slot, does not match its checksum"))
@@ -413,7 +415,7 @@ fn judge([first, second]: [Slot; 2]) -> Verdict {
                     sequence,
                     Loaded::GoodButSuspect {
                         bytes,
-                        reason: format!("the slots are numbered {a} and {b}, but one must follow the other"),
+                        reason: format!("the slots are numbered {a} and {b} but must be consecutive"),
                     },
                 );
             }

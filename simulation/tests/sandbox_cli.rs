@@ -408,7 +408,7 @@ fn six_faults_written_into_the_policy_of_a_running_mesh_are_all_told_and_the_old
         let log = dir.join(format!("logs/{}-pilot.log", pilot["name"].as_str().expect("a name")));
         let told = || {
             let log = std::fs::read_to_string(&log).unwrap_or_default();
-            log.split_once("the changed policy file is refused").map(|(_, told)| told.to_owned())
+            log.split_once("the changed policy file is invalid").map(|(_, told)| told.to_owned())
         };
         wait_until("six faults in the log of a pilot", || told().is_some_and(|t| t.contains("spec.backup")));
         let told = told().expect("told");

@@ -252,17 +252,15 @@ pub enum MovedAside {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RenderError {
     /// A join without anybody to join.
-    #[error(
-        "{address} is to join, but no current member other than itself is known: name at least one, or found a cluster"
-    )]
+    #[error("{address} cannot join yet: no other serving member is known to use as a seed")]
     NobodyToJoin {
         /// Who wanted to join.
         address: IpAddr,
     },
     /// A replacement at the very address of whom it replaces.
     #[error(
-        "{address} is the address of the member that is replaced, too, and its database would take over that one's retired \
-         identity with it: delete this pod, so that it gets another address"
+        "{address} is also the address of the member being replaced, so the database would take over its retired \
+         host ID: delete this pod so that it gets a new address"
     )]
     SameAddress {
         /// Both.
@@ -278,22 +276,21 @@ pub enum RenderError {
     },
     /// A database whose configuration is the pilot's cannot be started as it was without one.
     #[error(
-        "{driver} is set up by its pilot here, so it cannot start as it did without one: leave out --adopt, or the driver's settings"
+        "the pilot generates the {driver} configuration here, so it cannot start the database with its configuration \
+         from before adoption: remove --adopt, or the driver's settings"
     )]
     NotAsBefore {
         /// The driver.
         driver: &'static str,
     },
     /// The user's own settings file is no mapping.
-    #[error(
-        "the database settings given by the user cannot be read ({reason}): give a YAML mapping of setting to value"
-    )]
+    #[error("cannot read the custom database settings ({reason}): provide a YAML mapping of setting names to values")]
     Overrides {
         /// What is wrong with it.
         reason: String,
     },
     /// The database has no such step.
-    #[error("{driver} has no step `{step}`")]
+    #[error("the {driver} driver does not support `{step}`")]
     NoSuchStep {
         /// The driver.
         driver: &'static str,
@@ -307,14 +304,15 @@ pub enum RenderError {
 pub enum VolumeError {
     /// The label cannot be a folder's name.
     #[error(
-        "`{found}` cannot name a folder for retired data: use 1 to 100 letters, digits, `-`, `_` or `.`, not beginning with `.`"
+        "`{found}` is not a valid directory name for retired data: use 1 to 100 letters, digits, `-`, `_` or `.`, \
+         not beginning with `.`"
     )]
     Label {
         /// The label.
         found: String,
     },
     /// Reading, making or moving failed.
-    #[error("cannot {doing} {path}: {source}; mend the file system, then the step is taken up where it ended", path = path.display())]
+    #[error("cannot {doing} {path}: {source}; fix the file system and the step resumes where it stopped", path = path.display())]
     Io {
         /// What was being attempted.
         doing: &'static str,
@@ -324,7 +322,7 @@ pub enum VolumeError {
         source: std::io::Error,
     },
     /// Both the live folder and the retired one hold the same part.
-    #[error("{path} exists already, so the data beside it cannot be moved there: look at both, keep one", path = path.display())]
+    #[error("cannot move old data to {path}, which already exists: inspect both copies and keep one", path = path.display())]
     Occupied {
         /// The target.
         path: PathBuf,

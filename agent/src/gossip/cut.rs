@@ -33,5 +33,5 @@ impl Cut {
 
 /// The pilot was not started with cuts allowed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("cuts are not allowed on this pilot: they are for fault tests, start it with them allowed")]
+#[error("network cuts are disabled on this pilot: they are for fault tests and need --cuts")]
 pub struct CutsNotAllowed;

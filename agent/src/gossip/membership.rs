@@ -37,13 +37,13 @@ pub trait Membership {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PublishError {
     /// Too many keys.
-    #[error("{found} gossip keys are more than {}: say less, or join some in one value", keys::MOST_KEYS)]
+    #[error("{found} gossip keys exceed the limit of {}", keys::MOST_KEYS)]
     Keys {
         /// How many.
         found: usize,
     },
     /// One key or value is too long.
-    #[error("gossip key `{key}` with its value has {found} bytes but may have {}: shorten it", keys::LONGEST_VALUE)]
+    #[error("gossip key `{key}` and its value have {found} bytes but the limit is {}", keys::LONGEST_VALUE)]
     Value {
         /// Which.
         key: String,
@@ -51,13 +51,13 @@ pub enum PublishError {
         found: usize,
     },
     /// All together are too long.
-    #[error("all gossip values together have {found} bytes but may have {}: say less", keys::MOST_BYTES)]
+    #[error("the gossip values total {found} bytes but the limit is {}", keys::MOST_BYTES)]
     Bytes {
         /// How many.
         found: usize,
     },
     /// A key of gossip itself.
-    #[error("gossip key `{key}` is set by the gossip layer itself: choose another name")]
+    #[error("gossip key `{key}` is reserved: choose another name")]
     Reserved {
         /// Which.
         key: String,
@@ -190,12 +190,12 @@ pub enum IncidentKind {
 impl std::fmt::Display for IncidentKind {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::TaskEnded { reason } => write!(f, "the gossip task ended ({reason}) and was restarted"),
+            Self::TaskEnded { reason } => write!(f, "the gossip task stopped ({reason}) and was restarted"),
             Self::NameTaken { generation } => {
-                write!(f, "another process gossips under this name in life {}", generation.0)
+                write!(f, "another process is gossiping under this pilot's name, with generation {}", generation.0)
             }
-            Self::NoGeneration { reason } => write!(f, "no new generation could be persisted: {reason}"),
-            Self::Woken { gap } => write!(f, "the process was asleep for {} ms", gap.as_millis()),
+            Self::NoGeneration { reason } => write!(f, "cannot persist a new generation: {reason}"),
+            Self::Woken { gap } => write!(f, "the process was suspended for {} ms", gap.as_millis()),
         }
     }
 }

@@ -38,13 +38,16 @@ const EXPECTED_FOR: Duration = Duration::from_secs(10);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
     /// No randomness for the salt.
-    #[error("the system gives no random bytes: it cannot keep secrets, restart it")]
+    #[error("the operating system provided no random bytes, so gossip cannot be encrypted")]
     Random,
     /// The cipher refused.
-    #[error("the cipher refused a message of {0} bytes: this is a bug, report it")]
+    #[error("cannot encrypt a message of {0} bytes: this is a bug, please report it")]
     Cipher(usize),
     /// Too long for 64 datagrams.
-    #[error("a gossip message of {0} bytes fits no 64 datagrams: too many pilots are remembered, lower dead_grace")]
+    #[error(
+        "a gossip message of {0} bytes does not fit in 64 datagrams: too many departed pilots are tracked, lower the \
+         policy's dead_grace"
+    )]
     TooLong(usize),
 }
 

@@ -32,7 +32,7 @@ impl Health {
         Self {
             alive: Ok(()),
             started: false,
-            ready: vec![("pilot".to_owned(), Err("it has not looked around yet".to_owned()))],
+            ready: vec![("pilot".to_owned(), Err("the pilot is still starting".to_owned()))],
         }
     }
 }

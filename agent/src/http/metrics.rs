@@ -45,7 +45,7 @@ fn mesh(metrics: &mut Metrics, state: &StateDocument) {
     );
     let leads = matches!(state.me.role, Role::Coordinator { .. });
     metrics
-        .family("pilot_role", Kind::StateSet, "", "What this pilot is in the mesh.")
+        .family("pilot_role", Kind::StateSet, "", "This pilot's role: coordinator or follower.")
         .sample("", &[("pilot_role", "coordinator")], flag(leads))
         .sample("", &[("pilot_role", "follower")], flag(!leads));
 
@@ -53,13 +53,13 @@ fn mesh(metrics: &mut Metrics, state: &StateDocument) {
         "pilot_coordinator_epoch",
         Kind::Gauge,
         "",
-        "The epoch of the coordinator that this pilot knows of; absent without one.",
+        "The epoch of the current coordinator; absent if none is known.",
     );
     if let Some(coordinator) = &state.coordinator {
         family.sample("", &[], coordinator.epoch.0);
     }
     let degraded = state.coordinator.as_ref().is_some_and(|c| c.degraded.is_some());
-    metrics.family("pilot_coordinator_known", Kind::Gauge, "", "1 where this pilot knows of a coordinator.").sample(
+    metrics.family("pilot_coordinator_known", Kind::Gauge, "", "1 if this pilot knows of a coordinator.").sample(
         "",
         &[],
         flag(state.coordinator.is_some()),
@@ -69,14 +69,14 @@ fn mesh(metrics: &mut Metrics, state: &StateDocument) {
             "pilot_coordinator_degraded",
             Kind::Gauge,
             "",
-            "1 where the coordinator decides nothing, for want of a majority or of the API.",
+            "1 if the coordinator cannot make decisions because it lacks a quorum or the Kubernetes API.",
         )
         .sample("", &[], flag(degraded));
     let mut family = metrics.family(
         "pilot_promise_epoch",
         Kind::Gauge,
         "",
-        "The epoch of the last promise this pilot gave; absent before the first.",
+        "The epoch of this pilot's latest vote; absent before its first vote.",
     );
     if let Some(promise) = &state.me.promise {
         family.sample("", &[], promise.epoch.0);
@@ -87,7 +87,7 @@ fn mesh(metrics: &mut Metrics, state: &StateDocument) {
                 "pilot_promises_fresh",
                 Kind::Gauge,
                 "",
-                "Pilots whose promise the coordinator holds; only the coordinator knows.",
+                "Pilots that recently voted for the coordinator; exported by the coordinator only.",
             )
             .sample("", &[], count(fresh));
         metrics
@@ -95,14 +95,19 @@ fn mesh(metrics: &mut Metrics, state: &StateDocument) {
                 "pilot_promises_roster",
                 Kind::Gauge,
                 "",
-                "Pilots whose promise the coordinator asks for; only the coordinator knows.",
+                "Pilots that the coordinator requests votes from; exported by the coordinator only.",
             )
             .sample("", &[], count(of));
     }
     metrics
-        .family("pilot_roster_voters", Kind::Gauge, "", "Pilots that count for quorum, as this pilot was told last.")
+        .family(
+            "pilot_roster_voters",
+            Kind::Gauge,
+            "",
+            "Voting members that count towards quorum, as last known to this pilot.",
+        )
         .sample("", &[], count(state.roster.len()));
-    metrics.family("pilot_operation_running", Kind::Gauge, "", "1 while an operation is under way.").sample(
+    metrics.family("pilot_operation_running", Kind::Gauge, "", "1 while an operation is in progress.").sample(
         "",
         &[],
         flag(state.operation.is_some()),
@@ -111,7 +116,7 @@ fn mesh(metrics: &mut Metrics, state: &StateDocument) {
         "pilot_api_reachable",
         Kind::Gauge,
         "",
-        "1 where the Kubernetes API answered last, 0 where it did not; absent before the first try.",
+        "1 if the Kubernetes API answered the last request, 0 if not; absent before the first request.",
     );
     match state.me.api {
         ApiReach::Untried => {}
@@ -119,31 +124,31 @@ fn mesh(metrics: &mut Metrics, state: &StateDocument) {
         ApiReach::Unreachable => _ = family.sample("", &[], 0),
     }
 
-    let mut family =
-        metrics.family("pilot_pilots", Kind::Gauge, "", "Pilots this one knows, itself included, by liveness.");
+    let mut family = metrics.family("pilot_pilots", Kind::Gauge, "", "Known pilots, including this one, by liveness.");
     for (liveness, word) in LIVENESS {
         let number = state.members.iter().filter(|m| m.liveness == liveness).count();
         family.sample("", &[("liveness", word)], count(number));
     }
-    let mut family = metrics.family(
-        "pilot_members",
-        Kind::Gauge,
-        "",
-        "Members this pilot knows, its own included, by the phase their own pilots told last.",
-    );
+    let mut family =
+        metrics.family("pilot_members", Kind::Gauge, "", "Known members, including this one, by last reported phase.");
     for (phase, word) in PHASES {
         let told = |d: &Option<DatabaseReport>| d.as_ref().map_or(DatabasePhase::Unknown, |d| d.phase);
         let number = state.members.iter().filter(|m| told(&m.database) == phase).count();
         family.sample("", &[("phase", word)], count(number));
     }
     metrics
-        .family("pilot_policy_differing_pilots", Kind::Gauge, "", "Pilots that run another policy than this one.")
+        .family("pilot_policy_differing_pilots", Kind::Gauge, "", "Pilots whose policy differs from this pilot's.")
         .sample("", &[], count(state.policy.differing.len()));
     metrics
-        .family("pilot_gossip_digest_bytes", Kind::Gauge, "bytes", "Size of the digest that names every pilot.")
+        .family(
+            "pilot_gossip_digest_bytes",
+            Kind::Gauge,
+            "bytes",
+            "Size of the gossip digest, which lists every pilot.",
+        )
         .sample("", &[], count(state.gossip.digest_bytes));
     metrics
-        .family("pilot_gossip_lonely", Kind::Gauge, "", "1 where this pilot hears nobody although there are others.")
+        .family("pilot_gossip_lonely", Kind::Gauge, "", "1 if other pilots exist but this one can reach none of them.")
         .sample("", &[], flag(state.gossip.lonely));
 
     if let Some(own) = state.members.iter().find(|m| m.name == state.me.name).and_then(|m| m.database.as_ref()) {
@@ -154,26 +159,26 @@ fn mesh(metrics: &mut Metrics, state: &StateDocument) {
 fn database(metrics: &mut Metrics, own: &DatabaseReport) {
     // The launcher counts them, and where it is not heard nobody knows.
     if own.starts > 0 {
-        let ends = "Ends of the own database process that nobody asked for.";
+        let ends = "Unexpected exits of this pod's database process.";
         for (name, help, count) in [
-            ("pilot_database_starts", "Starts of the own database process.", own.starts),
+            ("pilot_database_starts", "Starts of this pod's database process.", own.starts),
             ("pilot_database_unintended_ends", ends, own.unintended_ends),
         ] {
             metrics.family(name, Kind::Counter, "", help).sample("_total", &[], count);
         }
     }
     for (name, help, value) in [
-        ("pilot_database_load_bytes", "Data the own member holds.", own.load),
+        ("pilot_database_load_bytes", "Size of this member's data.", own.load),
+        ("pilot_database_disk_used_bytes", "Used space on this member's data volume.", own.disk.map(|d| d.used)),
+        ("pilot_database_disk_size_bytes", "Capacity of this member's data volume.", own.disk.map(|d| d.total)),
         (
-            "pilot_database_disk_used_bytes",
-            "Bytes in use on the file system of the own data.",
-            own.disk.map(|d| d.used),
+            "pilot_database_streamed_bytes",
+            "Data transferred so far by the current streaming operation.",
+            own.streaming.map(|s| s.done),
         ),
-        ("pilot_database_disk_size_bytes", "Size of the file system of the own data.", own.disk.map(|d| d.total)),
-        ("pilot_database_streamed_bytes", "Data moved by the stream under way.", own.streaming.map(|s| s.done)),
         (
             "pilot_database_to_stream_bytes",
-            "Data the stream under way has to move in all.",
+            "Total data to transfer in the current streaming operation.",
             own.streaming.map(|s| s.total),
         ),
     ] {
@@ -205,7 +210,7 @@ fn happened(metrics: &mut Metrics, counters: &Counters) {
         "pilot_decisions",
         Kind::Counter,
         "",
-        "Reasons in the decisions of this pilot as coordinator, by verdict and rule.",
+        "Reasons recorded in this pilot's decisions as coordinator, by verdict and rule.",
     );
     for ((verdict, rule), number) in &counters.decisions {
         family.sample("_total", &[("verdict", verdict_word(*verdict)), ("rule", rule.word())], *number);
@@ -215,11 +220,12 @@ fn happened(metrics: &mut Metrics, counters: &Counters) {
         let outcome = if *answered { "answered" } else { "failed" };
         family.sample("_total", &[("verb", verb), ("outcome", outcome)], *number);
     }
-    let mut family = metrics.family("pilot_orders_given", Kind::Counter, "", "Orders this pilot gave as coordinator.");
+    let mut family =
+        metrics.family("pilot_orders_given", Kind::Counter, "", "Commands this pilot sent as coordinator.");
     for (order, number) in &counters.given {
         family.sample("_total", &[("order", &order.to_string())], *number);
     }
-    let mut family = metrics.family("pilot_orders_taken", Kind::Counter, "", "Orders this pilot was given.");
+    let mut family = metrics.family("pilot_orders_taken", Kind::Counter, "", "Commands this pilot received.");
     for ((order, obeyed), number) in &counters.taken {
         let outcome = if *obeyed { "obeyed" } else { "refused" };
         family.sample("_total", &[("order", &order.to_string()), ("outcome", outcome)], *number);
@@ -228,7 +234,7 @@ fn happened(metrics: &mut Metrics, counters: &Counters) {
         "pilot_task_restarts",
         Kind::Counter,
         "",
-        "Tasks of this pilot that ended unasked and were started again.",
+        "Internal tasks that stopped unexpectedly and were restarted.",
     );
     for (task, number) in &counters.restarts {
         family.sample("_total", &[("task", task.word())], *number);
@@ -237,19 +243,15 @@ fn happened(metrics: &mut Metrics, counters: &Counters) {
 
 fn datagrams(metrics: &mut Metrics, gossip: &GossipCounters) {
     metrics
-        .family("pilot_gossip_datagrams", Kind::Counter, "", "Genuine gossip datagrams.")
+        .family("pilot_gossip_datagrams", Kind::Counter, "", "Authenticated gossip datagrams.")
         .sample("_total", &[("direction", "received")], gossip.received)
         .sample("_total", &[("direction", "sent")], gossip.sent);
     metrics
-        .family("pilot_gossip_traffic_bytes", Kind::Counter, "bytes", "Bytes of genuine gossip datagrams.")
+        .family("pilot_gossip_traffic_bytes", Kind::Counter, "bytes", "Bytes of authenticated gossip datagrams.")
         .sample("_total", &[("direction", "received")], gossip.received_bytes)
         .sample("_total", &[("direction", "sent")], gossip.sent_bytes);
-    let mut family = metrics.family(
-        "pilot_gossip_dropped_datagrams",
-        Kind::Counter,
-        "",
-        "Gossip datagrams that changed nothing, by reason.",
-    );
+    let mut family =
+        metrics.family("pilot_gossip_dropped_datagrams", Kind::Counter, "", "Dropped gossip datagrams, by reason.");
     for (reason, number) in [
         ("malformed", gossip.malformed),
         ("unknown-key", gossip.unknown_key),
@@ -273,30 +275,38 @@ fn datagrams(metrics: &mut Metrics, gossip: &GossipCounters) {
 
 fn streams(metrics: &mut Metrics, counted: &StreamCounters) {
     metrics
-        .family("pilot_stream_frames", Kind::Counter, "", "Frames on proven streams between pilots, pings included.")
+        .family(
+            "pilot_stream_frames",
+            Kind::Counter,
+            "",
+            "Frames on control connections between pilots, including pings.",
+        )
         .sample("_total", &[("direction", "received")], counted.received_frames)
         .sample("_total", &[("direction", "sent")], counted.sent_frames);
     metrics
-        .family("pilot_stream_traffic_bytes", Kind::Counter, "bytes", "Bytes of frames on proven streams.")
+        .family(
+            "pilot_stream_traffic_bytes",
+            Kind::Counter,
+            "bytes",
+            "Bytes of frames on control connections between pilots.",
+        )
         .sample("_total", &[("direction", "received")], counted.received_bytes)
         .sample("_total", &[("direction", "sent")], counted.sent_bytes);
 }
 
 fn own_process(metrics: &mut Metrics, facts: ProcessFacts) {
     if let Some(resident) = facts.resident {
-        metrics.family("process_resident_memory_bytes", Kind::Gauge, "bytes", "Memory this process holds.").sample(
-            "",
-            &[],
-            resident,
-        );
+        metrics
+            .family("process_resident_memory_bytes", Kind::Gauge, "bytes", "Resident memory of the pilot process.")
+            .sample("", &[], resident);
     }
-    metrics.family("process_cpu_seconds", Kind::Counter, "seconds", "Processor time this process used.").sample(
+    metrics.family("process_cpu_seconds", Kind::Counter, "seconds", "CPU time used by the pilot process.").sample(
         "_total",
         &[],
         facts.cpu,
     );
     if let Some(descriptors) = facts.descriptors {
-        metrics.family("process_open_fds", Kind::Gauge, "", "File descriptors this process has open.").sample(
+        metrics.family("process_open_fds", Kind::Gauge, "", "Open file descriptors of the pilot process.").sample(
             "",
             &[],
             descriptors,

@@ -32,7 +32,7 @@ impl Probe {
             Self::Live => {
                 let speaks = match silent {
                     Some(silent) if silent > STUCK => {
-                        Err(format!("the main loop has said nothing for {} s", silent.as_secs()))
+                        Err(format!("the main loop has made no progress for {} s", silent.as_secs()))
                     }
                     // A start may take its time; it is the startup probe's business.
                     Some(_) | None => Ok(()),
@@ -41,7 +41,7 @@ impl Probe {
             }
             Self::Ready => health.ready,
             Self::Started => {
-                let started = if health.started { Ok(()) } else { Err("the pilot has not begun its work".to_owned()) };
+                let started = if health.started { Ok(()) } else { Err("the pilot is still starting".to_owned()) };
                 vec![("started".to_owned(), started)]
             }
         }
@@ -76,7 +76,7 @@ fn judge(name: &str, checks: &[(String, Result<(), String>)], query: &str) -> (S
     let unknown = excluded.iter().filter(|name| !checks.iter().any(|(check, _)| check == *name)).count();
     if unknown > 0 {
         let known: Vec<&str> = checks.iter().map(|(check, _)| check.as_str()).collect();
-        lines.push(format!("warn: {unknown} excluded checks are unknown: there are {}", known.join(", ")));
+        lines.push(format!("warn: {unknown} excluded checks are unknown; the checks are {}", known.join(", ")));
     }
     match (failed, verbose) {
         (true, _) => {
@@ -117,7 +117,7 @@ mod tests {
         assert_eq!(status, StatusCode::OK);
         assert_eq!(
             text,
-            "[+]database excluded: ok\n[+]launcher ok\nwarn: 1 excluded checks are unknown: there are database, launcher\nreadyz check passed"
+            "[+]database excluded: ok\n[+]launcher ok\nwarn: 1 excluded checks are unknown; the checks are database, launcher\nreadyz check passed"
         );
     }
 

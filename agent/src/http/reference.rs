@@ -10,29 +10,29 @@ use std::fmt::Write;
 pub const REGENERATE: &str = "REGENERATE=1 cargo test -p agent --test reference";
 
 const INTRODUCTION: &str = "\
-# The state of a mesh, as any pilot tells it
+# HTTP endpoints and cluster state
 
-Generated from the types by `agent/src/http/reference.rs`; `state.schema.json` beside it is the same for machines (JSON Schema 2020-12).
+Generated from the Rust types by `agent/src/http/reference.rs`. `state.schema.json` describes the same data as JSON Schema 2020-12.
 
-Every pilot serves these on its HTTP port (7300 where nothing else is said), from memory, also when the Kubernetes API is away. All of
-it is read-only: only `GET` and `HEAD` are served, and things are changed through Kubernetes objects.
+Every pilot serves these endpoints on its HTTP port (7300 by default) from memory, even while the Kubernetes API is down. They are
+read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes objects.
 
-| endpoint | what it gives |
+| endpoint | response |
 | --- | --- |
-| `/` | a page that shows the mesh live |
-| `/state` | one [StateDocument](#statedocument); `?pretty` for people. 503 until the pilot has looked around |
-| `/state/watch` | a StateDocument at once and on every change, one JSON document a line; an empty line after 10 s without one. Changes of `self.now`, `phi` and `timeout` alone are not told. A reader that is slow misses documents in between, never the last; one that takes nothing for 10 s is dropped. At most 48 watch a pilot, more are answered 503 |
-| `/decisions` | one [DecisionsDocument](#decisionsdocument); `?pretty` for people |
-| `/metrics` | OpenMetrics: [metrics.md](../metrics.md) |
-| `/livez` | 200 while this process lives; says nothing of peers, the API or the database. `?verbose`, `?exclude=<check>` |
-| `/startupz` | 200 once the pilot has begun its work |
-| `/readyz` | 200 while its member serves and does not drain; otherwise 503 with each check and its reason |
+| `/` | a live status page |
+| `/state` | one [StateDocument](#statedocument); `?pretty` indents it. 503 while the pilot is starting |
+| `/state/watch` | a StateDocument immediately and on every change, one per line, with an empty line after 10 s without a change. Changes to only `self.now`, `phi` or `timeout` are not sent. A slow client skips intermediate documents but always gets the latest; a client that reads nothing for 10 s is disconnected. 503 beyond 48 watchers |
+| `/decisions` | one [DecisionsDocument](#decisionsdocument); `?pretty` indents it |
+| `/metrics` | OpenMetrics: [metrics.md](metrics.md) |
+| `/livez` | 200 while the pilot process is responsive, whatever the state of peers, the Kubernetes API and the database. `?verbose`, `?exclude=<check>` |
+| `/startupz` | 200 once the pilot has started |
+| `/readyz` | 200 while the database is serving and not terminating; otherwise 503 with each check and its reason |
 
-Within `version` 1 fields are added, never renamed or removed: readers leave alone what they do not know. `null` is *unknown* or *none*,
-as the field says, and never zero.
+Within `version` 1, fields may be added but are never renamed or removed, so ignore fields that you do not know. `null` means *unknown*
+or *none*, as documented for the field. It never means zero.
 
-For scripts: `.self.name`, `.coordinator.pilot`, `.coordinator.epoch`, `.members[].name`, `.members[].liveness`,
-`.members[].database.phase`, `.members[].database.identity`, `.operation` and `.policy.hash` are there for good.
+Scripts most often use `.self.name`, `.coordinator.pilot`, `.coordinator.epoch`, `.members[].name`, `.members[].liveness`,
+`.members[].database.phase`, `.members[].database.identity`, `.operation` and `.policy.hash`.
 ";
 
 /// The schema of both documents: that of `/state`, and that of `/decisions` as `$defs/DecisionsDocument`.

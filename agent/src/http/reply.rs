@@ -49,7 +49,8 @@ pub(super) fn only_reading(method: &str) -> Response<Body> {
     let mut response = text(
         StatusCode::METHOD_NOT_ALLOWED,
         &format!(
-            "{method} is not served: these endpoints only tell; use GET or HEAD, and change things through Kubernetes objects"
+            "{method} is not allowed: these endpoints are read-only; use GET or HEAD, and make changes through \
+             Kubernetes objects"
         ),
     );
     response.headers_mut().insert(ALLOW, HeaderValue::from_static("GET, HEAD"));

@@ -13,14 +13,14 @@ use tokio::sync::Semaphore;
 
 /// What there is, for those who ask for something else.
 const ROUTES: &str = "\
-/             a page that shows the mesh live
-/state        what this pilot knows, as JSON (?pretty)
-/state/watch  the same on every change, one JSON document a line
-/decisions    what was decided and why, as JSON (?pretty)
+/             a live status page
+/state        this pilot's view of the cluster, as JSON (?pretty)
+/state/watch  the same on every change, one JSON document per line
+/decisions    recent decisions and their reasons, as JSON (?pretty)
 /metrics      OpenMetrics
-/livez        whether this process lives (?verbose, ?exclude=<check>)
-/readyz       whether its member serves (?verbose, ?exclude=<check>)
-/startupz     whether it has begun (?verbose, ?exclude=<check>)";
+/livez        liveness: the pilot process is responsive (?verbose, ?exclude=<check>)
+/readyz       readiness: the database is serving (?verbose, ?exclude=<check>)
+/startupz     startup: the pilot has started (?verbose, ?exclude=<check>)";
 
 /// The answer to one request, as a connection would get it.
 pub fn answer<B>(board: &Board, request: &Request<B>) -> Response<Body> {
@@ -53,13 +53,13 @@ impl Routes {
             "/livez" => self.probe(Probe::Live, query),
             "/readyz" => self.probe(Probe::Ready, query),
             "/startupz" => self.probe(Probe::Started, query),
-            _ => reply::text(StatusCode::NOT_FOUND, &format!("there is no such endpoint; there are\n{ROUTES}")),
+            _ => reply::text(StatusCode::NOT_FOUND, &format!("no such endpoint; the endpoints are\n{ROUTES}")),
         }
     }
 
     fn state(&self, pretty: bool) -> Response<Body> {
         match self.board.latest() {
-            None => reply::text(StatusCode::SERVICE_UNAVAILABLE, "nothing is known yet: the pilot has just begun"),
+            None => reply::text(StatusCode::SERVICE_UNAVAILABLE, "no state yet: the pilot is still starting"),
             Some(published) if pretty => json(&published.document, true),
             Some(published) => match published.json() {
                 Ok(line) => reply::full(StatusCode::OK, reply::JSON, line),
@@ -79,7 +79,7 @@ impl Routes {
             }
             Err(_) => reply::text(
                 StatusCode::SERVICE_UNAVAILABLE,
-                &format!("{MOST_WATCHERS} watch already, which is the most: ask for /state, or another pilot"),
+                &format!("the limit of {MOST_WATCHERS} watchers is reached: poll /state, or watch another pilot"),
             ),
         }
     }
@@ -103,6 +103,6 @@ fn json<T: serde::Serialize>(document: &T, pretty: bool) -> Response<Body> {
 }
 
 fn unwritable(error: &str) -> Response<Body> {
-    tracing::error!(%error, "a document cannot be written as JSON");
-    reply::text(StatusCode::INTERNAL_SERVER_ERROR, "the document cannot be written as JSON: please report it")
+    tracing::error!(%error, "cannot serialize a response as JSON");
+    reply::text(StatusCode::INTERNAL_SERVER_ERROR, "cannot serialize the response as JSON: please report this bug")
 }

@@ -49,7 +49,7 @@ impl Default for Waits {
 
 /// Why the endpoints cannot be served.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot serve endpoints on {listen}/tcp: {source}; free the port or choose another")]
+#[error("cannot listen for HTTP on {listen}/tcp: {source}; free the port or choose another")]
 pub struct ServeError {
     /// Where.
     pub listen: SocketAddr,
@@ -130,13 +130,13 @@ async fn accept(listener: TcpListener, routes: Arc<Routes>, waits: Waits) {
                     places.push_back(open.spawn(connection(stream, routes.clone(), waits)));
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "a connection to the endpoints was not accepted");
+                    tracing::debug!(%error, "cannot accept an HTTP connection");
                     tokio::time::sleep(REFUSED).await;
                 }
             },
             Some(ended) = open.join_next() => {
                 if let Err(error) = ended && error.is_panic() {
-                    tracing::error!(%error, "a connection to the endpoints panicked");
+                    tracing::error!(%error, "an HTTP connection handler panicked");
                 }
             }
         }
@@ -146,7 +146,7 @@ async fn accept(listener: TcpListener, routes: Arc<Routes>, waits: Waits) {
 async fn connection(stream: TcpStream, routes: Arc<Routes>, waits: Waits) {
     // Lines of a watch are small and wanted at once.
     if let Err(error) = stream.set_nodelay(true) {
-        tracing::debug!(%error, "a connection to the endpoints was gone at once");
+        tracing::debug!(%error, "an HTTP connection closed immediately");
         return;
     }
     let service = service_fn(move |request| {
@@ -161,6 +161,6 @@ async fn connection(stream: TcpStream, routes: Arc<Routes>, waits: Waits) {
         .serve_connection(TokioIo::new(Stalling::new(stream, waits.stall)), service)
         .await;
     if let Err(error) = served {
-        tracing::debug!(%error, "a connection to the endpoints ended");
+        tracing::debug!(%error, "an HTTP connection failed");
     }
 }

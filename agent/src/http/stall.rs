@@ -35,7 +35,7 @@ impl<S> Stalling<S> {
                 match waiting.as_mut().poll(cx) {
                     Poll::Ready(()) => {
                         waiting.as_mut().reset(Instant::now() + most);
-                        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the reader has stopped reading")))
+                        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading")))
                     }
                     Poll::Pending => Poll::Pending,
                 }

@@ -52,7 +52,7 @@ async fn tell(mut changes: Receiver<Option<Arc<Published>>>, to: mpsc::Sender<By
                 match latest.map(|published| published.json()) {
                     Some(Ok(line)) => line,
                     Some(Err(error)) => {
-                        tracing::error!(%error, "the state document cannot be written as JSON");
+                        tracing::error!(%error, "cannot serialize the state as JSON");
                         return;
                     }
                     // Nothing is known yet: the first document will be a change.

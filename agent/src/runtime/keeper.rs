@@ -13,7 +13,10 @@ pub enum MemoryError {
     #[error(transparent)]
     File(#[from] StateFileError),
     /// Its folder.
-    #[error("cannot make {path} for the pilot's memory ({source}): mount the member's volume, writable, above it")]
+    #[error(
+        "cannot create the pilot's state directory {path} ({source}): it must be on the member's volume, mounted \
+         read-write"
+    )]
     Folder {
         /// Which.
         path: PathBuf,
@@ -21,7 +24,7 @@ pub enum MemoryError {
         source: std::io::Error,
     },
     /// Its content.
-    #[error("the pilot's memory cannot be written as JSON: {0}")]
+    #[error("cannot serialize the pilot's state: {0}")]
     Json(#[from] serde_json::Error),
 }
 
@@ -79,7 +82,7 @@ pub fn begin_life<D: Disk>(mut disk: D, loaded: Loaded, wall: u64) -> Result<Mem
     let mut durable = match bytes.map(|b| serde_json::from_slice::<Durable>(&b)) {
         Some(Ok(durable)) => durable,
         Some(Err(error)) => {
-            suspicion = Some(format!("the memory is no JSON of ours: {error}"));
+            suspicion = Some(format!("cannot parse the state file: {error}"));
             Durable::default()
         }
         None => Durable::default(),

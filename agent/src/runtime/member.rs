@@ -1,12 +1,13 @@
 //! The own member: looks at it, and carries out what the machine asks of it.
 
 use crate::caught::caught;
-use crate::driver::{Driver, LocalStep, Look, StartContext, StartKind, ToolError, ToolRunner};
+use crate::driver::{Driver, LocalStep, Look, MovedAside, StartContext, StartKind, ToolError, ToolRunner};
 use crate::effect::{LocalAct, StartAs};
 use crate::event::Event;
 use crate::http::{Board, Task};
 use crate::launch_client::LauncherClient;
 use crate::machine::Machine;
+use crate::runtime::log_text;
 use crate::runtime::volume::{Reader, Wanted};
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::id::{ClusterId, DatabaseIdentity, Uid};
@@ -43,11 +44,12 @@ impl ToolRunner for ThroughLauncher {
             match self.0.ask(ask).await {
                 Ok(Reply::Tool(outcome)) => Ok(outcome),
                 Ok(Reply::Refused(reason)) => Err(ToolError::Refused { program: name, reason }),
-                Ok(Reply::Unsupported) => {
-                    Err(ToolError::Refused { program: name, reason: "it is older than this agent".to_owned() })
-                }
+                Ok(Reply::Unsupported) => Err(ToolError::Refused {
+                    program: name,
+                    reason: "the launcher is too old for this request".to_owned(),
+                }),
                 Ok(Reply::Status(_) | Reply::Accepted) => {
-                    Err(ToolError::Refused { program: name, reason: "it gave another answer".to_owned() })
+                    Err(ToolError::Refused { program: name, reason: "unexpected reply".to_owned() })
                 }
                 Err(error) => Err(ToolError::NoLauncher { program: name, reason: error.to_string() }),
             }
@@ -81,7 +83,7 @@ pub async fn keep_looking(
         let looking =
             look(machine.clone(), driver.clone(), address, launcher.clone(), watched, events.clone(), board.clone());
         let Err(panicked) = caught(looking).await else { return };
-        tracing::error!(%panicked, "looking at the database");
+        tracing::error!(%panicked, "the database probe panicked and will be restarted");
         board.count_restart(Task::Database);
         let unknown = DatabaseState::bare(DatabasePhase::Unknown);
         if events.send(Event::Database(Box::new(unknown))).await.is_err() {
@@ -234,7 +236,7 @@ pub async fn act(
                 // It has its name from before.
                 (None, StartAs::Adoptee) => place.cluster_name.clone(),
                 (None, StartAs::Founder | StartAs::Joiner | StartAs::Returner) => {
-                    return Err("to which cluster this member belongs is not known yet".to_owned());
+                    return Err("cannot start the database yet: this member's cluster ID is not known".to_owned());
                 }
             };
             let replaces = match replaces {
@@ -262,7 +264,12 @@ pub async fn act(
             let label: String = label.chars().take(100).collect();
             return match machine.beside(move || driver.move_aside(&label)).await {
                 Ok(Ok(moved)) => {
-                    tracing::info!(?moved, "old data was moved aside");
+                    match moved {
+                        MovedAside::Moved(to) | MovedAside::Already(to) => {
+                            tracing::info!(moved = %to.display(), "moved old data aside");
+                        }
+                        MovedAside::Nothing => tracing::info!("found no old data to move aside"),
+                    }
                     Ok(())
                 }
                 Ok(Err(error)) => Err(error.to_string()),
@@ -273,7 +280,9 @@ pub async fn act(
     match launcher.ask(ask).await {
         Ok(Reply::Accepted | Reply::Status(_) | Reply::Tool(_)) => Ok(()),
         Ok(Reply::Refused(why)) => Err(why),
-        Ok(Reply::Unsupported) => Err("the launcher is older than this request".to_owned()),
+        Ok(Reply::Unsupported) => {
+            Err("the launcher is too old for this request: it is upgraded when the pod is recreated".to_owned())
+        }
         Err(error) => Err(error.to_string()),
     }
 }
@@ -302,14 +311,14 @@ async fn run(launcher: LauncherClient, program: &Program, within: Duration) -> R
         return Ok(());
     }
     let said = if outcome.stderr.trim().is_empty() { &outcome.stdout } else { &outcome.stderr };
-    let last = said.trim().lines().last().unwrap_or("it said nothing");
-    Err(format!("it ended with {:?}: {last}", outcome.code))
+    let last = said.trim().lines().last().unwrap_or("no output");
+    Err(format!("the command {}: {last}", log_text::exit(&outcome)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::driver::{BoxFuture, Figure, FigureKind, MovedAside, RenderError, VolumeError};
+    use crate::driver::{BoxFuture, Figure, FigureKind, RenderError, VolumeError};
     use crate::machine::Host;
     use protocol::database::{Versions, VolumeState};
     use protocol::launcher::DatabaseProgram;

@@ -3,6 +3,7 @@
 pub mod api;
 mod applied;
 pub mod keeper;
+mod log_text;
 pub mod member;
 pub mod mesh_view;
 mod policy_file;
@@ -52,7 +53,7 @@ const TICK: Duration = Duration::from_millis(200);
 /// costs more than most events.
 const SHOWN_WITHIN: Duration = Duration::from_millis(100);
 /// What the writer of the memory is called where it is missed.
-const KEEPER: &str = "the writer of the memory";
+const KEEPER: &str = "the state file writer";
 /// The last writes have so long after the goodbye.
 const LAST_WRITES: Duration = Duration::from_secs(2);
 /// How often files are looked at and the state is renewed for readers.
@@ -83,15 +84,13 @@ pub enum AgentError {
     #[error("{0}")]
     Http(String),
     /// Signals.
-    #[error("signals cannot be handled: {0}")]
+    #[error("cannot install signal handlers: {0}")]
     Signals(std::io::Error),
     /// A task that the pilot cannot do without.
-    #[error(
-        "{0} has ended unasked, which is a bug: this process ends so that it is started again with all of its tasks"
-    )]
+    #[error("{0} stopped unexpectedly, which is a bug: the pilot exits so that Kubernetes restarts it")]
     TaskEnded(&'static str),
     /// Gossip had to begin a new life, so this pilot begins one too.
-    #[error("gossip was restarted under a new generation: this process ends so that the pilot is one life throughout")]
+    #[error("gossip restarted with a new generation: the pilot exits so that it restarts with a single generation")]
     NewLife,
 }
 
@@ -116,7 +115,8 @@ pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), A
     let mut policy = policy.unwrap_or_default();
     let memory = keeper::begin_life(disk, loaded, u64::try_from(wall).unwrap_or(0))?;
     if let Some(reason) = &memory.suspicion {
-        tracing::warn!(%reason, "the pilot's memory may be older than what it promised: it promises nothing before it has read the floor");
+        tracing::warn!(%reason, "the state file may be missing this pilot's latest vote: it does not vote until it has read the current \
+             epoch from the Kubernetes API");
     }
     let generation = memory.durable.generation.unwrap_or(protocol::id::Generation(1));
     let id = PilotId { name: settings.pod.clone(), generation };
@@ -280,13 +280,13 @@ pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), A
             }
             // A branch that is only passed over once its task has ended would leave a pilot that hears half of the world.
             event = stream_events.recv() => {
-                match shell.stream_event(event.ok_or(AgentError::TaskEnded("the task of the streams"))?) {
+                match shell.stream_event(event.ok_or(AgentError::TaskEnded("the control connection task"))?) {
                     Some(event) => event,
                     None => continue,
                 }
             }
             event = launcher_events.recv() => {
-                let status = match event.ok_or(AgentError::TaskEnded("the talk with the launcher"))? {
+                let status = match event.ok_or(AgentError::TaskEnded("the launcher connection task"))? {
                     LauncherEvent::Connected(status) => {
                         shell.send_care(&policy);
                         Some(status)
@@ -300,13 +300,13 @@ pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), A
             written = kept.recv() => match written.ok_or(AgentError::TaskEnded(KEEPER))? {
                 Written { number, result: Ok(()) } => Event::Kept(number),
                 Written { number, result: Err(why) } => {
-                    tracing::error!(%why, "the pilot's memory could not be written");
+                    tracing::error!(%why, "cannot write the pilot's state file");
                     Event::NotKept(number, why)
                 }
             },
             Some(event) = inbox.recv() => event,
             changed = seeds.changed() => {
-                changed.map_err(|_| AgentError::TaskEnded("the task that resolves seeds"))?;
+                changed.map_err(|_| AgentError::TaskEnded("the seed resolver task"))?;
                 gossip.seeds(&seeds.borrow_and_update());
                 continue;
             }
@@ -321,16 +321,16 @@ pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), A
                     if text != cuts {
                         cuts = text;
                         let cut = parse_cut(&cuts);
-                        tracing::warn!(?cut, "fault test: peers are cut off");
+                        tracing::warn!(cut = %log_text::peers(&cut), "fault test: peers are cut off");
                         if gossip.cut(cut.clone()).await.is_err() || shell.streams.cut(cut).await.is_err() {
-                            tracing::error!("cuts are not allowed here");
+                            tracing::error!("fault test: this pilot was not started with network cuts enabled");
                         }
                     }
                 }
                 match policy_file.as_mut().and_then(PolicyFile::look) {
                     None => Event::Tick,
                     Some(Err(faults)) => {
-                        tracing::error!("the changed policy file is refused, the one of before stays in force:\n{faults}");
+                        tracing::error!("the changed policy file is invalid, so the previous policy stays in effect:\n{faults}");
                         Event::Tick
                     }
                     Some(Ok(new)) => {
@@ -352,10 +352,10 @@ pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), A
             match reports.tell(&id.name, &report) {
                 Ok(values) => {
                     if let Err(error) = gossip.publish(&values) {
-                        tracing::error!(%error, "the report is not gossiped");
+                        tracing::error!(%error, "cannot publish this pilot's report over gossip");
                     }
                 }
-                Err(error) => tracing::error!(%error, "the report is not gossiped"),
+                Err(error) => tracing::error!(%error, "cannot publish this pilot's report over gossip"),
             }
         }
         let process = shell.status.as_ref().map(|s| s.process.clone());
@@ -379,7 +379,7 @@ pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), A
     let written = async {
         while let Some(Written { result, .. }) = kept.recv().await {
             if let Err(why) = result {
-                tracing::error!(%why, "the pilot's memory could not be written");
+                tracing::error!(%why, "cannot write the pilot's state file");
             }
         }
         if let Some(file) = policy_file {
@@ -387,7 +387,9 @@ pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), A
         }
     };
     if tokio::time::timeout(LAST_WRITES, written).await.is_err() {
-        tracing::warn!("the volume hangs: what this pilot wrote last may not be there at its next start");
+        tracing::warn!(
+            "timed out writing the state file during shutdown: the last changes may be missing at the next start"
+        );
     }
     Ok(())
 }
@@ -436,7 +438,7 @@ impl<M: Machine> Shell<M> {
     fn keep_streams(&self) {
         let known = self.wanted.iter().filter_map(|n| Some((n.clone(), *self.addresses.get(n)?))).collect();
         if let Err(error) = self.streams.keep(known) {
-            tracing::debug!(%error, "streams are not kept");
+            tracing::debug!(%error, "cannot update the control connections");
         }
     }
 
@@ -453,7 +455,7 @@ impl<M: Machine> Shell<M> {
             StreamEvent::Message { peer, generation, bytes } => match codec::decode::<Message>(&bytes) {
                 Ok(message) => Some(Event::Message(PilotId { name: peer, generation }, message)),
                 Err(error) => {
-                    tracing::warn!(%peer, %error, "a message is refused");
+                    tracing::warn!(%peer, %error, "ignoring an undecodable message from a peer");
                     None
                 }
             },
@@ -465,7 +467,7 @@ impl<M: Machine> Shell<M> {
         let care = Care::from(&policy.restart);
         tokio::spawn(async move {
             if let Err(error) = launcher.ask(Ask::Care(care)).await {
-                tracing::warn!(%error, "the launcher was not told how to care for a dying database");
+                tracing::warn!(%error, "cannot send the restart policy to the launcher");
             }
         });
     }
@@ -489,10 +491,10 @@ impl<M: Machine> Shell<M> {
                 Effect::Send(to, message) => match codec::encode(&message) {
                     Ok(bytes) => {
                         if let Err(error) = self.streams.send(&to, bytes) {
-                            tracing::debug!(%to, %error, "a message was not sent");
+                            tracing::debug!(%to, %error, "cannot send a message to a peer");
                         }
                     }
-                    Err(error) => tracing::error!(%error, "a message cannot be sent"),
+                    Err(error) => tracing::error!(%error, "cannot encode a message to a peer"),
                 },
                 Effect::Api { id, call, within } => {
                     let (api, events) = (self.api.clone(), self.events.clone());
@@ -502,7 +504,8 @@ impl<M: Machine> Shell<M> {
                         let sent = caught(api.send(&call, within.into())).await;
                         let result = sent.unwrap_or_else(|panicked| Err(Failure::Ambiguous(panicked.to_string())));
                         if let Err(error) = &result {
-                            tracing::debug!(?call, %error, "a call to the API failed");
+                            let right = call.access().right();
+                            tracing::debug!(verb = right.verb, resource = right.rule.resource(), %error, "Kubernetes API request failed");
                         }
                         board.count_call(&call, result.is_ok());
                         // The loop has ended where nobody listens any more.
@@ -513,25 +516,26 @@ impl<M: Machine> Shell<M> {
                     let (place, driver, launcher) = (self.place.clone(), self.driver.clone(), self.launcher.clone());
                     let (machine, events) = (self.machine.clone(), self.events.clone());
                     let seeds = self.seeds(&act);
-                    tracing::info!(?act, "acts on its own member");
+                    let action = log_text::action(&act);
+                    tracing::info!(act = action, "running a database action");
                     tokio::spawn(async move {
                         let acted = caught(member::act(&machine, act, &place, seeds, driver, &launcher)).await;
                         let result = acted.unwrap_or_else(|panicked| Err(panicked.to_string()));
                         if let Err(error) = &result {
-                            tracing::warn!(%error, "an act on the own member was refused");
+                            tracing::warn!(act = action, %error, "database action failed");
                         }
                         let _ = events.send(Event::Local { id, result }).await;
                     });
                 }
                 Effect::Repair(operation) => {
                     let (driver, launcher, events) = (self.driver.clone(), self.launcher.clone(), self.events.clone());
-                    tracing::info!(%operation, "its member is repaired, so that all who hold copies of its data agree");
+                    tracing::info!(%operation, "pre-replacement repair started");
                     tokio::spawn(async move {
                         let repaired = caught(member::repair(&driver, launcher)).await;
                         let result = repaired.unwrap_or_else(|panicked| Err(panicked.to_string()));
                         match &result {
-                            Ok(()) => tracing::info!(%operation, "its member is repaired"),
-                            Err(error) => tracing::warn!(%operation, %error, "its member is not repaired"),
+                            Ok(()) => tracing::info!(%operation, "pre-replacement repair finished"),
+                            Err(error) => tracing::warn!(%operation, %error, "pre-replacement repair failed"),
                         }
                         let _ = events.send(Event::Repaired { operation, result }).await;
                     });
@@ -542,7 +546,7 @@ impl<M: Machine> Shell<M> {
                         tracing::info!(
                             number = entry.number,
                             epoch = entry.epoch.0,
-                            verdict = ?reason.verdict,
+                            verdict = %log_text::word(&reason.verdict),
                             rule = reason.rule.word(),
                             subject = %reason.subject,
                             "{}",
@@ -583,7 +587,8 @@ impl<M: Machine> Shell<M> {
             return;
         }
         if self.announced.as_ref().map(|a| a.1) != Some(now.1) {
-            tracing::info!(phase = ?now.1, identity = ?report.database.identity, "database");
+            let identity = report.database.identity.as_ref().map(tracing::field::display);
+            tracing::info!(phase = %log_text::word(&now.1), identity, "database phase changed");
         }
         self.announced = Some(now);
     }
@@ -605,8 +610,9 @@ impl<M: Machine> Shell<M> {
         };
         let serves = match own.and_then(|m| m.database.as_ref()) {
             Some(d) if (d.phase == DatabasePhase::Serving || serves_others(d)) && !d.terminating => Ok(()),
-            Some(d) => Err(format!("the database is {:?}", d.phase)),
-            None => Err("the database has not been looked at".to_owned()),
+            Some(d) if d.terminating => Err("the database container is terminating".to_owned()),
+            Some(d) => Err(format!("the database is not serving (phase: {})", log_text::word(&d.phase))),
+            None => Err("the database has not been probed yet".to_owned()),
         };
         let launcher = match &self.status {
             Some(_) => Ok(()),

@@ -35,7 +35,8 @@ impl PolicyFile {
         let (disk, before) = match machine.memory(kept) {
             Ok((disk, loaded)) => (Some(disk), text_of(loaded)),
             Err(error) => {
-                tracing::warn!(%error, "the policy is not kept: a start that finds its file faulty will fail");
+                tracing::warn!(%error, "cannot save the accepted policy: the pilot will fail to start if the policy file is invalid at \
+                     that time");
                 (None, None)
             }
         };
@@ -48,7 +49,7 @@ impl PolicyFile {
         let policy = match (judged, before.map(|text| Policy::parse(&text, &kept.display().to_string()))) {
             (Ok(policy), _) => policy,
             (Err(faults), Some(Ok(last))) => {
-                tracing::error!(hash = %last.hash(), "the policy file is refused, the one accepted last stays in force:\n{faults}");
+                tracing::error!(hash = %last.hash(), "the policy file is invalid, so the last accepted policy stays in effect:\n{faults}");
                 last
             }
             // What another version has accepted may be refused by this one.
@@ -74,7 +75,7 @@ impl PolicyFile {
                 self.unread = self.unread.saturating_add(1);
                 if self.unread == PATIENCE {
                     let path = self.path.display();
-                    tracing::warn!(%path, %error, "the policy file cannot be read, the one accepted last stays in force");
+                    tracing::warn!(%path, %error, "cannot read the policy file, so the last accepted policy stays in effect");
                 }
                 None
             }
@@ -85,7 +86,7 @@ impl PolicyFile {
     pub(super) async fn end(self) {
         drop(self.accepted);
         if let Err(error) = self.keeps.await {
-            tracing::error!(%error, "keeping the policy");
+            tracing::error!(%error, "the task that saves the accepted policy failed");
         }
     }
 }
@@ -107,7 +108,7 @@ fn text_of(loaded: Loaded) -> Option<String> {
         Loaded::Good(bytes) | Loaded::GoodButSuspect { bytes, .. } => String::from_utf8(bytes).ok(),
         Loaded::Fresh => None,
         Loaded::Damaged { reason } => {
-            tracing::warn!(%reason, "the policy accepted last is lost");
+            tracing::warn!(%reason, "the saved copy of the last accepted policy is damaged");
             None
         }
     }
@@ -121,7 +122,8 @@ async fn keep<D: Disk>(machine: impl Machine, disk: Option<D>, mut accepted: wat
         let bytes = text.len();
         if bytes > DEFAULT_CAPACITY as usize {
             tracing::warn!(
-                "the policy file has {bytes} bytes but is kept up to {DEFAULT_CAPACITY}: shorten its comments"
+                "the policy file has {bytes} bytes but only {DEFAULT_CAPACITY} can be saved as a fallback: shorten \
+                 its comments"
             );
             continue;
         }
@@ -133,11 +135,12 @@ async fn keep<D: Disk>(machine: impl Machine, disk: Option<D>, mut accepted: wat
             Ok((back, written)) => {
                 disk = back;
                 if let Err(error) = written {
-                    tracing::warn!(%error, "the policy is not kept: a start that finds its file faulty will use an older one");
+                    tracing::warn!(%error, "cannot save the accepted policy: the pilot will start with an older one if the policy file \
+                         is invalid at that time");
                 }
             }
             Err(error) => {
-                tracing::error!(%error, "keeping the policy");
+                tracing::error!(%error, "the task that saves the accepted policy failed");
                 return;
             }
         }

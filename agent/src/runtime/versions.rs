@@ -54,7 +54,7 @@ impl KnownVersions {
                     if self.failures < TRIES {
                         return Asked::Again;
                     }
-                    tracing::warn!(%error, "which version a start would run is not known: no version is refused");
+                    tracing::warn!(%error, "cannot determine the database version in the image: skipping the version compatibility check");
                     None
                 }
             };
@@ -86,7 +86,7 @@ impl KnownVersions {
             let (driver, text) = (Arc::clone(driver), version.to_owned());
             match machine.beside(move || driver.note_version(&text).map_err(|e| e.to_string())).await.flatten() {
                 Ok(()) => self.noted = Some(version.to_owned()),
-                Err(error) => tracing::warn!(%error, "the version that runs is not noted on the volume"),
+                Err(error) => tracing::warn!(%error, "cannot record the running database version on the volume"),
             }
             self.looked = None;
         }
@@ -104,7 +104,7 @@ impl KnownVersions {
         let driver = Arc::clone(driver);
         match machine.beside(move || driver.data_versions()).await {
             Ok(data) => self.versions = Versions { program: self.versions.program.take(), ..data },
-            Err(error) => tracing::error!(%error, "looking at the versions of the data failed"),
+            Err(error) => tracing::error!(%error, "cannot determine which database version wrote the data"),
         }
     }
 }

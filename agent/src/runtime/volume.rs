@@ -94,7 +94,7 @@ async fn read(
                     Asked::Known(versions) => (found.versions, found.volume) = (versions, Some(volume)),
                     Asked::Again => found.again = true,
                 },
-                Err(error) => tracing::error!(%error, "looking at the volume failed"),
+                Err(error) => tracing::error!(%error, "cannot inspect the data volume"),
             }
         }
     }

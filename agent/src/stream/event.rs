@@ -96,16 +96,16 @@ pub struct StreamCounters {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SendRefused {
     /// Too long.
-    #[error("a stream message of {found} bytes is longer than {}: split it", super::LONGEST_MESSAGE)]
+    #[error("a control message of {found} bytes exceeds the limit of {}", super::LONGEST_MESSAGE)]
     TooLong {
         /// Its length.
         found: usize,
     },
     /// Too many wait already.
-    #[error("too many stream messages wait to be sent: try again")]
+    #[error("the queue of control messages is full")]
     Busy,
     /// The streams have ended.
-    #[error("the streams have ended: the pilot is stopping")]
+    #[error("the control connections are closed: the pilot is stopping")]
     Ended,
 }
 

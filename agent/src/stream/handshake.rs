@@ -83,13 +83,13 @@ pub(super) struct Proven<S> {
 /// Why a connection did not prove itself.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum HandshakeError {
-    #[error("the connection broke: {0}")]
+    #[error("the connection failed: {0}")]
     Io(#[from] std::io::Error),
-    #[error("the other end does not hold the same mesh key and cluster: {0}")]
+    #[error("the peer has a different mesh key or mesh name: {0}")]
     Noise(#[from] snow::Error),
-    #[error("the other end speaks another version or is no pilot")]
+    #[error("the peer is not a pilot, or uses another protocol version")]
     NoPilot,
-    #[error("the other end uses a mesh key that this key ring does not hold")]
+    #[error("the peer uses a mesh key that this pilot does not have")]
     UnknownKey,
 }
 

@@ -487,12 +487,12 @@ async fn within<S>(
     match tokio::time::timeout(patience, caught(proving)).await {
         Ok(Ok(Ok(proven))) => Some(Box::new(proven)),
         Ok(Err(panicked)) => {
-            tracing::error!(%panicked, "no stream");
+            tracing::error!(%panicked, "control connection handshake failed");
             None
         }
         Ok(Ok(Err(error))) => {
             // Strangers may cause as many of these as they like: counted, and told only to those who ask for it.
-            tracing::trace!(%error, "no stream");
+            tracing::trace!(%error, "control connection handshake failed");
             None
         }
         Err(_) => None,

@@ -51,7 +51,7 @@ pub struct StreamStart {
 
 /// Streams could not start.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot listen for streams on {listen}/tcp: {source}; free the port or choose another")]
+#[error("cannot listen for control connections on {listen}/tcp: {source}; free the port or choose another")]
 pub struct StreamError {
     listen: SocketAddr,
     source: std::io::Error,

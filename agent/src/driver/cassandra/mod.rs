@@ -122,7 +122,7 @@ impl Memory {
     fn complain(&mut self, error: &CqlError) {
         let complaint = error.to_string();
         if self.complaint.as_ref() != Some(&complaint) {
-            tracing::warn!(%error, "the database takes connections but no session");
+            tracing::warn!(%error, "Cassandra accepts connections, but the pilot cannot open a CQL session");
             self.complaint = Some(complaint);
         }
     }
@@ -238,8 +238,8 @@ impl Cassandra {
             match timeout(figures::WITHIN, read).await {
                 Ok(Ok(figures)) => put(figures),
                 // It may not let this role read them, be of a version that has others, or have better things to do.
-                Ok(Err(error)) => tracing::debug!(%error, "the database does not tell its figures"),
-                Err(_) => tracing::debug!("the database does not tell its figures in time"),
+                Ok(Err(error)) => tracing::debug!(%error, "cannot read Cassandra's metrics"),
+                Err(_) => tracing::debug!("timed out reading Cassandra's metrics"),
             }
         });
     }
@@ -250,7 +250,7 @@ impl Cassandra {
         let asked = async { Node::open(at, access(&self.settings, false)).await?.members().await };
         match timeout(MEMBER_ANSWERS_WITHIN, asked).await {
             Ok(answer) => answer.map_err(|error| error.to_string()),
-            Err(_) => Err("it has not answered in time".to_owned()),
+            Err(_) => Err("timed out".to_owned()),
         }
     }
 }
@@ -302,7 +302,7 @@ async fn ask(memory: &mut Memory, address: SocketAddr, deadline: Duration, acces
     match timeout(left(1), node.look()).await {
         Ok(Ok(rows)) => (Door::Open, Some(rows)),
         Ok(Err(error)) => {
-            tracing::debug!(%error, %address, "the database stopped answering");
+            tracing::debug!(%error, %address, "Cassandra stopped answering CQL queries");
             memory.node = None;
             if memory.closed_by(&error) == Door::Locked {
                 return (Door::Locked, None);
@@ -381,7 +381,10 @@ impl Driver for Cassandra {
             if unasked.is_empty() && !members.is_empty() {
                 return Ok(None);
             }
-            Err(format!("where {identity} was cannot be told, so it cannot be replaced yet: [{}]", unasked.join(", ")))
+            Err(format!(
+                "cannot replace host ID {identity} yet: no member has reported its last address [{}]",
+                unasked.join(", ")
+            ))
         })
     }
 

@@ -157,7 +157,7 @@ async fn hear(memory: &mut Memory, address: SocketAddr, deadline: Duration) -> H
         match wire::ask_on(&mut stream, &Operation::Status).await {
             Ok(answer) => Ok((stream, answer)),
             Err(error) => {
-                tracing::debug!(%error, %address, "the database did not say how it is");
+                tracing::debug!(%error, %address, "the status request to the database failed");
                 Err(Heard::Silent)
             }
         }
@@ -203,7 +203,7 @@ fn seeds(context: &StartContext) -> Result<Vec<IpAddr>, RenderError> {
 fn check_name(name: &str) -> Result<(), RenderError> {
     let fits = (1..=64).contains(&name.chars().count())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, ' ' | '-' | '_' | '.'));
-    if fits { Ok(()) } else { Err(RenderError::Name { what: "the cluster's name", found: name.to_owned() }) }
+    if fits { Ok(()) } else { Err(RenderError::Name { what: "the cluster name", found: name.to_owned() }) }
 }
 
 impl Driver for Model {
@@ -250,7 +250,9 @@ impl Driver for Model {
         identity: &'a DatabaseIdentity,
         _members: &'a [IpAddr],
     ) -> BoxFuture<'a, Result<Option<IpAddr>, String>> {
-        Box::pin(async move { Err(format!("{identity} cannot be replaced: the model database has no replacement")) })
+        Box::pin(async move {
+            Err(format!("cannot replace host ID {identity}: the model database does not support replacement"))
+        })
     }
 
     fn step(&self, step: &LocalStep) -> Result<Program, RenderError> {

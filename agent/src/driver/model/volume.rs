@@ -66,7 +66,7 @@ pub(super) fn move_aside(volume: &Path, label: &str) -> Result<MovedAside, Volum
         VolumeState::Empty => return Ok(MovedAside::Nothing),
         VolumeState::Holds(_) | VolumeState::HoldsUnknown | VolumeState::Begun(_) | VolumeState::Unreadable => {}
     }
-    fs::create_dir_all(&retired).map_err(|e| failed("make", &retired, e))?;
+    fs::create_dir_all(&retired).map_err(|e| failed("create", &retired, e))?;
     fs::rename(&data, &target).map_err(|e| failed("move", &data, e))?;
     sync(&retired)?;
     sync(volume)?;
@@ -74,12 +74,12 @@ pub(super) fn move_aside(volume: &Path, label: &str) -> Result<MovedAside, Volum
 }
 
 fn exists(path: &Path) -> Result<bool, VolumeError> {
-    path.try_exists().map_err(|e| failed("look at", path, e))
+    path.try_exists().map_err(|e| failed("inspect", path, e))
 }
 
 /// A rename is only durable once the folder it happened in is.
 fn sync(folder: &Path) -> Result<(), VolumeError> {
-    File::open(folder).and_then(|f| f.sync_all()).map_err(|e| failed("make durable", folder, e))
+    File::open(folder).and_then(|f| f.sync_all()).map_err(|e| failed("sync", folder, e))
 }
 
 fn failed(doing: &'static str, path: &Path, source: io::Error) -> VolumeError {

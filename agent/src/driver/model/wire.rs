@@ -113,7 +113,7 @@ pub struct Status {
 #[derive(Debug, thiserror::Error)]
 pub enum AskError {
     /// Nobody listens.
-    #[error("nobody listens at {address} ({source}): start the member first")]
+    #[error("cannot connect to {address} ({source}): start the member first")]
     Closed {
         /// Where.
         address: SocketAddr,
@@ -129,7 +129,7 @@ pub enum AskError {
         within: Duration,
     },
     /// The talk broke off.
-    #[error("the talk with {address} broke off ({source}): the process may just have ended")]
+    #[error("lost the connection to {address} ({source}): the process may have exited")]
     Broken {
         /// Where.
         address: SocketAddr,
@@ -203,6 +203,6 @@ pub async fn read_frame<T: DeserializeOwned>(stream: &mut (impl AsyncRead + Unpi
 }
 
 fn too_long(length: usize) -> io::Error {
-    let message = format!("a frame has {length} bytes but may have {LONGEST_FRAME}: send less at a time");
+    let message = format!("a frame of {length} bytes exceeds the limit of {LONGEST_FRAME}: send less at a time");
     io::Error::new(ErrorKind::InvalidData, message)
 }
