@@ -20,98 +20,99 @@ use std::sync::Arc;
 /// All are texts here, so that [`AgentArgs::check`] can name every fault at once.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct AgentArgs {
-    /// The StatefulSet that this pod belongs to; in a further rack, that of the first.
+    /// The pod's StatefulSet. With several racks, the StatefulSet of the first rack.
     #[arg(long, env = "PILOT_SET", value_name = "NAME")]
     pub set: Option<String>,
-    /// The namespace of the set (downward API, `metadata.namespace`).
+    /// The pod's namespace (downward API, `metadata.namespace`).
     #[arg(long, env = "POD_NAMESPACE", value_name = "NAME")]
     pub namespace: Option<String>,
-    /// This pod (downward API, `metadata.name`): the set's name, a dash and an ordinal.
+    /// The pod's name (downward API, `metadata.name`).
     #[arg(long, env = "POD_NAME", value_name = "NAME")]
     pub pod: Option<String>,
-    /// The uid of this pod (downward API, `metadata.uid`).
+    /// The pod's UID (downward API, `metadata.uid`).
     #[arg(long, env = "POD_UID", value_name = "UID")]
     pub pod_uid: Option<String>,
-    /// The address of this pod (downward API, `status.podIP`): what peers and clients of the database use.
+    /// The pod's IP address (downward API, `status.podIP`). Peers and database clients connect to it.
     #[arg(long, env = "POD_IP", value_name = "ADDRESS")]
     pub pod_ip: Option<String>,
-    /// Separates this mesh from others that have the same keys: part of every seal, the same for all pilots.
-    /// Default: the namespace, a slash and the set.
+    /// The mesh name, which separates clusters that share mesh keys. It must be the same for all pilots of a cluster.
+    /// Default: `NAMESPACE/STATEFULSET`.
     #[arg(long, visible_alias = "cluster-mesh-id", env = "PILOT_MESH", value_name = "TEXT")]
     pub mesh: Option<String>,
-    /// The volume of the member's data.
+    /// The mount path of the member's data volume.
     #[arg(long, env = "PILOT_DATA_DIR", value_name = "DIR", default_value = "/var/lib/cassandra")]
     pub data_dir: String,
-    /// Where the pilot remembers its promises, on the member's volume: they must last exactly as long as the data.
-    /// Default: `pilot` in the data folder.
+    /// The directory for the pilot's state files. It must be on the data volume, so that they last exactly as long as
+    /// the data. Default: `pilot` under --data-dir.
     #[arg(long, env = "PILOT_STATE_DIR", value_name = "DIR")]
     pub state_dir: Option<String>,
-    /// The launcher's socket, in a folder that both containers mount.
+    /// The launcher's socket, in a directory that both containers mount.
     #[arg(long, env = "PILOT_LAUNCHER_SOCKET", value_name = "PATH", default_value = "/var/run/pilot/launcher.sock")]
     pub launcher_socket: String,
-    /// The policy file, reloaded on change. Without one the balanced preset is in force.
+    /// The policy file, reloaded when it changes. Default: the `balanced` preset.
     #[arg(long, env = "PILOT_POLICY", value_name = "FILE")]
     pub policy: Option<String>,
-    /// The folder with the mesh keys (a mounted secret).
+    /// The directory where the Secret with the mesh keys is mounted.
     #[arg(long, env = "PILOT_KEYS", value_name = "DIR")]
     pub keys: Option<String>,
-    /// Where gossip listens (UDP). Default: port 7302 on all addresses.
+    /// The listen address for gossip between pilots (UDP). Default: port 7302 on all addresses.
     #[arg(long, env = "PILOT_GOSSIP_LISTEN", value_name = "ADDRESS:PORT")]
     pub gossip_listen: Option<String>,
-    /// Where streams between pilots listen (TCP). Default: port 7301 on all addresses.
+    /// The listen address for control connections between pilots (TCP). Default: port 7301 on all addresses.
     #[arg(long, env = "PILOT_STREAM_LISTEN", value_name = "ADDRESS:PORT")]
     pub stream_listen: Option<String>,
-    /// Where the endpoints listen (TCP). Default: port 7300 on all addresses; the kubelet asks the pod's address.
+    /// The listen address for probes, metrics and state (HTTP). Default: port 7300 on all addresses.
     #[arg(long, env = "PILOT_HTTP_LISTEN", value_name = "ADDRESS:PORT")]
     pub http_listen: Option<String>,
-    /// Where peers may be found at first, a headless Service for instance; resolved again and again. May be repeated.
+    /// An address at which to discover other pilots, such as a headless Service. It is resolved periodically. May be
+    /// repeated.
     #[arg(long = "seed", env = "PILOT_SEEDS", value_name = "HOST:PORT", value_delimiter = ',')]
     pub seeds: Vec<String>,
-    /// A file with further such places, one a line, read again and again: for where there is no name service.
+    /// A file with more seed addresses, one per line, reread periodically. For environments without DNS.
     #[arg(long, env = "PILOT_SEED_FILE", value_name = "FILE")]
     pub seed_file: Option<String>,
-    /// The claim template whose volume holds the data.
+    /// The name of the volumeClaimTemplate that holds the data.
     #[arg(long, env = "PILOT_CLAIM_TEMPLATE", value_name = "NAME", default_value = "data")]
     pub claim_template: String,
-    /// Which database: `cassandra`, or `model`, a small store of our own for trying things out.
+    /// The database: `cassandra`, or `model`, a small built-in store for testing.
     #[arg(long, env = "PILOT_DATABASE", value_name = "KIND", default_value = "cassandra")]
     pub database: String,
-    /// Settings of the database's driver as YAML. Without it a stock image is driven, its configuration in
-    /// `/etc/cassandra`.
+    /// A YAML file with the database driver's settings. Without it, the pilot assumes the official image, with its
+    /// configuration in `/etc/cassandra`.
     #[arg(long, env = "PILOT_DATABASE_SETTINGS", value_name = "FILE")]
     pub database_settings: Option<String>,
-    /// A writable folder for rendered configuration, under the same path in both containers.
+    /// A writable directory for generated configuration, mounted at the same path in both containers.
     #[arg(long, env = "PILOT_CONFIG_DIR", value_name = "DIR", default_value = "/var/run/pilot/config")]
     pub config_dir: String,
-    /// What the database cluster is called, never changed once it is formed: its name is this with the beginning of the
-    /// cluster's id, so that no two clusters ever take each other for one. Default: the set's name.
+    /// The prefix of the database's cluster name. The start of the cluster ID is appended, so that two clusters cannot
+    /// merge by accident. Do not change it after initialization. Default: the StatefulSet's name.
     #[arg(long, env = "PILOT_CLUSTER_NAME", value_name = "TEXT")]
     pub cluster_name: Option<String>,
-    /// The data centre of this member, if it has no data yet.
+    /// The member's datacenter. Applies only to a member without data.
     #[arg(long, env = "PILOT_DATA_CENTER", value_name = "TEXT", default_value = "datacenter1")]
     pub data_center: String,
-    /// The rack (failure domain) of this member, if it has no data yet.
+    /// The member's rack (failure domain). Applies only to a member without data.
     #[arg(long, env = bootstrap::pod::RACK_VARIABLE, value_name = "TEXT", default_value = bootstrap::pod::DEFAULT_RACK)]
     pub rack: String,
-    /// The port of the database's clients.
+    /// The database's client port.
     #[arg(long, env = "PILOT_CLIENT_PORT", value_name = "PORT", default_value = "9042")]
     pub client_port: String,
-    /// The database ran before it had pilots, and they may take it over with its data. Without this, data that nobody can
-    /// name is never started. The image's own entry point goes on making its configuration, out of the container's variables.
+    /// Adopt a database that ran without pilots, with its data. The image's entrypoint keeps generating the
+    /// configuration from the container's environment. Without this flag, data of unknown origin is never started.
     #[arg(long, env = "PILOT_ADOPT")]
     pub adopt: bool,
-    /// The cluster has a document in the Kubernetes API: its number of members is followed, and how the cluster stands is told in it.
-    /// It is an object of the set's name, or a ConfigMap of that name and `-cluster`.
+    /// Follow the member count of the cluster's CassandraCluster resource and write status to it. It is a custom
+    /// resource named after the StatefulSet (`object`), or the ConfigMap `STATEFULSET-cluster` (`config-map`).
     #[arg(long, env = "PILOT_DOCUMENT", value_name = "KEPT", value_parser = super::kept())]
     pub document: Option<Kept>,
-    /// A folder with the files `username` and `password`: as whom the database is looked at, where it asks for that. For a
-    /// driver without --database-settings, which say the same.
+    /// A directory with the files `username` and `password`, which the pilot uses to log in to the database. With
+    /// --database-settings, set `credentials` in that file instead.
     #[arg(long, env = "PILOT_DATABASE_CREDENTIALS", value_name = "DIR")]
     pub database_credentials: Option<String>,
-    /// A kubeconfig. Without one the pod's own service account is used.
+    /// A kubeconfig file. Default: the pod's ServiceAccount.
     #[arg(long, env = "KUBECONFIG", value_name = "FILE")]
     pub kubeconfig: Option<String>,
-    /// Writes logs as JSON, one object a line.
+    /// Write logs as JSON, one object per line.
     #[arg(long, env = "PILOT_JSON_LOGS")]
     pub json_logs: bool,
     /// A file that names peers to be cut off, for fault tests only.
@@ -146,12 +147,10 @@ fn start(args: CheckedArgs) -> Result<(), String> {
 fn driver(args: &CheckedArgs) -> Result<Arc<dyn Driver>, String> {
     match (args.database, &args.database_settings) {
         (DatabaseKind::Cassandra, Some(path)) => Ok(Arc::new(Cassandra::new(read(path)?))),
-        (DatabaseKind::Cassandra, None) => {
-            Ok(Arc::new(Cassandra::new(stock_cassandra(args))))
-        }
+        (DatabaseKind::Cassandra, None) => Ok(Arc::new(Cassandra::new(stock_cassandra(args)))),
         (DatabaseKind::Model, Some(path)) => Ok(Arc::new(Model::new(read(path)?))),
         (DatabaseKind::Model, None) => {
-            Err("--database is `model` but its program is not known: name it in a file and give that by --database-settings"
+            Err("--database is `model` but its program is not set: name it in a file passed with --database-settings"
                 .to_owned())
         }
     }
@@ -160,8 +159,7 @@ fn driver(args: &CheckedArgs) -> Result<Arc<dyn Driver>, String> {
 /// Settings of a driver from a file.
 fn read<T: DeserializeOwned>(path: &Path) -> Result<T, String> {
     let text = std::fs::read_to_string(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-    serde_saphyr::from_str(&text)
-        .map_err(|error| format!("{} holds no settings of the driver: {error}", path.display()))
+    serde_saphyr::from_str(&text).map_err(|error| format!("invalid driver settings in {}: {error}", path.display()))
 }
 
 /// An image as the database's own project publishes it.

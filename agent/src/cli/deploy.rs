@@ -20,32 +20,32 @@ const LONGEST: u64 = 32 * 1024 * 1024;
 pub enum Form {
     /// YAML documents.
     Yaml,
-    /// One JSON document; a list where there are several objects.
+    /// One JSON document; a List if there are several objects.
     Json,
 }
 
 /// `pilot rbac`.
 #[derive(Debug, Args)]
 pub struct RbacArgs {
-    /// The StatefulSet.
+    /// The StatefulSet's name.
     pub set: String,
-    /// Its namespace. Without it, the objects go where `kubectl apply` is told to put them.
+    /// The StatefulSet's namespace. Default: none, so `kubectl apply` decides.
     #[arg(short, long, value_name = "NAME")]
     pub namespace: Option<String>,
-    /// An account that is there already and gets the rights. Without it one is made.
+    /// Bind the Role to this existing ServiceAccount instead of creating one.
     #[arg(long, value_name = "NAME")]
     pub service_account: Option<String>,
-    /// Also the rights that a document in the Kubernetes API takes (`pilot render --document`).
+    /// Add the permissions for a CassandraCluster resource (see `pilot render --document`).
     #[arg(long, value_name = "KEPT", num_args = 0..=1, require_equals = true, default_missing_value = "object", value_parser = super::kept())]
     pub document: Option<Kept>,
-    /// Also the rights that racks in that document take: to list, make and change StatefulSets of any name in the namespace.
+    /// Add the permissions for racks: to list, create and patch any StatefulSet in the namespace.
     #[arg(long, requires = "document")]
     pub racks: bool,
-    /// Only the right to read volumes and nodes, which belong to no namespace: with it a member whose node is marked as out of service is
-    /// replaced without another word once you delete its claim. Needs --namespace.
+    /// Print only the cluster-wide permission to read PersistentVolumes and Nodes. With it, a member on a node tainted
+    /// out-of-service is replaced without manual approval once you delete its PVC. Requires --namespace.
     #[arg(long, requires = "namespace")]
     pub nodes: bool,
-    /// The form.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml)]
     pub output: Form,
 }
@@ -53,7 +53,7 @@ pub struct RbacArgs {
 /// `pilot crd`.
 #[derive(Debug, Args)]
 pub struct CrdArgs {
-    /// The form.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml)]
     pub output: Form,
 }
@@ -61,20 +61,20 @@ pub struct CrdArgs {
 /// `pilot render`.
 #[derive(Debug, Args)]
 pub struct RenderArgs {
-    /// The cluster document; `-` for the standard input.
+    /// The CassandraCluster file; `-` reads standard input.
     #[arg(short, long, value_name = "FILE", required_unless_present = "schema")]
     pub file: Option<String>,
-    /// Prints the document's JSON schema instead.
+    /// Print the JSON schema of CassandraCluster files instead.
     #[arg(long, conflicts_with = "file")]
     pub schema: bool,
-    /// Also the document itself, for the Kubernetes API: its number of members is followed from then on, and it tells how the cluster
-    /// stands. It is an object, whose kind must be there (`pilot crd`), or with `--document=config-map` a ConfigMap.
+    /// Also print the CassandraCluster itself, so that the pilots follow its member count and write status to it. It is
+    /// stored as a custom resource (install `pilot crd` first) or, with `--document=config-map`, as a ConfigMap.
     #[arg(
         long, value_name = "KEPT", num_args = 0..=1, require_equals = true, default_missing_value = "object",
         value_parser = super::kept(), conflicts_with = "schema"
     )]
     pub document: Option<Kept>,
-    /// The form.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml)]
     pub output: Form,
 }
@@ -82,60 +82,61 @@ pub struct RenderArgs {
 /// `pilot inject`.
 #[derive(Debug, Args)]
 pub struct InjectArgs {
-    /// A file with the StatefulSet, other objects beside it pass as they are; `-` for the standard input.
+    /// The manifest with the StatefulSet; `-` reads standard input. Other objects pass through unchanged.
     #[arg(short, long, value_name = "FILE")]
     pub file: String,
-    /// The pilot's image.
+    /// The pilot image.
     #[arg(long, env = "PILOT_IMAGE", value_name = "IMAGE", required_unless_present = "remove")]
     pub image: Option<String>,
-    /// Takes the pilots out again: gives back what was there before.
+    /// Remove the pilots and restore the original manifest.
     #[arg(long)]
     pub remove: bool,
-    /// Shows what would change, as a unified diff, and changes nothing.
+    /// Print a unified diff instead of the changed manifest.
     #[arg(long)]
     pub diff: bool,
-    /// Prints a component of kustomize that does the same to the set, instead of the file with pilots.
+    /// Print a Kustomize component that makes the same changes, instead of the changed manifest.
     #[arg(long, conflicts_with_all = ["remove", "diff"])]
     pub component: bool,
-    /// Which StatefulSet, where the file has several.
+    /// The StatefulSet to change, if the file has several.
     #[arg(long, value_name = "NAME")]
     pub set: Option<String>,
-    /// The database's container, where it is not plain which one it is.
+    /// The database container, if it cannot be detected.
     #[arg(long, value_name = "NAME")]
     pub container: Option<String>,
-    /// The claim template of the data, where the database mounts several.
+    /// The volumeClaimTemplate that holds the data, if the database mounts several.
     #[arg(long, value_name = "NAME")]
     pub claim_template: Option<String>,
-    /// Says that the database's image is laid out like the official one of this database, whatever its name.
+    /// Treat the image as having the layout of this database's official image, whatever its name.
     #[arg(long, value_parser = ["cassandra"])]
     pub database: Option<String>,
-    /// The set runs already: its pilots may take its database over, with its data and its own configuration.
+    /// Adopt a StatefulSet that is already running, with its data and its configuration.
     #[arg(long, conflicts_with = "remove", group = "driver")]
     pub adopt: bool,
-    /// The pilot as an ordinary container: for clusters without native sidecars.
+    /// Run the pilot as a regular container, for Kubernetes versions without native sidecars.
     #[arg(long)]
     pub plain_container: bool,
-    /// The ConfigMap with `policy.yaml`. Default: the set's name and `-policy`.
+    /// The ConfigMap with `policy.yaml`. Default: `STATEFULSET-policy`.
     #[arg(long, value_name = "NAME")]
     pub policy_configmap: Option<String>,
-    /// The ConfigMap with `driver.yaml`, the settings of the database's driver. Without it a stock image is driven.
+    /// The ConfigMap with `driver.yaml`, the database driver's settings. Without it, the pilot assumes the official
+    /// image.
     #[arg(long, value_name = "NAME", group = "driver")]
     pub settings_configmap: Option<String>,
-    /// The Secret with the mesh keys. Default: the set's name and `-mesh-keys`.
+    /// The Secret with the mesh keys. Default: `STATEFULSET-mesh-keys`.
     #[arg(long, value_name = "NAME")]
     pub keys_secret: Option<String>,
-    /// The Secret with `username` and `password` of the role by which the pilot looks at the database. It is mounted at
-    /// `/etc/pilot/credentials`: for a database that is adopted that is all, otherwise the driver's settings name that folder.
+    /// The Secret with the `username` and `password` that the pilot uses to log in to the database. It is mounted at
+    /// `/etc/pilot/credentials`. Unless you use --adopt, `driver.yaml` must name that directory.
     #[arg(long, value_name = "NAME", requires = "driver")]
     pub credentials_secret: Option<String>,
-    /// The Secret with the certificates of a database that speaks TLS. It is mounted at `/etc/pilot/tls/client`, and a folder in
-    /// memory at `/var/run/pilot-tls`; the driver's settings name both.
+    /// The Secret with the database's TLS certificates. It is mounted at `/etc/pilot/tls/client`, with an in-memory
+    /// directory at `/var/run/pilot-tls`. `driver.yaml` must name both.
     #[arg(long, value_name = "NAME", requires = "settings_configmap")]
     pub tls_secret: Option<String>,
-    /// When the pilot's image is pulled.
+    /// The pull policy of the pilot image.
     #[arg(long, value_parser = ["Always", "IfNotPresent", "Never"])]
     pub image_pull_policy: Option<String>,
-    /// The form.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml, conflicts_with = "diff")]
     pub output: Form,
 }
@@ -182,12 +183,13 @@ fn objects(objects: &[Map], form: Form) -> Result<String, String> {
 /// # Errors
 /// When a name is none that Kubernetes takes.
 pub fn rbac(args: RbacArgs) -> Result<Told, String> {
-    let rule = "must be lower-case letters, digits and dashes, without a dash at either end: correct it";
+    let rule = "must consist of lower-case letters, digits and dashes, with no dash at either end";
     let label = bootstrap::names::is_label;
     let mut faults = Vec::new();
     if !bootstrap::names::is_service(&args.set) || args.set.len() > bootstrap::names::MAX_SET_CHARS {
         let most = bootstrap::names::MAX_SET_CHARS;
-        faults.push(format!("SET is `{}` but {rule}, at most {most} and beginning with a letter", args.set));
+        faults
+            .push(format!("SET is `{}` but {rule}, start with a letter and have at most {most} characters", args.set));
     }
     for (flag, name) in [("--namespace", &args.namespace), ("--service-account", &args.service_account)] {
         if let Some(name) = name.as_ref().filter(|name| !name.split('.').all(label)) {
@@ -224,8 +226,8 @@ pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> R
         cluster::render_with_document(&cluster, object, kept)
     } else if cluster.spec.racks.is_some() {
         return Err(format!(
-            "{source}: spec.racks is given, and pilots make racks after a document in the Kubernetes API: add --document, or \
-             --document=config-map"
+            "{source}: spec.racks requires the CassandraCluster to be stored in Kubernetes, where the pilots read \
+             it: add --document or --document=config-map"
         ));
     } else {
         cluster::render(&cluster)
@@ -233,8 +235,9 @@ pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> R
     let rendered = rendered.map_err(|error| error.to_string())?;
     let shared = cluster.spec.racks.as_ref().filter(|racks| racks.len() > 1).map(|racks| {
         format!(
-            "this gives the set {} its share of the members, {}. If it has more now, those pods end at once: change racks and members in \
-             the API first, and apply this when they have left (docs/racks.md)",
+            "this manifest sets StatefulSet {} to its share of the members, {}. If it has more replicas now, \
+             applying it terminates the extra pods at once: change `racks` and `members` in the CassandraCluster \
+             first, and apply this after the decommissions (docs/cassandra/racks.md)",
             cluster.metadata.name,
             policies::racks::share(cluster.spec.members, racks.len(), 0)
         )
@@ -283,10 +286,7 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
     // Without a look at it, a variable PILOT_IMAGE that is empty would go into the set.
     let image = args.image.as_deref().unwrap_or_default();
     if !args.remove && !bootstrap::names::is_image(image) {
-        return Err(format!(
-            "--image is `{image}` but must be an image's name: registry, path, and a tag or digest: write registry.example/pilot:0.1.0 \
-             for instance"
-        ));
+        return Err(format!("--image is `{image}` but must be an image name, such as registry.example/pilot:0.1.0"));
     }
     let done = if args.remove {
         remove_file(text, source, args.set.as_deref())
@@ -299,7 +299,7 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
         object.get("kind").and_then(Value::text) == Some("StatefulSet")
             && object.get("metadata").and_then(Value::name) == Some(&done.set)
     };
-    let object = || done.objects.iter().find(is_it).ok_or("the file has no set any more");
+    let object = || done.objects.iter().find(is_it).ok_or("the StatefulSet is missing from the result");
     if !args.remove {
         let set = &done.set;
         let account = object()?.get("spec").and_then(|spec| spec.text_at(&["template", "spec", "serviceAccountName"]));
@@ -308,8 +308,9 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
         let keys = args.keys_secret.clone().unwrap_or_else(|| bootstrap::names::keys(set));
         let policy = args.policy_configmap.clone().unwrap_or_else(|| bootstrap::names::policy(set));
         remarks.push(format!(
-            "before the set is applied its namespace needs: the rights (`pilot rbac {set}{to} | kubectl apply -f -`), the Secret \
-             {keys} (`{}`) and the ConfigMap {policy} (`kubectl create configmap {policy} --from-file=policy.yaml`)",
+            "before you apply the StatefulSet, create in its namespace: the RBAC permissions (`pilot rbac {set}{to} \
+             | kubectl apply -f -`), the Secret {keys} (`{}`) and the ConfigMap {policy} (`kubectl create configmap \
+             {policy} --from-file=policy.yaml`)",
             bootstrap::names::make_keys(&keys)
         ));
     }

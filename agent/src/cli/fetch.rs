@@ -22,18 +22,24 @@ pub(super) async fn get<T: DeserializeOwned>(ask: &AskArgs, endpoint: &str) -> R
     let asked = timeout(ask.timeout, request(&url)).await;
     let answer = asked.unwrap_or_else(|_| Err(format!("no answer within {}", humantime::format_duration(ask.timeout))));
     let bytes = answer.map_err(|why| {
-        format!("cannot read {url}: {why}; name the endpoints of a running pilot with --url or PILOT_URL")
+        format!(
+            "cannot read {url}: {why}; point --url or PILOT_URL at a running pilot (from outside the pod, run \
+             `kubectl port-forward POD 7300` first)"
+        )
     })?;
     serde_json::from_slice(&bytes).map_err(|error| match error.classify() {
         Category::Data => of_another_version(&error),
         Category::Io | Category::Syntax | Category::Eof => {
-            format!("{url} gave no JSON ({error}): is a pilot listening there?")
+            format!("{url} did not return JSON ({error}): is a pilot listening there?")
         }
     })
 }
 
 fn of_another_version(error: &serde_json::Error) -> String {
-    format!("the document cannot be read ({error}): the pilot may be of another version; -o json shows it")
+    format!(
+        "cannot parse the pilot's response ({error}): the pilot may run another version; `-o json` prints the raw \
+         response"
+    )
 }
 
 /// Reads a document that [`get`] gave.
@@ -50,11 +56,11 @@ fn base(url: &str) -> String {
 }
 
 async fn request(url: &str) -> Result<Bytes, String> {
-    let uri: Uri = url.parse().map_err(|error| format!("it is no URL: {error}"))?;
+    let uri: Uri = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
     if uri.scheme_str() != Some("http") {
-        return Err("only http is spoken here".to_owned());
+        return Err("only http:// URLs are supported".to_owned());
     }
-    let authority = uri.authority().ok_or("it names no host")?;
+    let authority = uri.authority().ok_or("the URL has no host")?;
     let host = authority.host().trim_start_matches('[').trim_end_matches(']');
     let stream = TcpStream::connect((host, authority.port_u16().unwrap_or(80))).await.map_err(|e| e.to_string())?;
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|e| e.to_string())?;
@@ -73,7 +79,7 @@ async fn request(url: &str) -> Result<Bytes, String> {
         let text = String::from_utf8_lossy(&body);
         let first: String =
             super::text::quiet(text.trim().lines().next().unwrap_or_default()).chars().take(200).collect();
-        Err(format!("it answered {status}: {first}"))
+        Err(format!("the server returned {status}: {first}"))
     };
     tokio::pin!(asked);
     tokio::select! {

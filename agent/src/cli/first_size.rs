@@ -21,21 +21,21 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// `pilot first-size`.
 #[derive(Debug, Args)]
 pub struct FirstSizeArgs {
-    /// The StatefulSet.
+    /// The StatefulSet's name.
     pub set: String,
-    /// How many members a cluster gets that was not here before.
+    /// The number of members for a new cluster. A reinstalled cluster gets the number it had before.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub members: u32,
-    /// The cluster has a document, an object of the set's name: it gets the size as well.
+    /// Also set `spec.members` in the CassandraCluster resource of the same name.
     #[arg(long)]
     pub document: bool,
-    /// Among so many racks of that document the members are shared out. The set is the first of them.
+    /// The number of racks in that resource. The StatefulSet is the first rack and gets its share of the members.
     #[arg(long, value_name = "NUMBER", default_value_t = 1, requires = "document")]
     pub racks: usize,
-    /// Its namespace.
+    /// The StatefulSet's namespace.
     #[arg(short, long, env = "POD_NAMESPACE", value_name = "NAME")]
     pub namespace: String,
-    /// How to reach the Kubernetes API from outside of a pod.
+    /// A kubeconfig file. Default: the pod's ServiceAccount.
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
 }
@@ -61,9 +61,8 @@ pub async fn give(
     let record = format!("/api/v1/namespaces/{namespace}/configmaps/{}", bootstrap::names::record(set));
     for _ in 0..TRIES {
         let found = read(client, &path).await?;
-        let found = found.ok_or_else(|| {
-            format!("there is no StatefulSet {set} in namespace {namespace}: it must be made before it gets a size")
-        })?;
+        let found = found
+            .ok_or_else(|| format!("StatefulSet {set} does not exist in namespace {namespace}: create it first"))?;
         let record = read(client, &record).await?.as_ref().map(record_seen).transpose()?;
         let seen = set_seen(set, &found)?;
         let first = first_size(&seen, record.as_ref(), members, racks);
@@ -82,7 +81,9 @@ pub async fn give(
         }
         let (size, why) = match first {
             FirstSize::Given(size) => {
-                return Ok(format!("{set} was given its first size before, {size}: nothing is changed in it"));
+                return Ok(format!(
+                    "StatefulSet {set} already received its initial replica count ({size}) and is left unchanged"
+                ));
             }
             FirstSize::Give { pods, why, .. } => (pods, why),
         };
@@ -93,11 +94,14 @@ pub async fn give(
             "spec": { "replicas": size },
         });
         if change(client, &path, "first-size", &found, patch).await? {
-            return Ok(format!("{set} has its first size, {} -> {size}: {why}", seen.replicas));
+            return Ok(format!(
+                "set the initial replica count of StatefulSet {set}, {} -> {size}: {why}",
+                seen.replicas
+            ));
         }
         tokio::time::sleep(PAUSE).await;
     }
-    Err(format!("{set} was changed by others {TRIES} times while its size was to be given: try again"))
+    Err(format!("StatefulSet {set} changed {TRIES} times while its replica count was being set: try again"))
 }
 
 /// The size that is wanted of a set, which may be kept greater until members have left.
@@ -110,9 +114,8 @@ fn wanted(set: &Value, replicas: u32) -> Result<u32, String> {
 async fn give_document(client: &kube::Client, namespace: &str, set: &str, size: u32) -> Result<bool, String> {
     let path = format!("/apis/{}/namespaces/{namespace}/{}/{set}", cluster::API_VERSION, cluster::PLURAL);
     let found = read(client, &path).await?;
-    let found = found.ok_or_else(|| {
-        format!("there is no document {set} in namespace {namespace}: it must be made before it gets a size")
-    })?;
+    let found = found
+        .ok_or_else(|| format!("CassandraCluster {set} does not exist in namespace {namespace}: create it first"))?;
     let there = !found["spec"]["members"].is_null();
     Ok(there || change(client, &path, "first-size", &found, json!({ "spec": { "members": size } })).await?)
 }
@@ -132,7 +135,7 @@ fn record_seen(object: &Value) -> Result<RecordSeen, String> {
     let record = serde_json::from_str(&text(object, "/data/record")?);
     Ok(RecordSeen {
         made: text(object, "/metadata/creationTimestamp")?,
-        record: record.map_err(|error| format!("the record cannot be read: {error}"))?,
+        record: record.map_err(|error| format!("cannot parse the cluster state ConfigMap: {error}"))?,
     })
 }
 
@@ -161,7 +164,7 @@ mod tests {
             }
         });
         let said = give(&client, "shop", "orders", 3, 1, true).await.unwrap();
-        assert!(said.contains("given its first size before"), "{said}");
+        assert!(said.contains("already received its initial replica count"), "{said}");
         written.lock().unwrap().clone()
     }
 

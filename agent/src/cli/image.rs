@@ -9,12 +9,12 @@ use std::path::PathBuf;
 /// `pilot image`.
 #[derive(Debug, Args)]
 pub struct ImageArgs {
-    /// Registry, path and tag: `registry.example/pilot:0.1.0`.
+    /// The image name with registry and tag, such as `registry.example/pilot:0.1.0`.
     pub name: String,
-    /// The archive that is written.
+    /// The archive to write.
     #[arg(short, long, value_name = "FILE")]
     pub output: PathBuf,
-    /// The static program that the image is to hold. Without it, this very program.
+    /// The statically linked `pilot` binary to put in the image. Default: this binary.
     #[arg(long, value_name = "FILE")]
     pub program: Option<PathBuf>,
 }
@@ -31,6 +31,6 @@ pub(super) fn run(args: &ImageArgs) -> Done {
     let mut fresh = args.output.clone().into_os_string();
     fresh.push(".new");
     let written = std::fs::write(&fresh, &archive).and_then(|()| std::fs::rename(&fresh, &args.output));
-    written.map_err(|error| format!("cannot write {}: {error}; give a writable folder", args.output.display()))?;
-    say(&format!("{name} is in {}, {} bytes\n", args.output.display(), archive.len()))
+    written.map_err(|error| format!("cannot write {}: {error}; choose a writable directory", args.output.display()))?;
+    say(&format!("wrote {name} to {} ({} bytes)\n", args.output.display(), archive.len()))
 }

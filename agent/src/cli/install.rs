@@ -11,7 +11,7 @@ const NAME: &str = "pilot";
 
 /// Where the running program lies.
 pub(super) fn own_program() -> Result<PathBuf, String> {
-    std::env::current_exe().map_err(|error| format!("cannot tell where this program is: {error}"))
+    std::env::current_exe().map_err(|error| format!("cannot locate this binary: {error}"))
 }
 
 /// Copies the running program to `folder/pilot`, whole or not at all.
@@ -21,7 +21,7 @@ pub(super) fn run(folder: &Path) -> Done {
     let fresh = folder.join(format!(".{NAME}.new"));
     let copied = std::fs::copy(&own, &fresh).and_then(|_| std::fs::rename(&fresh, &target));
     copied.map_err(|error| {
-        format!("cannot copy {} to {}: {error}; give a writable folder", own.display(), target.display())
+        format!("cannot copy {} to {}: {error}; choose a writable directory", own.display(), target.display())
     })?;
     say(&format!("{} {} is ready\n", target.display(), env!("CARGO_PKG_VERSION")))
 }

@@ -13,6 +13,7 @@ mod install;
 mod objects;
 mod paint;
 mod policy;
+pub mod reference;
 mod status;
 mod table;
 mod text;
@@ -36,15 +37,21 @@ const USAGE: u8 = 2;
 /// A pilot answered, but nobody coordinates or the coordinator decides nothing.
 const DEGRADED: u8 = 3;
 
-/// Pilots beside the processes of one database cluster: they found it, grow and shrink it, and keep it whole.
+/// Run a database on Kubernetes without an operator, and inspect a running cluster.
 #[derive(Debug, Parser)]
 #[command(
     name = "pilot",
     version,
     arg_required_else_help = true,
     after_help = "\
-Exit codes: 0 all is well; 1 it failed; 2 the command line is wrong; 3 the pilot answered, but nobody coordinates or the
-coordinator decides nothing. `pilot launch` ends with the database's own code."
+Exit codes:
+  0  success
+  1  failure
+  2  invalid command line
+  3  the pilot answered, but there is no coordinator or it cannot make decisions
+`pilot launch` exits with the database's exit code.
+
+Logs go to standard error. PILOT_LOG sets the filter, such as info,agent::gossip=debug (default: info)."
 )]
 pub struct Cli {
     /// What to do.
@@ -55,50 +62,50 @@ pub struct Cli {
 /// What `pilot` can do.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Runs the agent: the sidecar beside one database.
+    /// Run the pilot agent, the sidecar of a database pod.
     Agent(Box<AgentArgs>),
-    /// Runs a database under the care of its pilot: the entrypoint of the database container.
+    /// Start and supervise the database: the entrypoint of the database container.
     Launch(LaunchArgs),
-    /// Copies this program into a folder: what an init container runs, so that the database's container has a launcher.
+    /// Copy this binary into a directory. An init container runs this to provide the launcher.
     Install {
-        /// The folder; the file is called `pilot` there.
+        /// The target directory. The copy is named `pilot`.
         folder: std::path::PathBuf,
     },
-    /// Writes the pilot's image, as an archive that container runtimes import.
+    /// Build the pilot's container image as an archive that container runtimes can import.
     Image(image::ImageArgs),
-    /// Gives a StatefulSet that was made without a size its first one, once: what the Helm chart's Job runs.
+    /// Set the initial replica count of a new StatefulSet, once. The Helm chart's Job runs this.
     FirstSize(first_size::FirstSizeArgs),
-    /// Prints every object of a cluster, from its document: ready for `kubectl apply`.
+    /// Print the Kubernetes manifests for a CassandraCluster file, ready for `kubectl apply`.
     Render(deploy::RenderArgs),
-    /// Brings pilots into a StatefulSet that is there already, or takes them out again.
+    /// Add pilots to an existing StatefulSet manifest, or remove them.
     Inject(Box<deploy::InjectArgs>),
-    /// Prints account, Role and RoleBinding of a set's pilots, each rule with what needs it.
+    /// Print the ServiceAccount, Role and RoleBinding for a StatefulSet's pilots.
     Rbac(deploy::RbacArgs),
-    /// Prints the kinds of the cluster document and of pilots, and who may use them: installed once in a Kubernetes.
+    /// Print the CassandraCluster and Pilot CRDs and their ClusterRoles. Install them once per Kubernetes cluster.
     Crd(deploy::CrdArgs),
-    /// Shows what a pilot knows of its mesh, on one screen.
+    /// Show the coordinator, the current operation and the state of every member.
     Status(StatusArgs),
-    /// Tells the last decisions with their reasons, newest first.
+    /// Show recent decisions and their reasons, newest first.
     Why(WhyArgs),
-    /// Tells which operations wait for a person's word, or gives it.
+    /// List operations awaiting approval, or approve one.
     Approve(approve::ApproveArgs),
-    /// Checks, explains and compares policy files.
+    /// Validate, explain and compare policy files.
     Policy {
         /// What to do with them.
         #[command(subcommand)]
         command: PolicyCommand,
     },
-    /// Tells the version.
+    /// Print the version.
     Version(VersionArgs),
 }
 
 /// Which pilot to ask.
 #[derive(Debug, Clone, Args)]
 pub struct AskArgs {
-    /// The endpoints of any pilot of the mesh.
+    /// The HTTP address of any pilot in the cluster.
     #[arg(long, env = "PILOT_URL", default_value = "http://127.0.0.1:7300")]
     pub url: String,
-    /// How long to wait for its answer.
+    /// How long to wait for a response.
     #[arg(long, default_value = "5s", value_parser = humantime::parse_duration)]
     pub timeout: std::time::Duration,
 }
@@ -106,13 +113,13 @@ pub struct AskArgs {
 /// The form of what is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// For people with wide screens.
+    /// Text with extra columns, if the command has any.
     Wide,
-    /// The document as the pilot gave it.
+    /// JSON.
     Json,
-    /// The same as YAML.
+    /// YAML.
     Yaml,
 }
 
@@ -122,7 +129,7 @@ pub struct StatusArgs {
     /// Which pilot.
     #[command(flatten)]
     pub ask: AskArgs,
-    /// The form.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     pub output: Output,
 }
@@ -130,15 +137,15 @@ pub struct StatusArgs {
 /// `pilot why`.
 #[derive(Debug, Args)]
 pub struct WhyArgs {
-    /// Only what is about this pod, set or cluster.
+    /// Show only decisions about this pod or StatefulSet (text output only).
     pub subject: Option<String>,
     /// Which pilot; the coordinator remembers most.
     #[command(flatten)]
     pub ask: AskArgs,
-    /// At most so many decisions.
+    /// The maximum number of decisions to show (text output only).
     #[arg(short = 'n', long, default_value_t = 10)]
     pub last: usize,
-    /// The form.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     pub output: Output,
 }
@@ -146,32 +153,33 @@ pub struct WhyArgs {
 /// `pilot policy`. A FILE may be `-` for the standard input, or `preset:cautious`, `preset:balanced`, `preset:swift`.
 #[derive(Debug, Subcommand)]
 pub enum PolicyCommand {
-    /// Names every fault of each file; ends with 1 where there is any.
+    /// Report every error in each file. Exits with 1 if there are any.
     Check {
-        /// Policy files.
+        /// Policy files. `-` reads standard input; `preset:cautious`, `preset:balanced` and `preset:swift` name the
+        /// presets.
         #[arg(required = true)]
         files: Vec<String>,
-        /// The form.
+        /// Output format.
         #[arg(short, long, value_enum, default_value_t = Output::Text)]
         output: Output,
     },
-    /// Tells every setting as it would be in force, or one with its meaning.
+    /// Show the effective value of every setting, or describe one setting.
     Explain {
-        /// A policy file.
+        /// A policy file, `-` or `preset:NAME`.
         file: String,
-        /// One setting, `election.lease` for instance.
+        /// A setting to describe, such as `election.lease`.
         setting: Option<String>,
-        /// The form.
+        /// Output format.
         #[arg(short, long, value_enum, default_value_t = Output::Text)]
         output: Output,
     },
-    /// Tells what would change if the second file took the place of the first.
+    /// Show which settings differ between two policies.
     Diff {
-        /// The policy in force.
+        /// The current policy: a file, `-` or `preset:NAME`.
         from: String,
-        /// The policy to be.
+        /// The new policy: a file, `-` or `preset:NAME`.
         to: String,
-        /// The form.
+        /// Output format.
         #[arg(short, long, value_enum, default_value_t = Output::Text)]
         output: Output,
     },
@@ -180,7 +188,7 @@ pub enum PolicyCommand {
 /// `pilot version`.
 #[derive(Debug, Args)]
 pub struct VersionArgs {
-    /// The form.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     pub output: Output,
 }
@@ -252,7 +260,7 @@ fn version(output: Output) -> Done {
 /// Where a cluster's document is kept, in the words of [`Kept::word`].
 fn kept() -> impl TypedValueParser<Value = Kept> {
     PossibleValuesParser::new(Kept::ALL.map(Kept::word)).try_map(|word| {
-        Kept::ALL.into_iter().find(|kept| kept.word() == word).ok_or(format!("`{word}` is not one of them"))
+        Kept::ALL.into_iter().find(|kept| kept.word() == word).ok_or(format!("`{word}` is not a valid value"))
     })
 }
 
@@ -278,7 +286,7 @@ fn say(text: &str) -> Done {
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Ok(()) => Ok(0),
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(0),
-        Err(error) => Err(format!("cannot write to the standard output: {error}")),
+        Err(error) => Err(format!("cannot write to standard output: {error}")),
     }
 }
 
@@ -290,7 +298,7 @@ fn document<T: serde::Serialize>(document: &T, output: Output) -> Result<String,
             serde_json::to_string_pretty(document).map_err(|error| error.to_string())
         }
     };
-    let text = text.map_err(|error| format!("cannot write the document: {error}"))?;
+    let text = text.map_err(|error| format!("cannot serialize the output: {error}"))?;
     Ok(format!("{}\n", text.trim_end()))
 }
 

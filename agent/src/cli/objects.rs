@@ -37,5 +37,5 @@ pub(super) async fn change(
 /// A text of an object that must be there.
 pub(super) fn text(object: &Value, pointer: &str) -> Result<String, String> {
     let found = object.pointer(pointer).and_then(Value::as_str);
-    found.map(ToOwned::to_owned).ok_or_else(|| format!("an object of the Kubernetes API has no {pointer}"))
+    found.map(ToOwned::to_owned).ok_or_else(|| format!("an object returned by the Kubernetes API has no {pointer}"))
 }

@@ -24,7 +24,7 @@ fn text(file: &str) -> Result<(String, String), String> {
     if let Some(name) = file.strip_prefix("preset:") {
         let preset = Preset::ALL.into_iter().find(|preset| preset.name() == name).ok_or_else(|| {
             let known: Vec<&str> = Preset::ALL.into_iter().map(Preset::name).collect();
-            format!("there is no preset `{name}`: choose one of {}", known.join(", "))
+            format!("unknown preset `{name}`: choose one of {}", known.join(", "))
         })?;
         return Ok((preset.text().to_owned(), file.to_owned()));
     }
@@ -85,7 +85,7 @@ fn explain(file: &str, setting: Option<&str>, output: Output) -> Done {
         let wanted = setting.trim_start_matches("spec.");
         explained.retain(|e| e.path.trim_start_matches("spec.") == wanted);
         if explained.is_empty() {
-            return Err(format!("there is no setting `{setting}`: `pilot policy explain {file}` names all of them"));
+            return Err(format!("unknown setting `{setting}`: `pilot policy explain {file}` lists all settings"));
         }
     }
     match output {
@@ -127,7 +127,9 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
     let changes = old.diff(&new);
     match output {
         Output::Json | Output::Yaml => say(&document(&changes, output)?),
-        Output::Text | Output::Wide if changes.is_empty() => say(&format!("both mean the same: {}\n", old.hash())),
+        Output::Text | Output::Wide if changes.is_empty() => {
+            say(&format!("no differences: both are policy {}\n", old.hash()))
+        }
         Output::Text | Output::Wide => {
             let lines: String = changes.iter().map(|change| format!("{change}\n")).collect();
             say(&format!("{lines}policy {} becomes {}\n", old.hash(), new.hash()))

@@ -38,27 +38,36 @@ pub(super) fn code(state: &StateDocument) -> u8 {
 
 /// The whole screen.
 pub(super) fn render(state: &StateDocument, paint: Paint, wide: bool) -> String {
-    let mut out = header(state, paint);
+    let mut out = header(state, paint, wide);
     out.push('\n');
     out.push_str(&members(state, paint, wide));
     out
 }
 
-fn header(state: &StateDocument, paint: Paint) -> String {
+/// The cluster's name, which is that of its first StatefulSet. Further racks append `-RACK` to it.
+fn cluster_name(state: &StateDocument) -> &str {
+    let pods = state.roster.iter().map(|voter| &voter.name).chain(state.members.iter().map(|member| &member.name));
+    let own = state.me.name.set();
+    pods.map(PilotName::set).filter(|set| own.starts_with(set)).min_by_key(|set| set.len()).unwrap_or(own)
+}
+
+fn header(state: &StateDocument, paint: Paint, wide: bool) -> String {
     let mut out = String::new();
     let mut line = |name: &str, tone: Tone, text: String| {
         // Writing into a text cannot fail.
         let _ = writeln!(out, "{}{}", paint.tone(Tone::Dim, &format!("{name:<13}")), paint.tone(tone, &quiet(&text)));
     };
+    let name = cluster_name(state);
     match &state.cluster {
-        Some(cluster) => line("cluster", Tone::Plain, cluster.to_string()),
-        None => line("cluster", Tone::Busy, "not formed yet, as far as this pilot knows".to_owned()),
+        Some(id) if wide => line("cluster", Tone::Plain, format!("{name} (ID {id})")),
+        Some(_) => line("cluster", Tone::Plain, name.to_owned()),
+        None => line("cluster", Tone::Busy, format!("{name} (not initialized yet, as far as this pilot knows)")),
     }
     match &state.coordinator {
         None => line("coordinator", Tone::Bad, "none known".to_owned()),
         Some(coordinator) => {
             let promises = match coordinator.promises {
-                Some((fresh, of)) => format!(", {fresh} of {of} promises"),
+                Some((fresh, of)) => format!(", {fresh} of {of} votes"),
                 None => String::new(),
             };
             line("coordinator", Tone::Plain, format!("{} at epoch {}{promises}", coordinator.pilot, coordinator.epoch));
@@ -75,7 +84,7 @@ fn header(state: &StateDocument, paint: Paint) -> String {
     if differing.is_empty() {
         line("policy", Tone::Plain, state.policy.hash.clone());
     } else {
-        line("policy", Tone::Busy, format!("{}, another one on {differing}", state.policy.hash));
+        line("policy", Tone::Busy, format!("{}, differs on {differing}", state.policy.hash));
     }
     let me = &state.me;
     let role = match me.role {
@@ -87,7 +96,7 @@ fn header(state: &StateDocument, paint: Paint) -> String {
         ApiReach::Reachable => ("reachable", Tone::Plain),
         ApiReach::Unreachable => ("unreachable", Tone::Bad),
     };
-    line("told by", tone, format!("{}, {role}, version {}, Kubernetes API {api}", me.name, me.version));
+    line("reported by", tone, format!("{}, {role}, version {}, Kubernetes API {api}", me.name, me.version));
     if let Some(trouble) = &me.trouble {
         line("trouble", Tone::Bad, trouble.clone());
     }
@@ -95,17 +104,17 @@ fn header(state: &StateDocument, paint: Paint) -> String {
         line(
             "gossip",
             Tone::Bad,
-            format!("{} hears nobody although there are others: it may be the one cut off", me.name),
+            format!("{} cannot reach any other pilot: check its network and its mesh keys", me.name),
         );
     }
     if state.gossip.woken {
-        line("gossip", Tone::Busy, format!("{} was asleep: what it says of others is from before", me.name));
+        line("gossip", Tone::Busy, format!("{} was suspended: its view of the other pilots may be stale", me.name));
     }
     out
 }
 
 fn members(state: &StateDocument, paint: Paint, wide: bool) -> String {
-    let mut heading = vec!["NAME", "PILOT", "PHASE", "IDENTITY", "VERSION", "LOAD", "STARTS", "UNINTENDED", "PROMISE"];
+    let mut heading = vec!["NAME", "PILOT", "PHASE", "HOST-ID", "VERSION", "LOAD", "STARTS", "CRASHES", "VOTE"];
     if wide {
         heading.extend(["GENERATION", "PHI", "TIMEOUT", "DISK", "STREAMED", "CLIENTS", "API", "POLICY"]);
     }
@@ -237,52 +246,54 @@ pub(super) fn notes(state: &StateDocument, member: &MemberState) -> Vec<String> 
         notes.push("coordinator".to_owned());
     }
     if member.liveness != Liveness::Live && member.report.is_some() {
-        notes.push("not heard: this is what it said last".to_owned());
+        notes.push("unreachable, showing its last report".to_owned());
     }
     if let Some(database) = &member.database {
         if database.terminating {
             notes.push("terminating".to_owned());
         }
         if database.wants_start {
-            notes.push("waits for a grant to start".to_owned());
+            notes.push("waiting for the coordinator's permission to start".to_owned());
         }
         match &database.leave {
-            Some((operation, false)) => notes.push(format!("leaves under {operation}")),
-            Some((operation, true)) => notes.push(format!("says it has left under {operation}")),
+            Some((operation, false)) => notes.push(format!("decommissioning (operation {operation})")),
+            Some((operation, true)) => {
+                notes.push(format!("reports its decommission as complete (operation {operation})"))
+            }
             None => {}
         }
         if let Some(progress) = &database.streaming {
-            notes.push(format!("streams {} of {}", bytes(progress.done), bytes(progress.total)));
+            notes.push(format!("streamed {} of {}", bytes(progress.done), bytes(progress.total)));
         }
         if database.schema_agreed == Some(false) {
-            notes.push("schema not agreed".to_owned());
+            notes.push("schema disagreement".to_owned());
         }
     }
     let votes = state.roster.iter().any(|voter| voter.name == member.name);
     if !votes && !state.roster.is_empty() {
-        notes.push("not in the roster".to_owned());
+        notes.push("not a voting member".to_owned());
     }
     let Some(report) = &member.report else {
-        notes.push("its report has not been readable yet".to_owned());
+        notes.push("no readable report yet".to_owned());
         return notes;
     };
     match &report.mesh.role {
         Role::Coordinator { epoch, .. } if !coordinates => {
-            notes.push(format!("still claims to coordinate at epoch {epoch}"))
+            notes.push(format!("still claims to be coordinator at epoch {epoch}"))
         }
         Role::Coordinator { .. } | Role::Follower => {}
     }
     if report.mesh.api == ApiReach::Unreachable {
-        notes.push("API unreachable".to_owned());
+        notes.push("Kubernetes API unreachable".to_owned());
     }
     if state.policy.differing.contains(&member.name) {
         notes.push(format!("policy {}", report.about.policy));
     }
     if !report.mesh.silent.is_empty() {
-        notes.push(format!("does not hear {}", ids(&report.mesh.silent)));
+        notes.push(format!("cannot reach {}", ids(&report.mesh.silent)));
     }
     if !report.mesh.ended.is_empty() {
-        notes.push(format!("holds ended {}", ids(&report.mesh.ended)));
+        notes.push(format!("saw the pilot exit on {}", ids(&report.mesh.ended)));
     }
     notes
 }

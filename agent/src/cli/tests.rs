@@ -7,6 +7,7 @@ use crate::http::sample::{decisions, name, state};
 use crate::http::{Board, Health, serve};
 use crate::pilot::state::{DecisionsDocument, StateDocument};
 use clap::{CommandFactory, Parser};
+use protocol::id::PilotName;
 use std::time::Duration;
 
 #[test]
@@ -55,6 +56,16 @@ fn a_status_without_coordinator_says_so_and_ends_with_three() {
 }
 
 #[test]
+fn status_names_the_cluster_after_its_first_statefulset() {
+    let mut state = state();
+    state.me.name = PilotName::parse("orders-b-0").unwrap();
+    state.members[0].name = state.me.name.clone();
+    let first_line = |wide| status::render(&state, Paint::Plain, wide).lines().next().unwrap().to_owned();
+    assert_eq!(first_line(false), "cluster      orders");
+    assert_eq!(first_line(true), "cluster      orders (ID c-5f3a)");
+}
+
+#[test]
 fn colours_change_nothing_but_the_colour() {
     let coloured = status::render(&state(), Paint::Colours, false);
     assert!(coloured.contains("\u{1b}[32mserving\u{1b}[0m"));
@@ -83,7 +94,7 @@ fn who_remembers_nothing_says_whom_to_ask() {
     let told = why::render(&follower, &decisions(), Some("orders-9"), 10, Paint::Plain);
     assert_eq!(
         told,
-        "orders-0 remembers no decision about orders-9: ask the coordinator, orders-1 at http://10.0.0.2:7300, which remembers more\n"
+        "orders-0 has no recorded decision about orders-9: query the coordinator, orders-1 at http://10.0.0.2:7300, which keeps a longer history\n"
     );
 }
 
@@ -127,7 +138,7 @@ fn pilots_are_injected_with_an_image_that_can_be_one_and_taken_out_without() {
     };
     for wrong in ["", " ", "a b", ":1", "registry.example/pilot:{{tag}}"] {
         let told = inject(&["--image", wrong]).unwrap_err();
-        assert!(told.starts_with(&format!("--image is `{wrong}` but must be an image's name")), "{told}");
+        assert!(told.starts_with(&format!("--image is `{wrong}` but must be an image name")), "{told}");
     }
     inject(&["--image", "registry.example/pilot:0.1.0"]).unwrap();
     inject(&["--image", "", "--remove"]).unwrap();

@@ -74,8 +74,7 @@ pub(super) fn render(
                 }
             }
             Told::Heard(brief) => {
-                let heading =
-                    format!("epoch {} #{}, heard from the coordinator of that time", brief.epoch, brief.number);
+                let heading = format!("epoch {} #{}, reported by that epoch's coordinator", brief.epoch, brief.number);
                 out.push_str(&format!("{}\n  {}\n", paint.tone(Tone::Dim, &heading), quiet(&brief.text)));
             }
         }
@@ -101,15 +100,17 @@ fn present(state: &StateDocument, subject: &str) -> String {
 fn nothing(state: &StateDocument, subject: Option<&str>) -> String {
     let what = subject.map_or_else(String::new, |subject| format!(" about {}", quiet(subject)));
     let whom = match &state.coordinator {
-        Some(c) if c.pilot == state.me.name => "it coordinates and remembers its own life only".to_owned(),
+        Some(c) if c.pilot == state.me.name => {
+            "it is the coordinator, and keeps only recent decisions since its last restart".to_owned()
+        }
         Some(c) => {
             let report = state.members.iter().find(|m| m.name == c.pilot).and_then(|m| m.report.as_ref());
             let place = report.map_or_else(String::new, |r| format!(" at http://{}", r.about.http));
-            format!("ask the coordinator, {}{place}, which remembers more", c.pilot)
+            format!("query the coordinator, {}{place}, which keeps a longer history", c.pilot)
         }
-        None => "and nobody coordinates now, so nothing is decided".to_owned(),
+        None => "there is no coordinator, so no decisions are being made; run `pilot status`".to_owned(),
     };
-    format!("{} remembers no decision{what}: {whom}\n", state.me.name)
+    format!("{} has no recorded decision{what}: {whom}\n", state.me.name)
 }
 
 fn words(reason: &Reason, paint: Paint) -> String {
@@ -128,44 +129,46 @@ fn words(reason: &Reason, paint: Paint) -> String {
 fn meaning(rule: Rule) -> &'static str {
     match rule {
         Rule::FoundOnce => {
-            "a cluster is founded once, when every declared member says its volume is empty and no claim has an identity"
+            "a cluster is initialized once, when every member reports an empty volume and no PVC records a host ID"
         }
         Rule::AdoptWhole => {
-            "databases that ran without pilots are adopted when all of them have one, serve, and see just each other"
+            "an existing cluster is adopted when every member has a pilot, is serving, and sees no other members"
         }
-        Rule::OneAtATime => "one change of a cluster at a time",
-        Rule::AllServing => "nothing changes while a member is not seen up and serving by all",
-        Rule::SchemaAgreed => "nothing joins or leaves while members disagree about the schema",
-        Rule::ReplicasKeepHomes => "a member may only leave where enough stay for every replica",
-        Rule::Settle => "after a change some time passes before the next",
-        Rule::RollInBudget => "pods follow their template one after the other, within what may be unavailable",
-        Rule::RollStops => "a roll stops at members that do not come back",
-        Rule::Bounds => "the size stays within the policy's bounds",
-        Rule::LeaveByGrant => "a member leaves for good only by a grant, judged against the size wanted",
-        Rule::ReturnOnClaim => "a pod that is still wanted drains and returns on its claim",
-        Rule::UnfinishedLeave => "a leave that was cut off is carried on when its pod is back",
-        Rule::JoinByGrant => "new members start one at a time, by grant",
-        Rule::RetiredStaysOut => "data of a retired identity is never started, only moved aside",
-        Rule::UnknownDataStays => "data that is nobody's is never overwritten",
-        Rule::PeersDecide => "peers, not the member itself, say who is in the ring",
-        Rule::OneOldLease => "what an earlier coordinator began may still run, so membership waits for one old lease",
-        Rule::StampFirst => "every governed object carries the epoch before anything else is done",
-        Rule::UnknownHolds => "what is not known is neither healthy nor gone",
+        Rule::OneAtATime => "only one operation runs at a time",
+        Rule::AllServing => "operations wait until all members see each other up and serving",
+        Rule::SchemaAgreed => "joins and decommissions wait for schema agreement",
+        Rule::ReplicasKeepHomes => "a decommission must leave at least as many members as the replication factor",
+        Rule::Settle => "the cluster gets time to settle between operations",
+        Rule::RollInBudget => "outdated pods are restarted in turn, within the limit on unavailable members",
+        Rule::RollStops => "a rollout stops if restarted members do not come back",
+        Rule::Bounds => "the replica count must stay within the policy's bounds",
+        Rule::LeaveByGrant => "a member decommissions only if it is being scaled in and the coordinator permits it",
+        Rule::ReturnOnClaim => "a terminating pod that is not being scaled in drains, then restarts on its PVC",
+        Rule::UnfinishedLeave => "an interrupted decommission resumes when its pod is back",
+        Rule::JoinByGrant => "new members bootstrap one at a time, with the coordinator's permission",
+        Rule::RetiredStaysOut => "the data of a retired host ID is moved aside, never started",
+        Rule::UnknownDataStays => "data of unknown origin is never overwritten",
+        Rule::PeersDecide => "a member's ring status is taken from its peers, not from the member itself",
+        Rule::OneOldLease => {
+            "a new coordinator waits one Lease duration, as its predecessor's commands may still be running"
+        }
+        Rule::StampFirst => "a coordinator first writes its epoch to the objects it manages, to fence its predecessors",
+        Rule::UnknownHolds => "a member in an unknown state counts as neither healthy nor gone",
         Rule::ReplaceByApproval => {
-            "a member whose data is lost is replaced only where a person approves it, and all others hold their part"
+            "replacing a member needs a manual approval or proof that its node is out of service, and healthy peers"
         }
         Rule::TombstonesGone => {
-            "who was away for longer than others keep tombstones is not started on its data: deleted rows would come back"
+            "a member that was down for longer than tombstones are kept stays stopped, or deleted rows would reappear"
         }
         Rule::VersionFits => {
-            "a database is started only on data that its version reads, and no major version is skipped"
+            "a database starts only on data that its version can read, and never skips a major version"
         }
-        Rule::OneVersion => "nobody joins or leaves while members run different release lines",
-        Rule::DocumentSize => "the size is that of the cluster's document",
-        Rule::OneSetPerRack => "each rack of the document has a StatefulSet, kept in step with the first",
-        Rule::RacksBalanced => "members are shared out evenly among racks, and new ones come before others go",
-        Rule::DriftCorrected => "Services and the disruption budget stay as they were rendered",
-        Rule::PodReplaced => "what runs in a pod whose name another one has is ended",
-        Rule::PilotsInPlace => "pilots of another image are changed in place, one pod after the other",
+        Rule::OneVersion => "joins and decommissions wait while members run different release lines",
+        Rule::DocumentSize => "the CassandraCluster resource sets the replica count",
+        Rule::OneSetPerRack => "each rack has its own StatefulSet, kept in sync with the first",
+        Rule::RacksBalanced => "members are spread evenly over racks, and joins come before decommissions",
+        Rule::DriftCorrected => "Services and the PodDisruptionBudget are kept as rendered",
+        Rule::PodReplaced => "the database in a pod is stopped if a newer pod has taken the pod's name",
+        Rule::PilotsInPlace => "a new pilot image is rolled out in place, one pod at a time",
     }
 }

@@ -34,7 +34,7 @@ pub struct ArgFaults(pub Vec<String>);
 
 impl fmt::Display for ArgFaults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let noun = if self.0.len() == 1 { "fault" } else { "faults" };
+        let noun = if self.0.len() == 1 { "error" } else { "errors" };
         write!(f, "{} {noun} in the arguments", self.0.len())?;
         self.0.iter().try_for_each(|fault| write!(f, "\n  {fault}"))
     }
@@ -125,7 +125,7 @@ impl Door {
         match value.map(|text| text.trim()) {
             Some(text) if !text.is_empty() => Some(text),
             Some(_) | None => {
-                self.fault(format!("{flag} is missing but must be given: {from}"));
+                self.fault(format!("{flag} is required: {from}"));
                 None
             }
         }
@@ -138,14 +138,14 @@ impl Door {
 
     fn text(&mut self, flag: &str, text: &str) -> String {
         if text.trim().is_empty() || text.chars().any(char::is_control) {
-            self.fault(format!("{flag} is {text:?} but must be a text of printable characters: give one"));
+            self.fault(format!("{flag} is {text:?} but must be non-empty, printable text"));
         }
         text.to_owned()
     }
 
     fn path(&mut self, flag: &str, text: &str) -> PathBuf {
         if text.trim().is_empty() {
-            self.fault(format!("{flag} is empty but must be a path: give one, or leave the flag out"));
+            self.fault(format!("{flag} is empty but must be a path: set one, or omit the flag"));
         }
         PathBuf::from(text)
     }
@@ -156,9 +156,7 @@ impl Door {
             None => default,
             Some((_, Ok(address))) => address,
             Some((text, Err(_))) => {
-                self.fault(format!(
-                    "{flag} is `{text}` but must be an address and a port: write {default} for instance"
-                ));
+                self.fault(format!("{flag} is `{text}` but must be an address and a port, such as {default}"));
                 default
             }
         }
@@ -172,7 +170,7 @@ impl Door {
         });
         if !right {
             self.fault(format!(
-                "--seed is `{text}` but must be a host and a port: write pilots.default.svc:{GOSSIP_PORT} for instance"
+                "--seed is `{text}` but must be a host and a port, such as pilots.default.svc:{GOSSIP_PORT}"
             ));
         }
         text.to_owned()
@@ -197,9 +195,7 @@ impl AgentArgs {
         if let (Some(set), Some(pod)) = (&set, &pod) {
             let of_set = bootstrap::names::may_be_pod_of(set.as_str(), pod);
             if !of_set {
-                door.fault(format!(
-                    "--pod is `{pod}` but must be a pod of --set: `{set}`, a dash and an ordinal; correct the one or the other"
-                ));
+                door.fault(format!("--pod is `{pod}` but must be a pod of --set, such as `{set}-0`"));
             }
         }
         let pod_uid = door.needed("--pod-uid", &downward("metadata.uid"), self.pod_uid.as_ref()).map(Uid::new);
@@ -220,7 +216,7 @@ impl AgentArgs {
             (None, _, _) => String::new(),
         };
         if mesh.len() > LONGEST_MESH {
-            door.fault(format!("--mesh has {} bytes but may have {LONGEST_MESH}: choose a shorter one", mesh.len()));
+            door.fault(format!("--mesh is {} bytes long but the limit is {LONGEST_MESH}", mesh.len()));
         }
 
         let data_dir = door.path("--data-dir", &self.data_dir);
@@ -231,13 +227,16 @@ impl AgentArgs {
         let launcher_socket = door.path("--launcher-socket", &self.launcher_socket);
         if self.launcher_socket.len() > LONGEST_SOCKET {
             door.fault(format!(
-                "--launcher-socket has {} bytes but a socket's path may have {LONGEST_SOCKET}: choose a shorter one",
+                "--launcher-socket is {} bytes long but the limit for a socket path is {LONGEST_SOCKET}",
                 self.launcher_socket.len()
             ));
         }
         let policy = self.policy.as_ref().map(|text| door.path("--policy", text));
-        let keys =
-            door.needed("--keys", "name the folder where the secret with the mesh keys is mounted", self.keys.as_ref());
+        let keys = door.needed(
+            "--keys",
+            "name the directory where the Secret with the mesh keys is mounted",
+            self.keys.as_ref(),
+        );
         let keys = keys.map(PathBuf::from);
 
         let all = match pod_ip {
@@ -250,7 +249,7 @@ impl AgentArgs {
         let same_place = stream.ip() == http.ip() || stream.ip().is_unspecified() || http.ip().is_unspecified();
         if stream.port() == http.port() && stream.port() != 0 && same_place {
             door.fault(format!(
-                "--stream-listen is {stream} but --http-listen {http} takes that port: choose another for one"
+                "--stream-listen {stream} and --http-listen {http} use the same port: change one of them"
             ));
         }
         let seeds = self.seeds.iter().filter(|text| !text.is_empty()).map(|text| door.seed(text)).collect();
@@ -261,14 +260,14 @@ impl AgentArgs {
             && name.as_str().contains('.')
         {
             door.fault(format!(
-                "--claim-template is `{name}` but must have no dot, as Kubernetes demands: rename the template"
+                "--claim-template is `{name}` but Kubernetes allows no dot in it: rename the volumeClaimTemplate"
             ));
         }
         let database = match self.database.as_str() {
             "cassandra" => DatabaseKind::Cassandra,
             "model" => DatabaseKind::Model,
             other => {
-                door.fault(format!("--database is `{other}` but must be `cassandra` or `model`: choose one of them"));
+                door.fault(format!("--database is `{other}` but must be `cassandra` or `model`"));
                 DatabaseKind::Cassandra
             }
         };
@@ -276,7 +275,10 @@ impl AgentArgs {
         let database_credentials =
             self.database_credentials.as_ref().map(|text| door.path("--database-credentials", text));
         if let (Some(_), Some(_)) = (&database_credentials, &database_settings) {
-            door.fault("--database-credentials is given beside --database-settings, which name them: write `credentials` there");
+            door.fault(
+                "--database-credentials cannot be combined with --database-settings: set `credentials` in the \
+                 settings file",
+            );
         }
         let config_dir = door.path("--config-dir", &self.config_dir);
         let cluster_name = match (&self.cluster_name, &set) {
@@ -286,8 +288,9 @@ impl AgentArgs {
         let data_center = door.text("--data-center", &self.data_center);
         let rack = if self.rack.is_empty() {
             door.fault(
-                "--rack is empty but must name the member's rack: where it is to be the node's zone, the node has no label \
-                 topology.kubernetes.io/zone, or Kubernetes is older than 1.35 and does not tell it: label the nodes, or name one rack for all"
+                "--rack is empty but must name the member's rack. If it comes from the node's zone, the node lacks \
+                 the label topology.kubernetes.io/zone or Kubernetes is older than 1.35: label the nodes, or set one \
+                 rack for all members"
                     .to_owned(),
             );
             String::new()
@@ -297,10 +300,7 @@ impl AgentArgs {
         let client_port = match self.client_port.parse::<u16>() {
             Ok(port) if port > 0 => port,
             Ok(_) | Err(_) => {
-                door.fault(format!(
-                    "--client-port is `{}` but must be 1 to 65535: give the database's port",
-                    self.client_port
-                ));
+                door.fault(format!("--client-port is `{}` but must be a port from 1 to 65535", self.client_port));
                 0
             }
         };

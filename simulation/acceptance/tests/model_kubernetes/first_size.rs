@@ -17,7 +17,7 @@ async fn a_set_made_without_a_size_gets_its_first_one_once() {
     let server = served().await;
     let client = client(&server, "user").await;
     let said = give(&client, "default", "s", 3, 1, false).await.expect_err("there is none");
-    assert!(said.contains("there is no StatefulSet s in namespace default"), "{said}");
+    assert!(said.contains("StatefulSet s does not exist in namespace default"), "{said}");
 
     let made = stateful_set("s", 1, |set| {
         set["spec"].as_object_mut().expect("a mapping").remove("replicas");
@@ -35,7 +35,7 @@ async fn a_set_made_without_a_size_gets_its_first_one_once() {
     let request = http::Request::patch(format!("{SETS}/s")).header("content-type", "application/merge-patch+json");
     client.request::<Value>(request.body(scale).expect("a request")).await.expect("scaled");
     let said = give(&client, "default", "s", 3, 1, false).await.expect("nothing to do");
-    assert!(said.contains("nothing is changed"), "{said}");
+    assert!(said.contains("is left unchanged"), "{said}");
     assert_eq!(set(&client).await["spec"]["replicas"], 5);
 }
 
@@ -45,6 +45,6 @@ async fn a_document_gets_the_first_size_as_well_and_keeps_one_that_it_has() {
     let client = client(&server, "user").await;
     post(&client, SETS, &stateful_set("s", 1, |_| {})).await;
     let said = give(&client, "default", "s", 3, 1, true).await.expect_err("there is none");
-    assert!(said.contains("there is no document s"), "{said}");
+    assert!(said.contains("CassandraCluster s does not exist"), "{said}");
     assert_eq!(set(&client).await["spec"]["replicas"], 1, "nothing is given by halves");
 }

@@ -1,0 +1,79 @@
+//! Generates `docs/reference/cli.md` from the clap definitions.
+
+use super::Cli;
+use clap::builder::StyledStr;
+use clap::{Arg, Command, CommandFactory};
+
+const INTRODUCTION: &str = "\
+# The `pilot` command
+
+Generated from the command line definitions by `agent/src/cli/reference.rs`. `pilot COMMAND --help` prints the same text.
+";
+
+/// The reference page: one section for each command, without hidden flags.
+pub fn markdown() -> String {
+    let mut root = Cli::command().disable_help_subcommand(true);
+    root.build();
+    let mut page = INTRODUCTION.to_owned();
+    describe(&mut page, &root, "pilot");
+    page
+}
+
+/// Appends a command's description, then a section for each of its subcommands.
+fn describe(page: &mut String, command: &Command, path: &str) {
+    if let Some(about) = command.get_long_about().or(command.get_about()) {
+        page.push_str(&format!("\n{}\n", sentence(about)));
+    }
+    let usage = command.clone().render_usage().to_string();
+    page.push_str(&format!("\n```text\n{}\n```\n", usage.trim_start_matches("Usage: ")));
+
+    let subcommands: Vec<&Command> = command.get_subcommands().filter(|sub| !sub.is_hide_set()).collect();
+    if !subcommands.is_empty() {
+        page.push_str("\n| Command | Description |\n| --- | --- |\n");
+    }
+    for sub in &subcommands {
+        let name = format!("{path} {}", sub.get_name());
+        let about = sub.get_about().map(sentence).unwrap_or_default();
+        page.push_str(&format!("| [`{name}`](#{}) | {} |\n", name.replace(' ', "-"), cell(&about)));
+    }
+
+    let is_listed = |arg: &&Arg| !arg.is_hide_set() && !["help", "version"].contains(&arg.get_id().as_str());
+    let rows: String = command.get_arguments().filter(is_listed).map(row).collect();
+    if !rows.is_empty() {
+        page.push_str(&format!("\n| Argument | Environment | Description |\n| --- | --- | --- |\n{rows}"));
+    }
+    if let Some(after) = command.get_after_help() {
+        page.push_str(&format!("\n```text\n{after}\n```\n"));
+    }
+    for sub in subcommands {
+        let name = format!("{path} {}", sub.get_name());
+        page.push_str(&format!("\n## {name}\n"));
+        describe(page, sub, &name);
+    }
+}
+
+fn row(arg: &Arg) -> String {
+    let short = arg.get_short().map(|short| format!("`-{short}`, ")).unwrap_or_default();
+    let variable = arg.get_env().map(|name| format!("`{}`", name.display())).unwrap_or_default();
+    let mut text = arg.get_long_help().or(arg.get_help()).map(sentence).unwrap_or_default();
+    let mut add = |label: &str, values: Vec<String>| {
+        if !values.is_empty() {
+            text.push_str(&format!(" {label}: `{}`.", values.join("`, `")));
+        }
+    };
+    if arg.get_action().takes_values() {
+        add("Values", arg.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect());
+        add("Default", arg.get_default_values().iter().map(|value| value.display().to_string()).collect());
+    }
+    add("Alias", arg.get_visible_aliases().into_iter().flatten().map(|alias| format!("--{alias}")).collect());
+    format!("| {short}`{arg}` | {variable} | {} |\n", cell(&text))
+}
+
+/// Help text with the final full stop that clap removes.
+fn sentence(help: &StyledStr) -> String {
+    format!("{}.", help.to_string().trim_end_matches('.'))
+}
+
+fn cell(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|")
+}

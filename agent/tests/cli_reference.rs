@@ -1,0 +1,33 @@
+//! `docs/reference/cli.md` matches the command line definitions.
+
+use agent::cli::reference::markdown;
+use std::path::Path;
+
+#[test]
+fn cli_reference_is_current() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/cli.md");
+    if std::env::var_os("REGENERATE").is_some() {
+        std::fs::write(&path, markdown()).expect("the page is writable");
+    }
+    assert!(
+        std::fs::read_to_string(&path).unwrap_or_default() == markdown(),
+        "docs/reference/cli.md is stale: run `REGENERATE=1 cargo test -p agent --test cli_reference` and commit it"
+    );
+}
+
+#[test]
+fn reference_has_nested_commands_and_defaults_but_no_hidden_flags() {
+    let page = markdown();
+    assert!(page.contains("\n## pilot policy check\n"), "{page}");
+    let url = page.lines().find(|line| line.starts_with("| `--url <URL>` | `PILOT_URL` |"));
+    assert!(url.is_some_and(|line| line.ends_with("Default: `http://127.0.0.1:7300`. |")), "{page}");
+    assert!(!page.contains("--cuts"), "{page}");
+}
+
+#[test]
+fn every_argument_has_a_description() {
+    let page = markdown();
+    let rows = page.lines().filter(|line| line.starts_with("| `"));
+    let bare: Vec<&str> = rows.filter(|row| row.rsplit(" | ").next().is_some_and(|text| text.len() < 8)).collect();
+    assert_eq!(bare, [] as [&str; 0]);
+}
