@@ -22,20 +22,20 @@ pub fn found(world: &World, mint: &ClusterId) -> Plan {
     let mut plan = Plan::default();
     let set = &world.set.object.name;
     for (subject, fact) in was_here(world) {
-        note(&mut plan, Verdict::Refuse, &subject, format!("{fact}, nothing is founded"));
+        note(&mut plan, Verdict::Refuse, &subject, format!("cannot initialize a new cluster: {fact}"));
     }
     if world.lease_cluster.is_some() || world.record.is_some() {
         return plan;
     }
     if let Some(why) = &world.racks.refused {
-        note(&mut plan, Verdict::Refuse, set, format!("nothing is founded: {why}"));
+        note(&mut plan, Verdict::Refuse, set, format!("cannot initialize a new cluster: {why}"));
     }
     for rack in world.racks.named.iter().filter(|rack| world.sets().all(|set| set.object.name != **rack)) {
-        note(&mut plan, Verdict::Wait, rack, "the document names its rack, and it is not made yet".to_owned());
+        note(&mut plan, Verdict::Wait, rack, "waiting for the StatefulSet of this rack to be created".to_owned());
     }
     let declared = world.declared();
     if declared.is_empty() {
-        note(&mut plan, Verdict::Wait, set, "its size is 0: there is nobody to found".to_owned());
+        note(&mut plan, Verdict::Wait, set, "the replica count is 0: scale up to initialize the cluster".to_owned());
     }
     let mut answered = Vec::new();
     for name in &declared {
@@ -48,7 +48,7 @@ pub fn found(world: &World, mint: &ClusterId) -> Plan {
         return plan;
     };
     let fact = format!(
-        "all {} declared members answered that their volumes are empty: {} founds cluster {mint}",
+        "all {} pods report an empty volume: initializing the cluster with {} as the first member",
         declared.len(),
         founder.name
     );
@@ -82,19 +82,20 @@ pub fn found(world: &World, mint: &ClusterId) -> Plan {
 /// What tells of a cluster of this name that pilots founded or adopted before: about whom, and what.
 fn was_here(world: &World) -> Vec<(String, String)> {
     let set = world.set.object.name.clone();
-    if let Some(cluster) = &world.lease_cluster {
+    if world.lease_cluster.is_some() {
         return vec![(
             set,
-            format!("the Lease belongs to cluster {cluster} and its record is missing: restore the record"),
+            "the Lease belongs to an existing cluster whose state ConfigMap is missing; restore that ConfigMap"
+                .to_owned(),
         )];
     }
     if world.record.is_some() {
-        return vec![(set, "a record exists: the cluster has been founded".to_owned())];
+        return vec![(set, "the cluster state ConfigMap already exists".to_owned())];
     }
     let marked = |(name, claim): (&PilotName, &ClaimFacts)| {
         let fact = match (&claim.identity, &claim.cluster) {
-            (Some(identity), _) => format!("its claim carries the identity {identity}: a cluster was here"),
-            (None, Some(cluster)) => format!("its claim belongs to cluster {cluster}"),
+            (Some(identity), _) => format!("its PVC is annotated with host ID {identity} of an existing cluster"),
+            (None, Some(cluster)) => format!("its PVC belongs to an existing cluster (ID {cluster})"),
             (None, None) => return None,
         };
         Some((name.to_string(), fact))
@@ -107,28 +108,29 @@ fn answer(world: &World, name: &PilotName) -> Result<Voter, (Verdict, String)> {
     let wait = |fact: &str| Err((Verdict::Wait, fact.to_owned()));
     let Some(report) = world.live_report(name) else {
         let given_up = !world.racks.named.is_empty() && world.racks.named.iter().all(|set| set != name.set());
-        let remedy = if given_up { "; the document names its rack no more: delete its StatefulSet" } else { "" };
-        return wait(&format!("it is declared and has not answered{remedy}"));
+        let remedy = if given_up { "; its rack is no longer in `spec.racks`: delete its StatefulSet" } else { "" };
+        return wait(&format!("waiting for its pilot to report{remedy}"));
     };
     let Some(claim) = world.claims.get(name) else {
-        return wait("it has no claim yet");
+        return wait("waiting for its PVC to be created");
     };
     if report.about.claim.as_ref() != Some(&claim.object.uid) {
-        return wait("its pilot and the API do not agree about its claim yet");
+        return wait("waiting for its pilot to confirm its PVC");
     }
     match &report.database.volume {
         Some(VolumeState::Empty) if report.database.wants_start => {
             Ok(Voter { name: name.clone(), claim: claim.object.uid.clone() })
         }
-        Some(VolumeState::Empty) => wait("its volume is empty and it has not asked to start yet"),
-        Some(VolumeState::Holds(identity)) => {
-            Err((Verdict::Refuse, format!("its volume holds {identity}: nothing is founded beside existing data")))
-        }
+        Some(VolumeState::Empty) => wait("its volume is empty; waiting for its pilot to request a start"),
+        Some(VolumeState::Holds(identity)) => Err((
+            Verdict::Refuse,
+            format!("cannot initialize a new cluster: its volume holds the data of host ID {identity}"),
+        )),
         Some(VolumeState::HoldsUnknown | VolumeState::Begun(_)) => Err((
             Verdict::Refuse,
-            "its volume holds data of an unknown identity: nothing is founded beside existing data".to_owned(),
+            "cannot initialize a new cluster: its volume holds data with an unknown host ID".to_owned(),
         )),
-        Some(VolumeState::Unreadable) | None => wait("its volume has not been looked at"),
+        Some(VolumeState::Unreadable) | None => wait("its pilot has not been able to inspect its volume yet"),
     }
 }
 

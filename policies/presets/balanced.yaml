@@ -1,65 +1,64 @@
-# The balanced policy: the defaults, written out. A file that leaves a setting out gets what stands here.
+# The balanced policy: the defaults, written out. A policy that omits a setting gets the value shown here.
 #
-# "measured" is our own measurement on two busy cores; every setting's meaning, bounds and source stand in
-# docs/reference/policy.md.
+# Measurements were taken on two busy cores. See docs/reference/policy.md for each setting's meaning, range and source.
 apiVersion: pilotmesh.io/v1alpha1
 kind: ClusterPolicy
 metadata:
   name: balanced
 spec:
   gossip:
-    # Measured: with this interval and phi 10 the last of 3 to 200 pilots notices a kill after 2.5-5.5s.
+    # With this interval and phi 10, all of 3 to 200 pilots detect a killed one within 2.5-5.5s (measured).
     interval: 500ms
-    # Ten usual intervals of silence. Measured: no false death in 5 minutes at up to 70 % loss, none from stalls of 2s.
+    # Ten mean intervals without a heartbeat. No false positive in 5 minutes with up to 70 % packet loss, or from stalls
+    # of 2s (measured).
     phi: 10
-    # Twice the interval. Measured: a pilot 8s old is noticed after 3.2-6.5s; the library's own 5s makes that 11-19s.
+    # Twice the interval. The failure of a pilot started 8s earlier is detected in 3.2-6.5s (measured).
     priorInterval: 1s
-    # 100s of history; 1.6 MB for a thousand peers (arithmetic: 8 bytes an entry).
+    # 100s of history, or 1.6 MB for a thousand peers.
     window: 200
-    # Four intervals, and below 0.42 x phi x interval = 2.1s. Measured: at the library's 10s a cut-off minority of five
-    # among fifty sees a quorum for 53s, at 2s for 6s.
+    # Four intervals, and below 0.42 x phi x interval = 2.1s. A partitioned minority of 5 in 50 pilots stops seeing a
+    # quorum after 6s (measured).
     maxInterval: 2s
-    # Half of it is how long a dead generation fills every digest. Quickwit came from 2h to this (quickwit issue 6653).
+    # A dead pilot process stays in every gossip digest for half of this time.
     deadGrace: 15m
   election:
-    # Measured: client-go's 15s takes 16-20s from kill to takeover. 10s holds four renewals and the margin.
+    # Room for four renewals and the margin.
     lease: 10s
-    # 30 requests a minute, as client-go and the operators measured beside it.
+    # 30 requests a minute, like client-go.
     renewEvery: 2s
-    # A change reaches nine pilots in half of 0.4-1.4s at this gossip interval (measured at 1s): the second candidate has
-    # seen the first one's success before it tries.
+    # Long enough for the second candidate to learn by gossip that the first has won.
     step: 1s
-    # Two clocks that drift by 1 % differ by 0.1s in one lease; the rest is for a write in flight.
+    # Clocks that drift by 1 % differ by 0.1s after one Lease; the rest is for a write in flight.
     margin: 1s
   restart:
     backoff:
-      # Little beside the 10-18s that a Cassandra takes to start (measured), enough for its port to be free again.
+      # Short compared with Cassandra's 10-18s startup (measured), and long enough for its ports to be released.
       from: 1s
-      # The kubelet's longest pause in CrashLoopBackOff.
+      # The kubelet's maximum back-off in CrashLoopBackOff.
       to: 5m
     crashLoop:
-      # Pauses of 1+2+4+8s and five boots of 10-31s (measured): told in under three minutes.
+      # Back-offs of 1+2+4+8s and five starts of 10-31s (measured): reported in under three minutes.
       exits: 5
-      # The kubelet forgets a container's crashes after as long a run.
+      # The kubelet resets a container's back-off after the same time.
       within: 10m
-    # Twenty times the 3s that a Cassandra takes from SIGTERM to its end on little data (measured).
+    # Twenty times the 3s that Cassandra takes to exit after SIGTERM with little data (measured).
     stopTimeout: 60s
-    # Drain 3-5s and stop 3s on little data (measured), three times over. At most half of the grace period is kept: a pod
-    # with the Kubernetes default of 30s waits 15s for a grant. Give pods that should be able to leave a longer
-    # terminationGracePeriodSeconds.
+    # Three times what draining (3-5s) and stopping (3s) take with little data (measured). At most half of the grace
+    # period is reserved: with the Kubernetes default of 30s, a pod waits 15s for a decommission command. Raise
+    # terminationGracePeriodSeconds so that a decommission can finish.
     timeToDrain: 30s
   scale:
     bounds:
-      # One member is a cluster to try things out with; what replication needs is held by the database's own rules.
+      # Allows a single-member test cluster. Scaling in never goes below the replication factor.
       min: 1
-      # A guard against a slip of the hand; as many pilots as are measured together on two cores.
+      # Protects against a typo or a runaway autoscaler.
       max: 50
-    # Five rounds of Cassandra's gossip, on top of the 30s of ring_delay_ms that it waits within each change.
+    # Five rounds of Cassandra gossip, in addition to the 30s of ring_delay_ms within each operation.
     settle: 5s
   rollout:
-    # A replication factor of three keeps its quorum with one away.
+    # A replication factor of three keeps its quorum with one member down.
     maxUnavailable: 1
-    # Peers take 18-36s to see a killed Cassandra as down (measured): most faults of a restart show within it.
+    # Cassandra takes 18-36s to mark a killed member as down (measured), so most failed restarts show in this time.
     settle: 30s
-    # The first broken member says all that a second could.
+    # One failed member is enough to show a bad pod template.
     stopAfter: 1

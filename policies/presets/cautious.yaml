@@ -1,61 +1,62 @@
-# The cautious policy: for data that matters more than minutes, and for networks and disks that are not to be trusted.
+# The cautious policy: for critical data, and for unreliable networks and disks.
 #
-# It differs from the balanced one where waiting buys certainty. "measured" is our own measurement on two busy cores,
-# "arithmetic" follows from it by the formulas in docs/reference/policy.md, "judgement" is neither.
+# It waits longer than the balanced policy wherever that adds safety. Measurements were taken on two busy cores. See
+# docs/reference/policy.md for each setting's meaning, range and source.
 apiVersion: pilotmesh.io/v1alpha1
 kind: ClusterPolicy
 metadata:
   name: cautious
 spec:
   gossip:
-    # Half the packets of the balanced policy; everything below is in proportion (arithmetic).
+    # Half the packets of the balanced policy. The gossip settings below are scaled to match.
     interval: 1s
-    # Arithmetic: silences of 5.0s (3 pilots) to 8.5s (200 and more) mean down, so stalls of 4s pass unnoticed.
+    # Failures are detected after 5.0s (3 pilots) to 8.5s (200 or more), so stalls of 4s are tolerated (calculated).
     phi: 12
     # Twice the interval, as in the balanced policy.
     priorInterval: 2s
-    # 200s of history; memory does not depend on the interval.
+    # 200s of history. Memory use does not depend on the interval.
     window: 200
     # Four intervals, and below 0.42 x phi x interval = 5.0s.
     maxInterval: 4s
-    # No reason to remember the dead longer than the balanced policy: longer only fills digests.
+    # As in the balanced policy. A longer time only makes gossip digests larger.
     deadGrace: 15m
   election:
-    # client-go's own default: rides out an API server that is away for 10s (measured takeover there: 16-20s).
+    # client-go's default. Tolerates an API server outage of 10s.
     lease: 15s
-    # 20 requests a minute; four renewals within lease and margin.
+    # 20 requests a minute, and four renewals per Lease.
     renewEvery: 3s
-    # Twice the balanced one, as is the gossip interval.
+    # Twice the balanced value, like the gossip interval.
     step: 2s
-    # Clocks that drift by 10 % (a throttled or migrating machine) differ by 1.5s in one lease (arithmetic).
+    # Clocks that drift by 10 % (a throttled or migrating VM) differ by 1.5s after one Lease.
     margin: 2s
   restart:
     backoff:
-      # A disk or a kernel that hiccups gets a moment longer (judgement).
+      # Gives a transient disk or kernel problem more time to pass.
       from: 5s
-      # The kubelet's longest pause in CrashLoopBackOff.
+      # The kubelet's maximum back-off in CrashLoopBackOff.
       to: 5m
     crashLoop:
-      # Pauses of 5+10s and three boots of 10-31s (measured): a human hears of it in under two minutes.
+      # Back-offs of 5+10s and three starts of 10-31s (measured): reported in under two minutes.
       exits: 3
-      # Crashes an hour apart and less are counted together: what comes back every 20 minutes has one cause (judgement).
+      # Also catches a database that crashes every 20 minutes.
       within: 1h
-    # A full memtable on a slow disk; killing a database that still writes costs a replay of its commit log (judgement).
+    # Allows for a full memtable on a slow disk. A database killed while flushing must replay its commit log.
     stopTimeout: 5m
-    # Drain and stop on little data take 8s (measured); more data needs more. The pods' grace period must exceed it.
+    # Draining and stopping take 8s with little data (measured), and longer with more. The pods' termination grace
+    # period must exceed this.
     timeToDrain: 2m
   scale:
     bounds:
-      # Losing one of three leaves a quorum of the database and of the mesh; losing one of two leaves neither.
+      # With three members, the database and the mesh keep their quorum when one fails. With two, neither does.
       min: 3
-      # A guard against a slip of the hand: four for each of three racks (judgement).
+      # Protects against a typo or a runaway autoscaler: four members in each of three racks.
       max: 12
-    # Cassandra's operators' rule of two minutes between joins: its ring delay of 30s and several rounds of its gossip.
+    # The customary two minutes between Cassandra bootstraps: the 30s ring delay and several rounds of gossip.
     settle: 2m
   rollout:
-    # A replication factor of three keeps its quorum with one away.
+    # A replication factor of three keeps its quorum with one member down.
     maxUnavailable: 1
-    # Hints are replayed and caches warm before the next member goes (judgement).
+    # Leaves time for hints to be replayed and caches to warm before the next restart.
     settle: 5m
-    # The first broken member says all that a second could.
+    # One failed member is enough to show a bad pod template.
     stopAfter: 1

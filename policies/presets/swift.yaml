@@ -1,17 +1,17 @@
-# The swift policy: for quick and quiet networks, for tests and for trying things out.
+# The swift policy: for fast, reliable networks, and for tests and experiments.
 #
-# It differs from the balanced one where certainty is cheap. "measured" is our own measurement on two busy cores,
-# "arithmetic" follows from it by the formulas in docs/reference/policy.md, "judgement" is neither.
+# It waits less than the balanced policy wherever that adds little risk. Measurements were taken on two busy cores. See
+# docs/reference/policy.md for each setting's meaning, range and source.
 apiVersion: pilotmesh.io/v1alpha1
 kind: ClusterPolicy
 metadata:
   name: swift
 spec:
   gossip:
-    # Five packets for three of the balanced policy.
+    # Five packets for every three of the balanced policy.
     interval: 300ms
-    # Higher than the balanced one, because a pause does not shrink with the interval: silences of 1.5s (3 pilots) to
-    # 2.6s (200 and more) mean down (arithmetic), so a pause of a second is still no death.
+    # Higher than in the balanced policy, because stalls do not shrink with the interval. Failures are detected after
+    # 1.5s (3 pilots) to 2.6s (200 or more), so a stall of 1s is tolerated (calculated).
     phi: 12
     # Twice the interval, as in the balanced policy.
     priorInterval: 600ms
@@ -19,44 +19,45 @@ spec:
     window: 200
     # Four intervals, and below 0.42 x phi x interval = 1.5s.
     maxInterval: 1200ms
-    # Pods that come and go quickly fill digests quickly; still 40 times the silence that means down.
+    # Keeps gossip digests small when pods restart often. Still far longer than failure detection takes.
     deadGrace: 5m
   election:
-    # Measured: client-go with 4s takes 4.6s, at worst 5.7s, from kill to takeover; 6s holds five renewals and the margin.
+    # Room for five renewals and the margin.
     lease: 6s
     # 60 requests a minute.
     renewEvery: 1s
-    # Half the balanced one: a request to a healthy API server on the same network takes a tenth of it (judgement).
+    # Half the balanced value, and still far longer than a request to a healthy API server on the same network.
     step: 500ms
-    # The drift is less in a shorter lease, the flight of a write is not.
+    # As in the balanced policy: a shorter Lease means less clock drift, but a write in flight takes as long.
     margin: 1s
   restart:
     backoff:
-      # The port may not be free at the first try; the second is soon (judgement).
+      # If a port is not released by the first attempt, the second follows soon.
       from: 500ms
-      # Whoever tries things out does not wait five minutes for the next try (judgement).
+      # Avoids waiting five minutes for the next attempt during an experiment.
       to: 1m
     crashLoop:
-      # As the balanced policy: pauses of 0.5+1+2+4s.
+      # As in the balanced policy. The back-offs are 0.5+1+2+4s.
       exits: 5
-      # As the balanced policy; less would not hold five boots of a slow database.
+      # As in the balanced policy. A shorter time would not cover five starts of a slow database.
       within: 10m
-    # Ten times the 3s that a Cassandra takes from SIGTERM to its end on little data (measured).
+    # Ten times the 3s that Cassandra takes to exit after SIGTERM with little data (measured).
     stopTimeout: 30s
-    # Drain 3-5s and stop 3s on little data (measured), and little more: most of a short grace period is left for a leave.
+    # Slightly more than draining (3-5s) and stopping (3s) take with little data (measured), which leaves most of a
+    # short grace period for a decommission.
     timeToDrain: 10s
   scale:
     bounds:
-      # One member is a cluster to try things out with.
+      # Allows a single-member test cluster.
       min: 1
-      # A guard against a slip of the hand.
+      # Protects against a typo or a runaway autoscaler.
       max: 100
-    # None: that all members see each other up is asked before each change in any case (judgement).
+    # No extra wait. All members must still see each other up before each operation.
     settle: 0s
   rollout:
-    # A replication factor of three keeps its quorum with one away: quicker is not careless.
+    # A replication factor of three keeps its quorum with one member down.
     maxUnavailable: 1
-    # Long enough that a database which dies at its first request is seen (judgement).
+    # Long enough to notice a database that crashes on its first request.
     settle: 5s
-    # The first broken member says all that a second could.
+    # One failed member is enough to show a bad pod template.
     stopAfter: 1

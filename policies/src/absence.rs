@@ -79,19 +79,26 @@ pub(crate) fn count(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<O
         (!missed.contains_key(&member.identity)).then_some((&member.identity, before))
     });
     let longest = missed.iter().max_by_key(|(_, missed)| missed.time);
+    let name_of = |identity: &DatabaseIdentity| {
+        let found = record.members.iter().find(|(_, member)| member.identity == *identity);
+        found.map_or_else(|| identity.to_string(), |(name, _)| name.to_string())
+    };
     let fact = match (back, longest) {
         (Some((identity, before)), _) if before.too_long => format!(
-            "{identity} serves on data that has missed too much, {} or more: rows that were deleted then may be there again",
+            "{} is serving on old data after at least {} of downtime: rows deleted during that time may reappear",
+            name_of(identity),
             for_people(before)
         ),
         (Some((identity, before)), _) => format!(
-            "{identity} serves again, and was away for {} or more: repair it before tombstones of that time are dropped",
+            "{} is serving again after at least {} of downtime: run `nodetool repair --full` on it before \
+             `gc_grace_seconds` has passed",
+            name_of(identity),
             for_people(before)
         ),
         (None, Some((identity, missed))) => {
-            format!("the others have served without {identity} for {}", for_people(missed))
+            format!("{} has been down for {}", name_of(identity), for_people(missed))
         }
-        (None, None) => "whoever was away is no member any more".to_owned(),
+        (None, None) => "clearing the recorded downtime of a former member".to_owned(),
     };
     write(plan.clone(), world, facts, |r| r.missed = missed, Rule::TombstonesGone, fact).map(Some)
 }

@@ -91,7 +91,14 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
     let mut plan = Plan::default();
     let record = &facts.record;
     if record.epoch < world.epoch {
-        return write(plan, world, facts, |_| {}, Rule::StampFirst, "the record carries an older epoch");
+        return write(
+            plan,
+            world,
+            facts,
+            |_| {},
+            Rule::StampFirst,
+            "recording the new coordinator's epoch in the cluster state ConfigMap",
+        );
     }
     for set in world.sets() {
         let target = set.object.target(world.epoch)?;
@@ -100,7 +107,7 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
                 Act::StampSet(target),
                 &set.object.name,
                 Rule::StampFirst,
-                "the set carries an older epoch",
+                "recording the new coordinator's epoch on the StatefulSet",
             ));
         }
     }
@@ -111,7 +118,7 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
         return Ok(plan.wait(
             name,
             Rule::UnknownHolds,
-            "the StatefulSet of its rack is missing, or may not be read: nothing is decided",
+            "the StatefulSet of its rack is missing or the pilots may not read it: all operations wait",
         ));
     }
     if let Some(plan) = upgrade::tell(&mut plan, world, facts)? {
@@ -239,7 +246,12 @@ fn begin(plan: Plan, limits: Limits, world: &World, facts: &RecordFacts) -> Deci
 
 /// Why the next member may not join or leave yet, after the operation before; `None` where it may.
 pub(crate) fn settling(settle: Duration, world: &World) -> Option<String> {
-    (world.quiet_for < settle).then(|| format!("{} pass after an operation before the next", format_duration(settle)))
+    (world.quiet_for < settle).then(|| {
+        format!(
+            "waiting until {} have passed since the last operation or change of coordinator",
+            format_duration(settle)
+        )
+    })
 }
 
 /// A plan that writes the record after `change`.
@@ -258,7 +270,7 @@ pub(crate) fn write(
     let members = &record.members;
     record.abandoned.retain(|name, _| !members.contains_key(name));
     forget_the_first_retired(&mut record);
-    let subject = record.cluster.to_string();
+    let subject = &world.set.object.name;
     Ok(plan.act(Act::WriteRecord(target, Box::new(record)), subject, rule, fact))
 }
 

@@ -113,10 +113,10 @@ pub(crate) fn refuse(
 ) -> Result<Option<Plan>, Outranked> {
     let record = &facts.record;
     let Some(wanted) = world.document.as_ref().and_then(|document| document.size) else { return Ok(None) };
-    let asked = format!("the document asks for {wanted} members");
+    let asked = format!("`spec.members` is {wanted}");
     let said = record.condition(SIZE_REFUSED);
     if let Some(refused) = size::never(limits, world, record, wanted) {
-        let message = format!("{asked}: {}", refused.why);
+        let message = format!("{asked}, but {}", refused.why);
         // Also where a pod that was to join or to end for another size has been answered: one refusal is told at a time.
         if said.is_some() {
             plan.note(Verdict::Refuse, &world.set.object.name, refused.rule, message);
@@ -131,8 +131,15 @@ pub(crate) fn refuse(
         return Ok(None);
     }
     let change = |record: &mut ClusterRecord| record.say_no_more(SIZE_REFUSED);
-    write(plan.clone(), world, facts, change, Rule::DocumentSize, format!("{asked}, and so many there are to be"))
-        .map(Some)
+    write(
+        plan.clone(),
+        world,
+        facts,
+        change,
+        Rule::DocumentSize,
+        format!("{asked} and the replica count matches: clearing the SizeRefused condition"),
+    )
+    .map(Some)
 }
 
 /// The size that is asked for, where the cluster may have it.
@@ -153,7 +160,7 @@ pub(crate) fn gave_way(record: &ClusterRecord) -> bool {
 /// Why new pods would only be in the way of a roll.
 pub(crate) fn not_before_the_roll(world: &World, record: &ClusterRecord) -> Option<String> {
     let rolls = gave_way(record) && (record.intent.is_some() || restart::is_due(world, record));
-    upgrade::mixed(world, record).or_else(|| rolls.then(|| "first all members get the present template".to_owned()))
+    upgrade::mixed(world, record).or_else(|| rolls.then(|| "the rolling restart must finish first".to_owned()))
 }
 
 /// What the document is to tell, where that is anything else than it tells already.
@@ -186,9 +193,9 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
     let why = |name: &PilotName| Some((name.clone(), away_for_a_reason(world, name)?));
     let away = record.into_iter().flat_map(|record| record.members.keys()).filter(|name| !serves(name)).find_map(why);
     let why = away.map_or(String::new(), |(name, why)| format!("; {name}: {why}"));
-    let counted = format!("{serving} of {members} members serve{why}");
+    let counted = format!("{serving} of {members} members are serving{why}");
     let (reason, message) = match record {
-        None => ("NotFounded", "the cluster is not founded yet".to_owned()),
+        None => ("NotFounded", "the cluster is not initialized yet".to_owned()),
         Some(_) if ready => ("AllServing", counted),
         Some(_) => ("MembersAway", counted),
     };
@@ -207,10 +214,12 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
     let (moving, reason, message) = match (stops, &operation) {
         (Some(why), _) => (true, Rule::RollStops.word(), why),
         (None, Some(operation)) => (true, "Operation", operation.clone()),
-        (None, None) if members != wanted => (true, "Size", format!("{members} are members, {wanted} are asked for")),
+        (None, None) if members != wanted => {
+            (true, "Size", format!("the cluster has {members} members, {wanted} are requested"))
+        }
         (None, None) => match record.and_then(|record| uneven(world, record, wanted)) {
             Some(why) => (true, "Racks", why),
-            None => (false, "AtRest", format!("{members} members, as it was asked")),
+            None => (false, "AtRest", format!("the cluster has the requested {members} members")),
         },
     };
     conditions.push(condition(PROGRESSING, moving.into(), reason, message));
@@ -238,29 +247,35 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
 /// Whether the set was made of what the document says now, with reason and message.
 fn rendered(document: &DocumentFacts, made_of: &Digests) -> (Truth, &'static str, String) {
     let remedy = format!(
-        "write the present number into `members` of your file, for it is applied, too; then `pilot render --document={} -f FILE | kubectl \
-         apply -f -`, or upgrade its release",
+        "set `members` in your file to the current count, because it is applied too, then run `pilot render \
+         --document={} -f FILE | kubectl apply -f -` or upgrade the Helm release",
         document.kept.word()
     );
     if made_of.0.is_empty() {
         return (
             Truth::Unknown,
             "NotComparable",
-            format!("the set does not tell of which fields it was made: {remedy}"),
+            format!("the StatefulSet does not record which spec it was rendered from: {remedy}"),
         );
     }
     let fields: Vec<String> = made_of.differing(&document.rest).iter().map(|name| format!("spec.{name}")).collect();
     if fields.is_empty() {
-        return (Truth::True, "AsWritten", "the set is what this document says".to_owned());
+        return (Truth::True, "AsWritten", "the StatefulSet matches this spec".to_owned());
     }
-    (Truth::False, "NotRendered", format!("not applied to the set: {}. To apply it, {remedy}", fields.join(", ")))
+    (
+        Truth::False,
+        "NotRendered",
+        format!("not applied to the StatefulSet: {}. To apply the change, {remedy}", fields.join(", ")),
+    )
 }
 
 /// Why the roll stands still at this member, which is being restarted.
 fn roll_stops(world: &World, name: &PilotName) -> Option<String> {
     world.pods.get(name).filter(|pod| !pod.terminating && !world.is_outdated(pod))?;
     let why = away_for_a_reason(world, name)?;
-    Some(format!("{name} does not come up in its new pod: {why}. The roll stops until that is mended or reverted"))
+    Some(format!(
+        "rollout stopped: {name} cannot start in its new pod: {why}. Fix the cause or revert the pod template"
+    ))
 }
 
 /// A rack that does not have its share of so many members.
@@ -268,7 +283,8 @@ fn uneven(world: &World, record: &ClusterRecord, members: u32) -> Option<String>
     world.racks.named.iter().find_map(|set| {
         let (has, share) =
             (record.members.keys().filter(|name| name.set() == set).count(), world.racks.share(set, members));
-        (u32::try_from(has) != Ok(share)).then(|| format!("{set} has {has} members, its share is {share}"))
+        (u32::try_from(has) != Ok(share))
+            .then(|| format!("StatefulSet {set} has {has} members and should have {share}"))
     })
 }
 
@@ -276,7 +292,7 @@ fn uneven(world: &World, record: &ClusterRecord, members: u32) -> Option<String>
 fn away_for_a_reason(world: &World, name: &PilotName) -> Option<String> {
     let phase = world.live_report(name).map(|report| report.database.phase);
     if phase == Some(DatabasePhase::CrashLooping) {
-        return Some("its database ends again and again; its log says why".to_owned());
+        return Some("its database is in a crash loop; check the database container's log".to_owned());
     }
     world.pods.get(name)?.stuck.clone()
 }

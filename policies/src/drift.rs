@@ -65,16 +65,16 @@ pub(crate) fn correct(plan: &Plan, world: &World, owned: &Owned, drift: Drift) -
         return Ok(None);
     }
     let (rule, source) = match owned {
-        Owned::Rack(_) => (Rule::OneSetPerRack, "the first set and the document say"),
-        Owned::Service(_) | Owned::Budget(_) => (Rule::DriftCorrected, "it was rendered"),
+        Owned::Rack(_) => (Rule::OneSetPerRack, "the first StatefulSet and the cluster's spec"),
+        Owned::Service(_) | Owned::Budget(_) => (Rule::DriftCorrected, "the rendered manifest"),
     };
     let (act, fact) = match drift {
-        Drift::Missing(object) => (Act::Make(owned.clone(), object), format!("it is missing: it is made as {source}")),
+        Drift::Missing(object) => (Act::Make(owned.clone(), object), format!("missing: creating it from {source}")),
         Drift::Changed { object, mut fields, patch } => {
             let more = if fields.len() > NAMED { " and more" } else { "" };
             fields.truncate(NAMED);
             let act = Act::Correct(owned.clone(), object.target(world.epoch)?, patch);
-            (act, format!("{}{more}: set as {source}", fields.join(", ")))
+            (act, format!("updating {}{more} to match {source}", fields.join(", ")))
         }
     };
     Ok(Some(plan.clone().act(act, owned, rule, fact)))

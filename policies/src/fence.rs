@@ -72,7 +72,7 @@ pub(crate) fn note(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<Op
         r.only_on.extend(found);
         r.only_on.retain(|claim, _| r.members.values().any(|member| member.claim == *claim));
     };
-    let fact = "it is known on which nodes their volumes are";
+    let fact = "recording which nodes hold the members' local volumes";
     write(plan.clone(), world, facts, change, Rule::PeersDecide, fact).map(Some)
 }
 

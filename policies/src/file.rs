@@ -93,7 +93,7 @@ impl Written {
 /// are followed within limits; merge keys (`<<`) are ordinary names and so come out as unknown ones.
 pub fn read(text: &str) -> Result<Node, Fault> {
     if text.len() > MAX_BYTES {
-        let remedy = "a policy is a page of settings: remove what is none";
+        let remedy = "remove everything that is not a policy setting";
         return Err(too_long(text, MAX_BYTES, remedy));
     }
     let budget = serde_saphyr::budget! {
@@ -126,7 +126,7 @@ pub fn read(text: &str) -> Result<Node, Fault> {
 /// With a single fault, as [`read`].
 pub fn read_object(text: &str) -> Result<Node, Fault> {
     if text.len() > MAX_OBJECT_BYTES {
-        let remedy = "Kubernetes takes no larger object: is this one?";
+        let remedy = "check that this is the right file; Kubernetes accepts no larger object";
         return Err(too_long(text, MAX_OBJECT_BYTES, remedy));
     }
     let budget = serde_saphyr::budget! {
@@ -165,7 +165,7 @@ fn explain(error: &serde_saphyr::Error) -> Fault {
             at,
             "more than one YAML document".into(),
             "be one".into(),
-            "keep one policy in it: remove the \"---\" before this place and what follows",
+            "remove the \"---\" before this position and everything after it",
         );
     }
     let said = error.render_with_options(serde_saphyr::render_options! {
@@ -181,7 +181,7 @@ fn explain(error: &serde_saphyr::Error) -> Fault {
         at,
         format!("not readable as YAML ({})", reason.trim_end_matches(['.', ':', ' '])),
         "be one YAML document".into(),
-        "mend the text at this place; other faults show once it can be read",
+        "fix the syntax here; the rest is validated once the file parses",
     )
 }
 

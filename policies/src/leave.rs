@@ -62,7 +62,10 @@ pub(crate) fn let_the_wanted_return(
         Act::Order { to: name.clone(), pod: report.about.pod.clone(), operation, kind: OrderKind::EndAndReturn },
         &name,
         Rule::ReturnOnClaim,
-        format!("its pod ends and the size {} still wants it: it drains and returns", world.replicas()),
+        format!(
+            "its pod is terminating and the replica count is {}: draining the database for a restart",
+            world.replicas()
+        ),
     ))
 }
 
@@ -130,15 +133,17 @@ fn too_few(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rul
     let size = u32::try_from(record.members.len()).unwrap_or(u32::MAX);
     let left = size.saturating_sub(1);
     if left < limits.min {
-        return Some((Rule::Bounds, format!("{left} members would stay, the policy wants at least {}", limits.min)));
+        return Some((Rule::Bounds, format!("{left} members would remain, but `scale.bounds.min` is {}", limits.min)));
     }
     match replication(world, record) {
         Some(factor) if left < factor => Some((
             Rule::ReplicasKeepHomes,
-            format!("{left} members would stay for a replication factor of {factor}: lower it first"),
+            format!(
+                "{left} members would remain for a replication factor of {factor}: lower the replication factor first"
+            ),
         )),
         Some(_) => None,
-        None => Some((Rule::UnknownHolds, "no member could tell its replication factors".to_owned())),
+        None => Some((Rule::UnknownHolds, "no member has reported its replication factors".to_owned())),
     }
 }
 
@@ -172,7 +177,10 @@ fn holds_back(limits: Limits, world: &World, record: &ClusterRecord, name: &Pilo
         !wanted.exclude(world, name) && world.live_report(name).is_some_and(|report| report.database.terminating)
     };
     if let Some(first) = record.members.keys().find(returns) {
-        return Some((Rule::ReturnOnClaim, format!("the pod of {first} ends: it returns before anybody leaves")));
+        return Some((
+            Rule::ReturnOnClaim,
+            format!("pod {first} is terminating and must be back before a decommission starts"),
+        ));
     }
     // Where pods beyond the size have ended already, the leave can only begin with bringing them back: to wait for them to serve
     // would be to wait for ever. Before the leave is granted all of them are asked for again.
@@ -185,7 +193,7 @@ fn holds_back(limits: Limits, world: &World, record: &ClusterRecord, name: &Pilo
         return Some((Rule::SchemaAgreed, why));
     }
     let (identity, _) = strangers(world, record).into_iter().next()?;
-    Some((Rule::OneAtATime, format!("{identity} is in the ring and in no record")))
+    Some((Rule::OneAtATime, format!("the ring contains unknown host ID {identity}: check `nodetool status`")))
 }
 
 /// Whether the pods beyond the size take several members with them, or the majority of the roster, should they end before these have left.
@@ -221,7 +229,7 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
         identity: member.identity.clone(),
         granted: false,
     };
-    let fact = format!("{name} is beyond the {} that are wanted: it leaves for good", wanted.sum());
+    let fact = format!("scaling in to {} members: {name} will be decommissioned", wanted.sum());
     write(plan, world, facts, |r| open(r, world, kind), Rule::LeaveByGrant, fact)
 }
 
@@ -246,7 +254,7 @@ pub(crate) fn carry_on(plan: Plan, limits: Limits, world: &World, facts: &Record
         PeersSay::Gone if is_quiet(world, name) => {
             let retirement =
                 Retirement { name: name.clone(), claim: leaver.claim.clone(), operation: intent.operation.clone() };
-            let fact = format!("peers see {identity} gone: {name} has left and its identity is retired");
+            let fact = format!("the other members confirm that {name} has left the ring: retiring host ID {identity}");
             return write(
                 plan,
                 world,
@@ -265,21 +273,25 @@ pub(crate) fn carry_on(plan: Plan, limits: Limits, world: &World, facts: &Record
                 let kind = OrderKind::EndAfterLeave;
                 let pod = report.about.pod.clone();
                 let act = Act::Order { to: name.clone(), pod, operation: intent.operation.clone(), kind };
-                let fact =
-                    "peers see it gone, and its database is started in vain: it ends before its identity is retired";
+                let fact = "it has left the ring but its database keeps restarting: stopping it before its host ID is \
+                     retired";
                 return Ok(plan.act(act, name, Rule::PeersDecide, fact));
             }
         }
         PeersSay::Gone | PeersSay::Normal | PeersSay::Unsettled(_) => {}
     }
     if !world.pods.contains_key(name) {
-        return Ok(plan.wait(name, Rule::UnfinishedLeave, "its pod is on its way back"));
+        return Ok(plan.wait(
+            name,
+            Rule::UnfinishedLeave,
+            "waiting for its pod to be recreated to continue the decommission",
+        ));
     }
     let Some(report) = report else {
         return Ok(plan.wait(
             name,
             Rule::UnknownHolds,
-            "the leaving pilot has not been heard; its launcher may still carry the leave out",
+            "its pilot is unreachable; the decommission may still be running",
         ));
     };
     let obeyed = report.mesh.obeyed.as_ref() == Some(&(intent.operation.clone(), OrderName::Leave));
@@ -317,21 +329,31 @@ pub(crate) fn carry_on(plan: Plan, limits: Limits, world: &World, facts: &Record
         let may_run = || world.told_to_leave.contains(name) || replace::is_asked_to_leave(report, intent);
         let stays = || !may_run() && traceless() && (serves() || is_held());
         if rule == Rule::UnknownHolds || (*granted && !stays()) {
-            return Ok(plan.wait(name, rule, format!("it is not told to leave as long as this holds: {why}")));
+            return Ok(plan.wait(name, rule, format!("the decommission is on hold: {why}")));
         }
         // The facts changed before the grant, or before a new pod of the leaver was told: nothing irreversible is under way, so the
         // intent is withdrawn. Who is needed to serve would else wait for ever to be let start.
-        return write(plan, world, facts, |r| r.intent = None, rule, format!("{name} stays for now: {why}"));
+        return write(
+            plan,
+            world,
+            facts,
+            |r| r.intent = None,
+            rule,
+            format!("decommission of {name} postponed: {why}"),
+        );
     }
     if !granted && !size::wanted(limits, world, record).exclude(world, name) {
-        let fact = format!("{name} is wanted again before its leave was granted: it stays");
+        let fact = format!("decommission of {name} cancelled: the replica count was raised before it started");
         return write(plan, world, facts, |r| r.intent = None, Rule::LeaveByGrant, fact);
     }
     if report.database.phase != DatabasePhase::Serving && !leaving {
         return Ok(plan.wait(
             name,
             Rule::UnfinishedLeave,
-            format!("{name} is {}: it must serve before it can leave", phase_word(report.database.phase)),
+            format!(
+                "{name} is {}: it must be serving before it can be decommissioned",
+                phase_word(report.database.phase)
+            ),
         ));
     }
     if let Some(why) = not_all_serving(world, record, Some(name)) {
@@ -339,7 +361,7 @@ pub(crate) fn carry_on(plan: Plan, limits: Limits, world: &World, facts: &Record
     }
     if !granted && let Some(why) = one_owns_data(world, record) {
         // It is recorded only where no operation is under way.
-        let fact = format!("{name} stays for now: {why}");
+        let fact = format!("decommission of {name} postponed: {why}");
         return write(plan, world, facts, |r| r.intent = None, Rule::OneAtATime, fact);
     }
     if !granted && let Some(why) = schema_unsettled(world, record, Some(name)) {
@@ -356,7 +378,7 @@ pub(crate) fn carry_on(plan: Plan, limits: Limits, world: &World, facts: &Record
                 }
             },
             Rule::LeaveByGrant,
-            "enough members stay and all of them serve: the grant is recorded before it is told",
+            "enough members remain and all are serving: recording that the decommission may start",
         );
     }
     Ok(plan.act(
@@ -368,7 +390,7 @@ pub(crate) fn carry_on(plan: Plan, limits: Limits, world: &World, facts: &Record
         },
         name,
         Rule::LeaveByGrant,
-        "its leave is granted, enough members stay and all of them serve: it may leave",
+        "enough members remain and all are serving: starting the decommission",
     ))
 }
 
@@ -425,7 +447,7 @@ fn finish(plan: Plan, world: &World, facts: &RecordFacts, intent: &Intent) -> De
             && report.mesh.obeyed.as_ref() != Some(&(intent.operation.clone(), OrderName::Leave));
         if !told && report.database.phase == DatabasePhase::Leaving {
             // Who comes back to the others after its leave may be given a part again, and hands that over first.
-            return Ok(plan.wait(name, Rule::PeersDecide, "it had left, and is leaving once more"));
+            return Ok(plan.wait(name, Rule::PeersDecide, "it reappeared in the ring and is decommissioning again"));
         }
         if !told && !ended {
             return Ok(plan.act(
@@ -437,14 +459,16 @@ fn finish(plan: Plan, world: &World, facts: &RecordFacts, intent: &Intent) -> De
                 },
                 name,
                 Rule::PeersDecide,
-                "it has left: its process may end",
+                "decommissioned: stopping its database",
             ));
         }
     }
     match world.pods.get(name) {
-        Some(pod) if pod.terminating => Ok(plan.wait(name, Rule::LeaveByGrant, "it has left; its pod is ending")),
+        Some(pod) if pod.terminating => {
+            Ok(plan.wait(name, Rule::LeaveByGrant, "decommissioned; waiting for its pod to terminate"))
+        }
         Some(_) if !world.declares(name) => {
-            Ok(plan.wait(name, Rule::LeaveByGrant, "it has left; its pod is about to be told"))
+            Ok(plan.wait(name, Rule::LeaveByGrant, "decommissioned; waiting for Kubernetes to delete its pod"))
         }
         Some(_) | None => write(
             plan,
@@ -452,7 +476,7 @@ fn finish(plan: Plan, world: &World, facts: &RecordFacts, intent: &Intent) -> De
             facts,
             |r| r.intent = None,
             Rule::LeaveByGrant,
-            format!("{name} has left: {} is complete", intent.operation),
+            format!("{name} is decommissioned: operation {} is complete", intent.operation),
         ),
     }
 }

@@ -46,7 +46,7 @@ pub(crate) fn stamp(
     let target = claim.object.target(world.epoch)?;
     let marks =
         ClaimMarks { cluster: record.cluster.clone(), identity: claim.identity.clone(), retired: claim.retired };
-    let fact = "its claim carries an older epoch";
+    let fact = "recording the current coordinator's epoch on its PVC";
     Ok(Some(plan.clone().act(Act::MarkClaim(target, marks), &subject.name, Rule::StampFirst, fact)))
 }
 
@@ -68,9 +68,9 @@ pub(crate) fn mark(
     }
     let target = claim.object.target(world.epoch)?;
     let fact = match (&wanted.identity, wanted.retired) {
-        (Some(identity), false) => format!("its claim holds {identity}"),
-        (Some(identity), true) => format!("its claim holds the retired {identity}"),
-        (None, _) => "its claim holds nothing".to_owned(),
+        (Some(identity), false) => format!("annotating its PVC with host ID {identity}"),
+        (Some(identity), true) => format!("annotating its PVC: host ID {identity} is retired"),
+        (None, _) => "annotating its PVC as empty".to_owned(),
     };
     Ok(Some(plan.clone().act(Act::MarkClaim(target, wanted), name, Rule::PeersDecide, fact)))
 }
@@ -93,7 +93,7 @@ pub(crate) fn count_again(plan: &Plan, world: &World, facts: &RecordFacts) -> Re
         return Ok(None);
     };
     let voter = Voter { name: name.clone(), claim: member.claim.clone() };
-    let fact = format!("{name} is a member and is heard again: it counts");
+    let fact = format!("{name} is reachable: adding it to the voting members");
     write(plan.clone(), world, facts, |r| with_voter(r, &voter), Rule::OneAtATime, fact).map(Some)
 }
 

@@ -87,7 +87,7 @@ pub(crate) fn peers_say(
     let majority = others.len() / 2 + 1;
     if asked < majority {
         return PeersSay::Unsettled(format!(
-            "{asked} of {} other members could be asked, {majority} are needed",
+            "{asked} of {} other members have reported their view of the ring, {majority} are required",
             others.len()
         ));
     }
@@ -163,13 +163,13 @@ pub(crate) fn not_all_serving(world: &World, record: &ClusterRecord, left_out: O
     let counted = || record.members.iter().filter(|(n, _)| Some(*n) != left_out);
     for (name, _) in counted() {
         match world.live_report(name) {
-            None => return Some(format!("the pilot of {name} has not been heard")),
+            None => return Some(format!("the pilot of {name} is unreachable")),
             Some(report) if report.database.phase != DatabasePhase::Serving => {
                 return Some(format!("{name} is {}", phase_word(report.database.phase)));
             }
             Some(report) => {
                 let Some(ring) = &report.ring else {
-                    return Some(format!("the database of {name} has not told its ring"));
+                    return Some(format!("{name} has not reported its view of the ring"));
                 };
                 for (other, member) in counted().filter(|(n, _)| *n != name) {
                     match line_of(ring, &member.identity) {
@@ -196,12 +196,12 @@ pub(crate) fn away(world: &World, record: &ClusterRecord, left_out: Option<&Pilo
     let mut away = BTreeMap::new();
     for (name, _) in counted() {
         let why = match world.live_report(name) {
-            None => format!("the pilot of {name} has not been heard"),
+            None => format!("the pilot of {name} is unreachable"),
             Some(report) if report.database.phase != DatabasePhase::Serving => {
                 format!("{name} is {}", phase_word(report.database.phase))
             }
             Some(report) => match &report.ring {
-                None => format!("the database of {name} has not told its ring"),
+                None => format!("{name} has not reported its view of the ring"),
                 Some(ring) => {
                     for (other, member) in counted().filter(|(n, _)| *n != name) {
                         let up = |l: &&RingMember| l.status == RingStatus::Normal && l.up == Some(true);
@@ -224,7 +224,7 @@ pub(crate) fn schema_unsettled(world: &World, record: &ClusterRecord, left_out: 
         match world.live_report(name).and_then(|r| r.database.schema_agreed) {
             Some(true) => None,
             Some(false) => Some(format!("{name} sees more than one schema version")),
-            None => Some(format!("{name} has not told its schema version")),
+            None => Some(format!("{name} has not reported its schema version")),
         }
     })
 }
@@ -247,25 +247,25 @@ fn word(status: RingStatus) -> &'static str {
         RingStatus::Leaving => "leaving",
         RingStatus::Left => "left",
         RingStatus::Shutdown => "shut down",
-        RingStatus::Unknown => "in a state it cannot name",
+        RingStatus::Unknown => "in an unknown state",
     }
 }
 
 /// A phase for people.
 pub fn phase_word(phase: DatabasePhase) -> &'static str {
     match phase {
-        DatabasePhase::Unknown => "not known yet",
-        DatabasePhase::Held => "held",
+        DatabasePhase::Unknown => "in an unknown state",
+        DatabasePhase::Held => "waiting to start",
         DatabasePhase::Starting => "starting",
         DatabasePhase::Joining => "joining",
         DatabasePhase::Serving => "serving",
         DatabasePhase::Leaving => "leaving",
-        DatabasePhase::Left => "left",
+        DatabasePhase::Left => "decommissioned",
         DatabasePhase::Draining => "draining",
         DatabasePhase::Unresponsive => "unresponsive",
         DatabasePhase::Restarting => "restarting",
         DatabasePhase::CrashLooping => "in a crash loop",
         DatabasePhase::Stopped => "stopped",
-        DatabasePhase::JoinFailed => "cut off from what it was taking over",
+        DatabasePhase::JoinFailed => "stuck after a failed bootstrap",
     }
 }

@@ -99,17 +99,17 @@ pub struct ClaimMarks {
     pub retired: bool,
 }
 
-/// What a reason is about and how it stands.
+/// The outcome that a reason describes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
-    /// Something is done.
+    /// The pilot takes an action.
     Act,
-    /// Something will be done when what it waits for has come.
+    /// An action is waiting for a precondition.
     Wait,
-    /// Something that was asked for is not done.
+    /// A requested change is refused.
     Refuse,
-    /// Something has been completed.
+    /// An action has completed.
     Done,
 }
 
@@ -125,82 +125,87 @@ impl Verdict {
     }
 }
 
-/// Why something is done, waits or is refused: the rule, and the fact that met it.
+/// Why an action is taken, is waiting or is refused.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 pub struct Reason {
-    /// How it stands.
+    /// The outcome.
     pub verdict: Verdict,
-    /// About which pod, set or cluster.
+    /// The name of the pod, StatefulSet, cluster or other object concerned.
     pub subject: String,
-    /// The rule, by its name.
+    /// The rule that applies.
     pub rule: Rule,
-    /// The fact.
+    /// A message for people. Its wording may change between releases.
     pub fact: String,
 }
 
-/// The rules that decisions name.
+/// The rule behind a decision. Events and conditions use the same names in PascalCase as their reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Rule {
-    /// Founding needs every declared member, every volume empty, no claim with an identity, and happens once.
+    /// A cluster is initialized once, and only if every pod reports an empty volume and no PVC carries a host ID.
     FoundOnce,
-    /// Databases that ran without pilots are adopted when all of them have one, serve, and see just each other.
+    /// An existing cluster is adopted once every member has a pilot, is serving, and sees exactly the other members.
     AdoptWhole,
-    /// One change at a time.
+    /// Only one operation runs at a time.
     OneAtATime,
-    /// Nothing changes while a member is not seen up and serving by all.
+    /// Membership changes wait until every member is serving and seen up by all others.
     AllServing,
-    /// Nothing joins or leaves while members disagree about the schema.
+    /// Joins and decommissions wait for schema agreement.
     SchemaAgreed,
-    /// A member may only leave where enough stay for every replica.
+    /// A member is decommissioned or replaced only if enough members remain for the replication factor.
     ReplicasKeepHomes,
-    /// The size stays within the policy's bounds.
+    /// The replica count stays within the policy's `scale.bounds`.
     Bounds,
-    /// A member leaves for good only by a grant under an intent, judged against the size wanted.
+    /// A member is decommissioned only on the coordinator's command, after the replica count was lowered.
     LeaveByGrant,
-    /// A pod that is still wanted drains and returns.
+    /// A terminating pod within the replica count drains its database and restarts on the same PVC.
     ReturnOnClaim,
-    /// A leave that was cut off is carried on when its pod is back.
+    /// A member keeps its pod until its decommission is complete. An interrupted decommission continues when the pod is
+    /// back.
     UnfinishedLeave,
-    /// New members start one at a time, by grant.
+    /// New members bootstrap one at a time, on the coordinator's command.
     JoinByGrant,
-    /// Data of a retired identity is never started, only moved aside.
+    /// The data of a decommissioned or replaced member is never started again. It is moved aside.
     RetiredStaysOut,
-    /// Data that is nobody's is never overwritten.
+    /// Data of unknown origin is never overwritten.
     UnknownDataStays,
-    /// Peers, not the member itself, say who is in the ring.
+    /// The other members, not the member itself, confirm whether it is in the ring.
     PeersDecide,
-    /// What an earlier coordinator began may still run: membership waits for one old Lease.
+    /// After an early takeover, membership changes wait one Lease duration for the previous coordinator's commands to
+    /// expire.
     OneOldLease,
-    /// Every governed object carries the epoch.
+    /// The coordinator records its epoch on an object before changing it, which fences off earlier coordinators.
     StampFirst,
-    /// What is not known is neither healthy nor gone.
+    /// Missing information is never taken to mean healthy or gone: the pilot waits.
     UnknownHolds,
-    /// After a change some time passes before the next.
+    /// The next operation waits for the policy's `scale.settle` or `rollout.settle`.
     Settle,
-    /// Pods follow their template one after the other, within what may be unavailable.
+    /// A rolling restart recreates one pod at a time, within `rollout.maxUnavailable`.
     RollInBudget,
-    /// A roll stops at members that do not come back.
+    /// A rolling restart stops when `rollout.stopAfter` members fail to start.
     RollStops,
-    /// A member whose data is lost is replaced only where a person approves it, and all others hold their part.
+    /// A member whose data is lost is replaced only while all other members are serving, and only after a manual
+    /// approval. If the pilots may read nodes, tainting the node of its local volume as out of service and deleting its
+    /// PVC also counts as approval.
     ReplaceByApproval,
-    /// Who was away for longer than others keep tombstones is not started on its data: deleted rows would come back.
+    /// A member that was down for 90% of `gc_grace_seconds` does not start on its old data without approval, because
+    /// deleted rows could reappear.
     TombstonesGone,
-    /// A database is started only on data that its version reads, and no major version is skipped.
+    /// A database starts only on data that its version can read, and an upgrade never skips a major version.
     VersionFits,
-    /// Nobody joins or leaves while members run different release lines.
+    /// Joins and decommissions wait while members run different release lines.
     OneVersion,
-    /// Pilots of another image are changed in place, one pod after the other.
+    /// A new pilot image is applied in place, one pod at a time, without restarting the database.
     PilotsInPlace,
-    /// The size is that of the cluster's document, where there is one.
+    /// The replica count follows `spec.members` of the `CassandraCluster` resource, if there is one.
     DocumentSize,
-    /// What runs in a pod whose name another one has is ended.
+    /// If a pod has been replaced by another of the same name, the old pod's database is stopped.
     PodReplaced,
-    /// Each rack that the document names has a StatefulSet, made after the first and kept in step with it.
+    /// Each rack in `spec.racks` has its own StatefulSet, copied from the first and kept in sync with it.
     OneSetPerRack,
-    /// Members are shared out evenly among racks, and new ones come before others go.
+    /// Members are spread evenly across racks, and new members join before others are decommissioned.
     RacksBalanced,
-    /// Services and the disruption budget stay as they were rendered; what others add to them is left alone.
+    /// Services and the PodDisruptionBudget are kept as rendered. Fields added by others are left alone.
     DriftCorrected,
 }
 
@@ -277,7 +282,8 @@ impl Rule {
 }
 
 /// Why a new coordinator waits.
-pub(crate) const AN_ORDER_MAY_RUN: &str = "an order of the coordinator before may still run: waiting one old Lease";
+pub(crate) const AN_ORDER_MAY_RUN: &str =
+    "waiting one Lease duration for the previous coordinator's commands to expire";
 
 /// What a decision comes to.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

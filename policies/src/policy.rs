@@ -26,16 +26,16 @@ pub const KIND: &str = "ClusterPolicy";
 
 /// Names that the design knows and this version does not build yet, with what they will be for: refused, never ignored.
 pub const UNSUPPORTED: &[(&str, &str)] = &[
-    ("spec.replace", "when a dead member may be replaced"),
-    ("spec.backup", "when backups are taken and where they go"),
-    ("spec.restore", "how a cluster is restored"),
-    ("spec.repair", "when data is compared and repaired"),
-    ("spec.cleanup", "when data a member no longer owns is removed"),
-    ("spec.upgrade", "how database versions are changed"),
-    ("spec.volumes", "when volumes grow"),
-    ("spec.windows", "at which hours what is allowed"),
-    ("spec.scale.cooldown", "the pause between changes of size that rules ask for"),
-    ("spec.scale.rules", "conditions on which the size changes by itself"),
+    ("spec.replace", "automatic replacement of dead members"),
+    ("spec.backup", "backups"),
+    ("spec.restore", "restores"),
+    ("spec.repair", "scheduled repairs"),
+    ("spec.cleanup", "cleanup after scaling out"),
+    ("spec.upgrade", "database upgrade settings"),
+    ("spec.volumes", "automatic volume expansion"),
+    ("spec.windows", "maintenance windows"),
+    ("spec.scale.cooldown", "the cooldown of autoscaling"),
+    ("spec.scale.rules", "autoscaling rules"),
 ];
 
 /// How pilots may act.

@@ -79,7 +79,7 @@ pub(crate) fn follow(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Out
             return Ok(Some(plan));
         }
         if let Some(why) = world.corrections_paused.get(&owned) {
-            let fact = format!("it is not in step with the first set, and none of its pods is restarted: {why}");
+            let fact = format!("it differs from the first StatefulSet, so its pods are not restarted: {why}");
             plan.note(Verdict::Wait, owned, Rule::OneSetPerRack, fact);
         }
     }
@@ -116,7 +116,7 @@ fn next_to_join<'a>(world: &'a World, record: &ClusterRecord, wanted: &Shares<'_
 pub(crate) fn is_ahead(world: &World, record: &ClusterRecord, wanted: &Shares<'_>, name: &PilotName) -> Option<String> {
     let (set, ordinal) = next_to_join(world, record, wanted)?;
     (set != name.set() && Some(ordinal) < name.ordinal())
-        .then(|| format!("{set}-{ordinal} joins before: its rack has fewer members"))
+        .then(|| format!("{set}-{ordinal} joins first: its rack has fewer members"))
 }
 
 /// Why nobody leaves yet: where members move from one rack to another the new ones come first, as far as the policy has room for them.
@@ -126,7 +126,7 @@ pub(crate) fn joins_come_first(limits: Limits, world: &World, record: &ClusterRe
     }
     let (set, ordinal) = next_to_join(world, record, &size::wanted(limits, world, record))?;
     let has_room = u32::try_from(record.members.len()).is_ok_and(|members| members < limits.max);
-    has_room.then(|| format!("{set}-{ordinal} joins before anybody leaves another rack"))
+    has_room.then(|| format!("{set}-{ordinal} must join before a member of another rack is decommissioned"))
 }
 
 /// Whether those joins wait for a leave in their turn. They have given way to a roll, and a disruption budget keeps that back for a pod that

@@ -15,18 +15,21 @@ pub fn markdown() -> String {
     let mut page = format!(
         "<!-- Generated from policies/src/policy/sections.rs. Regenerate: {REGENERATE} -->\n\n\
          # Policy reference\n\n\
-         A policy says how pilots may act on their own. It is a file, reloaded when it changes and checked as a whole before use: a \
-         file with a fault is refused with every fault named, and the policy in force stays. Start from one of \
-         `policies/presets/cautious.yaml`, `balanced.yaml` or `swift.yaml`; what a file leaves out has the default given here, \
+         A policy is a YAML file that tunes the pilots. They reload it when it changes. An invalid file is rejected with a \
+         list of all its errors, and the previous policy stays in effect. Start from \
+         `policies/presets/cautious.yaml`, `balanced.yaml` or `swift.yaml`. An omitted setting has the default given here, \
          which is the balanced preset's value.\n\n\
          ```yaml\napiVersion: {API_VERSION}\nkind: {KIND}\nmetadata:\n  name: my-policy    \
          # up to {MAX_NAME_CHARS} lower-case letters, digits and dashes\nspec:\n  election:\n    lease: 15s\n```\n\n\
-         Durations carry their unit (`500ms`, `10s`, `1m 30s`) and are whole milliseconds. For an editor that checks while you \
-         type, see [policy.schema.json](policy.schema.json).\n\n\
-         The policy's hash, which every pilot publishes, covers the meaning of all settings, defaults included, and neither the \
-         name nor comments, order or notation.\n"
+         Durations need a unit (`500ms`, `10s`, `1m 30s`) and are whole milliseconds. For validation in an \
+         editor, use [policy.schema.json](policy.schema.json).\n\n\
+         The policy's hash, which every pilot publishes, covers the values of all settings, including defaults. It does not \
+         depend on the name, comments, order or notation.\n"
     );
-    page.push_str("\n## At a glance\n\n| setting | type | default | least | most | takes effect |\n| --- | --- | --- | --- | --- | --- |\n");
+    page.push_str(
+        "\n## At a glance\n\n| setting | type | default | minimum | maximum | takes effect |\n| --- | --- | --- | --- \
+         | --- | --- |\n",
+    );
     for setting in SECTIONS.iter().flat_map(|section| section.settings) {
         let (min, max) = setting.bounds();
         page.push_str(&format!(
@@ -59,7 +62,9 @@ pub fn markdown() -> String {
             rule.settings.first().and_then(|path| short(path).split_once('.')).map_or("", |(section, _)| section);
         page.push_str(&format!("- {section}: {}.\n", rule.words));
     }
-    page.push_str("\n## Not supported by this version\n\nThese names are refused, so that nothing is taken for granted that is not done.\n\n");
+    page.push_str(
+        "\n## Not supported by this version\n\nThese names are reserved. A policy that sets one is rejected.\n\n",
+    );
     for (path, purpose) in UNSUPPORTED {
         page.push_str(&format!("- `{}`: {purpose}\n", short(path)));
     }
@@ -73,7 +78,7 @@ pub fn schema() -> String {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "$comment": format!("Generated. Regenerate: {REGENERATE}"),
         "title": KIND,
-        "description": "How pilots may act on their own.",
+        "description": "Settings for failure detection, elections, restarts, scaling and rollouts.",
         "type": "object",
         "additionalProperties": false,
         "required": ["apiVersion", "kind", "metadata", "spec"],

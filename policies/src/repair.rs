@@ -25,13 +25,15 @@ pub(crate) fn next<'a>(
     let by = (*left.first().filter(|_| done.len() + left.len() > 1)?).clone();
     let how = match state(&by) {
         Some(RepairState::Failed(of)) if of == before => {
-            "could not be repaired, or not with all others up, and tries again: its log says more"
+            "failed or missed a member that was down; see its pilot's log. Retrying"
         }
-        Some(RepairState::Running(of)) if of == before => "is being repaired before",
-        Some(RepairState::Failed(_) | RepairState::Running(_) | RepairState::Done(_)) | None => {
-            "is to be repaired before"
-        }
+        Some(RepairState::Running(of)) if of == before => "is running",
+        Some(RepairState::Failed(_) | RepairState::Running(_) | RepairState::Done(_)) | None => "is pending",
     };
-    let why = format!("{by} {how}, {} of {} are", done.len(), done.len() + left.len());
+    let why = format!(
+        "pre-replacement repair on {by} {how} ({} of {} members complete)",
+        done.len(),
+        done.len() + left.len()
+    );
     Some((RepairWish { before: before.clone(), by, without }, why))
 }

@@ -199,14 +199,11 @@ fn ask(plan: Plan, world: &World, facts: &RecordFacts, lost: &[Lost<'_>]) -> Dec
     }
     let all = names(lost, " and ");
     let nothing_to_approve = if lost.len() == record.members.len() {
-        Some(
-            "and there is no other member that has any of it: nothing is left to go on with. Restore a backup into a new \
-             cluster",
-        )
+        Some("and no other member has a replica, so replacement is impossible. Restore a backup into a new cluster")
     } else if !may_be_given_up(world, record, lost) {
         Some(
-            "and what had no copy elsewhere is gone; what is left may be no quorum of the database. Nothing is replaced \
-             before all but one of them have their data back",
+            "including any data without a replica elsewhere, and the remaining members may not form a database \
+             quorum. Restore the volumes of all but one of them; until then no member is replaced",
         )
     } else {
         None
@@ -217,36 +214,38 @@ fn ask(plan: Plan, world: &World, facts: &RecordFacts, lost: &[Lost<'_>]) -> Dec
     let claim = &first.claim.object.name;
     let (operation, by_person, by_pilots) = match repairs(world, record, lost) {
         Repairs::NotNeeded => (operation(record, lost), "", ""),
-        Repairs::ByPerson => (operation(record, lost), "repair these first, so that each has all of it, and ", ""),
+        Repairs::ByPerson => (operation(record, lost), "run `nodetool repair --full` on each of them, then ", ""),
         Repairs::ByPilots => {
-            let then = ": the others are repaired, so that each has what the lost alone shared with one of them";
+            let then = " The pilots repair the other members first.";
             (repairing_operation(record, lost), "", then)
         }
     };
     let in_the_way = in_the_way(world, record, lost);
     let lies = match world.live_report(first.name).and_then(|report| report.database.volume.as_ref()) {
-        Some(VolumeState::Holds(found)) => format!("its volume holds {found}, which was replaced"),
+        Some(VolumeState::Holds(found)) => format!("its volume holds the data of retired host ID {found}"),
         Some(VolumeState::Empty | VolumeState::HoldsUnknown | VolumeState::Begun(_) | VolumeState::Unreadable)
         | None => "its volume is empty".to_owned(),
     };
     let mut message = if in_the_way.is_empty() {
         format!(
-            "{all} is a member as {}, and {lies}: its data is lost here. Once it is certain that the old process \
-             never runs again, annotate the claim {claim} with {APPROVE}={operation}{by_pilots}, and a new member takes its part \
-             over.",
+            "the data of {all} (host ID {}) is lost: {lies}. Make sure that its old process can never run again, then \
+             approve the replacement: run `pilot approve {operation}`, or annotate PVC {claim} with \
+             {APPROVE}={operation} yourself.{by_pilots}",
             first.member.identity
         )
     } else {
         let others = in_the_way.iter().map(|lost| lost.member.identity.as_str()).collect::<Vec<_>>().join(" and ");
         format!(
-            "the data of {all} is lost: what had no copy elsewhere is gone. To go on with what the others have, {by_person}take \
-             {others} out of the ring. Once it is certain that none of the old processes ever runs again, annotate the claim \
-             {claim} with {APPROVE}={operation}{by_pilots}, and new members take the lost parts over, one after the other."
+            "the data of {all} is lost, including any data without a replica elsewhere. To continue with the \
+             remaining members, {by_person}remove {others} from the ring with `nodetool removenode`. Make sure that \
+             the old processes can never run again, then approve replacing the members one at a time: run `pilot \
+             approve {operation}`, or annotate PVC {claim} with {APPROVE}={operation} yourself.{by_pilots}"
         )
     };
     message += &stays(world, record);
     if !can_decide(record, lost) {
-        message += " Most of the pilots that decide went with it: nothing else is decided before.";
+        message += " The mesh has lost its voting majority with these volumes, so all other operations wait for this \
+             approval.";
     }
     tell(plan, world, facts, first.name, message, Some(Approval { operation, claim: claim.clone() }))
 }
@@ -255,7 +254,10 @@ fn ask(plan: Plan, world: &World, facts: &RecordFacts, lost: &[Lost<'_>]) -> Dec
 fn stays(world: &World, record: &ClusterRecord) -> String {
     let leaver = leaver(world, record).filter(|_| !tells_what_depends_on_it(world, record));
     leaver.map_or_else(String::new, |leaver| {
-        format!(" {leaver} cannot leave meanwhile: delete the pod {leaver}, and it stays a member.")
+        format!(
+            " The decommission of {leaver} cannot finish meanwhile: run `kubectl delete pod {leaver}` to keep it as a \
+             member."
+        )
     })
 }
 
@@ -270,26 +272,29 @@ fn ask_of_outlived(
 ) -> Decision {
     let (name, claim, start) = (old.name, &old.claim.object.name, start(&facts.record, old));
     let why = format!(
-        "{name} was away while the others served for at least {}, and they drop tombstones after that: rows that were deleted meanwhile \
-         would come back with its data, so it is not started.",
+        "{name} is blocked from starting: it was down for at least {}, close to or beyond `gc_grace_seconds`, so its \
+         data could bring deleted rows back.",
         for_people(&missed)
     );
     let (operation, mut message) = if may_be_given_up(world, &facts.record, lost) {
         let replace = repairing_operation(&facts.record, lost);
         // Whoever joins takes its part over from all that are in the ring.
         let in_the_way = in_the_way(world, &facts.record, lost).first();
-        let out =
-            in_the_way.map_or_else(String::new, |lost| format!("take {} out of the ring, and ", lost.member.identity));
+        let out = in_the_way.map_or_else(String::new, |lost| {
+            format!("remove {} from the ring with `nodetool removenode`, then ", lost.member.identity)
+        });
         let message = format!(
-            "{why} To have it replaced, {out}annotate the claim {claim} with {APPROVE}={replace}: the others are repaired, a new member \
-             takes its part over, and the old data is moved aside; what has no copy elsewhere is only there then. Where nothing is ever \
-             deleted, {APPROVE}={start} starts it as it is."
+            "{why} To replace it, {out}run `pilot approve {replace}`, or annotate PVC {claim} with \
+             {APPROVE}={replace} yourself. The pilots then repair the other members, move the old data aside and \
+             stream from the replicas; data without another replica remains only in the old files. If you never \
+             delete data, annotate the PVC with {APPROVE}={start} instead to start it on its old data."
         );
         (replace, message)
     } else {
         let message = format!(
-            "{why} Others do not serve either, so it may be the last to have some of its data: annotate the claim {claim} with \
-             {APPROVE}={start}, and it is started as it is. Deleted rows may be there again."
+            "{why} Other members are down too, so it may hold the last replica of some data. To start it on its old \
+             data, run `pilot approve {start}`, or annotate PVC {claim} with {APPROVE}={start} yourself. Deleted rows \
+             may reappear."
         );
         (start, message)
     };
@@ -307,7 +312,7 @@ fn let_start(plan: &Plan, world: &World, facts: &RecordFacts, lost: &[Lost<'_>])
         r.next_operation += 1;
         r.say_no_more(DATA_LOST);
     };
-    let fact = format!("{} is started on what it has: that is approved", old.name);
+    let fact = format!("{} may start on its old data, as approved", old.name);
     write(plan.clone(), world, facts, change, Rule::TombstonesGone, fact).map(Some)
 }
 
@@ -330,31 +335,31 @@ fn replace(plan: Plan, world: &World, facts: &RecordFacts, lost: &[Lost<'_>]) ->
             return Ok(plan.wait(
                 name,
                 Rule::UnknownHolds,
-                "whether the node of its old volume is out of service is not known yet",
+                "checking whether the node of its old volume has the out-of-service taint",
             ));
         }
         return ask(plan, world, facts, lost);
     };
     let unreplicated = |name| world.live_report(name).is_some_and(|report| report.database.unreplicated);
     if record.members.keys().any(unreplicated) {
-        let why = "no data of its users has a second copy, so there is nothing to take over from: bring its disk back, or raise a replication \
-                   factor to go on without what was there";
+        let why = "no user keyspace has a second replica to stream from: restore its volume, or raise a replication factor \
+             to continue without its data";
         return Ok(plan.wait(name, Rule::ReplicasKeepHomes, why));
     }
     match replication(world, record) {
         Some(copies) if copies > 1 => {}
         Some(_) => {
-            let why = "no data has a second copy, so there is nothing to take over from";
+            let why = "no data has a second replica to stream from";
             return Ok(plan.wait(name, Rule::ReplicasKeepHomes, why));
         }
         None => {
-            return Ok(plan.wait(name, Rule::UnknownHolds, "no member could tell its replication factors"));
+            return Ok(plan.wait(name, Rule::UnknownHolds, "no member has reported its replication factors"));
         }
     }
     let mut others = record.clone();
     others.members.retain(|name, _| !lost.iter().any(|lost| lost.name == name));
     if let Some(why) = not_all_serving(world, &others, None) {
-        let why = format!("its redundancy is not intact: {why}");
+        let why = format!("the replacement needs all other members serving: {why}");
         if others.members.keys().any(|name| without_pod_beyond_the_size(world, name)) {
             // Whose pod was scaled away comes back when that size is refused, which is found out after this.
             let mut plan = plan;
@@ -374,7 +379,11 @@ fn replace(plan: Plan, world: &World, facts: &RecordFacts, lost: &[Lost<'_>]) ->
     }
     // While somebody takes a part over that is who it is.
     if let Some((stranger, _)) = strangers(world, record).into_iter().next().filter(|_| !takes_over(world, record)) {
-        return Ok(plan.wait(name, Rule::OneAtATime, format!("{stranger} is in the ring and in no record")));
+        return Ok(plan.wait(
+            name,
+            Rule::OneAtATime,
+            format!("the ring contains unknown host ID {stranger}: check `nodetool status`"),
+        ));
     }
     if let Some(why) = lost.iter().find_map(|lost| upgrade::goes_too_far(world, lost.name)) {
         return Ok(plan.wait(name, Rule::VersionFits, why));
@@ -385,7 +394,7 @@ fn replace(plan: Plan, world: &World, facts: &RecordFacts, lost: &[Lost<'_>]) ->
     if world.patience {
         return Ok(plan.wait_one_old_lease(name));
     }
-    let fact = format!("all others serve and see {} down, and {approved} may begin", names(lost, " and "));
+    let fact = format!("all other members are serving and see {} down: starting {approved}", names(lost, " and "));
     let change = |r: &mut ClusterRecord| {
         for lost in lost {
             let Lost { name, member, .. } = *lost;
@@ -426,9 +435,9 @@ fn go_on(plan: Plan, world: &World, facts: &RecordFacts, name: &PilotName, ident
     // Where its pod was scaled away it has none now, and the operation brings it back.
     let old = facts.record.retired.get(identity).map(|retirement| &retirement.claim);
     let Some(claim) = world.claims.get(name).map(|claim| &claim.object.uid).or(old) else {
-        return Ok(plan.wait(name, Rule::UnknownHolds, "it was given up, and it is not known which claim it had"));
+        return Ok(plan.wait(name, Rule::UnknownHolds, "its data was declared lost, but its PVC is unknown"));
     };
-    let fact = format!("the data of {name} was given up with that of others: it is the next to be replaced");
+    let fact = format!("replacing {name}, the next of the members that were declared lost");
     write(plan, world, facts, |r| take_over(r, world, name, identity, claim), Rule::ReplaceByApproval, fact)
 }
 
@@ -465,7 +474,7 @@ fn loss<'a>(world: &'a World, record: &ClusterRecord, name: &'a PilotName, membe
             if other =>
         {
             Loss::Unknown(format!(
-                "its claim is another one than the one that holds {}, and what lies there is not known",
+                "its PVC is not the one that held host ID {}, and the content of the new one is unknown",
                 member.identity
             ))
         }
@@ -485,7 +494,7 @@ fn all_lost<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<It
 /// way where nothing has begun.
 pub(crate) fn undecided(world: &World, record: &ClusterRecord) -> Option<String> {
     let lost = all_lost(world, record).next()?;
-    Some(format!("a person has to decide about the data of {} ({DATA_LOST})", lost.name))
+    Some(format!("{} needs manual intervention (condition {DATA_LOST}): run `pilot approve` for details", lost.name))
 }
 
 /// All of them.
@@ -504,11 +513,11 @@ fn not_seen_down(world: &World, others: &ClusterRecord, member: &MemberRecord, t
     others.members.keys().find_map(|other| {
         let ring = world.live_report(other).and_then(|r| r.ring.as_deref());
         match ring.and_then(|ring| line_of(ring, &member.identity)).map(|line| line.up) {
-            Some(Some(true)) => Some(format!("{other} sees {} up", member.identity)),
+            Some(Some(true)) => Some(format!("{other} still sees host ID {} up", member.identity)),
             Some(Some(false)) => None,
             Some(None) | None if taken_out => None,
-            Some(None) => Some(format!("{other} does not know yet whether {} is up", member.identity)),
-            None => Some(format!("{other} does not see {}", member.identity)),
+            Some(None) => Some(format!("{other} does not know yet whether host ID {} is up", member.identity)),
+            None => Some(format!("{other} does not see host ID {}", member.identity)),
         }
     })
 }
@@ -536,10 +545,12 @@ fn still_in_the_ring(
 ) -> Option<String> {
     others.members.keys().find_map(|other| {
         let Some(ring) = world.live_report(other).and_then(|r| r.ring.as_deref()) else {
-            return Some(format!("the database of {other} has not told its ring"));
+            return Some(format!("{other} has not reported its view of the ring"));
         };
         let there = line_of(ring, identity).is_some_and(|line| line.status != RingStatus::Left);
-        there.then(|| format!("{other} has {identity} in its ring, which was {name}: take that one out of it first"))
+        there.then(|| {
+            format!("{other} still has the lost member {name} in its ring: run `nodetool removenode {identity}`")
+        })
     })
 }
 
@@ -582,5 +593,12 @@ fn no_more(plan: Plan, world: &World, facts: &RecordFacts) -> Decision {
         r.next_operation += 1;
         r.say_no_more(DATA_LOST);
     };
-    write(plan, world, facts, change, Rule::ReplaceByApproval, "all members serve: no data is lost any more")
+    write(
+        plan,
+        world,
+        facts,
+        change,
+        Rule::ReplaceByApproval,
+        "all members are serving: clearing the DataLost condition",
+    )
 }

@@ -78,8 +78,8 @@ pub(crate) fn is_due(world: &World, record: &ClusterRecord) -> bool {
 pub(crate) fn disk_would_go(world: &World, name: &PilotName) -> Option<&'static str> {
     let deleted = world.claims.get(name).is_some_and(|claim| claim.terminating);
     deleted.then_some(
-        "somebody has deleted its claim, and its disk goes when its pod ends: it is not restarted. Save what lies there, or delete the pod \
-         and have it replaced",
+        "its PVC is being deleted, so a restart would destroy its volume. Back up the data, or delete the pod and \
+         replace the member",
     )
 }
 
@@ -117,8 +117,10 @@ fn restart(mut plan: Plan, limits: Limits, world: &World, facts: &RecordFacts, n
         let all_come_up = broken.is_empty();
         if broken.len() >= usize::try_from(limits.rollout.stop_after).unwrap_or(usize::MAX) {
             let names = broken.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-            let fact =
-                format!("{names} did not come back on this template: the roll stops until it is mended or reverted");
+            let fact = format!(
+                "rollout stopped: {names} failed to start with the current pod template. Fix or revert the \
+                     template"
+            );
             plan.note(Verdict::Refuse, name, Rule::RollStops, fact);
             return Ok(plan);
         }
@@ -131,7 +133,7 @@ fn restart(mut plan: Plan, limits: Limits, world: &World, facts: &RecordFacts, n
         // One that ends again and again serves in between.
         if next.serves && all_come_up && world.steady_for < limits.rollout.settle {
             let settle = format_duration(limits.rollout.settle);
-            let why = format!("those that were restarted serve for {settle} before the next is");
+            let why = format!("waiting until restarted members have served for {settle} (`rollout.settle`)");
             return Ok(plan.wait(name, Rule::Settle, why));
         }
     }
@@ -145,7 +147,7 @@ fn restart(mut plan: Plan, limits: Limits, world: &World, facts: &RecordFacts, n
         member: Voter { name: name.clone(), claim: member.claim.clone() },
         pod: pod.object.uid.clone(),
     };
-    let fact = format!("the pod of {name} was made from an older template: it is made anew");
+    let fact = format!("restarting {name}: its pod template is outdated");
     write(plan, world, facts, |r| open(r, world, kind), Rule::RollInBudget, fact)
 }
 
@@ -228,9 +230,14 @@ pub(crate) fn make_anew(plan: &Plan, world: &World, name: &PilotName) -> Result<
     let target = pod.object.target(world.epoch)?;
     let plan = plan.clone();
     if pod.object.stamp < world.epoch {
-        return Ok(Some(plan.act(Act::StampPod(target), name, Rule::StampFirst, "its pod carries an older epoch")));
+        return Ok(Some(plan.act(
+            Act::StampPod(target),
+            name,
+            Rule::StampFirst,
+            "recording the current coordinator's epoch on its pod",
+        )));
     }
-    let fact = "its database does not run in this pod, and the template has changed since: it is made anew";
+    let fact = "recreating its pod: the database is not running and the pod template has changed";
     Ok(Some(plan.act(Act::Evict(target), name, Rule::RollInBudget, fact)))
 }
 
@@ -249,33 +256,37 @@ pub(crate) fn carry_on(
     let wanted = world.declares(name);
     let Some(pod) = world.pods.get(name) else {
         if !wanted {
-            return end(plan, Rule::RollInBudget, format!("{name} is beyond the size now: it is not restarted"));
+            return end(plan, Rule::RollInBudget, format!("restart of {name} cancelled: it is being scaled in"));
         }
-        return Ok(plan.wait(name, Rule::RollInBudget, "its new pod is on its way"));
+        return Ok(plan.wait(name, Rule::RollInBudget, "waiting for its new pod to be created"));
     };
     if pod.object.uid == *old {
         if pod.terminating {
             if !wanted {
-                return end(plan, Rule::RollInBudget, format!("{name} is beyond the size now: it is not restarted"));
+                return end(plan, Rule::RollInBudget, format!("restart of {name} cancelled: it is being scaled in"));
             }
-            return Ok(plan.wait(name, Rule::RollInBudget, "its old pod is ending"));
+            return Ok(plan.wait(name, Rule::RollInBudget, "waiting for its old pod to terminate"));
         }
         if world.revision_for(pod).is_none() {
             return Ok(plan.wait(
                 name,
                 Rule::UnknownHolds,
-                "the set's controller has not looked at the latest template",
+                "waiting for the StatefulSet controller to observe the latest pod template",
             ));
         }
         if !world.is_outdated(pod) {
-            return end(plan, Rule::RollInBudget, format!("the template is again the one that the pod of {name} has"));
+            return end(
+                plan,
+                Rule::RollInBudget,
+                format!("restart of {name} cancelled: the pod template was reverted"),
+            );
         }
         if let Some(why) = disk_would_go(world, name) {
             return end(plan, Rule::UnknownDataStays, format!("{name}: {why}"));
         }
         if let Some(why) = world.evictions_refused.get(&pod.object.uid) {
             // Nothing has begun. Under an open operation nothing else would: no join, no leave, no other restart.
-            return end(plan, Rule::RollInBudget, format!("the restart of {name} is put off: {}", put_off(why)));
+            return end(plan, Rule::RollInBudget, format!("restart of {name} postponed: {}", put_off(why)));
         }
         if !is_broken(world, name, pod)
             && let Some(why) = upgrade::template_refused(world, &upgrade::offered(world), name)
@@ -284,20 +295,25 @@ pub(crate) fn carry_on(
         }
         if pod.object.stamp < world.epoch {
             let target = pod.object.target(world.epoch)?;
-            return Ok(plan.act(Act::StampPod(target), name, Rule::StampFirst, "its pod carries an older epoch"));
+            return Ok(plan.act(
+                Act::StampPod(target),
+                name,
+                Rule::StampFirst,
+                "recording the current coordinator's epoch on its pod",
+            ));
         }
         if !is_broken(world, name, pod)
             && let Some(why) = over_budget(limits, world, record, name)
         {
             // Nothing has begun, and who is away may need an operation of its own.
-            return end(plan, Rule::RollInBudget, format!("the restart of {name} is put off: {why}"));
+            return end(plan, Rule::RollInBudget, format!("restart of {name} postponed: {why}"));
         }
         let target = pod.object.target(world.epoch)?;
         return Ok(plan.act(
             Act::Evict(target),
             name,
             Rule::RollInBudget,
-            "its pod is evicted: the template has changed",
+            "evicting its pod to apply the new pod template",
         ));
     }
     let phase = world.live_report(name).map(|r| r.database.phase);
@@ -308,15 +324,15 @@ pub(crate) fn carry_on(
         _ if record.members.len() == 1 => String::new(),
         Some(PeersSay::Normal) => String::new(),
         Some(PeersSay::Unsettled(heard)) => format!(": {heard}"),
-        Some(PeersSay::Gone) | None => ": its peers do not see it".to_owned(),
+        Some(PeersSay::Gone) | None => ": the other members do not see it in the ring".to_owned(),
     };
     if serves && heard.is_empty() {
-        return end(plan, Rule::PeersDecide, format!("{name} serves in its new pod, and its peers see it"));
+        return end(plan, Rule::PeersDecide, format!("restart of {name} is complete: it is serving in its new pod"));
     }
     let changed = !pod.terminating && world.is_outdated(pod);
     if changed && (is_broken(world, name, pod) || over_budget(limits, world, record, name).is_none()) {
         let uid = pod.object.uid.clone();
-        let fact = format!("{name} has not come back, and the template has changed since: its pod is made anew");
+        let fact = format!("{name} has not come back and the pod template has changed again: recreating its pod");
         return write(
             plan,
             world,
@@ -338,32 +354,40 @@ pub(crate) fn carry_on(
     let stops = if broken.contains(&name) {
         if broken.len() < usize::try_from(limits.rollout.stop_after).unwrap_or(usize::MAX) {
             let fact = format!(
-                "{name} did not come back; the policy lets the roll go on until {} have not",
+                "{name} failed to start; the rollout continues until {} members have failed (`rollout.stopAfter`)",
                 limits.rollout.stop_after
             );
             return end(plan, Rule::RollStops, fact);
         }
-        Some(format!("{name} does not come back on this template: the roll stops until it is mended or reverted"))
+        Some(format!(
+            "rollout stopped: {name} failed to start with the current pod template. Fix or revert the template"
+        ))
     } else {
         pod.stuck.as_ref().filter(|_| !serves && !pod.terminating).map(|why| {
-            format!("{name} does not come up in its new pod: {why}. The roll stops until that is mended or reverted")
+            format!(
+                "rollout stopped: {name} cannot start in its new pod: {why}. Fix the cause or revert the pod template"
+            )
         })
     };
     if let Some(fact) = stops {
         if size::wanted(limits, world, record).exclude(world, name) {
             // It would never leave: no other operation begins under this one.
-            return end(plan, Rule::RollInBudget, format!("{name} does not come back, and is not wanted any more"));
+            return end(
+                plan,
+                Rule::RollInBudget,
+                format!("restart of {name} abandoned: it failed to start and is being scaled in"),
+            );
         }
         let mut plan = plan;
         plan.note(Verdict::Refuse, name, Rule::RollStops, fact);
         return Ok(plan);
     }
-    let now = phase.map_or("not heard", phase_word);
+    let now = phase.map_or("unreachable", phase_word);
     Ok(plan.wait(name, Rule::PeersDecide, format!("{name} is {now} in its new pod{heard}")))
 }
 
 fn put_off(why: &str) -> String {
-    format!("its eviction was refused ({why}); it is asked for again after a pause")
+    format!("the eviction was refused ({why}) and will be retried")
 }
 
 /// Nothing is lost with this pod: its database ends again and again or may not be started, nothing has ever run in it, or not all of
@@ -405,14 +429,12 @@ fn indispensable(world: &World, record: &ClusterRecord, name: &PilotName) -> Opt
     let database = world.live_report(name).map(|report| &report.database);
     match database.and_then(|database| database.dispensable) {
         Some(true) => None,
-        Some(false) => {
-            Some(format!("some data is served by {name} alone, or by nobody: its copies have to be there first"))
-        }
+        Some(false) => Some(format!("some data is served only by {name}, or by no member: waiting for its replicas")),
         None => {
             let phase = database.map_or(DatabasePhase::Unknown, |database| database.phase);
             let may_serve = matches!(phase, DatabasePhase::Unknown | DatabasePhase::Serving);
             (may_serve && tells_what_depends_on_it(world, record))
-                .then(|| format!("{name} has not told whether some data is served by it alone"))
+                .then(|| format!("{name} has not reported whether it holds the only replica of any data"))
         }
     }
 }
@@ -487,9 +509,16 @@ fn over_budget(limits: Limits, world: &World, record: &ClusterRecord, name: &Pil
     let (lost, why) = away.iter().next()?;
     let with_it = u32::try_from(away.len()).unwrap_or(u32::MAX).saturating_add(1);
     if with_it > limits.rollout.max_unavailable {
-        return Some(format!("{why}; {} may be unavailable, this one included", limits.rollout.max_unavailable));
+        return Some(format!(
+            "{why}; `rollout.maxUnavailable` is {}, including the member to restart",
+            limits.rollout.max_unavailable
+        ));
     }
     let tolerated = replication(world, record).map_or(0, |factor| factor.saturating_sub(1) / 2);
-    (with_it > tolerated)
-        .then(|| format!("{lost} is away ({why}), and replication tolerates {tolerated}, this one included"))
+    (with_it > tolerated).then(|| {
+        format!(
+            "{lost} is unavailable ({why}), and the replication factor tolerates {tolerated} unavailable, including \
+             the member to restart"
+        )
+    })
 }

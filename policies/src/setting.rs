@@ -105,7 +105,7 @@ impl fmt::Display for Applies {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::AtOnce => "with the next decision",
-            Self::GossipRestart => "when the pilot's gossip starts anew",
+            Self::GossipRestart => "when the pilot's gossip restarts",
         })
     }
 }

@@ -28,8 +28,8 @@ pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Ou
     let Some(wanted) = &world.set.pilot else { return Ok(None) };
     if let Some(name) = image_ignored(world).filter(|_| world.image_ignored_for >= KUBELET_FOLLOWS_WITHIN) {
         let fact = format!(
-            "its kubelet has ignored another image for its pilot for {}, as those before Kubernetes 1.33 do: the others keep theirs. \
-             `kubectl rollout restart` brings {wanted} with new pods",
+            "its kubelet has not applied the new pilot image for {} (in-place updates need Kubernetes 1.33), so the \
+             other pilots are not updated. Run `kubectl rollout restart` on the StatefulSet to roll out {wanted}",
             humantime::format_duration(KUBELET_FOLLOWS_WITHIN)
         );
         plan.note(Verdict::Refuse, name, Rule::PilotsInPlace, fact);
@@ -37,14 +37,16 @@ pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Ou
     }
     let away = sidecars(world).find_map(|(name, _, sidecar)| Some((name, why_away(world, name, sidecar, wanted)?)));
     if let Some((name, why)) = away {
-        let fact = format!("the pilot of {name} is to run the image {wanted}, and {why}: the others keep theirs");
+        let fact = format!("updating the pilot of {name} to image {wanted}: {why}; the other pilots wait");
         plan.note(Verdict::Wait, name, Rule::PilotsInPlace, fact);
         return Ok(None);
     }
     for (name, pod, _) in sidecars(world) {
         if let Some(why) = refused(world, pod, wanted) {
-            let fact =
-                format!("its pilot keeps its image until its pod is made anew: the API refuses {wanted} there ({why})");
+            let fact = format!(
+                "its pilot keeps the old image until the pod is recreated: the Kubernetes API rejected {wanted} \
+                     ({why})"
+            );
             plan.note(Verdict::Refuse, name, Rule::PilotsInPlace, fact);
         }
     }
@@ -68,7 +70,7 @@ pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Ou
             Verdict::Wait,
             name,
             Rule::PilotsInPlace,
-            format!("{other} is on its way back: its pilot keeps its image until then"),
+            format!("the pilot image update waits until {other} has restarted"),
         );
         return Ok(None);
     }
@@ -129,7 +131,7 @@ fn give(
 ) -> Result<Plan, Outranked> {
     let image = GivenImage { image: wanted.to_owned(), life: life(world, name) };
     let act = Act::GiveImage { pod: pod.object.target(world.epoch)?, image, native: sidecar.native };
-    let fact = format!("its pilot gets the image {wanted} in place; its database runs on");
+    let fact = format!("updating its pilot to image {wanted} in place; the database keeps running");
     Ok(plan.clone().act(act, name, Rule::PilotsInPlace, fact))
 }
 
@@ -139,13 +141,13 @@ fn why_away(world: &World, name: &PilotName, sidecar: &SidecarFacts, wanted: &st
     if sidecar.image == wanted
         && let Some(why) = &sidecar.waits
     {
-        return Some(format!("does not ({why})"));
+        return Some(format!("it is not running ({why})"));
     }
     if is_not_restarted(world, name, sidecar) {
         return Some("its kubelet has not restarted it yet".to_owned());
     }
     let silent = given?.image == wanted && world.live_report(name).is_none();
-    silent.then(|| "has not been heard since".to_owned())
+    silent.then(|| "it has been unreachable since the update".to_owned())
 }
 
 /// A pilot that is still heard in the life in which it was given another image. Of one that is not heard the node may be away.

@@ -42,25 +42,27 @@ pub(crate) fn never(limits: Limits, world: &World, record: &ClusterRecord, size:
     let members = of_members(world, record);
     let racks = world.racks.named.len();
     if usize::try_from(size).is_ok_and(|size| size < racks) {
-        let why = format!("each of the {racks} racks needs one");
+        let why = format!("each of the {racks} racks needs at least one member");
         return Some(Refused { rule: Rule::RacksBalanced, why, instead: members });
     }
     // Nobody has to leave because the policy has changed.
     let most = limits.max.max(members);
     if size > most {
-        let why = format!("the policy allows at most {}", limits.max);
+        let why = format!("`scale.bounds.max` allows at most {}", limits.max);
         return Some(Refused { rule: Rule::Bounds, why, instead: most });
     }
     if size >= limits.max && moves_members(world, record, size) {
         let why = format!(
-            "members move to another rack by joining first, and the policy allows at most {}: raise scale.bounds.max",
+            "moving a member to another rack adds the new member first, and the policy allows at most {}: raise \
+             `scale.bounds.max`",
             limits.max
         );
         return Some(Refused { rule: Rule::RacksBalanced, why, instead: members });
     }
     let (rule, least) = leave::least(limits, world, record).filter(|(_, least)| size < *least && size < members)?;
+    let limit = if rule == Rule::Bounds { "`scale.bounds.min`" } else { "the replication factor" };
     // It may be a slip, as of who applies a set without a size: nobody leaves by it.
-    Some(Refused { rule, why: format!("at least {least} are needed"), instead: members })
+    Some(Refused { rule, why: format!("at least {least} are required by {limit}"), instead: members })
 }
 
 /// How many members each set is wanted to have.
@@ -125,13 +127,16 @@ pub(crate) fn give(
     for set in world.sets().filter(|set| set.start > 0) {
         let is_before = |name: &&PilotName| name.set() == set.object.name && name.ordinal() < Some(set.start);
         if let Some(first) = record.members.keys().find(is_before) {
-            let why =
-                format!("{first} is a member, and the set begins at {}: set `spec.ordinals.start` back", set.start);
+            let why = format!(
+                "{first} is a member, but the StatefulSet's ordinals start at {}: revert `spec.ordinals.start`",
+                set.start
+            );
             plan.note(Verdict::Refuse, &set.object.name, Rule::Bounds, why);
         }
     }
     let (wanted, refused) = wanted_or_refused(limits, world, record);
-    let refused = refused.map(|found| (found.rule, format!("{} members are wanted, {}", world.wanted(), found.why)));
+    let refused = refused
+        .map(|found| (found.rule, format!("cannot change the replica count to {}: {}", world.wanted(), found.why)));
     if let Some((rule, message)) = &refused
         && !refusal_is_recorded(record, message)
     {
@@ -161,7 +166,12 @@ fn give_to(
     };
     let present = set.replicas.max(kept);
     if let Some(why) = document::not_before_the_roll(world, record).filter(|_| wanted > present) {
-        plan.note(Verdict::Wait, &set.object.name, Rule::OneVersion, format!("{wanted} members are wanted: {why}"));
+        plan.note(
+            Verdict::Wait,
+            &set.object.name,
+            Rule::OneVersion,
+            format!("scaling to {wanted} members is postponed: {why}"),
+        );
         wanted = present;
     }
     let size = Size { now: wanted.max(kept), wanted };
@@ -169,17 +179,17 @@ fn give_to(
         return Ok(None);
     }
     if let Some(why) = world.sizes_refused.get(&set.object.uid) {
-        let fact = format!("the API does not let the set have {} pods: {why}", size.now);
+        let fact = format!("the Kubernetes API rejected scaling the StatefulSet to {} replicas: {why}", size.now);
         plan.note(Verdict::Refuse, &set.object.name, Rule::UnknownHolds, fact);
         return Ok(None);
     }
     let fact = if size.now > wanted {
-        format!("the size is {} until all beyond {wanted} have left", size.now)
+        format!("keeping {} replicas until decommissions have reduced the cluster to {wanted} members", size.now)
     } else {
-        format!("the size is {wanted}, and was {}", set.replicas)
+        format!("setting the replica count to {wanted} (was {})", set.replicas)
     };
     let (verdict, rule, fact) = match refused {
-        Some((rule, message)) => (Verdict::Refuse, rule, format!("{message}: {fact}")),
+        Some((rule, message)) => (Verdict::Refuse, rule, format!("{message}; {fact}")),
         None if size.now > wanted => (Verdict::Act, Rule::UnfinishedLeave, fact),
         None => (Verdict::Act, Rule::DocumentSize, fact),
     };

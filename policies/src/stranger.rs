@@ -31,7 +31,7 @@ pub(crate) fn strangers(world: &World, record: &ClusterRecord) -> BTreeSet<(Data
 /// Why nobody who serves may be taken away: copies of their data may be where nobody is heard.
 pub(crate) fn one_owns_data(world: &World, record: &ClusterRecord) -> Option<String> {
     let (identity, _) = strangers(world, record).into_iter().find(|(_, status)| status.is_of_a_member())?;
-    Some(format!("{identity} owns data and is in no record"))
+    Some(format!("unknown host ID {identity} owns data in the ring: check `nodetool status`"))
 }
 
 /// A stranger that is down, as the member it is, where only one claim can be the one that it has: it returns on that, or leaves like
@@ -48,7 +48,9 @@ pub(crate) fn record_as_member(plan: &Plan, world: &World, facts: &RecordFacts) 
     let mut claims = record.abandoned.iter().filter(|(name, claim)| may_hold(world, name, claim, &identity));
     let (Some((name, claim)), None) = (claims.next(), claims.next()) else { return Ok(None) };
     let member = MemberRecord { claim: claim.clone(), identity: identity.clone() };
-    let fact = format!("members see {identity} own data, and it can only be on the claim of {name}: it is one of them");
+    let fact = format!(
+        "host ID {identity} owns data in the ring and can only be on the PVC of {name}: recording {name} as a member"
+    );
     // Its pilot counts when it is heard.
     let change = |r: &mut ClusterRecord| {
         r.members.insert(name.clone(), member);

@@ -80,7 +80,7 @@ fn lines<'a>(world: &World, record: &'a ClusterRecord) -> BTreeMap<Version, &'a 
 pub(crate) fn mixed(world: &World, record: &ClusterRecord) -> Option<String> {
     let lines = lines(world, record);
     let said: Vec<String> = lines.iter().map(|(line, name)| format!("{name} runs {line}")).collect();
-    (lines.len() > 1).then(|| format!("{}: first all members run one release line", said.join(" and ")))
+    (lines.len() > 1).then(|| format!("{}: all members must run the same release line first", said.join(" and ")))
 }
 
 /// Why this new member does not join: its image holds another release line than the members run.
@@ -88,7 +88,9 @@ pub(crate) fn keeps_out(world: &World, record: &ClusterRecord, joiner: &Report) 
     let program = joiner.database.versions.program.as_ref()?;
     let line = world.versions?.line_of(program)?;
     let (other, name) = lines(world, record).into_iter().find(|(other, _)| *other != line)?;
-    Some(format!("its image holds {program}, and {name} runs {other}: first all run one release line"))
+    Some(format!(
+        "its image has version {program}, but {name} runs {other}: all members must run the same release line first"
+    ))
 }
 
 /// The earliest release line of the members. Who is not heard may be as far behind as the record says.
@@ -114,9 +116,9 @@ pub(crate) fn tell(plan: &mut Plan, world: &World, facts: &RecordFacts) -> Resul
     for name in record.members.keys() {
         let outdated = world.pods.get(name).is_some_and(|pod| !pod.terminating && world.is_outdated(pod));
         let why = match refused_beside(world, &running, name) {
-            Some(why) => Some(format!("{name} is held: {why}")),
+            Some(why) => Some(format!("{name} is blocked from starting: {why}")),
             None if outdated => template_refused(world, &offered, name)
-                .map(|why| format!("{name} stays in the pod that it has; in a new one {why}")),
+                .map(|why| format!("{name} is not restarted, because it could not start in a new pod: {why}")),
             None => None,
         };
         found.extend(why.map(|why| (name, why)));
@@ -134,8 +136,8 @@ pub(crate) fn tell(plan: &mut Plan, world: &World, facts: &RecordFacts) -> Resul
         return Ok(None);
     }
     let fact = match (&behind, message.is_empty()) {
-        (Some(line), _) if said_already => format!("no member runs anything before {line}"),
-        (_, true) => "every member's image fits its data".to_owned(),
+        (Some(line), _) if said_already => format!("all members run version {line} or later"),
+        (_, true) => "every member's image is compatible with its data".to_owned(),
         (_, false) => message.clone(),
     };
     let change = |r: &mut ClusterRecord| {

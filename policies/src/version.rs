@@ -71,16 +71,17 @@ impl VersionRules {
         let new = self.line_of(program)?;
         let line = |text: &Option<String>| self.line_of(text.as_ref()?);
         if let Some(oldest) = line(readable_from).filter(|oldest| new < *oldest) {
-            let by = last.as_ref().map_or_else(String::new, |last| format!(" {last} ran on it last."));
+            let by = last.as_ref().map_or_else(String::new, |last| format!(" It last ran {last}."));
             return Some(format!(
-                "its image holds {program}, and no version before {oldest} reads its data.{by} Set the image to {oldest} or later"
+                "its image has version {program}, but its data needs {oldest} or later.{by} Set the image to {oldest} \
+                 or later"
             ));
         }
         let last = last.as_ref()?;
         let first = self.skipped(&new, &self.line_of(last)?)?;
         Some(format!(
-            "its image holds {program}, and {last} ran on its data last: no major version is skipped. Set the image to a \
-             {first} first"
+            "its image has version {program}, but it last ran {last}, and an upgrade cannot skip a major version. Set \
+             the image to {first} first"
         ))
     }
 
@@ -97,8 +98,8 @@ impl VersionRules {
             let skipped = |(name, runs)| Some((name, runs, self.skipped(&new, &self.line_of(runs)?)?));
             let (name, runs, first) = others.into_iter().find_map(skipped)?;
             Some(format!(
-                "its image holds {program}, and {name} runs {runs}: no major version is skipped. Set the image to a {first} \
-                 first"
+                "its image has version {program}, but {name} runs {runs}, and an upgrade cannot skip a major version. \
+                 Set the image to {first} first"
             ))
         })
     }
@@ -108,8 +109,8 @@ impl VersionRules {
         let program = versions.program.as_ref()?;
         let first = self.skipped(&self.line_of(program)?, &self.line_of(behind)?)?;
         Some(format!(
-            "its image holds {program}, and a member that is not heard may run {behind}: no major version is skipped. Set the \
-             image to a {first} first"
+            "its image has version {program}, but an unreachable member may run {behind}, and an upgrade cannot skip \
+             a major version. Set the image to {first} first"
         ))
     }
 
@@ -189,7 +190,7 @@ mod tests {
         assert_eq!(beside("6.0.1", "5.0.1"), None);
         assert!(
             beside("6.0.1", "4.1.10")
-                .is_some_and(|why| why.contains("c-0 runs 4.1.10") && why.ends_with("a 5.x first"))
+                .is_some_and(|why| why.contains("c-0 runs 4.1.10") && why.ends_with("to 5.x first"))
         );
         assert_eq!(beside("5.0.9", "6.0.1"), None, "who is behind may come after");
     }
@@ -197,7 +198,7 @@ mod tests {
     #[test]
     fn a_member_that_is_not_heard_counts_as_the_one_that_is_furthest_behind() {
         let behind = |program: &str, behind: &str| BY_MAJOR.refuse_behind(&versions(program, "5.0.1", "5.0"), behind);
-        assert!(behind("6.0.1", "4.1").is_some_and(|why| why.contains("may run 4.1") && why.ends_with("a 5.x first")));
+        assert!(behind("6.0.1", "4.1").is_some_and(|why| why.contains("may run 4.1") && why.ends_with("to 5.x first")));
         assert_eq!(behind("6.0.1", "5.0"), None);
         assert_eq!(behind("5.0.9", "4.1"), None);
     }
@@ -223,7 +224,7 @@ mod tests {
     #[test]
     fn a_refusal_says_what_was_found_and_what_to_set() {
         let said = BY_MAJOR.refuse(&versions("6.0.1", "4.1.10", "4.0")).expect("refused");
-        assert!(said.contains("6.0.1") && said.contains("4.1.10") && said.ends_with("a 5.x first"), "{said}");
+        assert!(said.contains("6.0.1") && said.contains("4.1.10") && said.ends_with("to 5.x first"), "{said}");
         let said = BY_MAJOR.refuse(&versions("4.1.10", "5.0.9", "5.0")).expect("refused");
         assert!(said.contains("4.1.10") && said.contains("5.0.9") && said.ends_with("to 5.0 or later"), "{said}");
     }

@@ -39,7 +39,7 @@ pub struct ObjectRead {
 
 /// Someone of a higher epoch has written this object: whoever finds that is not the coordinator any more.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{name} carries epoch {found}, above our {own}: another coordinates, step down")]
+#[error("{name} has epoch {found}, newer than this pilot's epoch {own}: another pilot is the coordinator")]
 pub struct Outranked {
     /// The object.
     pub name: String,

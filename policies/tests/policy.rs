@@ -89,7 +89,7 @@ policy.yaml:6:36: spec.gossip.phi is 99 but must be between 5 and 30: lower it; 
 policy.yaml:8:12: spec.election.lease is 10 but must be a duration with its unit: write its unit, for example 10s
 policy.yaml:10:5: spec.election.step is given again (first at line 9) but must be given once: remove one of the two
 policy.yaml:12:20: spec.scale.bounds.min is 9 but must be at most spec.scale.bounds.max (3): lower min or raise max
-policy.yaml:13:3: spec.backup is not supported by this version and must be absent: remove it; a later version will read there when backups are taken and where they go"
+policy.yaml:13:3: spec.backup is not supported by this version and must be absent: remove it; the name is reserved for backups"
     );
 }
 
@@ -163,7 +163,7 @@ fn a_wrong_type_says_what_to_write() {
         ),
         (
             "  gossip: [a, b]\n",
-            "5:11: spec.gossip is a list of 2 but must be a mapping: write its settings as \"name: value\", one a line, indented below it",
+            "5:11: spec.gossip is a list of 2 but must be a mapping: write its settings as \"name: value\", one per line, indented below it",
         ),
         (
             "  rollout: { stopAfter: yes }\n",
@@ -184,9 +184,9 @@ fn an_empty_section_is_a_fault_and_not_a_default() {
 #[test]
 fn a_name_in_the_wrong_place_is_told_its_place() {
     let said = fault("  gossip: { stopAfter: 2 }\n");
-    assert!(said.ends_with("its place is spec.rollout.stopAfter"), "{said}");
+    assert!(said.ends_with("move it to spec.rollout.stopAfter"), "{said}");
     let text = format!("{HEAD}gossip: {{}}\nspec: {{}}\n");
-    assert!(faults(&text).to_string().ends_with("its place is spec.gossip"));
+    assert!(faults(&text).to_string().ends_with("move it to spec.gossip"));
     let text = format!("{HEAD}electoin: {{}}\nspec: {{}}\n");
     assert!(faults(&text).to_string().ends_with("did you mean spec.election?"));
 }
@@ -212,12 +212,12 @@ fn each_rule_between_settings_refuses_what_breaks_it() {
         (
             "  gossip: { maxInterval: 2100ms }\n",
             "spec.gossip.maxInterval",
-            "must be below the shortest silence that means down (2s 100ms:",
+            "must be below the shortest failure detection time (2s 100ms:",
         ),
         (
             "  gossip: { deadGrace: 1m, phi: 30, priorInterval: 1s }\n",
             "spec.gossip.deadGrace",
-            "is 1m but must exceed twice the silence that means down for a young pilot (1m)",
+            "is 1m but must exceed twice the failure detection time of a newly started pilot (1m)",
         ),
         (
             "  election: { lease: 10500ms }\n",
@@ -239,7 +239,7 @@ fn each_rule_between_settings_refuses_what_breaks_it() {
         (
             "  restart: { crashLoop: { within: 15s } }\n",
             "spec.restart.crashLoop.within",
-            "is 15s but must exceed the pauses between 5 exits (15s)",
+            "is 15s but must exceed the total back-off between 5 exits (15s)",
         ),
         (
             "  scale: { bounds: { min: 51 } }\n",
@@ -318,7 +318,7 @@ fn a_reload_gives_the_changes_or_the_faults_and_never_half_a_policy() {
     assert_eq!(
         told,
         [
-            "spec.gossip.phi from 10 to 12, when the pilot's gossip starts anew",
+            "spec.gossip.phi from 10 to 12, when the pilot's gossip restarts",
             "spec.election.lease from 10s to 20s, with the next decision",
         ]
     );

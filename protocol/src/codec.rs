@@ -15,16 +15,19 @@ pub const LONGEST: usize = 60 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// Nothing there.
-    #[error("no bytes at all: the peer sent an empty message")]
+    #[error("the peer sent an empty message")]
     Empty,
     /// Another version.
-    #[error("version {found} is not {VERSION}: the peer is newer, upgrade this pilot too")]
+    #[error(
+        "message format version {found} is not the supported version {VERSION}: upgrade this pilot to the peer's \
+         version"
+    )]
     Version {
         /// The first byte.
         found: u8,
     },
     /// Over the limit.
-    #[error("{length} bytes are more than {LONGEST}: refused before decoding")]
+    #[error("a message of {length} bytes exceeds the limit of {LONGEST}")]
     TooLong {
         /// How many.
         length: usize,
@@ -36,7 +39,7 @@ pub enum CodecError {
     #[error("cannot encode: {0}")]
     Encode(String),
     /// Bytes behind the end.
-    #[error("{left} bytes behind the end: refused whole")]
+    #[error("the message has {left} trailing bytes")]
     Trailing {
         /// How many.
         left: usize,

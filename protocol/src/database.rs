@@ -5,35 +5,36 @@ use crate::shared::Shared;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Where a member's life stands, as its own pilot sees it. Never proof for others: peers are asked.
+/// A member's lifecycle phase, as seen by its own pilot. Membership changes are confirmed by the other members, never
+/// by this phase alone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum DatabasePhase {
-    /// Nothing is known yet.
+    /// The phase is not known yet.
     Unknown,
-    /// The process is kept from starting until it may.
+    /// The database is waiting for permission to start.
     Held,
-    /// The process runs but does not serve yet, and it is not known to join.
+    /// The database is running, but is neither serving nor known to be bootstrapping.
     Starting,
-    /// It takes over its part of the data for the first time.
+    /// The member is bootstrapping: it streams its token ranges from the others.
     Joining,
-    /// It serves as a member.
+    /// The member is serving.
     Serving,
-    /// It hands its data over to the others for good.
+    /// The member is decommissioning.
     Leaving,
-    /// It has left: the process may run, but serves nothing and must not start on this data again.
+    /// The member is decommissioned. The process may still run, but must not start on this data again.
     Left,
-    /// It takes no more writes and is about to stop.
+    /// The database accepts no more writes and is about to stop.
     Draining,
-    /// The process is alive and answers nothing for longer than it may.
+    /// The process is running but does not respond.
     Unresponsive,
     /// The process is not running and is about to be started again.
     Restarting,
-    /// The process died so often and so quickly that starting it is slowed down and reported.
+    /// The process has crashed repeatedly (`restart.crashLoop`) and is restarted with a back-off.
     CrashLooping,
-    /// The process is not running, as intended.
+    /// The process was stopped on purpose.
     Stopped,
-    /// It began to take its part over and the taking broke off: it runs, owns nothing, and does not go on by itself.
+    /// The bootstrap failed. The process is running, owns no data and does not continue by itself.
     JoinFailed,
 }
 
@@ -62,21 +63,21 @@ impl DatabasePhase {
     }
 }
 
-/// What one member's database says of one member of the ring.
+/// The status of a ring member, as one database sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum RingStatus {
-    /// It takes its part over and owns nothing yet.
+    /// The member is bootstrapping and owns no data yet.
     Joining,
     /// A full member.
     Normal,
-    /// It hands its part over.
+    /// The member is decommissioning.
     Leaving,
-    /// It has left for good.
+    /// The member has left the ring.
     Left,
-    /// It said that it stops, and means to return.
+    /// The member announced a shutdown and is expected back.
     Shutdown,
-    /// The database gave a word that the driver does not know: neither healthy nor gone.
+    /// The database reported a status that the driver does not know. It counts as neither healthy nor gone.
     Unknown,
 }
 
@@ -90,14 +91,14 @@ impl RingStatus {
     }
 }
 
-/// One line of the ring as one database sees it.
+/// One member of the ring, as one database sees it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct RingMember {
-    /// Whom it is about.
+    /// The member's host ID.
     pub identity: DatabaseIdentity,
-    /// What it is.
+    /// The member's status.
     pub status: RingStatus,
-    /// Whether its heartbeat grows; `None` where that cannot be told yet.
+    /// Whether the member is up, judged by its heartbeat. Null if that is not known yet.
     pub up: Option<bool>,
 }
 
@@ -109,21 +110,21 @@ impl RingMember {
     }
 }
 
-/// How far a step that moves data has come.
+/// The progress of data streaming.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Progress {
-    /// Bytes moved.
+    /// Bytes streamed so far.
     pub done: u64,
-    /// Bytes to move in all, as known now.
+    /// Total bytes to stream, as currently known.
     pub total: u64,
 }
 
-/// The file system that holds the data.
+/// The usage of the data volume's file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Disk {
     /// Bytes in use.
     pub used: u64,
-    /// Bytes in all.
+    /// The capacity in bytes.
     pub total: u64,
 }
 
@@ -179,31 +180,31 @@ impl DatabaseState {
     }
 }
 
-/// A database's program and its data by their versions; what is not known is none, and so is what there is not.
+/// The versions of a database and of its data. A field is null if it is unknown or does not apply.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Versions {
-    /// The program that runs, or that a start would run.
+    /// The version that is running, or that the next start would run.
     pub program: Option<String>,
-    /// The program that ran last on the data.
+    /// The version that last ran on this data.
     pub last: Option<String>,
-    /// The oldest program that reads the data as it lies there: a newer one may keep to the form of an older one for a while.
+    /// The oldest version that can read the data on disk. A newer version may keep writing an older format for a while.
     pub readable_from: Option<String>,
 }
 
-/// What lies on a volume before a process is started on it.
+/// What a volume holds before the database is started on it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum VolumeState {
-    /// Looked at, and no file of the database is there.
+    /// The volume holds no database files.
     Empty,
-    /// Data of this member.
+    /// The volume holds the data of this host ID.
     Holds(DatabaseIdentity),
-    /// Data whose identity is not known to us: never overwritten, never founded upon.
+    /// The volume holds data of an unknown host ID. It is never overwritten or used to initialize a cluster.
     HoldsUnknown,
-    /// It could not be looked at.
+    /// The volume could not be inspected.
     Unreadable,
-    /// Data that a start under this operation made, and whose identity was never heard. Only reports say so: what lies
-    /// on a volume does not tell who made it.
+    /// The volume holds data written during this operation, before the database reported a host ID. Only reports carry
+    /// this value: the volume itself does not record the operation.
     Begun(OperationId),
 }

@@ -4,9 +4,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Which coordinator's time a write or order belongs to. Zero is before the first coordinator.
+/// The number of a coordinator's term, attached to every write and command. Zero means that there has been no
+/// coordinator yet.
 ///
-/// A new coordinator takes one more than every epoch it can find; nobody obeys or promises a lower one again.
+/// A new coordinator takes the highest epoch that it can find, plus one. After that, pilots reject commands and vote
+/// requests of lower epochs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Epoch(pub u64);

@@ -67,19 +67,20 @@ macro_rules! text_newtype {
 }
 
 text_newtype! {
-    /// One database cluster: minted when it is formed and stored on the Lease, in status, on every claim and volume.
+    /// The cluster's unique ID, generated at initialization and stored on the Lease, in the cluster state, and on every
+    /// PVC and volume.
     ClusterId
 }
 text_newtype! {
-    /// The uid that Kubernetes gave an object: the same name with another uid is another object.
+    /// The UID of a Kubernetes object. A recreated object has the same name but a new UID.
     Uid
 }
 text_newtype! {
-    /// The database's own name for a member (Cassandra host id): never an address or an ordinal.
+    /// The database's own ID for a member: in Cassandra, the host ID.
     DatabaseIdentity
 }
 text_newtype! {
-    /// Names one multi-step change for good, whoever carries it on.
+    /// The unique name of an operation. It stays the same if the coordinator changes.
     OperationId
 }
 
@@ -134,17 +135,17 @@ impl<'de> Deserialize<'de> for PilotName {
     }
 }
 
-/// Which life of a pilot: persisted, greater in each new life, never repeated.
+/// A pilot's process generation. It increases with every start and is never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Generation(pub u64);
 
-/// One life of the pilot of one pod.
+/// One process generation of one pod's pilot.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 pub struct PilotId {
-    /// The pod.
+    /// The pod's name.
     pub name: PilotName,
-    /// The life.
+    /// The process generation.
     pub generation: Generation,
 }
 
@@ -162,12 +163,12 @@ impl PilotId {
     }
 }
 
-/// An entry of the roster: another volume under the same name is another voter.
+/// A voting member. The same pod name with another PVC is a different voter.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 pub struct Voter {
     /// The pod's name.
     pub name: PilotName,
-    /// The uid of the claim that holds its volume.
+    /// The UID of its PVC.
     pub claim: Uid,
 }
 

@@ -76,19 +76,19 @@ impl std::fmt::Display for OldData {
     }
 }
 
-/// The kind of an order without its particulars, as reports repeat it.
+/// The kind of a coordinator's command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum OrderName {
-    /// See [`OrderKind::Found`].
+    /// Start as the first member of a new cluster.
     Found,
-    /// See [`OrderKind::Join`]; also [`OrderKind::Replace`], which is a join under an operation of its own.
+    /// Bootstrap as a new member, or as the replacement of a lost one.
     Join,
-    /// See [`OrderKind::Leave`].
+    /// Decommission.
     Leave,
-    /// See [`OrderKind::EndAfterLeave`].
+    /// Stop the database after its decommission.
     EndAfterLeave,
-    /// See [`OrderKind::EndAndReturn`].
+    /// Drain and stop the database for a restart.
     EndAndReturn,
 }
 

@@ -5,12 +5,12 @@ use crate::id::PilotId;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The word of one pilot: after it, nothing lower is promised or obeyed, and nobody else at the same epoch.
+/// A pilot's vote. After voting, it rejects lower epochs and other holders of this epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Promise {
-    /// The coordinator's time.
+    /// The epoch voted for.
     pub epoch: Epoch,
-    /// The one life of the one pilot that it was given to.
+    /// The pilot that received the vote.
     pub holder: PilotId,
 }
 
@@ -18,7 +18,7 @@ pub struct Promise {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// A higher epoch has the word already.
-    #[error("epoch {asked} is lower than epoch {promised}, which has the promise: step down")]
+    #[error("epoch {asked} is lower than epoch {promised}, which this pilot has already voted for")]
     Lower {
         /// What was asked for.
         asked: Epoch,
@@ -26,7 +26,7 @@ pub enum Refusal {
         promised: Epoch,
     },
     /// The same epoch was promised to another life.
-    #[error("epoch {epoch} is promised to {holder}: take a higher epoch")]
+    #[error("this pilot has already voted for {holder} in epoch {epoch}")]
     Taken {
         /// The epoch asked for.
         epoch: Epoch,
@@ -34,7 +34,7 @@ pub enum Refusal {
         holder: PilotId,
     },
     /// The epoch is lower than one this pilot read from the Lease or the record.
-    #[error("epoch {asked} is lower than the floor {floor} read from the cluster: step down")]
+    #[error("epoch {asked} is lower than epoch {floor}, which this pilot has already seen in the cluster")]
     BelowFloor {
         /// What was asked for.
         asked: Epoch,
@@ -42,7 +42,7 @@ pub enum Refusal {
         floor: Epoch,
     },
     /// This pilot does not know yet what it may have promised in an earlier life.
-    #[error("the floor is not known yet: it is read from the Lease and the record first")]
+    #[error("this pilot has not read the current epoch from the Lease and the cluster state ConfigMap yet")]
     FloorUnknown,
 }
 

@@ -5,26 +5,26 @@ use crate::id::{DatabaseIdentity, OperationId, PilotName};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What a coordinator asks of one pilot at a time.
+/// The coordinator's request to repair one member before a replacement.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RepairWish {
-    /// The operation that it is wanted for. Its name is never used twice, so no repair of before counts for it.
+    /// The operation that needs the repair. Names are unique, so an earlier repair never counts for it.
     pub before: OperationId,
-    /// Whose database is to make itself and all that hold copies of its data agree.
+    /// The member to repair.
     pub by: PilotName,
-    /// These are lost. Anybody else who owns a part has to be up for as long as it takes.
+    /// The host IDs of the lost members. Every other member that owns data must stay up during the repair.
     pub without: Vec<DatabaseIdentity>,
 }
 
-/// How it stands with the last repair that was asked for.
+/// The state of the last requested repair.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum RepairState {
-    /// It runs.
+    /// The repair is running.
     Running(OperationId),
-    /// It is done, and all but the lost were up all the time.
+    /// The repair succeeded, and all members except the lost ones were up throughout.
     Done(OperationId),
-    /// It came to nothing, and is tried again.
+    /// The repair failed and will be retried.
     Failed(OperationId),
 }

@@ -18,33 +18,34 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-/// Everything a pilot says of itself.
+/// Everything that a pilot publishes about itself by gossip.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
-    /// Who and where it is.
+    /// The pilot's IDs and addresses.
     pub about: About,
-    /// Its database.
+    /// The state of its database.
     pub database: DatabaseReport,
-    /// The ring as its database sees it, in order of identity; `None` where it cannot be asked.
+    /// The ring as its database sees it, sorted by host ID. Null if the database cannot be queried or the ring is too
+    /// large for gossip.
     pub ring: Option<Shared<[RingMember]>>,
-    /// Its part in the mesh.
+    /// Its state in the mesh.
     pub mesh: MeshReport,
-    /// The operation it coordinates, if it does.
+    /// The operation in progress, if this pilot is the coordinator.
     pub operation: Option<OperationReport>,
-    /// Its last decisions in brief, newest last, if it coordinates.
+    /// Summaries of its latest decisions, newest last, if it is the coordinator.
     pub why: Vec<Brief>,
 }
 
-/// One decision in brief, so that every pilot can tell it.
+/// A one-line summary of a decision, shared by gossip so that every pilot can show it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Brief {
-    /// The decider's epoch.
+    /// The epoch in which the decision was made.
     pub epoch: Epoch,
-    /// Its number at the decider.
+    /// The decision's sequence number on the pilot that made it.
     pub number: u64,
-    /// Verdict, subject, rule and fact in one line.
+    /// The subject, verdict, rule and message in one line.
     pub text: String,
 }
 
@@ -55,80 +56,80 @@ impl Brief {
     pub const LONGEST: usize = 190;
 }
 
-/// Who and where a pilot is.
+/// A pilot's IDs and addresses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct About {
-    /// Its pod's uid.
+    /// The UID of its pod.
     pub pod: Uid,
-    /// The uid of its claim, once it knows it.
+    /// The UID of its PVC, once known.
     pub claim: Option<Uid>,
-    /// The cluster it belongs to, once it does.
+    /// The ID of its cluster, once it belongs to one.
     pub cluster: Option<ClusterId>,
-    /// Where its stream listens.
+    /// The address for control connections from other pilots.
     pub stream: SocketAddr,
-    /// Where its state endpoint listens.
+    /// The address of its HTTP endpoints.
     pub http: SocketAddr,
-    /// The address its database uses.
+    /// The IP address of its database.
     pub database: IpAddr,
-    /// The port of the database's clients.
+    /// The database's client port.
     pub client_port: u16,
-    /// The hash of the policy it runs.
+    /// The hash of the policy in effect.
     pub policy: String,
-    /// Its own version.
+    /// The pilot's version.
     pub version: String,
 }
 
-/// The database beside a pilot.
+/// The state of a pilot's database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DatabaseReport {
-    /// Where its life stands.
+    /// The lifecycle phase.
     pub phase: DatabasePhase,
-    /// Its identity, once known.
+    /// The host ID, once known.
     pub identity: Option<DatabaseIdentity>,
-    /// What lies on the volume, as looked at before the last start.
+    /// What the volume held when it was inspected before the last start.
     pub volume: Option<VolumeState>,
-    /// Version that runs.
+    /// The running database version.
     pub version: Option<String>,
-    /// Process id, for people on the same machine.
+    /// The process ID of the database.
     pub pid: Option<u32>,
-    /// All members it sees have one schema.
+    /// Whether all members that it sees have the same schema version.
     pub schema_agreed: Option<bool>,
-    /// Highest replication factor of any keyspace; `None` is unknown.
+    /// The highest replication factor of any keyspace. Null if unknown.
     pub replication: Option<u32>,
-    /// All that its users keep is there once only: no other member has any of what this one has. False also where that is not known.
+    /// True if no user data has a second replica. False if some has, or if that is unknown.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unreplicated: bool,
-    /// Whether all data stays served while this member is away; `None` where its database has no word for that.
+    /// Whether all data stays available while this member is down. Null if the database does not report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dispensable: Option<bool>,
-    /// For how many seconds deletions are remembered; `None` where that is not known, or of no importance.
+    /// How long tombstones are kept, in seconds (`gc_grace_seconds`). Null if unknown or not applicable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tombstones_kept: Option<u64>,
-    /// Data it moves.
+    /// The progress of data streaming, if any.
     pub streaming: Option<Progress>,
-    /// It has answered nobody for a minute, or not at all in the ten minutes since it was started: it is no pause after which it goes on.
+    /// True if the database has not responded for a minute, or not at all in the ten minutes since it started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hangs: bool,
-    /// Bytes it holds.
+    /// The size of its data, in bytes.
     pub load: Option<u64>,
-    /// Its file system.
+    /// The usage of its data volume.
     pub disk: Option<Disk>,
-    /// Starts in all.
+    /// How many times the database has been started.
     pub starts: u64,
-    /// Ends nobody asked for.
+    /// How many times the database has exited unexpectedly.
     pub unintended_ends: u64,
-    /// The launcher has been told to end: what the pilot asks the coordinator.
+    /// True if the database container is terminating.
     pub terminating: bool,
-    /// The leave its launcher carries out, and whether the leave program said it was done.
+    /// The decommission that the launcher is running, and whether its command has reported success.
     pub leave: Option<(OperationId, bool)>,
-    /// It waits for a coordinator's grant to start.
+    /// True if the database is waiting for the coordinator's permission to start.
     pub wants_start: bool,
-    /// How it stands with the repair that a coordinator asked for last.
+    /// The state of the last repair that a coordinator requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<RepairState>,
-    /// Its program and its data by their versions, as far as they were looked at.
+    /// The versions of the database and of its data, as far as known.
     #[serde(default)]
     pub versions: Versions,
 }
@@ -140,40 +141,40 @@ impl DatabaseReport {
     }
 }
 
-/// A pilot's part in the mesh.
+/// A pilot's state in the mesh.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MeshReport {
-    /// The last promise it gave.
+    /// Its latest vote.
     pub promise: Option<Promise>,
-    /// What it is.
+    /// Whether it is the coordinator or a follower.
     pub role: Role,
-    /// Whether it reached the Kubernetes API when it last tried.
+    /// Whether its last request to the Kubernetes API was answered.
     pub api: ApiReach,
-    /// The pilots whose process it holds ended.
+    /// The pilots whose process it knows to have exited.
     pub ended: Vec<PilotId>,
-    /// The pilots it has not heard for longer than their timeout.
+    /// The pilots whose heartbeat has timed out.
     pub silent: Vec<PilotId>,
-    /// The last order it obeyed.
+    /// The last command that it accepted from a coordinator.
     pub obeyed: Option<(OperationId, OrderName)>,
-    /// The repair that it asks for, if it coordinates.
+    /// The repair that it requests, if it is the coordinator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<RepairWish>,
-    /// Key ids it can open, for rotation.
+    /// The IDs of the mesh keys that it accepts. Used for key rotation.
     pub keys: Vec<String>,
 }
 
-/// What a pilot is in the mesh.
+/// A pilot's role in the mesh.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {
-    /// It follows whoever coordinates.
+    /// The pilot follows the coordinator.
     Follower,
-    /// It holds the Lease.
+    /// The pilot holds the Lease.
     Coordinator {
-        /// At this epoch.
+        /// The coordinator's epoch.
         epoch: Epoch,
-        /// Without a fresh majority or a valid Lease it decides nothing; the reason.
+        /// Why the coordinator cannot act, such as a lost majority. Null if it can.
         degraded: Option<String>,
     },
 }
@@ -182,25 +183,25 @@ pub enum Role {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ApiReach {
-    /// Not tried yet in this life.
+    /// No request has completed since the pilot started.
     Untried,
-    /// The last try was answered.
+    /// The last request was answered.
     Reachable,
-    /// The last try was not.
+    /// The last request was not answered.
     Unreachable,
 }
 
-/// The operation under way, as its coordinator tells it.
+/// The operation in progress, as reported by the coordinator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OperationReport {
-    /// Which.
+    /// The operation's name.
     pub operation: OperationId,
-    /// One word.
+    /// The kind of operation, such as `join`, `leave`, `restart` or `replace`.
     pub kind: String,
-    /// About whom.
+    /// The name of the pod concerned.
     pub subject: String,
-    /// What it does or waits for.
+    /// What the operation is doing or waiting for.
     pub step: String,
 }
 
@@ -208,10 +209,10 @@ pub struct OperationReport {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReportError {
     /// A needed key is not there (yet).
-    #[error("key `{0}` is missing: the peer has not told it yet")]
+    #[error("gossip key `{0}` has not arrived from the peer yet")]
     Missing(&'static str),
     /// A value is not what its key says.
-    #[error("key `{key}` holds what is no {key} report ({why}): the peer may be newer than this pilot")]
+    #[error("gossip key `{key}` has an invalid value ({why}): the peer may be newer than this pilot")]
     Value {
         /// Which key.
         key: String,
@@ -219,7 +220,7 @@ pub enum ReportError {
         why: String,
     },
     /// Too large for gossip.
-    #[error("the value of `{key}` has {length} bytes but may have {most}: it would never be sent", most = keys::LONGEST_VALUE)]
+    #[error("the value of gossip key `{key}` has {length} bytes, more than the limit of {most}", most = keys::LONGEST_VALUE)]
     TooLong {
         /// Which key.
         key: String,

@@ -4,9 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// A moment on one pilot's own clock, in milliseconds since its machine started, time asleep included (`CLOCK_BOOTTIME`).
+/// A time on one pilot's own clock, in milliseconds since its node booted, including suspend (`CLOCK_BOOTTIME`).
 ///
-/// Never compared with another pilot's: no decision knows a wall clock.
+/// Timestamps of different pilots cannot be compared.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Timestamp(u64);
@@ -44,7 +44,7 @@ fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// A length of time in whole milliseconds, as it crosses a wire.
+/// A duration in milliseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Millis(pub u64);

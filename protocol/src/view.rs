@@ -8,15 +8,15 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How sure a pilot is that a peer's process lives.
+/// Whether a peer pilot is reachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Liveness {
-    /// Heard within its timeout.
+    /// A heartbeat arrived within the timeout.
     Live,
-    /// Not heard for longer than its timeout: neither alive nor dead.
+    /// No heartbeat arrived within the timeout. The pilot may still be running.
     Silent,
-    /// It said goodbye.
+    /// The pilot announced its shutdown.
     Departed,
 }
 

@@ -18,14 +18,14 @@ pub fn adopt(world: &World, mint: &ClusterId) -> Plan {
     let mut plan = Plan::default();
     let set = world.set.object.name.as_str();
     for (subject, fact) in was_here(world) {
-        refuse(&mut plan, &subject, format!("{fact}, nothing is adopted"));
+        refuse(&mut plan, &subject, format!("cannot adopt the cluster: {fact}"));
     }
     if !plan.reasons.is_empty() {
         return plan;
     }
     let declared = world.declared();
     if declared.is_empty() {
-        wait(&mut plan, set, "its size is 0: there is nobody to adopt");
+        wait(&mut plan, set, "the replica count is 0: there are no members to adopt");
     }
     let mut members: BTreeMap<PilotName, MemberRecord> = BTreeMap::new();
     let mut rings: Vec<(&PilotName, &Report, &[RingMember])> = Vec::new();
@@ -44,7 +44,7 @@ pub fn adopt(world: &World, mint: &ClusterId) -> Plan {
     let by_identity: BTreeMap<&DatabaseIdentity, &PilotName> =
         members.iter().map(|(name, member)| (&member.identity, name)).collect();
     if two_are_one(&members) {
-        refuse(&mut plan, set, "two members have one identity: one volume is a copy of the other".to_owned());
+        refuse(&mut plan, set, "two members have the same host ID: one volume is a copy of the other".to_owned());
         return plan;
     }
     for (name, report, ring) in &rings {
@@ -55,8 +55,10 @@ pub fn adopt(world: &World, mint: &ClusterId) -> Plan {
     if !plan.reasons.is_empty() {
         return plan;
     }
-    let fact =
-        format!("all {} declared members serve and see each other, and nobody else: cluster {mint}", members.len());
+    let fact = format!(
+        "adopting the cluster: all {} members are serving and see exactly each other in the ring",
+        members.len()
+    );
     note(&mut plan, Verdict::Act, set, fact);
     plan.act = Some(Act::CreateRecord(Box::new(ClusterRecord::of_members(mint.clone(), world.epoch, members))));
     plan
@@ -78,31 +80,34 @@ fn serves<'w>(
         return wait("it has no pod".to_owned());
     };
     if pod.terminating {
-        return wait("its pod is ending".to_owned());
+        return wait("its pod is terminating".to_owned());
     }
     let Some(report) = world.live_report(name) else {
-        return wait("its pod has no pilot yet, or it is not heard".to_owned());
+        return wait("its pod has no pilot yet, or the pilot is unreachable".to_owned());
     };
     let Some(claim) = world.claims.get(name).filter(|c| !c.terminating) else {
-        return wait("it has no claim, or one that is being deleted".to_owned());
+        return wait("its PVC is missing or being deleted".to_owned());
     };
     if let Some(cluster) = &report.about.cluster {
-        return Err((Verdict::Refuse, format!("its volume belongs to cluster {cluster}: nothing is adopted")));
+        return Err((
+            Verdict::Refuse,
+            format!("cannot adopt the cluster: its volume belongs to a pilotmesh cluster (ID {cluster})"),
+        ));
     }
     if report.about.claim.as_ref() != Some(&claim.object.uid) {
-        return wait("its pilot and the API do not agree about its claim yet".to_owned());
+        return wait("waiting for its pilot to confirm its PVC".to_owned());
     }
     match (report.database.phase, &report.database.volume) {
         (DatabasePhase::Serving, _) => {}
         (DatabasePhase::Held | DatabasePhase::Stopped, Some(VolumeState::Empty)) => {
-            let fact = "its volume is empty, and whom it belonged to is not known: it is not started. If it is a new member, make \
-                        the set smaller by it, and larger again when the others are adopted";
+            let fact = "its volume is empty and its previous host ID is unknown, so it is not started. If it is a new \
+                 member, scale the StatefulSet down to exclude it, and up again after the adoption";
             return Err((Verdict::Refuse, fact.to_owned()));
         }
         (phase, _) => return wait(format!("its database is {}", phase_word(phase))),
     }
     let (Some(identity), Some(ring)) = (&report.database.identity, report.ring.as_deref()) else {
-        return wait("its database has not told who it is and whom it sees".to_owned());
+        return wait("its database has not reported its host ID and its view of the ring".to_owned());
     };
     Ok((MemberRecord { claim: claim.object.uid.clone(), identity: identity.clone() }, report, ring))
 }
@@ -119,8 +124,8 @@ fn disagrees(
         return Some((
             Verdict::Refuse,
             format!(
-                "it sees {} in the ring, which no pod of this set is: pilots care for a cluster whose members are all in one set. \
-                 Decommission it, or remove it if it is dead",
+                "it sees host ID {} in the ring, which belongs to no pod of this StatefulSet. All members must be in \
+                 one StatefulSet: decommission that member, or run `nodetool removenode` if it is dead",
                 line.identity
             ),
         ));
@@ -128,11 +133,11 @@ fn disagrees(
     for (identity, other) in members {
         let up = |line: &&RingMember| line.status == RingStatus::Normal && (line.up == Some(true) || *other == name);
         if ring.iter().find(|line| line.identity == **identity).filter(up).is_none() {
-            return Some((Verdict::Wait, format!("it does not see {other} up as a full member")));
+            return Some((Verdict::Wait, format!("it does not see {other} up and normal")));
         }
     }
     (report.database.schema_agreed != Some(true))
-        .then(|| (Verdict::Wait, "it does not see one schema everywhere".to_owned()))
+        .then(|| (Verdict::Wait, "it does not report schema agreement".to_owned()))
 }
 
 fn wait(plan: &mut Plan, subject: &str, fact: &str) {

@@ -41,7 +41,7 @@ pub fn restore(world: &World, last: Option<&ClusterRecord>) -> Result<Option<Pla
             &mut plan,
             Verdict::Act,
             set,
-            format!("the record of {} was deleted: it is written as it was", last.cluster),
+            "the cluster state ConfigMap was deleted: recreating it from the coordinator's copy".to_owned(),
         );
         let record = ClusterRecord { epoch: world.epoch, ..last.clone() };
         plan.act = Some(Act::CreateRecord(Box::new(record)));
@@ -58,21 +58,24 @@ pub fn restore(world: &World, last: Option<&ClusterRecord>) -> Result<Option<Pla
     }
     if let Some(other) = clusters.find(|other| *other != cluster) {
         let fact = format!(
-            "its record is missing, and its claims and its Lease are of two clusters, {cluster} and {other}: restore the record"
+            "the cluster state ConfigMap is missing, and the PVCs and the Lease belong to two clusters (IDs {cluster} \
+             and {other}): restore the ConfigMap"
         );
         note(&mut plan, Verdict::Refuse, set, fact);
         return Ok(Some(plan));
     }
     if two_are_one(&members) {
         let fact = format!(
-            "the record of {cluster} is missing, and two members have one identity: one volume is a copy of the other"
+            "the state ConfigMap of {set} is missing, and two members have the same host ID: one volume is a copy of \
+             the other"
         );
         note(&mut plan, Verdict::Refuse, set, fact);
         return Ok(Some(plan));
     }
     if let Some(act) = bring_back(world, &members)? {
         let fact = format!(
-            "the record of {cluster} is missing, and there are members beyond the size: they are asked who they are"
+            "the state ConfigMap of {set} is missing: scaling up so that members above the replica count can confirm \
+             their host IDs"
         );
         note(&mut plan, Verdict::Act, set, fact);
         plan.act = Some(act);
@@ -81,7 +84,7 @@ pub fn restore(world: &World, last: Option<&ClusterRecord>) -> Result<Option<Pla
     for name in members.keys() {
         if let Err(why) = agrees(world, cluster, name, &members, &retired) {
             let fact =
-                format!("the record of {cluster} is missing, and it is written anew when all members agree: {why}");
+                format!("the state ConfigMap of {set} is missing and will be rebuilt when all members agree: {why}");
             note(&mut plan, Verdict::Wait, name.as_str(), fact);
         }
     }
@@ -96,8 +99,9 @@ pub fn restore(world: &World, last: Option<&ClusterRecord>) -> Result<Option<Pla
         && let Some(claim) = members.keys().find_map(|name| world.claims.get(name))
     {
         let fact = format!(
-            "the record of {cluster} is missing, and no database runs here. Copies of volumes whose cluster runs elsewhere would join that one, and \
-             take writes from it. Once it is certain that they cannot reach another one, annotate the claim {} with {APPROVE}={}",
+            "the state ConfigMap of {set} is missing and no database is serving. If these volumes are copies of a \
+             cluster that runs elsewhere, they would join it and take its writes. Make sure that they cannot reach \
+             such a cluster, then run `kubectl annotate --overwrite pvc {} {APPROVE}={}`",
             claim.object.name,
             word(claim)
         );
@@ -108,7 +112,7 @@ pub fn restore(world: &World, last: Option<&ClusterRecord>) -> Result<Option<Pla
         return Ok(Some(plan.wait_one_old_lease(set)));
     }
     let fact = format!(
-        "the record of {cluster} is missing, and its {} members agree on who they are: it is written anew",
+        "the state ConfigMap of {set} is missing: rebuilding it from {} members that agree on their host IDs",
         members.len()
     );
     note(&mut plan, Verdict::Act, set, fact);
@@ -193,10 +197,10 @@ fn agrees(
     retired: &Retired,
 ) -> Result<(), String> {
     let Some(MemberRecord { claim, identity }) = members.get(name) else { return Ok(()) };
-    let report = world.live_report(name).ok_or("its pilot is not heard")?;
+    let report = world.live_report(name).ok_or("its pilot is unreachable")?;
     let ends = world.claims.get(name).is_some_and(|claim| claim.terminating);
     if report.about.claim.as_ref() != Some(claim) || ends {
-        return Err("its pilot and the API do not agree about its claim".to_owned());
+        return Err("its pilot has not confirmed its PVC, or the PVC is being deleted".to_owned());
     }
     if report.about.cluster.as_ref().is_some_and(|other| other != cluster) {
         return Err("its volume belongs to another cluster".to_owned());
@@ -222,7 +226,7 @@ fn agrees(
         (Some(VolumeState::HoldsUnknown | VolumeState::Begun(_) | VolumeState::Unreadable) | None, None) => false,
     };
     if !is_itself {
-        return Err(format!("its database does not say that it is {identity}, which its claim names"));
+        return Err(format!("its database does not report host ID {identity}, which its PVC is annotated with"));
     }
     if !serves(report) {
         return Ok(());
@@ -238,7 +242,7 @@ fn agrees(
     };
     let mut ring = report.ring.iter().flat_map(|ring| ring.iter());
     match ring.find(|line| line.status.is_of_a_member() && !known(&line.identity)) {
-        Some(stranger) => Err(format!("it sees {}, of whom no claim and no pilot tells", stranger.identity)),
+        Some(stranger) => Err(format!("it sees host ID {}, which matches no PVC and no pilot", stranger.identity)),
         None => Ok(()),
     }
 }

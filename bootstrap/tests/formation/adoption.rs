@@ -56,7 +56,7 @@ fn a_majority_with_pilots_is_not_enough() {
     for change in without_pilot {
         let mut world = all_serve(3);
         change(&mut world);
-        nothing_but(&world, Verdict::Wait, "c-0", "has no pilot yet, or it is not heard");
+        nothing_but(&world, Verdict::Wait, "c-0", "has no pilot yet, or the pilot is unreachable");
     }
 }
 
@@ -67,16 +67,16 @@ fn who_does_not_serve_or_has_not_told_who_it_is_is_waited_for() {
     nothing_but(&world, Verdict::Wait, "c-1", "its database is joining");
     let mut world = all_serve(3);
     report_of(&mut world, 1).database.identity = None;
-    nothing_but(&world, Verdict::Wait, "c-1", "has not told who it is");
+    nothing_but(&world, Verdict::Wait, "c-1", "has not reported its host ID");
     let mut world = all_serve(3);
     report_of(&mut world, 1).ring = None;
-    nothing_but(&world, Verdict::Wait, "c-1", "whom it sees");
+    nothing_but(&world, Verdict::Wait, "c-1", "its view of the ring");
     let mut world = all_serve(3);
     world.pods.remove(&name(1));
     nothing_but(&world, Verdict::Wait, "c-1", "has no pod");
     let mut world = all_serve(3);
     world.pods.get_mut(&name(1)).expect("there").terminating = true;
-    nothing_but(&world, Verdict::Wait, "c-1", "its pod is ending");
+    nothing_but(&world, Verdict::Wait, "c-1", "its pod is terminating");
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn a_node_of_the_ring_that_is_in_no_pod_of_the_set_is_refused_by_its_name() {
     {
         let mut world = all_serve(3);
         ring_of(&mut world, 2, |ring| ring.push(RingMember { identity: identity(9), status, up }));
-        nothing_but(&world, Verdict::Refuse, "c-2", "sees host-9 in the ring");
+        nothing_but(&world, Verdict::Refuse, "c-2", "sees host ID host-9 in the ring");
     }
     // Who has left is told by a ring for days.
     let mut world = all_serve(3);
@@ -125,7 +125,7 @@ fn all_must_see_all_of_them_up_with_one_schema() {
     for agreed in [Some(false), None] {
         let mut world = all_serve(3);
         report_of(&mut world, 1).database.schema_agreed = agreed;
-        nothing_but(&world, Verdict::Wait, "c-1", "one schema");
+        nothing_but(&world, Verdict::Wait, "c-1", "schema agreement");
     }
 }
 
@@ -133,20 +133,20 @@ fn all_must_see_all_of_them_up_with_one_schema() {
 fn two_volumes_with_one_identity_are_refused() {
     let mut world = all_serve(3);
     report_of(&mut world, 2).database.identity = Some(identity(1));
-    nothing_but(&world, Verdict::Refuse, "c", "one identity");
+    nothing_but(&world, Verdict::Refuse, "c", "the same host ID");
 }
 
 #[test]
 fn what_belongs_to_a_cluster_of_pilots_is_never_adopted() {
     let mut world = all_serve(3);
     world.lease_cluster = Some(ClusterId::new("of-before"));
-    nothing_but(&world, Verdict::Refuse, "c", "restore the record, nothing is adopted");
+    nothing_but(&world, Verdict::Refuse, "c", "cannot adopt the cluster: the Lease belongs to an existing cluster");
     let mut world = all_serve(3);
     claim_of(&mut world, 1).identity = Some(identity(1));
-    nothing_but(&world, Verdict::Refuse, "c-1", "carries the identity host-1");
+    nothing_but(&world, Verdict::Refuse, "c-1", "annotated with host ID host-1");
     let mut world = all_serve(3);
     report_of(&mut world, 1).about.cluster = Some(ClusterId::new("another"));
-    nothing_but(&world, Verdict::Refuse, "c-1", "belongs to cluster another");
+    nothing_but(&world, Verdict::Refuse, "c-1", "belongs to a pilotmesh cluster (ID another)");
 }
 
 #[test]

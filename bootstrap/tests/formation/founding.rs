@@ -61,14 +61,14 @@ fn a_cluster_with_a_record_is_never_founded_again_even_if_all_volumes_are_empty(
         later: BTreeMap::new(),
     };
     world.record = Some(RecordFacts { object: object("c-pilots", Uid::new("record")), record });
-    nothing_but(&world, Verdict::Refuse, "c", "a record exists");
+    nothing_but(&world, Verdict::Refuse, "c", "the cluster state ConfigMap already exists");
 }
 
 #[test]
 fn a_lease_that_names_a_cluster_without_its_record_refuses_and_says_to_restore_the_record() {
     let mut world = all_empty(3);
     world.lease_cluster = Some(ClusterId::new("of-before"));
-    nothing_but(&world, Verdict::Refuse, "c", "cluster of-before and its record is missing: restore the record");
+    nothing_but(&world, Verdict::Refuse, "c", "whose state ConfigMap is missing; restore that ConfigMap");
 }
 
 #[test]
@@ -77,28 +77,28 @@ fn a_claim_that_carries_an_identity_refuses_also_when_it_is_retired_or_of_no_dec
         let mut world = all_empty(3);
         let marked = claim_of(&mut world, 1);
         (marked.identity, marked.retired) = (Some(DatabaseIdentity::new("host-1")), retired);
-        nothing_but(&world, Verdict::Refuse, "c-1", "carries the identity host-1");
+        nothing_but(&world, Verdict::Refuse, "c-1", "annotated with host ID host-1");
     }
     // What a larger set left behind.
     let mut world = all_empty(4);
     claim_of(&mut world, 3).identity = Some(DatabaseIdentity::new("host-3"));
     world.set.replicas = 3;
-    nothing_but(&world, Verdict::Refuse, "c-3", "carries the identity host-3");
+    nothing_but(&world, Verdict::Refuse, "c-3", "annotated with host ID host-3");
 }
 
 #[test]
 fn a_claim_of_another_cluster_refuses() {
     let mut world = all_empty(3);
     claim_of(&mut world, 2).cluster = Some(ClusterId::new("another"));
-    nothing_but(&world, Verdict::Refuse, "c-2", "belongs to cluster another");
+    nothing_but(&world, Verdict::Refuse, "c-2", "belongs to an existing cluster (ID another)");
 }
 
 #[test]
 fn one_declared_volume_with_data_refuses_whatever_is_known_of_the_data() {
     let data = [
-        (VolumeState::Holds(DatabaseIdentity::new("host-2")), "holds host-2"),
-        (VolumeState::HoldsUnknown, "data of an unknown identity"),
-        (VolumeState::Begun(OperationId::new("1-form-c-2")), "data of an unknown identity"),
+        (VolumeState::Holds(DatabaseIdentity::new("host-2")), "holds the data of host ID host-2"),
+        (VolumeState::HoldsUnknown, "data with an unknown host ID"),
+        (VolumeState::Begun(OperationId::new("1-form-c-2")), "data with an unknown host ID"),
     ];
     for (volume, fact) in data {
         let mut world = all_empty(3);
@@ -112,7 +112,7 @@ fn a_volume_that_could_not_be_looked_at_is_waited_for_and_is_not_empty() {
     for volume in [Some(VolumeState::Unreadable), None] {
         let mut world = all_empty(3);
         report_of(&mut world, 0).database.volume = volume;
-        nothing_but(&world, Verdict::Wait, "c-0", "has not been looked at");
+        nothing_but(&world, Verdict::Wait, "c-0", "has not been able to inspect its volume");
     }
 }
 
@@ -128,7 +128,7 @@ fn one_declared_member_that_has_not_answered_is_waited_for_though_all_others_hav
     for silence in silent {
         let mut world = all_empty(3);
         silence(&mut world);
-        nothing_but(&world, Verdict::Wait, "c-1", "has not answered");
+        nothing_but(&world, Verdict::Wait, "c-1", "waiting for its pilot to report");
     }
 }
 
@@ -136,11 +136,11 @@ fn one_declared_member_that_has_not_answered_is_waited_for_though_all_others_hav
 fn a_member_without_a_claim_or_with_another_one_than_the_api_shows_is_waited_for() {
     let mut world = all_empty(3);
     world.claims.remove(&name(1));
-    nothing_but(&world, Verdict::Wait, "c-1", "has no claim yet");
+    nothing_but(&world, Verdict::Wait, "c-1", "waiting for its PVC to be created");
     for said in [Some(Uid::new("claim of before")), None] {
         let mut world = all_empty(3);
         report_of(&mut world, 1).about.claim = said;
-        nothing_but(&world, Verdict::Wait, "c-1", "do not agree about its claim");
+        nothing_but(&world, Verdict::Wait, "c-1", "waiting for its pilot to confirm its PVC");
     }
 }
 
@@ -148,12 +148,12 @@ fn a_member_without_a_claim_or_with_another_one_than_the_api_shows_is_waited_for
 fn an_empty_volume_whose_pilot_does_not_ask_to_start_yet_is_waited_for() {
     let mut world = all_empty(3);
     report_of(&mut world, 2).database.wants_start = false;
-    nothing_but(&world, Verdict::Wait, "c-2", "has not asked to start yet");
+    nothing_but(&world, Verdict::Wait, "c-2", "waiting for its pilot to request a start");
 }
 
 #[test]
 fn a_set_of_size_0_waits() {
-    nothing_but(&all_empty(0), Verdict::Wait, "c", "its size is 0");
+    nothing_but(&all_empty(0), Verdict::Wait, "c", "the replica count is 0");
 }
 
 #[test]
@@ -208,11 +208,11 @@ fn nothing_is_founded_before_the_members_of_every_rack_have_answered() {
     world.racks.refused = Some("no right".to_owned());
     nothing_but(&world, Verdict::Refuse, &first, "no right");
     (world.racks.refused, world.racks.named) = (None, vec![first, second.clone()]);
-    nothing_but(&world, Verdict::Wait, &second, "not made yet");
+    nothing_but(&world, Verdict::Wait, &second, "waiting for the StatefulSet of this rack");
     let mut set = world.set.clone();
     (set.object.name, set.replicas) = (second.clone(), 1);
     world.racks.sets.insert(second.clone(), set);
-    nothing_but(&world, Verdict::Wait, &format!("{second}-0"), "has not answered");
+    nothing_but(&world, Verdict::Wait, &format!("{second}-0"), "waiting for its pilot to report");
     world.racks.named.pop();
     nothing_but(&world, Verdict::Wait, &format!("{second}-0"), "delete its StatefulSet");
 }

@@ -107,13 +107,13 @@ fn it_waits_until_each_member_is_heard_and_agrees() {
     };
     type Change<'a> = &'a dyn Fn(&mut World);
     let cases: [(&str, Change<'_>); 7] = [
-        ("its pilot is not heard", &|w| pilot(w, 1).liveness = Liveness::Silent),
-        ("do not agree about its claim", &|w| report_of(w, 1).about.claim = Some(claim(7))),
+        ("its pilot is unreachable", &|w| pilot(w, 1).liveness = Liveness::Silent),
+        ("has not confirmed its PVC", &|w| report_of(w, 1).about.claim = Some(claim(7))),
         ("another cluster", &|w| report_of(w, 1).about.cluster = Some(ClusterId::new("another"))),
-        ("does not say that it is host-1", &|w| report_of(w, 1).database.identity = Some(identity(7))),
+        ("does not report host ID host-1", &|w| report_of(w, 1).database.identity = Some(identity(7))),
         ("it is leaving", &|w| report_of(w, 1).database.phase = DatabasePhase::Leaving),
         ("it does not see c-2", &|w| ring_of(w, 0..2)),
-        ("it sees host-3, of whom", &|w| ring_of(w, 0..4)),
+        ("it sees host ID host-3, which matches no PVC", &|w| ring_of(w, 0..4)),
     ];
     for (why, change) in cases {
         let mut world = without_record(3);
@@ -155,7 +155,7 @@ fn where_no_database_runs_a_person_has_to_say_that_the_volumes_are_no_copies_of_
         let plan = planned(&world, None).expect("a cluster was here");
         assert_eq!(plan.act, None);
         let said = &plan.reasons[0].fact;
-        assert!(said.contains("annotate the claim data-c-0 with pilotmesh.io/approve=0-restore-claim-0"), "{said}");
+        assert!(said.contains("annotate --overwrite pvc data-c-0 pilotmesh.io/approve=0-restore-claim-0"), "{said}");
         claim_of(&mut world, 0).approved = Some(OperationId::new("0-restore-claim-0"));
         assert_eq!(restored(&world).map(|record| record.members.len()), Some(3), "marked: {marked}");
     }

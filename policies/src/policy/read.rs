@@ -68,7 +68,7 @@ impl Reader {
             ("apiVersion", format!("add the line \"apiVersion: {API_VERSION}\"")),
             ("kind", format!("add the line \"kind: {KIND}\"")),
             ("metadata", "add the line \"metadata: { name: my-policy }\"".to_owned()),
-            ("spec", "add the line \"spec: {}\"; what it does not set has its default".to_owned()),
+            ("spec", "add the line \"spec: {}\"; omitted settings use their defaults".to_owned()),
         ] {
             if !has(name) {
                 self.missing(root.at, name, remedy);
@@ -147,7 +147,7 @@ impl Reader {
                     FaultKind::Unsupported,
                     "not supported by this version".into(),
                     "be absent".into(),
-                    format!("remove it; a later version will read there {purpose}"),
+                    format!("remove it; the name is reserved for {purpose}"),
                 );
             } else {
                 self.unknown(entry, path, &name, &names_in(path));
@@ -192,9 +192,9 @@ impl Reader {
             | Written::Text(_)
             | Written::List(_)) => {
                 let remedy = match (other, path) {
-                    (Written::Nothing, "") => "begin with the preset that comes nearest".to_owned(),
+                    (Written::Nothing, "") => "start from one of the presets".to_owned(),
                     (Written::Nothing, _) => "indent its settings below it, write {}, or remove it".to_owned(),
-                    _ => "write its settings as \"name: value\", one a line, indented below it".to_owned(),
+                    _ => "write its settings as \"name: value\", one per line, indented below it".to_owned(),
                 };
                 self.push(node.at, path, FaultKind::WrongType, other.describe(), "be a mapping".into(), remedy);
                 None
@@ -227,7 +227,7 @@ impl Reader {
     fn unknown(&mut self, entry: &Entry, path: &str, name: &str, names: &[&str]) {
         let remedy = match (nearest(name, names), elsewhere(name)) {
             (Some(near), _) => format!("did you mean {near}?"),
-            (None, Some(place)) => format!("its place is {place}"),
+            (None, Some(place)) => format!("move it to {place}"),
             (None, None) => match nearest(name, &names_anywhere()).and_then(elsewhere) {
                 Some(place) => format!("did you mean {place}?"),
                 None => "remove it".to_owned(),

@@ -26,8 +26,9 @@ pub struct Rule {
 pub const RULES: &[Rule] = &[
     Rule {
         settings: &["spec.gossip.priorInterval", "spec.gossip.interval"],
-        words: "`priorInterval` is at least `interval`: a newcomer must be able to speak before it counts as down",
-        remedy: "raise priorInterval, twice the interval is usual, or lower the interval",
+        words: "`priorInterval` is at least `interval`: a new pilot must be able to send a heartbeat before it counts as \
+             down",
+        remedy: "raise priorInterval (twice the interval is usual) or lower the interval",
         broken: |p| {
             (p.gossip.prior_interval < p.gossip.interval)
                 .then(|| format!("be at least spec.gossip.interval ({})", shown(p.gossip.interval)))
@@ -36,7 +37,7 @@ pub const RULES: &[Rule] = &[
     Rule {
         settings: &["spec.gossip.maxInterval", "spec.gossip.interval"],
         words: "`maxInterval` is at least twice `interval`: otherwise a single lost exchange leaves no sample",
-        remedy: "raise maxInterval, four intervals are usual, or lower the interval",
+        remedy: "raise maxInterval (four intervals are usual) or lower the interval",
         broken: |p| {
             let least = p.gossip.interval.saturating_mul(2);
             (p.gossip.max_interval < least)
@@ -45,14 +46,15 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         settings: &["spec.gossip.maxInterval", "spec.gossip.phi", "spec.gossip.interval"],
-        words: "`maxInterval` is below the shortest silence that means down, 0.42 × `phi` × `interval`: \
-                otherwise the silence of the dead counts as their rhythm, and a cut-off minority revives them",
+        words: "`maxInterval` is below the shortest failure detection time, 0.42 × `phi` × `interval`: otherwise outages \
+             count as normal heartbeat intervals, and a partitioned minority keeps seeing unreachable pilots as live",
         remedy: "lower maxInterval, or raise phi or the interval",
         broken: |p| {
             let timeout = p.gossip.shortest_timeout();
             (p.gossip.max_interval >= timeout).then(|| {
                 format!(
-                    "be below the shortest silence that means down ({}: 0.42 × spec.gossip.phi {} × spec.gossip.interval {})",
+                    "be below the shortest failure detection time ({}: 0.42 × spec.gossip.phi {} × \
+                     spec.gossip.interval {})",
                     shown(timeout),
                     p.gossip.phi,
                     shown(p.gossip.interval)
@@ -62,12 +64,13 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         settings: &["spec.gossip.deadGrace", "spec.gossip.phi", "spec.gossip.priorInterval"],
-        words: "half of `deadGrace` exceeds `phi` × `priorInterval`: a dead pilot is spoken of until all have noticed",
+        words: "half of `deadGrace` exceeds `phi` × `priorInterval`: a dead pilot must stay in gossip until all others \
+             have detected its failure",
         remedy: "raise deadGrace, or lower phi or priorInterval",
         broken: |p| {
             let young = p.gossip.phi.times(p.gossip.prior_interval).saturating_mul(2);
             (p.gossip.dead_grace <= young)
-                .then(|| format!("exceed twice the silence that means down for a young pilot ({})", shown(young)))
+                .then(|| format!("exceed twice the failure detection time of a newly started pilot ({})", shown(young)))
         },
     },
     Rule {
@@ -78,7 +81,7 @@ pub const RULES: &[Rule] = &[
     },
     Rule {
         settings: &["spec.election.lease", "spec.election.renewEvery", "spec.election.margin"],
-        words: "`lease` exceeds twice `renewEvery` plus `margin`: one lost renewal must not depose a coordinator",
+        words: "`lease` exceeds twice `renewEvery` plus `margin`: the coordinator must survive one failed renewal",
         remedy: "raise the lease, or lower renewEvery or the margin",
         broken: |p| {
             let needed = p.election.renew_every.saturating_mul(2).saturating_add(p.election.margin);
@@ -98,7 +101,7 @@ pub const RULES: &[Rule] = &[
     Rule {
         settings: &["spec.restart.backoff.from", "spec.restart.backoff.to"],
         words: "`backoff.from` is at most `backoff.to`",
-        remedy: "lower from or raise to",
+        remedy: "lower backoff.from or raise backoff.to",
         broken: |p| {
             let backoff = &p.restart.backoff;
             (backoff.from > backoff.to).then(|| format!("be at most spec.restart.backoff.to ({})", shown(backoff.to)))
@@ -111,14 +114,16 @@ pub const RULES: &[Rule] = &[
             "spec.restart.backoff.from",
             "spec.restart.backoff.to",
         ],
-        words: "`crashLoop.within` exceeds the pauses between so many `exits`: otherwise no crash loop is ever reported",
+        words: "`crashLoop.within` exceeds the total back-off between `crashLoop.exits` exits: otherwise no crash loop \
+             is ever reported",
         remedy: "raise within, or lower exits or the back-off",
         broken: |p| {
             let pauses = (1..p.restart.crash_loop.exits)
                 .map(|crashes| p.restart.backoff.pause(crashes))
                 .fold(Duration::ZERO, Duration::saturating_add);
-            (p.restart.crash_loop.within <= pauses)
-                .then(|| format!("exceed the pauses between {} exits ({})", p.restart.crash_loop.exits, shown(pauses)))
+            (p.restart.crash_loop.within <= pauses).then(|| {
+                format!("exceed the total back-off between {} exits ({})", p.restart.crash_loop.exits, shown(pauses))
+            })
         },
     },
     Rule {

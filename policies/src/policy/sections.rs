@@ -35,50 +35,49 @@ pub const GOSSIP_MAX_INTERVAL: Bounds<Duration> = Bounds { min: ms(200), default
 pub const GOSSIP_DEAD_GRACE: Bounds<Duration> = Bounds { min: minutes(1), default: minutes(15), max: hours(1) };
 
 section! {
-    /// How pilots hear of each other, and after how much silence one counts as down. Gossip is knowledge only: nothing
-    /// destructive follows from it alone.
+    /// Gossip and failure detection between pilots. This is separate from the database's own gossip, and never causes a destructive action by itself.
     Gossip at "spec.gossip" in (p => p.gossip), with {}
 
-    /// How often a pilot exchanges what it knows with three others.
+    /// How often a pilot exchanges its state with three others.
     ///
-    /// Raising it costs time until a silent pilot is noticed, in proportion; it saves packets and processor in proportion too.
+    /// Raising it slows failure detection and reduces network and CPU use, both in proportion.
     ///
-    /// Source: measured with chitchat 0.13: at 500ms and phi 10 a killed pilot is noticed by the last observer in 2.5–5.5s for 3 to 200 pilots.
+    /// Source: measured with chitchat 0.13. At 500ms and phi 10, all pilots detect a killed one within 2.5–5.5s, in meshes of 3 to 200.
     "interval" interval: Duration = GOSSIP_INTERVAL,
 
-    /// How many times its usual interval between signs of life a pilot may be silent before it counts as down.
+    /// The failure detector's threshold: a pilot counts as down after this many of its mean heartbeat intervals without a heartbeat.
     ///
-    /// Raising it costs time until a silent pilot is noticed, in proportion; lowering it takes pauses for deaths. Cassandra's `phi_convict_threshold` is another scale: it divides by ln 10, so that its 8 is about 18 here.
+    /// Raising it slows failure detection in proportion. Lowering it makes short pauses look like failures. Cassandra's `phi_convict_threshold` uses another scale: its 8 is about 18 here.
     ///
-    /// Source: measured: at 10, no false death in five minutes at up to 70 % loss, and none from stalls of 2s.
+    /// Source: measured. At 10 there was no false positive in five minutes with up to 70 % packet loss, and none from stalls of 2s.
     "phi" phi: Decimal = GOSSIP_PHI,
 
-    /// The interval between signs of life that is assumed of a pilot not yet known; it weighs as much as five measured ones.
+    /// The heartbeat interval assumed for a newly seen pilot. It has the weight of five measured intervals.
     ///
-    /// Raising it costs time until a young pilot's silence is noticed; it must not be below `interval`, or a newcomer is down before it could speak twice.
+    /// Raising it slows failure detection for pilots that have just started. It must be at least `interval`, or a new pilot could count as down before its second heartbeat.
     ///
-    /// Source: measured: at 1s a pilot of about eight seconds of age is noticed in 3.2–6.5s; the library's 5s makes that 11–19s.
+    /// Source: measured. At 1s, the failure of a pilot started about eight seconds earlier is detected in 3.2–6.5s; with chitchat's default of 5s it takes 11–19s.
     "priorInterval" prior_interval: Duration = GOSSIP_PRIOR_INTERVAL,
 
-    /// How many of the last intervals between signs of life are remembered of each peer.
+    /// How many heartbeat intervals are kept per peer to compute the mean.
     ///
-    /// Raising it costs eight bytes a peer and makes the mean follow a changed network later.
+    /// Raising it uses eight more bytes per interval and peer, and makes the mean adapt more slowly to network changes.
     ///
-    /// Source: arithmetic: 200 intervals are 100s of history and 1.6 MB for a thousand peers; the library's 1,000 are 8 MB.
+    /// Source: calculated. 200 intervals are 100s of history and take 1.6 MB for a thousand peers; chitchat's default of 1,000 takes 8 MB.
     "window" window: Count = GOSSIP_WINDOW,
 
-    /// Silences longer than this are no sample of the usual interval.
+    /// Heartbeat intervals longer than this are left out of the mean.
     ///
-    /// Raising it costs safety of judgement: above the silence that means death, a cut-off minority keeps reviving the dead and believes in a quorum for up to a minute. Lowering it below two intervals leaves too few samples on a lossy network.
+    /// Raising it above the failure detection time lets a partitioned minority see unreachable pilots as live, and so a quorum, for up to a minute. Lowering it below two intervals leaves too few samples on a lossy network.
     ///
-    /// Source: measured at 50 pilots cut 5|45: with 10s the minority sees a quorum for 53s, with 2s for 6s. Rule of thumb: four intervals.
+    /// Source: measured with 50 pilots partitioned into 5 and 45. The minority sees a quorum for 53s with 10s, and for 6s with 2s. Four intervals is a good value.
     "maxInterval" max_interval: Duration = GOSSIP_MAX_INTERVAL,
 
-    /// How long a dead generation of a pilot is remembered; after half of it the pilot is no longer spoken of.
+    /// How long a dead pilot process is remembered. After half of this time it is no longer included in gossip.
     ///
-    /// Raising it costs datagram size: each restart leaves an entry in every digest for half of this time.
+    /// Raising it makes gossip messages larger: each pilot restart adds an entry to every digest for half of this time.
     ///
-    /// Source: Quickwit met the limit of a datagram at 500 entries and went from 2h to 15m (quickwit issue 6653).
+    /// Source: Quickwit, which also uses chitchat, reached the datagram size limit at 500 entries and lowered this from 2h to 15m (quickwit issue 6653).
     "deadGrace" dead_grace: Duration = GOSSIP_DEAD_GRACE,
 }
 
@@ -92,35 +91,35 @@ pub const ELECTION_STEP: Bounds<Duration> = Bounds { min: ms(100), default: s(1)
 pub const ELECTION_MARGIN: Bounds<Duration> = Bounds { min: ms(100), default: s(1), max: s(10) };
 
 section! {
-    /// Who coordinates, for how long it may without being heard of, and when another may take its place.
+    /// Election of the mesh coordinator through a Kubernetes Lease.
     Election at "spec.election" in (p => p.election), with {}
 
-    /// How long the coordinator's Lease is valid, counted by its holder from the sending of the last acknowledged renewal, and by the others from when they saw it renewed. Whole seconds.
+    /// How long the coordinator's Lease is valid, in whole seconds. The holder counts from when it sent the last acknowledged renewal, the others from when they saw it.
     ///
-    /// Raising it costs time without a coordinator when one falls silent while the mesh has no majority to say so; it rides out longer outages of the API server. Steps that destroy wait one whole old lease after an early takeover.
+    /// Raising it tolerates longer API server outages, but delays a takeover if no majority of pilots can confirm that the coordinator is down. After an early takeover, destructive steps also wait for one Lease duration.
     ///
-    /// Source: client-go's default of 15s takes 16s, at worst 20s, from kill to takeover (measured); 10s keeps four renewals in it.
+    /// Source: with client-go's default of 15s, a takeover after a kill takes 16–20s (measured). 10s leaves room for four renewals.
     "lease" lease: Duration = ELECTION_LEASE,
 
     /// How often the coordinator renews its Lease.
     ///
-    /// Raising it costs renewals that may fail before the Lease is lost; it saves requests: 2s are 30 a minute, whatever the size of the mesh.
+    /// Raising it means that fewer renewals may fail before the Lease is lost, and saves API requests: 2s makes 30 a minute, whatever the size of the mesh.
     ///
-    /// Source: client-go's retry period of 2s; operators measured beside it renew 30 times a minute as well.
+    /// Source: client-go's retry period is 2s. The operators that were measured for comparison also renew 30 times a minute.
     "renewEvery" renew_every: Duration = ELECTION_RENEW_EVERY,
 
-    /// How much later each next candidate tries: the candidate of rank k waits k steps.
+    /// The delay between candidates in an election: the candidate of rank k waits k steps before it tries to take the Lease.
     ///
-    /// Raising it costs time when the first candidates are unable; lowering it below the time of a request makes candidates meet, which costs requests and is otherwise harmless: the Lease is taken by compare-and-set.
+    /// Raising it delays a takeover if the first candidates cannot take the Lease. Lowering it below the API's latency makes candidates collide, which only wastes requests: the Lease is taken by compare-and-set.
     ///
-    /// Source: a change reaches nine pilots in 0.4–1.4s at a gossip interval of 1s (measured), half of that at 500ms.
+    /// Source: a change reaches nine pilots in 0.4–1.4s at a gossip interval of 1s (measured), and in half that time at 500ms.
     "step" step: Duration = ELECTION_STEP,
 
-    /// How much before the end of its Lease the coordinator stops acting.
+    /// How long before its Lease expires the coordinator stops acting.
     ///
-    /// Raising it costs time in which the Lease is of use; it covers the drift between two machines' clocks over one lease and the flight of a write. Epochs and stamps stop what still slips through.
+    /// Raising it shortens the usable part of the Lease. The margin covers clock drift between nodes during one Lease, and a write in flight. Writes that still arrive late are fenced by their epoch.
     ///
-    /// Source: client-go steps down 5s before the end of 15s; clocks that drift by 1 % differ by 0.1s over 10s, the rest is for the write in flight.
+    /// Source: client-go steps down 5s before its 15s Lease expires. Clocks that drift by 1 % differ by 0.1s after 10s; the rest is for the write in flight.
     "margin" margin: Duration = ELECTION_MARGIN,
 }
 
@@ -130,21 +129,21 @@ pub const RESTART_STOP_TIMEOUT: Bounds<Duration> = Bounds { min: s(1), default: 
 pub const RESTART_TIME_TO_DRAIN: Bounds<Duration> = Bounds { min: s(1), default: s(30), max: minutes(10) };
 
 section! {
-    /// What a pilot does about its own database's process, alone and without asking.
+    /// How a pilot restarts and stops its own database. This needs neither the coordinator nor the Kubernetes API.
     Restart at "spec.restart" in (p => p.restart), with { backoff: Backoff, crash_loop: CrashLoop }
 
-    /// How long a database that was told to stop may take before it is killed.
+    /// How long the database may take to stop before it is killed.
     ///
-    /// Raising it costs time when a database hangs; lowering it kills one that is still writing. Within a pod's deletion the grace period ends earlier if it is shorter.
+    /// Raising it delays the restart of a hung database. Lowering it may kill one that is still flushing. When a pod is deleted, its termination grace period applies if that is shorter.
     ///
-    /// Source: a Cassandra ends 3s after SIGTERM on little data (measured); twenty times that for a full memtable on a slow disk.
+    /// Source: Cassandra exits 3s after SIGTERM with little data (measured). Twenty times that allows for a full memtable on a slow disk.
     "stopTimeout" stop_timeout: Duration = RESTART_STOP_TIMEOUT,
 
-    /// How much of a terminating pod's grace is kept for drain and stop: without a grant to leave by then, the database drains and ends.
+    /// How much of a terminating pod's grace period is reserved for draining and stopping the database. If the coordinator has not ordered a decommission by then, the database drains and stops.
     ///
-    /// Raising it costs time in which a leave can still be granted. At most half of the grace period is kept, so with Kubernetes' default of 30s a pod waits at least 15s for a grant.
+    /// Raising it leaves less time for the coordinator to order a decommission. At most half of the grace period is reserved, so with Kubernetes' default of 30s a pod can wait at least 15s for that command.
     ///
-    /// Source: drain takes 3–5s and the stop 3s on little data (measured); three times that and more.
+    /// Source: with little data, draining takes 3–5s and stopping 3s (measured). The default is more than three times that.
     "timeToDrain" time_to_drain: Duration = RESTART_TIME_TO_DRAIN,
 }
 
@@ -168,21 +167,21 @@ pub const BACKOFF_FROM: Bounds<Duration> = Bounds { min: ms(100), default: s(1),
 pub const BACKOFF_TO: Bounds<Duration> = Bounds { min: s(1), default: minutes(5), max: hours(1) };
 
 section! {
-    /// The pause before a crashed database is started again: doubled with each crash, back to the first after a run longer than `crashLoop.within`.
+    /// The back-off before a crashed database is restarted. It doubles with each crash, and is reset once the database has run for longer than `crashLoop.within`.
     Backoff at "spec.restart.backoff" in (p => p.restart.backoff), with {}
 
-    /// The first pause.
+    /// The back-off after the first crash.
     ///
-    /// Raising it costs availability after a single crash.
+    /// Raising it lengthens the downtime after a single crash.
     ///
-    /// Source: short beside the 10–18s that a Cassandra takes to start (measured); long enough for a port to be free again.
+    /// Source: short compared with the 10–18s that Cassandra takes to start (measured), and long enough for its ports to be released.
     "from" from: Duration = BACKOFF_FROM,
 
-    /// The longest pause.
+    /// The maximum back-off.
     ///
-    /// Raising it costs availability once the cause of many crashes is gone; lowering it costs processor and log while it is not.
+    /// Raising it delays recovery once the cause of the crashes is fixed. Lowering it uses more CPU and log space until then.
     ///
-    /// Source: the kubelet's own longest pause in CrashLoopBackOff is 5m.
+    /// Source: the kubelet's maximum back-off in CrashLoopBackOff is 5m.
     "to" to: Duration = BACKOFF_TO,
 }
 
@@ -202,21 +201,21 @@ pub const CRASH_LOOP_EXITS: Bounds<u32> = Bounds { min: 2, default: 5, max: 50 }
 pub const CRASH_LOOP_WITHIN: Bounds<Duration> = Bounds { min: s(10), default: minutes(10), max: hours(24) };
 
 section! {
-    /// When crashes are called a crash loop and reported as one. The volume is never touched, and restarting goes on.
+    /// When repeated crashes are reported as a crash loop. The pilot keeps restarting the database and never changes its volume.
     CrashLoop at "spec.restart.crashLoop" in (p => p.restart.crash_loop), with {}
 
-    /// So many unintended ends within `within` are a crash loop.
+    /// The number of unexpected exits within `within` that counts as a crash loop.
     ///
-    /// Raising it costs time until a human hears of it; lowering it calls a bad minute a crash loop.
+    /// Raising it delays the report. Lowering it reports brief problems as crash loops.
     ///
-    /// Source: five deaths with doubled pauses from 1s are 15s of pauses and five boots of 10–31s (measured): under three minutes, well before anybody would notice by chance.
+    /// Source: five crashes take 15s of back-off and five starts of 10–31s each (measured), so a crash loop is reported in under three minutes.
     "exits" exits: Count = CRASH_LOOP_EXITS,
 
-    /// The time in which the ends are counted; a run longer than this also resets the pause.
+    /// The period in which exits are counted. Running for longer than this also resets the back-off.
     ///
-    /// Raising it costs false reports of crashes that have nothing to do with each other.
+    /// Raising it may report unrelated crashes as a crash loop.
     ///
-    /// Source: the kubelet forgets a container's crashes after 10m of running.
+    /// Source: the kubelet resets a container's back-off after it has run for 10m.
     "within" within: Duration = CRASH_LOOP_WITHIN,
 }
 
@@ -227,11 +226,11 @@ section! {
     /// How far and how quickly the number of members may change.
     Scale at "spec.scale" in (p => p.scale), with { bounds: ScaleBounds }
 
-    /// How long the coordinator waits after an operation before a member may join or leave. A new coordinator waits as long.
+    /// How long the coordinator waits after an operation, or after it takes over, before the next join or decommission.
     ///
-    /// Raising it costs time when several members are added, also while a cluster forms; lowering it lets the next one start while caches, hints and clients still follow the change before.
+    /// Raising it slows down adding several members, including when a cluster is created. Lowering it starts the next operation while caches, hints and clients are still adapting to the previous one.
     ///
-    /// Source: every member must see every other one up before an operation ends and again before the next begins, and a Cassandra waits its `ring_delay_ms` of 30s within each; five seconds are five rounds of its gossip on top.
+    /// Source: all members must see each other up before an operation ends and again before the next starts, and Cassandra waits 30s (`ring_delay_ms`) within each. Five seconds add five rounds of Cassandra gossip.
     "settle" settle: Duration = SCALE_SETTLE,
 }
 
@@ -241,21 +240,21 @@ pub const SCALE_MIN: Bounds<u32> = Bounds { min: 1, default: 1, max: 1_000 };
 pub const SCALE_MAX: Bounds<u32> = Bounds { min: 1, default: 50, max: 1_000 };
 
 section! {
-    /// Between which sizes the coordinator follows what is asked. Asked for fewer than `min`, nobody leaves; asked for more than `max`, there come to be `max`. Both are reported.
+    /// The allowed range of the replica count. A StatefulSet scaled below `min` keeps all its members, and one scaled above `max` is limited to `max`. Both set the `SizeRefused` condition.
     ScaleBounds at "spec.scale.bounds" in (p => p.scale.bounds), with {}
 
-    /// The fewest members.
+    /// The minimum number of members.
     ///
-    /// Raising it costs the freedom to shrink; what the data's replication needs is held by the database's own rules in any case.
+    /// Raising it limits scaling in. Whatever the value, the cluster is never scaled in below its highest replication factor.
     ///
-    /// Source: one, so that a cluster for trying things out is possible; use three where losing one must not lose the quorum.
+    /// Source: one allows a single-member test cluster. Use three if the cluster must keep its quorum when a member fails.
     "min" min: Count = SCALE_MIN,
 
-    /// The most members.
+    /// The maximum number of members.
     ///
-    /// Raising it costs protection from a slip of the hand or a runaway autoscaler: so many members are what either comes to. Keep it near the size that you need.
+    /// Raising it weakens the protection against a typo or a runaway autoscaler. Keep it close to the size that you need.
     ///
-    /// Source: a guard, not a limit: gossip is measured with 50 pilots on two cores and calculated for 1,000.
+    /// Source: a safeguard, not a technical limit. Gossip was measured with 50 pilots on two cores and calculated for 1,000.
     "max" max: Count = SCALE_MAX,
 }
 
@@ -267,28 +266,28 @@ pub const ROLLOUT_SETTLE: Bounds<Duration> = Bounds { min: s(0), default: s(30),
 pub const ROLLOUT_STOP_AFTER: Bounds<u32> = Bounds { min: 1, default: 1, max: 10 };
 
 section! {
-    /// How members are restarted to a changed template.
+    /// Rolling restarts after a change of the pod template.
     Rollout at "spec.rollout" in (p => p.rollout), with {}
 
-    /// How many members may be unavailable, lost ones included, with the next restart counted in.
+    /// How many members may be unavailable, including those already down and the one to be restarted.
     ///
-    /// Raising it costs redundancy while a roll goes on. What the database tolerates now is a second limit, and the lower one holds.
+    /// Raising it reduces redundancy during a rollout. What the replication factor tolerates is a second limit, and the lower one applies.
     ///
-    /// Source: a replication factor of three keeps its quorum with one away; so do PodDisruptionBudgets of the databases' operators.
+    /// Source: a replication factor of three keeps its quorum with one member down. Database operators use the same value in their PodDisruptionBudgets.
     "maxUnavailable" max_unavailable: Count = ROLLOUT_MAX_UNAVAILABLE,
 
-    /// How long a restarted member must serve, as its peers see it, before the next is restarted.
+    /// How long a restarted member must have been serving before the next one is restarted.
     ///
-    /// Raising it costs time for each member of a roll; lowering it lets a fault that shows only after a while reach more members.
+    /// Raising it makes a rollout take longer for each member. Lowering it lets a problem that appears only after a while reach more members.
     ///
-    /// Source: Cassandra's peers may take 18–36s to see a killed node as down (measured); within 30s most have seen a member that did not stay.
+    /// Source: Cassandra takes 18–36s to mark a killed member as down (measured), so most failures after a restart are visible within 30s.
     "settle" settle: Duration = ROLLOUT_SETTLE,
 
-    /// After so many members that did not come back the roll stops, until the template is mended or reverted.
+    /// The number of members that may fail to start before the rollout stops. It continues when the pod template is fixed or reverted.
     ///
-    /// Raising it costs one more broken member for each; it helps only where members break for reasons of their own.
+    /// Raising it lets a bad pod template break more members. It helps only if members fail for unrelated reasons.
     ///
-    /// Source: the first broken member says all that a second could, and a quorum of three has no second to give.
+    /// Source: one failed member is enough to show a bad template, and a replication factor of three cannot spare a second.
     "stopAfter" stop_after: Count = ROLLOUT_STOP_AFTER,
 }
 

@@ -124,7 +124,7 @@ fn while_another_one_has_lost_its_data_old_data_may_only_be_started() {
     let told = rewritten(&plan(&world)).expect("told").clone();
     let (operation, message) = awaited(&told);
     assert_eq!(operation, "9-start-c-2");
-    assert!(message.contains("the last to have some of its data"), "{message}");
+    assert!(message.contains("may hold the last replica of some data"), "{message}");
     approve(&mut world, "9-replace-c-1+c-2");
     assert!(rewritten(&plan(&world)).is_none_or(|record| record.retired.is_empty()));
 }

@@ -129,7 +129,7 @@ fn a_document_tells_who_serves_and_what_is_under_way_and_when_a_condition_change
     assert_eq!((when("Ready"), when("Progressing")), (None, Some("then".to_owned())));
     world.pods.get_mut(&name(2)).expect("there").stuck = Some("no node takes it".to_owned());
     let ready = told(&world).conditions.swap_remove(0);
-    assert_eq!(ready.message, "2 of 3 members serve; c-2: no node takes it");
+    assert_eq!(ready.message, "2 of 3 members are serving; c-2: no node takes it");
 }
 
 #[test]

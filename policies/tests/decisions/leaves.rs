@@ -623,7 +623,7 @@ fn each_refusal_is_on_record_before_it_is_acted_upon() {
     world.set.replicas = 1;
     let again = plan(&world);
     let said = rewritten(&again).and_then(|record| record.condition(SIZE_REFUSED)).map(|said| said.message.as_str());
-    assert!(said.is_some_and(|said| said.contains("1 members are wanted")), "{again:?}");
+    assert!(said.is_some_and(|said| said.contains("cannot change the replica count to 1:")), "{again:?}");
 }
 
 #[test]

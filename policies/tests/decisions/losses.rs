@@ -263,7 +263,7 @@ fn who_is_lost_while_another_is_replaced_is_given_up_out_of_the_ring_and_comes_n
     pilot(&mut world, 0).database.dispensable = None;
     written(&mut world);
     let told = record(&mut world).condition(DATA_LOST).cloned().expect("told under way");
-    assert!(told.message.contains(&format!("take {} out of the ring", identity(1))), "{}", told.message);
+    assert!(told.message.contains(&format!("remove {} from the ring", identity(1))), "{}", told.message);
     let operation = told.approval.expect("can be approved").operation;
     approves(&mut world, 1, operation.as_str());
     repaired(&mut world, operation.as_str());
@@ -277,7 +277,9 @@ fn who_is_lost_while_another_is_replaced_is_given_up_out_of_the_ring_and_comes_n
     let joiner = &mut pilot(&mut world, 2).database;
     (joiner.phase, joiner.wants_start) = (DatabasePhase::Joining, false);
     sees(&mut world, 0, 7, |line| line.status = RingStatus::Joining);
-    let says = |world: &World| plan(world).reasons.iter().any(|r| r.fact.contains("take that one out of it"));
+    let says = |world: &World| {
+        plan(world).reasons.iter().any(|r| r.fact.contains("in its ring: run `nodetool removenode host-"))
+    };
     assert!(!says(&world));
     pilot(&mut world, 0).ring = Some(ring(&[0, 1, 2, 7]).into());
     sees(&mut world, 0, 7, |line| line.status = RingStatus::Joining);
@@ -295,7 +297,7 @@ fn a_loss_is_told_while_somebody_takes_its_part_over_and_not_before_a_join_has_b
     (joiner.phase, joiner.wants_start) = (DatabasePhase::Joining, false);
     written(&mut world);
     let told = record(&mut world).condition(DATA_LOST).cloned().expect("told under way");
-    assert!(told.message.contains(&format!("take {} out of the ring", identity(2))), "{}", told.message);
+    assert!(told.message.contains(&format!("remove {} from the ring", identity(2))), "{}", told.message);
     let operation = told.approval.expect("can be approved").operation;
     approve(&mut world, operation.as_str());
     repaired(&mut world, operation.as_str());

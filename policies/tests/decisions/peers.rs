@@ -40,7 +40,9 @@ fn a_leave_is_believed_by_just_a_majority_of_the_others_where_all_who_are_asked_
     assert!(!is_retired(&five, 4), "half of the others is no majority");
     sized(&mut world);
     let one = plan(&world);
-    assert!(one.reasons.iter().any(|reason| reason.fact.contains("1 of 3 other members could be asked, 2 are needed")));
+    assert!(one.reasons.iter().any(|reason| {
+        reason.fact.contains("1 of 3 other members have reported their view of the ring, 2 are required")
+    }));
 }
 
 #[test]

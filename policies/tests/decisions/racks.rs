@@ -158,7 +158,7 @@ fn the_larger_rack_shrinks_first_and_pods_stay_until_their_members_have_left() {
 fn who_joins_or_leaves_is_told_how_many_are_wanted_in_all_racks() {
     for (mut world, told) in [
         (two([2, 1], [3, 2], 5), "c-b-1 asks to start and 5 members are wanted: it joins"),
-        (two([3, 2], [3, 2], 4), "c-2 is beyond the 4 that are wanted: it leaves for good"),
+        (two([3, 2], [3, 2], 4), "scaling in to 4 members: c-2 will be decommissioned"),
     ] {
         let plan = sized(&mut world).1;
         assert!(plan.reasons.iter().any(|reason| reason.fact == told), "{plan:?}");
@@ -189,11 +189,14 @@ fn a_member_leaves_for_another_rack_only_after_as_many_have_joined_as_there_is_r
     sized(&mut full);
     assert_eq!(begun(&at_most(5, &full)).as_deref(), Some("leave c-3"));
     let refused = at_most(4, &world);
-    assert!(begun(&refused).is_none() && refused.reasons[0].fact.contains("raise scale.bounds.max"), "{refused:?}");
+    assert!(begun(&refused).is_none() && refused.reasons[0].fact.contains("raise `scale.bounds.max`"), "{refused:?}");
     assert_eq!(begun(&at_most(4, &two([2, 1], [2, 2], 4))).as_deref(), Some("join c-b-1"), "nobody moves");
     world.pilots.retain(|name, _| name.set() != SECOND);
     let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("something is begun") };
-    assert!(status.conditions.iter().any(|told| told.message == "c has 4 members, its share is 2"), "{status:?}");
+    assert!(
+        status.conditions.iter().any(|told| told.message == "StatefulSet c has 4 members and should have 2"),
+        "{status:?}"
+    );
 }
 
 /// The second rack lacks a member, whose pod has given way to a roll that is due there.
@@ -278,9 +281,10 @@ fn drift_is_corrected_by_name_and_one_object_that_is_refused_holds_no_other_up()
         patch: json!({}),
     };
     world.drift = [(service.clone(), changed("abcdef")), (budget.clone(), changed("abcde"))].into();
-    for (owned, told) in
-        [(service, "service/c a, b, c, d, e and more:"), (budget, "poddisruptionbudget/c a, b, c, d, e:")]
-    {
+    for (owned, told) in [
+        (service, "service/c updating a, b, c, d, e and more to match"),
+        (budget, "poddisruptionbudget/c updating a, b, c, d, e to match"),
+    ] {
         let plan = plan(&world);
         assert!(matches!(&plan.act, Some(Act::Correct(which, ..)) if *which == owned), "{plan:?}");
         assert!(format!("{} {}", plan.reasons[0].subject, plan.reasons[0].fact).starts_with(told), "{plan:?}");

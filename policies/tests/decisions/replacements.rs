@@ -359,7 +359,7 @@ fn a_leave_that_breaks_off_tells_of_the_lost_disk_and_how_its_leaver_stays() {
     sized(&mut world);
     written(&mut world);
     let told = record(&mut world).condition(DATA_LOST).expect("told").message.clone();
-    assert!(told.contains("delete the pod c-3, and it stays"), "{told}");
+    assert!(told.contains("run `kubectl delete pod c-3` to keep it as a member"), "{told}");
     assert!(waits_for(&plan(&world), Rule::PeersDecide), "{:?}", plan(&world));
     // In its next pod nobody has told it to leave.
     in_a_new_pod(&mut world, 3, DatabasePhase::Held);
@@ -376,7 +376,7 @@ fn a_lost_member_that_was_leaving_has_to_be_out_of_the_ring_before_it_is_replace
     }
     written(&mut world);
     let told = record(&mut world).condition(DATA_LOST).expect("told").message.clone();
-    assert!(told.contains(&format!("take {} out of the ring", identity(2))), "{told}");
+    assert!(told.contains(&format!("remove {} from the ring", identity(2))), "{told}");
     approve(&mut world, "9-replace-c-2");
     assert!(waits_for(&plan(&world), Rule::PeersDecide), "{:?}", plan(&world));
     for other in [0, 1] {
@@ -423,7 +423,7 @@ fn data_of_who_was_replaced_is_no_data_of_its_replacement() {
     pilot(&mut world, 2).database.volume = Some(VolumeState::Holds(identity(7)));
     written(&mut world);
     let told = record(&mut world).condition(DATA_LOST).expect("told").message.clone();
-    assert!(told.contains("its volume holds host-7, which was replaced"), "{told}");
+    assert!(told.contains("its volume holds the data of retired host ID host-7"), "{told}");
     approve(&mut world, "9-replace-c-2");
     assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Replace { .. })), "{:?}", plan(&world));
 }

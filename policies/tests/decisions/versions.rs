@@ -16,7 +16,11 @@ fn the_record_says_how_far_behind_a_member_is_also_one_that_is_not_heard() {
         runs(&mut world, ordinal, version);
     }
     record(&mut world).behind = None;
-    assert!(plan(&world).reasons.iter().any(|r| r.fact == "no member runs anything before 4.1"), "{:?}", plan(&world));
+    assert!(
+        plan(&world).reasons.iter().any(|r| r.fact == "all members run version 4.1 or later"),
+        "{:?}",
+        plan(&world)
+    );
     written(&mut world);
     assert_eq!(record(&mut world).behind.as_deref(), Some("4.1"));
     let pilot = world.pilots.remove(&name(0)).expect("there");
@@ -91,10 +95,17 @@ fn a_member_held_for_its_version_is_on_record_and_another_template_makes_its_pod
     }
     holds(&mut world, 2, "4.1.10");
     outdated(&mut world, &[0, 1]);
-    assert!(plan(&world).reasons.iter().any(|r| r.verdict == Verdict::Act && r.fact.contains("c-2 is held")));
+    assert!(
+        plan(&world)
+            .reasons
+            .iter()
+            .any(|r| r.verdict == Verdict::Act && r.fact.contains("c-2 is blocked from starting"))
+    );
     written(&mut world);
     let message = record(&mut world).conditions.iter().find(|c| c.kind == VERSION_REFUSED).map(|c| c.message.clone());
-    assert!(message.is_some_and(|why| why.contains("c-2 is held") && why.contains("4.1.10") && why.contains("5.0.9")));
+    assert!(message.is_some_and(|why| why.contains("c-2 is blocked from starting")
+        && why.contains("4.1.10")
+        && why.contains("5.0.9")));
     let stopped = plan(&world);
     assert_eq!(stopped.act, None, "who serves is not taken away for the same image");
     assert!(stopped.reasons.iter().any(|r| r.verdict == Verdict::Refuse && r.rule == Rule::VersionFits));
@@ -126,7 +137,8 @@ fn what_lies_in_a_pod_that_has_left_keeps_no_member_from_the_next_version() {
     newcomer(&mut world, 3, VolumeState::HoldsUnknown);
     pilot(&mut world, 3).database.versions.last = Some("4.1.10".to_owned());
     holds(&mut world, 2, "6.0.1");
-    let held = |world: &World| plan(world).reasons.iter().any(|r| r.fact.contains("c-2 is held: its image"));
+    let held =
+        |world: &World| plan(world).reasons.iter().any(|r| r.fact.contains("c-2 is blocked from starting: its image"));
     assert!(!held(&world), "{:?}", plan(&world));
     joining(&mut world, 3);
     assert!(held(&world), "what joins may be a member whom nobody has recorded yet");
@@ -169,7 +181,9 @@ fn who_serves_is_not_restarted_for_an_image_that_does_not_read_its_data() {
     written(&mut world);
     let stays = plan(&world);
     assert!(stays.act.is_none(), "{stays:?}");
-    assert!(stays.reasons.iter().any(|r| r.rule == Rule::VersionFits && r.fact.contains("c-1 stays in the pod")));
+    assert!(
+        stays.reasons.iter().any(|r| r.rule == Rule::VersionFits && r.fact.contains("c-1 is not restarted, because"))
+    );
     let kind = IntentKind::Restart { member: voter(1), pod: Uid::new("uid-c-1") };
     record(&mut world).intent = Some(Intent { operation: OperationId::new("9-restart"), begun: EPOCH, kind });
     let withdrawn = plan(&world);

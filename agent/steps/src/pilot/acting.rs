@@ -134,7 +134,7 @@ impl Pilot {
                     verdict: Verdict::Wait,
                     subject: call_word(call).to_owned(),
                     rule: Rule::UnknownHolds,
-                    fact: format!("{failure}: looking again"),
+                    fact: format!("{failure}; retrying"),
                 }],
             );
         }
@@ -143,31 +143,29 @@ impl Pilot {
 
 pub(super) fn act_word(act: &Act) -> String {
     match act {
-        Act::CreateRecord(_) => "founding".to_owned(),
-        Act::WriteRecord(..) => "record".to_owned(),
-        Act::StampSet(_) => "stamp".to_owned(),
+        Act::CreateRecord(_) => "initialization".to_owned(),
+        Act::WriteRecord(target, _) => format!("configmap/{}", target.name()),
+        Act::StampSet(target) | Act::Scale(target, _) => target.name().to_owned(),
         Act::StampPod(target) | Act::Evict(target) | Act::GiveImage { pod: target, .. } => target.name().to_owned(),
-        Act::Scale(_, size) => format!("size {}", size.now),
         Act::MarkClaim(target, _) => target.name().to_owned(),
         Act::Make(owned, _) | Act::Correct(owned, ..) => owned.to_string(),
-        Act::Tell(..) => "document".to_owned(),
+        Act::Tell(_, target, _) => target.name().to_owned(),
         Act::TellPilot { name, .. } => name.to_string(),
-        Act::Order { to, kind, .. } => format!("{} of {to}", kind.name()),
+        Act::Order { to, .. } => to.to_string(),
     }
 }
 
 fn call_word(call: &Call) -> &str {
     match call {
-        Call::CreateRecord(_) | Call::ReplaceRecord(..) => "record",
-        Call::StampSet(_) => "stamp",
-        Call::Scale(..) => "size",
+        Call::CreateRecord(_) | Call::ReplaceRecord(..) => "cluster state ConfigMap",
+        Call::StampSet(target) | Call::Scale(target, _) => target.name(),
         Call::Make(owned, _) | Call::Correct(owned, ..) => owned.name(),
-        Call::MarkClaim(..) => "claim",
-        Call::StampPod(_) | Call::EvictPod(_) | Call::GiveImage { .. } => "pod",
-        Call::TellDocument(..) => "document",
-        Call::TellPilot { .. } => "pilots",
-        Call::PostEvent(_) => "event",
-        Call::CreateLease(_) | Call::ReplaceLease { .. } | Call::GetLease => "lease",
+        Call::MarkClaim(target, _) => target.name(),
+        Call::StampPod(target) | Call::EvictPod(target) | Call::GiveImage { pod: target, .. } => target.name(),
+        Call::TellDocument(..) => "cluster status",
+        Call::TellPilot { .. } => "Pilot status",
+        Call::PostEvent(_) => "Event",
+        Call::CreateLease(_) | Call::ReplaceLease { .. } | Call::GetLease => "Lease",
         Call::GetRecord
         | Call::GetSet
         | Call::ListSets
@@ -179,6 +177,6 @@ fn call_word(call: &Call) -> &str {
         | Call::GetOwnClaim
         | Call::GetDocument(_)
         | Call::GetOutside(_)
-        | Call::ListPilots => "api",
+        | Call::ListPilots => "Kubernetes API",
     }
 }

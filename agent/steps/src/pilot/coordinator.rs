@@ -89,12 +89,19 @@ impl Pilot {
                     leading.poked = false;
                     leading.hurry = true;
                     let epoch = leading.epoch;
-                    self.tell(now, epoch, vec![Reason {
-                        verdict: Verdict::Refuse,
-                        subject: act_word(&act),
-                        rule: Rule::UnknownHolds,
-                        fact: format!("{have} of {of} pilots of the roster promised, more than half are needed: nothing is done"),
-                    }]);
+                    self.tell(
+                        now,
+                        epoch,
+                        vec![Reason {
+                            verdict: Verdict::Refuse,
+                            subject: act_word(&act),
+                            rule: Rule::UnknownHolds,
+                            fact: format!(
+                                "no quorum: {have} of {of} voting members voted for the coordinator, and a majority is \
+                             required"
+                            ),
+                        }],
+                    );
                     // The majority may be in pods that nobody but this one can make anew.
                     self.act_alone(now);
                 }

@@ -8,16 +8,16 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
-/// One decision: what a coordinator did, or why it did not.
+/// One decision: what the pilot did, or why it did not act.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Entry {
-    /// Its number within the pilot's life.
+    /// The decision's sequence number since the pilot started.
     pub number: u64,
-    /// When it was first made, on the pilot's clock.
+    /// When the decision was first made, on the pilot's clock.
     pub at: Timestamp,
-    /// The decider's epoch.
+    /// The epoch in which the decision was made.
     pub epoch: Epoch,
-    /// The reasons, the one for the act first.
+    /// The reasons. Actions and refusals come first.
     pub reasons: Vec<Reason>,
 }
 

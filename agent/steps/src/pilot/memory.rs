@@ -35,7 +35,7 @@ impl Pilot {
         if matches!(self.volume, Some(VolumeState::Holds(_))) {
             self.volume = Some(VolumeState::HoldsUnknown);
         }
-        self.recalled(now, before, &format!("what lies here was begun under {operation}"));
+        self.recalled(now, before, &format!("the data on the volume was written during operation {operation}"));
     }
 
     /// Likewise where that operation had made somebody a member, and nobody has recorded that yet: the launcher has started that one since,
@@ -71,7 +71,11 @@ impl Pilot {
         self.forget_whoever_was_before();
         self.durable.begun_under = None;
         self.volume = Some(VolumeState::Holds(identity.clone()));
-        self.recalled(now, before, &format!("{identity} was started here since, and others see it own data"));
+        self.recalled(
+            now,
+            before,
+            &format!("the volume holds host ID {identity}, which the other members see in the ring"),
+        );
     }
 
     /// A joiner is told of its cluster once, with its grant. Where that is forgotten the record says it, by naming this claim as that of
@@ -95,8 +99,8 @@ impl Pilot {
 
     fn recalled(&mut self, now: Timestamp, before: Option<DatabaseIdentity>, since: &str) {
         let memory = before.map_or_else(
-            || "its memory did not say whose data lies here".to_owned(),
-            |identity| format!("its memory was one of before, and named {identity}"),
+            || "its state file had no host ID".to_owned(),
+            |identity| format!("its state file was outdated and named host ID {identity}"),
         );
         let subject = self.own().to_string();
         let fact = format!("{memory}: {since}");
@@ -163,7 +167,7 @@ impl Pilot {
                 verdict: Verdict::Done,
                 subject,
                 rule: Rule::PeersDecide,
-                fact: format!("its memory did not say whose data lies here; the record names this claim: {identity}"),
+                fact: format!("its state file had no host ID: restored {identity} from the cluster state ConfigMap"),
             }],
         );
         self.keep_then(Vec::new());

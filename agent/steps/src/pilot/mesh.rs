@@ -230,7 +230,7 @@ impl Pilot {
             Message::Announce { epoch, sequence } => self.announced(now, from, epoch, sequence),
             Message::Fetch { epoch, sequence, nonce } => self.fetched(now, from, epoch, sequence, nonce),
             Message::Deliver { nonce, valid_for, order } => self.delivered(now, from, nonce, valid_for, order),
-            Message::Outcome { epoch, sequence, outcome } => self.outcome(now, epoch, sequence, &outcome),
+            Message::Outcome { epoch, sequence, outcome } => self.outcome(now, from, epoch, sequence, &outcome),
             Message::Ended { who } => self.mesh.hear_ended(now, &from.name, who),
             Message::Handover { epoch, next } => {
                 let current = self.mesh.asked_by.as_ref().is_some_and(|(p, _)| p.holder == *from && p.epoch <= epoch);
@@ -271,7 +271,7 @@ impl Pilot {
         }
         if self.leadership.as_ref().is_some_and(|l| l.epoch < asked.epoch) {
             let now = self.last_event.unwrap_or_default();
-            self.step_down(now, &format!("{} asks at epoch {}", asked.holder, asked.epoch));
+            self.step_down(now, &format!("{} requested votes for the newer epoch {}", asked.holder, asked.epoch));
         }
         true
     }

@@ -344,7 +344,7 @@ impl Pilot {
         if let Some(last) = self.last_event
             && now.since(last) > SLEPT
         {
-            self.step_down(now, "this process was asleep");
+            self.step_down(now, "the pilot process was suspended or stalled");
             self.view.woken = true;
             self.election.woke(now);
             self.mesh.forget_who_spoke();
@@ -497,7 +497,7 @@ impl Pilot {
         for waiting in std::mem::take(&mut self.waiting_for_disk).into_values() {
             for effect in waiting.effects {
                 if let Effect::Local(id, _) = effect {
-                    self.take_local(now, id, Err("the pilot's memory could not be written".to_owned()));
+                    self.take_local(now, id, Err("the pilot's state file could not be written".to_owned()));
                 }
             }
         }

@@ -111,7 +111,7 @@ impl Pilot {
     /// member has taken over.
     pub(super) fn care_replaced(&mut self, now: Timestamp) {
         if self.leadership.is_some() {
-            self.hand_over(now, "another pod has its name");
+            self.hand_over(now, "this pod has been replaced by another pod of the same name");
         }
         let Some(status) = &self.launcher else { return };
         let runs = matches!(status.process, ProcessState::Running { .. } | ProcessState::Backoff { .. });
@@ -120,7 +120,7 @@ impl Pilot {
             return;
         }
         let subject = self.own().to_string();
-        let fact = "another pod has this name now: the database of this one is stopped".to_owned();
+        let fact = "this pod has been replaced by another pod of the same name: stopping its database".to_owned();
         let reason = Reason { verdict: Verdict::Act, subject, rule: Rule::PodReplaced, fact };
         self.tell(now, self.durable.floor, vec![reason]);
         // An ending launcher keeps the permission of who drains, to return, also where it began to end or to drain before it heard this: a

@@ -14,6 +14,10 @@ use protocol::time::{Millis, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// The answer to a join command that this pilot is already carrying out. The coordinator repeats the command until gossip
+/// shows the database running, so a healthy join can see this answer, and neither side records it as a decision.
+const JOIN_IN_PROGRESS: &str = "this join is already in progress";
+
 /// Both sides of orders.
 #[derive(Debug, Clone)]
 pub(crate) struct Orders {
@@ -157,6 +161,10 @@ impl Pilot {
                 .map_err(|e| e.to_string())
                 .and_then(|()| self.may_obey(&order));
         if let Err(why) = verdict {
+            if why == JOIN_IN_PROGRESS {
+                self.out.push(answer(Outcome::Refused(why)));
+                return;
+            }
             let subject = self.own().to_string();
             self.tell(
                 now,
@@ -165,7 +173,7 @@ impl Pilot {
                     verdict: Verdict::Refuse,
                     subject,
                     rule: Rule::UnknownHolds,
-                    fact: format!("order {name} of {} refused: {why}", order.operation),
+                    fact: format!("rejected the {name} command of operation {}: {why}", order.operation),
                 }],
             );
             self.out.push(answer(Outcome::Refused(why)));
@@ -252,10 +260,10 @@ impl Pilot {
 
     fn may_obey(&self, order: &Order) -> Result<(), String> {
         if self.is_replaced() {
-            return Err("another pod has its name".to_owned());
+            return Err("this pod has been replaced by another pod of the same name".to_owned());
         }
         if order.pod != self.setup.pod {
-            return Err(format!("it is for pod {}, this is {}", order.pod, self.setup.pod));
+            return Err(format!("the command is for pod UID {}, but this pod's UID is {}", order.pod, self.setup.pod));
         }
         let begun = self.durable.begun_under.as_ref() == Some(&order.operation);
         let held = self.is_held();
@@ -271,7 +279,7 @@ impl Pilot {
                 match &self.volume {
                     Some(VolumeState::Empty) if held => Ok(()),
                     Some(VolumeState::Empty | VolumeState::Holds(_) | VolumeState::HoldsUnknown) if begun => Ok(()),
-                    Some(_) if !held => Err("the database runs already".to_owned()),
+                    Some(_) if !held => Err("the database is already running".to_owned()),
                     Some(_) | None => Err("the volume is not known to be empty".to_owned()),
                 }
             }
@@ -279,8 +287,11 @@ impl Pilot {
                 if self.durable.cluster.as_ref().is_some_and(|c| c != cluster) {
                     return Err("this volume belongs to another cluster".to_owned());
                 }
+                if !held && self.durable.has_obeyed(&order.operation, order.kind.name(), &order.pod) {
+                    return Err(JOIN_IN_PROGRESS.to_owned());
+                }
                 if !held {
-                    return Err("the database runs already".to_owned());
+                    return Err("the database is already running".to_owned());
                 }
                 if let Some(why) = unfit.filter(|_| move_aside.is_none()) {
                     return Err(why);
@@ -298,14 +309,14 @@ impl Pilot {
                     {
                         Ok(())
                     }
-                    Some(_) | None => Err("the volume holds what the order does not name".to_owned()),
+                    Some(_) | None => Err("the volume holds data that the command does not expect".to_owned()),
                 }
             }
             OrderKind::Leave { identity } if self.durable.identity.as_ref() != Some(identity) => {
-                Err(format!("this member is not {identity}"))
+                Err(format!("this member's host ID is not {identity}"))
             }
             // An order that was under way while its database ended: the leave may have been withdrawn since.
-            OrderKind::Leave { .. } if held => Err("its database does not run".to_owned()),
+            OrderKind::Leave { .. } if held => Err("the database is not running".to_owned()),
             OrderKind::Leave { .. } => Ok(()),
             // Who has left runs and says so, or does not run. One that was killed while it announced that it had left comes up
             // as a member: that it is a full one again is for its peers to hear, and then it leaves anew.
@@ -317,7 +328,7 @@ impl Pilot {
                 | DatabasePhase::Restarting
                 | DatabasePhase::CrashLooping
                 | DatabasePhase::Stopped
-                | DatabasePhase::JoinFailed => Err("its database runs, and may come up as a member".to_owned()),
+                | DatabasePhase::JoinFailed => Err("the database is running and may rejoin the ring".to_owned()),
                 DatabasePhase::Unknown
                 | DatabasePhase::Leaving
                 | DatabasePhase::Left
@@ -326,26 +337,28 @@ impl Pilot {
             },
             // It may have died with its database while that was leaving once more.
             OrderKind::EndAfterLeave if self.launcher.is_none() && !self.durable.left => {
-                Err("its launcher is not heard".to_owned())
+                Err("the launcher is unreachable".to_owned())
             }
             OrderKind::EndAfterLeave | OrderKind::EndAndReturn => Ok(()),
         }
     }
 
     /// As coordinator: what became of an order is read from the reports; this only makes it look at once.
-    pub(crate) fn outcome(&mut self, now: Timestamp, epoch: Epoch, sequence: u64, outcome: &Outcome) {
+    pub(crate) fn outcome(&mut self, now: Timestamp, from: &PilotId, epoch: Epoch, sequence: u64, outcome: &Outcome) {
         self.orders.given.remove(&sequence);
         if let Some(leading) = self.leadership.as_mut().filter(|l| l.epoch == epoch) {
             leading.order_came_to(outcome);
-            if let Outcome::Refused(why) = outcome {
+            if let Outcome::Refused(why) = outcome
+                && why != JOIN_IN_PROGRESS
+            {
                 self.tell(
                     now,
                     epoch,
                     vec![Reason {
                         verdict: Verdict::Refuse,
-                        subject: format!("order {sequence}"),
+                        subject: from.name.to_string(),
                         rule: Rule::UnknownHolds,
-                        fact: format!("its target refused it: {why}"),
+                        fact: format!("rejected the coordinator's command: {why}"),
                     }],
                 );
             }

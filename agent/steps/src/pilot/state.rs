@@ -14,68 +14,69 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The document behind `/state`.
+/// The response of `GET /state`: what one pilot knows about the mesh.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StateDocument {
-    /// The form of this document: `1`.
+    /// The version of this format: `1`.
     pub version: u32,
-    /// The answering pilot.
+    /// The pilot that answered the request.
     #[serde(rename = "self")]
     pub me: SelfState,
-    /// Who coordinates, as far as this pilot has heard.
+    /// The mesh coordinator, as far as this pilot knows.
     pub coordinator: Option<CoordinatorState>,
-    /// Every pilot it knows, itself included, in order of name.
+    /// Every known pilot, including this one, sorted by name.
     pub members: Vec<MemberState>,
-    /// The operation under way.
+    /// The operation in progress, if any.
     pub operation: Option<OperationReport>,
-    /// The policy it runs.
+    /// The policy in effect on this pilot.
     pub policy: PolicyState,
-    /// The pilots that count for quorum, as it was told last.
+    /// The voting members, as last announced by the coordinator.
     pub roster: Vec<Voter>,
-    /// The cluster, once formed.
+    /// The cluster ID, once the cluster is initialized.
     pub cluster: Option<ClusterId>,
-    /// The mesh's own figures.
+    /// The state of gossip between pilots.
     pub gossip: GossipState,
 }
 
-/// The answering pilot.
+/// The pilot that answered the request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SelfState {
-    /// Its pod.
+    /// The name of the pilot's pod.
     pub name: PilotName,
-    /// Its life.
+    /// The pilot's process generation.
     pub generation: Generation,
-    /// Its part.
+    /// Whether the pilot is the coordinator or a follower.
     pub role: Role,
-    /// The last promise it gave.
+    /// The pilot's latest vote.
     pub promise: Option<Promise>,
-    /// The lowest epoch it would promise; none while it does not know.
+    /// The lowest epoch that the pilot would vote for. Null until it has read the Lease and the cluster state
+    /// ConfigMap.
     pub floor: Option<Epoch>,
-    /// Whether it reaches the Kubernetes API.
+    /// Whether the pilot can reach the Kubernetes API.
     pub api: ApiReach,
-    /// Milliseconds on its own clock.
+    /// The current time on the pilot's own clock, in milliseconds.
     pub now: Timestamp,
-    /// Its last trouble with its own member, if any.
+    /// The latest error in managing the local member, if any.
     pub trouble: Option<String>,
-    /// Its version.
+    /// The pilot's version.
     pub version: String,
 }
 
-/// Who coordinates.
+/// The mesh coordinator.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CoordinatorState {
-    /// Which pilot.
+    /// The name of the coordinator's pod.
     pub pilot: PilotName,
-    /// Which life.
+    /// The coordinator's process generation.
     pub generation: Generation,
-    /// Its epoch.
+    /// The coordinator's epoch.
     pub epoch: Epoch,
-    /// Why it decides nothing, if so.
+    /// Why the coordinator cannot act. Null if it can.
     pub degraded: Option<String>,
-    /// How many of how many promised lately; only the coordinator knows.
+    /// The number of recent votes and the number of voting members. Only the coordinator reports this.
     pub promises: Option<(usize, usize)>,
 }
 
@@ -83,50 +84,50 @@ pub struct CoordinatorState {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberState {
-    /// Its pod.
+    /// The name of the pilot's pod.
     pub name: PilotName,
-    /// Its newest life.
+    /// The pilot's latest process generation.
     pub generation: Generation,
-    /// Whether the pilot lives.
+    /// Whether the pilot is reachable.
     pub liveness: Liveness,
-    /// Silence divided by mean silence.
+    /// The failure detector's suspicion level: the time since the last heartbeat, divided by the mean interval.
     pub phi: Option<f64>,
-    /// How long it may be silent.
+    /// How long the pilot may go without a heartbeat before it counts as unreachable, in milliseconds.
     pub timeout: Option<Millis>,
-    /// Its database, as it said last.
+    /// The state of the database, as last reported.
     pub database: Option<DatabaseReport>,
-    /// The rest of what it said last.
+    /// The pilot's latest full report.
     pub report: Option<Arc<Report>>,
 }
 
-/// The policy.
+/// The policy in effect.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyState {
-    /// Its hash.
+    /// The hash of this pilot's policy.
     pub hash: String,
-    /// Pilots that run another one.
+    /// The pilots whose policy has a different hash.
     pub differing: Vec<PilotName>,
 }
 
-/// Figures of the mesh.
+/// The state of gossip between pilots.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GossipState {
-    /// Bytes of the digest that names everybody.
+    /// The size of the gossip digest, which lists every pilot, in bytes.
     pub digest_bytes: usize,
-    /// Nobody was heard lately although there are others.
+    /// True if other pilots are known but none has been reachable recently.
     pub lonely: bool,
-    /// The process was asleep and has not heard a full round since.
+    /// True if the process was suspended and has not completed a gossip round since.
     pub woken: bool,
 }
 
-/// The document behind `/decisions`.
+/// The response of `GET /decisions`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DecisionsDocument {
     /// This pilot's own decisions, oldest first.
     pub own: Vec<Entry>,
-    /// What it heard of others' decisions, oldest first.
+    /// Summaries of other pilots' decisions, received by gossip, oldest first.
     pub heard: Vec<Brief>,
 }
 

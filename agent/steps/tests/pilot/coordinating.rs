@@ -79,7 +79,7 @@ fn a_coordinator_that_hears_nobody_says_so_and_acts_on_nothing() {
         story.pass(6 * SECOND);
         let writes = story.count(|c| matches!(c, Call::ReplaceRecord(..)));
         assert_eq!(writes == 0, lonely, "{writes} writes, lonely: {lonely}");
-        assert_eq!(story.says("the record carries an older epoch"), !lonely, "nor is anything decided");
+        assert_eq!(story.says("epoch in the cluster state ConfigMap"), !lonely, "nor is anything decided");
         let coordinator = story.pilot.state(at(story.now)).coordinator.expect("it holds the Lease");
         assert_eq!(coordinator.degraded.is_some_and(|why| why.contains("no other pilot is heard")), lonely);
     }
@@ -296,11 +296,11 @@ fn a_coordinator_that_finds_a_higher_epoch_steps_down_and_stands_again_above_it(
 #[test]
 fn what_comes_to_nothing_is_told_by_what_it_was_about() {
     let writes: [(&str, Fails); 5] = [
-        ("record", |call| matches!(call, Call::ReplaceRecord(..)).then(changed)),
-        ("stamp", |call| matches!(call, Call::StampSet(_)).then(changed)),
-        ("pod", |call| matches!(call, Call::StampPod(_)).then(changed)),
-        ("pod", |call| matches!(call, Call::EvictPod(_)).then(changed)),
-        ("claim", |call| matches!(call, Call::MarkClaim(..)).then(changed)),
+        ("cluster state ConfigMap", |call| matches!(call, Call::ReplaceRecord(..)).then(changed)),
+        ("c", |call| matches!(call, Call::StampSet(_)).then(changed)),
+        ("c-1", |call| matches!(call, Call::StampPod(_)).then(changed)),
+        ("c-1", |call| matches!(call, Call::EvictPod(_)).then(changed)),
+        ("data-c-1", |call| matches!(call, Call::MarkClaim(..)).then(changed)),
     ];
     for (word, fails) in writes {
         let mut story = Story::one_of_three();
@@ -355,9 +355,13 @@ fn a_pilot_that_goes_on_for_two_minutes_with_another_image_in_its_pod_is_warned_
         story.pods.insert(name(1), given_in(life));
         story.pass(100 * SECOND);
     }
-    assert!(story.says("has not restarted it yet") && !story.says("has ignored"), "{:?}", story.decisions());
+    assert!(
+        story.says("has not restarted it yet") && !story.says("has not applied the new pilot image"),
+        "{:?}",
+        story.decisions()
+    );
     story.pass(40 * SECOND);
-    assert!(story.says("has ignored"), "{:?}", story.decisions());
+    assert!(story.says("has not applied the new pilot image"), "{:?}", story.decisions());
 }
 
 #[test]
@@ -386,7 +390,7 @@ fn a_pod_that_admission_changed_is_made_anew_only_where_its_revision_cannot_be_r
         (story.revision, story.made, story.fails) = (Some("new".to_owned()), made, fails);
         story.pass(700 * SECOND);
         // It would, if the others told their rings.
-        (story.says("may be unavailable, this one included"), story.count(|call| matches!(call, Call::GetRevision(_))))
+        (story.says("`rollout.maxUnavailable` is 1"), story.count(|call| matches!(call, Call::GetRevision(_))))
     };
     assert_eq!(after(Some(Template::default()), |_| None), (false, 1), "a revision never changes");
     assert_eq!(after(Some(changed.clone()), |_| None), (true, 1));
@@ -485,7 +489,8 @@ fn what_no_majority_stands_behind_is_not_done_and_that_is_said() {
     story.followers = vec![];
     story.calls.clear();
     story.hears(1, Message::LookAtMe);
-    let took = story.until("refused", |story| story.says("stamp: 1 of 3 pilots of the roster promised"));
+    let took =
+        story.until("refused", |story| story.says("c: no quorum: 1 of 3 voting members voted for the coordinator"));
     assert_eq!(took, 3 * SECOND + 100, "more than three seconds");
     assert_eq!(story.count(governed), 0);
 }
@@ -532,7 +537,7 @@ fn nobody_is_restarted_before_what_an_earlier_coordinator_ordered_has_lapsed() {
     story.until("coordinates", Story::coordinates);
     let restarts = |story: &Story| story.record().intent.is_some();
     story.pass(10 * SECOND - 100);
-    assert!(!restarts(&story) && story.says("an order of the coordinator before may still run"));
+    assert!(!restarts(&story) && story.says("for the previous coordinator's commands to expire"));
     story.pass(100);
     story.hears(1, Message::LookAtMe);
     assert!(restarts(&story), "{:?}", story.decisions());

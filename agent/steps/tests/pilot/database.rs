@@ -103,7 +103,11 @@ fn a_member_whose_image_does_not_fit_its_data_is_held_and_says_why_until_another
         story.pass(60 * SECOND);
         assert!(story.acts.is_empty(), "{:?}", story.acts);
         let state = story.pilot.state(at(story.now));
-        assert!(state.me.trouble.as_ref().is_some_and(|why| why.contains("its image holds")), "{:?}", state.me.trouble);
+        assert!(
+            state.me.trouble.as_ref().is_some_and(|why| why.contains("its image has version")),
+            "{:?}",
+            state.me.trouble
+        );
         let decisions = story.pilot.decisions().own;
         assert!(
             decisions.iter().flat_map(|entry| &entry.reasons).any(|r| r.rule == Rule::VersionFits),
@@ -161,7 +165,7 @@ fn why_a_version_holds_a_member_back_is_told_once() {
         let own = story.pilot.decisions().own;
         own.iter().flat_map(|entry| &entry.reasons).filter(|reason| reason.rule == Rule::VersionFits).count()
     };
-    assert!(story.says("order leave of 2-leave-c-0 refused"));
+    assert!(story.says("rejected the leave command of operation 2-leave-c-0"));
     assert_eq!(told(&story), 1);
     story.tell(versions("6.0.1", "4.1.10"));
     assert_eq!(told(&story), 2, "another reason");

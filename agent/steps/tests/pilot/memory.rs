@@ -554,7 +554,11 @@ fn who_joined_and_was_not_recorded_yet_is_named_by_its_launcher_where_its_memory
             assert_eq!(told.database.volume == Some(VolumeState::Holds(identity())), owns, "{volume:?}, {seen:?}");
             assert_eq!(told.about.cluster.is_some(), owns || durable.cluster.is_some());
             assert_eq!(story.starts(), owns, "by the word of its peers");
-            let told = story.decisions().iter().filter(|fact| fact.contains("was started here since")).count();
+            let told = story
+                .decisions()
+                .iter()
+                .filter(|fact| fact.contains("which the other members see in the ring"))
+                .count();
             assert_eq!(told, usize::from(owns));
         }
     }
@@ -607,7 +611,7 @@ fn what_a_new_member_began_goes_on_although_its_pilot_has_forgotten_it_while_tha
         story.pass(10 * SECOND);
         assert_eq!(story.pilot.durable().begun_under, goes_on.then(|| began.clone()));
         assert_eq!(story.pilot.durable().cluster, goes_on.then(|| story.record().cluster), "nothing starts without it");
-        let told = story.decisions().iter().filter(|fact| fact.contains("was begun under")).count();
+        let told = story.decisions().iter().filter(|fact| fact.contains("was written during operation")).count();
         assert_eq!(told, usize::from(goes_on), "once");
     }
 }

@@ -84,6 +84,29 @@ fn a_join_ordered_twice_while_it_is_under_way_starts_once() {
 }
 
 #[test]
+fn repeated_join_command_is_not_recorded_as_a_refusal() {
+    let mut joiner = Story::new(Durable { claim: Some(claim(0)), ..Durable::default() });
+    joiner.members = vec![1];
+    joiner.launcher(status(ProcessState::Held));
+    joiner.tell(Event::Volume(VolumeState::Empty));
+    let join = OrderKind::Join { cluster: ClusterId::new("k"), move_aside: None };
+    joiner.is_ordered(1, "2-join-c-0", join.clone());
+    assert_eq!(joiner.acts_are(Ok(())).len(), 1);
+    joiner.launcher(running());
+    joiner.is_ordered(2, "2-join-c-0", join.clone());
+    let Some((_, Message::Outcome { outcome, .. })) = joiner.sent.last().cloned() else { panic!("{:?}", joiner.sent) };
+    assert!(joiner.acts.is_empty() && !joiner.says("rejected"), "{:?}", joiner.decisions());
+
+    let mut coordinator = ordering();
+    let [(epoch, sequence)] = announced(&coordinator, 1)[..] else { panic!("{:?}", coordinator.sent) };
+    coordinator.hears(1, Message::Outcome { epoch, sequence, outcome });
+    assert!(!coordinator.says("rejected"), "{:?}", coordinator.decisions());
+
+    joiner.is_ordered(3, "3-join-c-0", join);
+    assert!(joiner.says("rejected the join command of operation 3-join-c-0"), "{:?}", joiner.decisions());
+}
+
+#[test]
 fn a_replacement_is_a_joiner_that_names_whom_it_replaces_and_is_nobody_it_was_before() {
     // The database's folder was lost, and what its pilot remembers was not.
     let mut story = Story::beside(member(), status(ProcessState::Held));
@@ -214,7 +237,7 @@ fn a_coordinator_says_which_order_was_refused_and_why() {
     let mut story = ordering();
     let [(epoch, sequence)] = announced(&story, 1)[..] else { panic!("{:?}", story.sent) };
     story.hears(1, Message::Outcome { epoch, sequence, outcome: Outcome::Refused("it is another pod".to_owned()) });
-    assert!(story.says(&format!("order {sequence}: its target refused it: it is another pod")));
+    assert!(story.says("c-1: rejected the coordinator's command: it is another pod"));
     story.hears(1, Message::Fetch { epoch, sequence, nonce: 9 });
     assert_eq!(delivered(&story), [], "it is over");
 }
@@ -248,8 +271,8 @@ fn an_order_to_start_is_obeyed_only_where_it_can_overwrite_nothing() {
     let under = |operation: &str| Some(OldData::BegunUnder(OperationId::new(operation)));
     let (empty, unknown) = (VolumeState::Empty, VolumeState::HoldsUnknown);
     let holds = || VolumeState::Holds(another());
-    let (no, foreign, busy) = ("", "belongs to another cluster", "runs already");
-    let (full, unnamed) = ("not known to be empty", "what the order does not name");
+    let (no, foreign, busy) = ("", "belongs to another cluster", "is already running");
+    let (full, unnamed) = ("not known to be empty", "data that the command does not expect");
     let cases = [
         (nobody(), held(), empty.clone(), found(), no),
         (of("k"), held(), empty.clone(), found(), no),
@@ -290,9 +313,9 @@ fn an_order_to_leave_is_obeyed_only_by_the_member_it_names_and_where_its_databas
         answer(member(), status, VolumeState::Holds(self::identity()), OrderKind::Leave { identity })
     };
     assert_eq!(leave(running(), identity()), Outcome::Obeyed);
-    assert_eq!(leave(running(), another()), Outcome::Refused("this member is not another".to_owned()));
+    assert_eq!(leave(running(), another()), Outcome::Refused("this member's host ID is not another".to_owned()));
     let held = status(ProcessState::Held);
-    assert_eq!(leave(held, identity()), Outcome::Refused("its database does not run".to_owned()));
+    assert_eq!(leave(held, identity()), Outcome::Refused("the database is not running".to_owned()));
 }
 
 #[test]

@@ -281,7 +281,7 @@ impl Story {
 
     /// A change of the document alone that only a rendering brings into the set.
     pub(crate) async fn not_applied(&mut self) -> Outcome {
-        for (heap, holds, tells) in [("300M", "False", ": spec.heap."), ("256M", "True", "what this document says")] {
+        for (heap, holds, tells) in [("300M", "False", ": spec.heap."), ("256M", "True", "matches this spec")] {
             let patch = json!({ "spec": { "heap": heap } }).to_string();
             let change = ["patch", KIND, SET, "--type=merge", "-p", &patch, "-o", "jsonpath={.metadata.generation}"];
             let generation: u64 = self.cluster.kubectl(&change)?.parse().map_err(|error| format!("{error}"))?;

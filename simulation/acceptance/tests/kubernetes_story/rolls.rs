@@ -137,7 +137,7 @@ impl Story {
             ),
             (
                 "a heap that no machine has",
-                "does not come back on this template",
+                "failed to start with the current pod template",
                 &["set", "env", &set, "-c", "database", "JVM_OPTS=-XX:MinHeapSize=900G"],
                 &["set", "env", &set, "-c", "database", "JVM_OPTS-"],
             ),

@@ -161,11 +161,11 @@ impl World {
         let by_pilots = with_repairs_done(operation).is_some();
         let known = self.oracle.approved.contains(operation.as_str());
         if known || by_pilots || self.repair_all_but(&lost) {
-            let named = told.message.split_once(" take ").and_then(|(_, rest)| rest.split_once(" out of the ring"));
+            let named = told.message.split_once(" remove ").and_then(|(_, rest)| rest.split_once(" from the ring"));
             for identity in named.into_iter().flat_map(|(named, _)| named.split(" and ")).map(DatabaseIdentity::new) {
                 self.take_out_of_the_ring(&identity);
             }
-            let stays = told.message.split_once("delete the pod ").and_then(|(_, rest)| rest.split_once(','));
+            let stays = told.message.split_once("kubectl delete pod ").and_then(|(_, rest)| rest.split_once('`'));
             if let Some((pod, _)) = stays {
                 self.cluster.delete_pod(self.now, pod);
             }

@@ -92,7 +92,7 @@ fn f57_a_downgrade_after_the_end_costs_one_member_at_most_and_the_right_image_he
     pass(&mut world, 900_000);
     assert_eq!(world.releases().len(), 2, "one was taken away to see what the image holds");
     assert_eq!(world.database_starts(), starts, "and was not started");
-    assert!(refused(&world).is_some_and(|why| why.contains("db-2 is held")), "{:?}", refused(&world));
+    assert!(refused(&world).is_some_and(|why| why.contains("db-2 is blocked from starting")), "{:?}", refused(&world));
     world.act(&Action::Template(holding(1) + 1));
     at_rest(&mut world, 900_000);
     assert_eq!((world.identities(), refused(&world)), (identities, None));
@@ -119,7 +119,7 @@ fn f57_an_image_that_skips_a_release_is_not_started_and_the_one_between_heals_it
     world.act(&Action::Template(holding(2)));
     pass(&mut world, 600_000);
     assert_eq!(world.database_starts(), starts);
-    assert!(refused(&world).is_some_and(|why| why.contains("skipped")), "{:?}", refused(&world));
+    assert!(refused(&world).is_some_and(|why| why.contains("cannot skip a major version")), "{:?}", refused(&world));
     for release in 1..=2 {
         world.act(&Action::Template(holding(release)));
         at_rest(&mut world, 900_000);
