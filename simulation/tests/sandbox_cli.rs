@@ -263,7 +263,7 @@ fn a_sandbox_takes_orders_leaves_no_process_and_returns_as_the_same_cluster() {
     let wrong = run(dir, &["kill", "pilot", "cassandra-9"]);
     assert_eq!(wrong.status.code(), Some(1));
     assert!(
-        text(&wrong.stderr).contains("there is no pod cassandra-9: there are cassandra-0, "),
+        text(&wrong.stderr).contains("there is no pod cassandra-9: the pods are cassandra-0, "),
         "{}",
         text(&wrong.stderr)
     );
@@ -276,7 +276,7 @@ fn a_sandbox_takes_orders_leaves_no_process_and_returns_as_the_same_cluster() {
 
     let second = run(dir, &["up", "--database", "model"]);
     assert_eq!(second.status.code(), Some(1));
-    assert!(text(&second.stderr).contains("a sandbox runs in"), "{}", text(&second.stderr));
+    assert!(text(&second.stderr).contains("a sandbox is already running in"), "{}", text(&second.stderr));
 
     up.stop("-TERM");
 
@@ -304,7 +304,7 @@ fn what_can_be_broken_by_hand_is_mended_by_the_mesh_and_no_database_notices() {
     let (first, epoch) = coordinator_above(&ready, 0, "");
 
     let said = obeyed(dir, &["kill", "coordinator"]);
-    assert_eq!(said, format!("killed the agent of {first}, coordinator at epoch {epoch}\n"));
+    assert_eq!(said, format!("killed the pilot of {first}, coordinator at epoch {epoch}\n"));
     // Also the killed one is back and follows.
     let (second, epoch) = coordinator_above(&ready, epoch, "");
     let mut after = Value::Null;
@@ -316,7 +316,7 @@ fn what_can_be_broken_by_hand_is_mended_by_the_mesh_and_no_database_notices() {
 
     let said = obeyed(dir, &["pause", &second]);
     let agent = pilot(&after, &second)["pid"].clone();
-    assert!(said.starts_with(&format!("process {agent}, the agent of {second}, stands still")), "{said}");
+    assert!(said.starts_with(&format!("suspended process {agent}, the pilot of {second}:")), "{said}");
     wait_until("the signal to take effect", || process_state(&agent) == Some('T'));
     let (third, epoch) = coordinator_above(&ready, epoch, &second);
     assert_ne!(third, second);
@@ -327,12 +327,12 @@ fn what_can_be_broken_by_hand_is_mended_by_the_mesh_and_no_database_notices() {
 
     let (lonely, epoch) = coordinator_above(&ready, epoch - 1, "");
     let said = obeyed(dir, &["cut", &lonely]);
-    assert!(said.starts_with(&format!("{lonely} hears no pilot and is heard by none")), "{said}");
+    assert!(said.starts_with(&format!("isolated {lonely} from the other pilots")), "{said}");
     wait_until("its silence", || liveness(&ready, &lonely) == ["silent", "silent"]);
     let (fourth, epoch) = coordinator_above(&ready, epoch, &lonely);
     assert_ne!(fourth, lonely);
     assert_eq!(state(&ready, &lonely).expect("it still answers")["self"]["api"], "reachable");
-    assert_eq!(obeyed(dir, &["heal"]), "nobody is cut off any more\n");
+    assert_eq!(obeyed(dir, &["heal"]), "reconnected all pilots\n");
     wait_until("its return", || liveness(&ready, &lonely) == ["live", "live"]);
     let (_, epoch) = coordinator_above(&ready, epoch - 1, "");
 
@@ -440,7 +440,7 @@ fn a_tour_that_is_stopped_tells_its_evidence_in_the_promised_shape_and_does_not_
     let evidence = tour.event("evidence", |e| e["event"] == "evidence");
     assert_eq!(keys(&evidence), ["event", "fault", "good", "rows"]);
     assert_eq!(evidence["good"], false);
-    assert_eq!(evidence["fault"], "the tour was stopped before its end");
+    assert_eq!(evidence["fault"], "the tour was interrupted");
     let rows = evidence["rows"].as_array().expect("rows");
     assert!(!rows.is_empty(), "what was seen until then is told");
     for row in rows {

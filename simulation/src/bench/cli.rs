@@ -13,47 +13,46 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Measures meshes of real pilots over the model database: notice, take-over, memory, processor, traffic, API requests.
+/// Benchmark real pilots on the model database: failure detection, failover, memory, CPU, traffic and API requests.
 ///
-/// Progress goes to standard error, the table to standard output. The figures are those of this machine under its load,
-/// which is told with each; those of a debug build say little.
+/// Progress goes to standard error and the results to standard output. Results depend on this machine and its load,
+/// which is reported with each figure. Use a release build.
 #[derive(Debug, Parser)]
 #[command(
     name = "bench",
     version,
     after_help = "\
-Exit codes: 0 all was measured, whatever the figures; 1 something could not be measured; 2 the command line is wrong."
+Exit codes: 0 everything was measured, whatever the results; 1 a measurement failed; 2 invalid command line."
 )]
 struct Cli {
-    /// Sizes of meshes, one after the other.
+    /// The cluster sizes to measure, in turn.
     #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "3,9", value_parser = clap::value_parser!(u32).range(3..=50))]
     pilots: Vec<u32>,
-    /// Tries of every fault.
+    /// How many times to inject each failure.
     #[arg(long, value_name = "TIMES", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     repeat: u32,
-    /// The window in which nothing happens, in seconds.
+    /// How long to measure the idle cluster, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(5..=600))]
     idle: u32,
-    /// A mesh is given up after so many minutes.
+    /// The time limit for each cluster size, in minutes.
     #[arg(long, value_name = "MINUTES", default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=600))]
     limit: u32,
-    /// The program of serf (Debian package `serf`); found on the search path where it is not given.
+    /// The `serf` binary to compare against (Debian package `serf`). Default: found in PATH.
     #[arg(long, value_name = "PATH")]
     serf: Option<PathBuf>,
-    /// The build of the pilot to be measured, as it is deployed; where none is given, the pilot that this program
-    /// carries in itself, whose pages in memory are those of the larger program.
+    /// The `pilot` binary to measure. Default: the pilot built into this program, which overstates memory use.
     #[arg(long, value_name = "PATH")]
     pilot: Option<PathBuf>,
-    /// How the figures are told.
+    /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Output {
-    /// For people.
+    /// A human-readable table.
     Table,
-    /// For programs: one object.
+    /// One JSON object.
     Json,
 }
 
@@ -85,7 +84,7 @@ async fn run(cli: &Cli) -> ExitCode {
     let stop = match Stop::listen() {
         Ok(stop) => stop,
         Err(error) => {
-            eprintln!("bench: cannot handle signals: {error}");
+            eprintln!("bench: cannot install signal handlers: {error}");
             return ExitCode::FAILURE;
         }
     };
@@ -102,7 +101,7 @@ async fn run(cli: &Cli) -> ExitCode {
 }
 
 async fn pilots(cli: &Cli, size: usize, stop: &Stop, results: &mut Results) {
-    eprintln!("{size} pilots: the mesh forms (load {:.1})", load().unwrap_or(f64::NAN));
+    eprintln!("{size} pilots: starting the cluster (load {:.1})", load().unwrap_or(f64::NAN));
     let mesh = match Mesh::start(size, cli.pilot.as_ref()).await {
         Ok(mesh) => mesh,
         Err(error) => return results.faults.push(format!("{size} pilots: {error}")),
@@ -110,29 +109,29 @@ async fn pilots(cli: &Cli, size: usize, stop: &Stop, results: &mut Results) {
     let limit = Duration::from_secs(u64::from(cli.limit) * 60);
     let measured = tokio::select! {
         measured = tokio::time::timeout(limit, measure(cli, &mesh, &mut results.figures)) => {
-            measured.unwrap_or_else(|_| Err(BenchError::Ended(format!("not measured within {limit:?}: raise --limit"))))
+            measured.unwrap_or_else(|_| Err(BenchError::Ended(format!("timed out after {} min: raise --limit", cli.limit))))
         }
-        () = stop.wanted(1) => Err(BenchError::Ended("stopped before the end".to_owned())),
+        () = stop.wanted(1) => Err(BenchError::Ended("interrupted".to_owned())),
     };
     if let Err(error) = measured {
         results.faults.push(format!("{size} pilots: {error}"));
     }
     for killed in mesh.end().await {
-        results.faults.push(format!("{size} pilots: this process did not end by itself and was killed: {killed}"));
+        results.faults.push(format!("{size} pilots: this process did not exit and was killed: {killed}"));
     }
 }
 
 /// Figures are kept as they come: what was measured before something went wrong is told all the same.
 async fn measure(cli: &Cli, mesh: &Mesh, figures: &mut Vec<Figure>) -> Result<(), BenchError> {
     let repeat = usize::try_from(cli.repeat).unwrap_or(usize::MAX);
-    eprintln!("{} pilots: {} s in which nothing happens", mesh.size, cli.idle);
+    eprintln!("{} pilots: idle for {} s", mesh.size, cli.idle);
     figures.extend(idle::measure(mesh, Duration::from_secs(u64::from(cli.idle))).await?);
     for fault in [Fault::Silent, Fault::Ended] {
-        eprintln!("{} pilots: notice, {repeat} times", mesh.size);
+        eprintln!("{} pilots: failure detection, {repeat} times", mesh.size);
         figures.extend(notice::measure(mesh, fault, repeat).await?);
     }
     for way in Way::ALL {
-        eprintln!("{} pilots: take-over, {repeat} times", mesh.size);
+        eprintln!("{} pilots: failover, {repeat} times", mesh.size);
         figures.push(takeover::measure(mesh, way, repeat).await?);
     }
     Ok(())
@@ -142,16 +141,16 @@ async fn beside(cli: &Cli, stop: &Stop, results: &mut Results) {
     let Some(program) = serf::find(cli.serf.as_deref()) else {
         return results
             .not_shown
-            .push("serf beside the pilots: it is not installed (Debian package `serf`, or --serf PATH)".to_owned());
+            .push("comparison with serf: it is not installed (Debian package `serf`, or --serf PATH)".to_owned());
     };
     for size in &cli.pilots {
         let size = usize::try_from(*size).unwrap_or(usize::MAX);
-        eprintln!("{size} agents of serf");
+        eprintln!("{size} serf agents");
         let repeat = usize::try_from(cli.repeat).unwrap_or(usize::MAX);
         let window = Duration::from_secs(u64::from(cli.idle));
         let measured = tokio::select! {
             measured = serf::measure(&program, size, window, repeat) => measured,
-            () = stop.wanted(1) => Err(BenchError::Ended("stopped before the end".to_owned())),
+            () = stop.wanted(1) => Err(BenchError::Ended("interrupted".to_owned())),
         };
         match measured {
             Ok(figures) => results.figures.extend(figures),
@@ -181,7 +180,7 @@ fn tell(cli: &Cli, results: &Results) {
     }
     println!("profile {}, {cores} cores, every fault {} times, idle for {} s", profile(), cli.repeat, cli.idle);
     if profile() != "release" {
-        println!("this is no release build: memory and processor time say little");
+        println!("not a release build: the memory and CPU figures are not representative");
     }
     print!("{}", table(&results.figures));
     for fault in &results.faults {

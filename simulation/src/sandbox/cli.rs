@@ -12,28 +12,29 @@ use std::future::Future;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Real pilots and real databases on this machine. Without a command: the tour, about five minutes, which ends by itself.
+/// Run real pilots and databases on this machine, without Kubernetes. With no command, run a guided tour of about five
+/// minutes.
 #[derive(Debug, Parser)]
 #[command(
     name = "sandbox",
     version,
     after_help = "\
-Exit codes: 0 all is well; 1 something is not as it must be, or was refused; 2 the command line is wrong."
+Exit codes: 0 success; 1 a check or a command failed; 2 invalid command line."
 )]
 struct Cli {
     #[command(subcommand)]
     command: Option<Command>,
-    /// The folder of everything. The tour: a fresh one, removed at the end. Else:
+    /// The directory for data and logs. Default: a temporary directory for the tour, otherwise
     /// ${XDG_STATE_HOME:-~/.local/state}/pilotmesh/sandbox.
     #[arg(long, global = true, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// One JSON object a line, for programs (the tour, `up` and `status`).
+    /// Print one JSON object per line (the tour, `up` and `status`).
     #[arg(long, global = true)]
     json: bool,
-    /// The tour only: keep its fresh folder.
+    /// Tour only: keep the temporary directory.
     #[arg(long)]
     keep: bool,
-    /// The tour only: which database.
+    /// Tour only: the database to run. Default: cassandra.
     #[arg(long, value_enum)]
     database: Option<Kind>,
     /// The second octet of the pods' addresses, 127.OCTET.0.0/16, for running sandboxes side by side on purpose.
@@ -43,68 +44,68 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Starts a sandbox and stays, until Ctrl-C or SIGTERM; on the same folder the same cluster returns.
+    /// Start a sandbox and run until Ctrl-C or SIGTERM. An existing directory resumes its cluster.
     Up {
-        /// Members of a new sandbox (default 3); one that returns keeps its size.
+        /// The number of members of a new sandbox (default 3). An existing sandbox keeps its own.
         #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100))]
         replicas: Option<u32>,
-        /// Which database: default cassandra, or what lies in the folder.
+        /// The database to run. Default: that of the existing sandbox, otherwise cassandra.
         #[arg(long, value_enum)]
         database: Option<Kind>,
-        /// The policy file; the pilots read its copy in the folder again and again.
+        /// A policy file. It is copied into the directory, and the pilots reload that copy when it changes.
         #[arg(long, value_name = "FILE")]
         policy: Option<PathBuf>,
-        /// Forget what lies in the folder.
+        /// Delete the existing sandbox in the directory and start a new one.
         #[arg(long)]
         fresh: bool,
     },
-    /// Writes the StatefulSet's size, as `kubectl scale` does.
+    /// Set the StatefulSet's replica count, like `kubectl scale`.
     Scale {
-        /// Pods.
+        /// The replica count.
         #[arg(value_name = "N", value_parser = clap::value_parser!(u32).range(0..=100))]
         replicas: u32,
     },
-    /// SIGKILL to a process.
+    /// Kill a process with SIGKILL.
     Kill {
         #[command(subcommand)]
         victim: Victim,
     },
-    /// SIGSTOP to the agent of a pod: it stands still, its database does not.
+    /// Suspend a pod's pilot with SIGSTOP. Its database keeps running.
     Pause {
         /// The pod.
         name: String,
     },
-    /// SIGCONT to the agent of a pod.
+    /// Resume a suspended pilot with SIGCONT.
     Resume {
         /// The pod.
         name: String,
     },
-    /// Cuts a pod's agent off from all others: no gossip, no streams. It still reaches the Kubernetes API.
+    /// Isolate a pod's pilot from all other pilots. It can still reach the Kubernetes API.
     Cut {
         /// The pod.
         name: String,
     },
-    /// Ends every cut.
+    /// Reconnect all isolated pilots.
     Heal,
-    /// Stops or starts the Kubernetes API.
+    /// Stop or start the Kubernetes API server.
     Api {
-        /// Which.
+        /// What to do.
         action: ApiAction,
     },
-    /// Tells how things stand.
+    /// Show the pods, the coordinator and the current operation.
     Status,
 }
 
 #[derive(Debug, Subcommand)]
 enum Victim {
-    /// The agent that coordinates.
+    /// The pilot that is the coordinator.
     Coordinator,
     /// The database of a pod.
     Database {
         /// The pod.
         name: String,
     },
-    /// The agent of a pod.
+    /// The pilot of a pod.
     Pilot {
         /// The pod.
         name: String,
@@ -124,7 +125,8 @@ pub fn main() -> ExitCode {
     }
     let cli = Cli::parse();
     if let (Some(_), true) = (&cli.command, cli.keep || cli.database.is_some()) {
-        let sentence = "--keep and --database before a command are the tour's: `sandbox up` takes --database behind it";
+        let sentence =
+            "--keep and --database before a command apply only to the tour: write `sandbox up --database ...` instead";
         Cli::command().error(ErrorKind::ArgumentConflict, sentence).exit();
     }
     match run(cli) {

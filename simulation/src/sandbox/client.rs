@@ -186,7 +186,7 @@ impl RowWriter {
     pub async fn stop(&mut self) {
         self.log.stopped.store(true, Ordering::Relaxed);
         if let Err(error) = (&mut self.task).await {
-            tracing::warn!(%error, "the writer's task did not end by itself");
+            tracing::warn!(%error, "the writer task failed");
         }
         self.log
             .stopped_at
@@ -248,7 +248,7 @@ async fn write(log: Arc<Log>, mut contacts: watch::Receiver<Vec<SocketAddr>>, se
             match task.await {
                 Ok(Ok(new)) => rows = Some(Arc::new(new)),
                 Ok(Err(error)) => tracing::debug!(%error, "the writer cannot reach the database"),
-                Err(error) => tracing::warn!(%error, "connecting ended badly"),
+                Err(error) => tracing::warn!(%error, "the connection task failed"),
             }
             quiet_since = log.began.elapsed();
         }

@@ -81,7 +81,7 @@ pub enum Answer {
 #[derive(Debug, thiserror::Error)]
 pub enum ControlError {
     /// Nobody listens.
-    #[error("no sandbox runs in {dir}: start one with `sandbox up{flag}`", dir = dir.display())]
+    #[error("no sandbox is running in {dir}: start one with `sandbox up{flag}`", dir = dir.display())]
     NotRunning {
         /// The folder.
         dir: PathBuf,
@@ -89,7 +89,7 @@ pub enum ControlError {
         flag: String,
     },
     /// The talk broke off.
-    #[error("the sandbox in {dir} did not answer ({source}): look at its log, {dir}/logs/sandbox.log", dir = dir.display())]
+    #[error("the sandbox in {dir} did not answer ({source}): see {dir}/logs/sandbox.log", dir = dir.display())]
     Broken {
         /// The folder.
         dir: PathBuf,
@@ -143,7 +143,7 @@ pub fn listen(socket: &Path) -> io::Result<mpsc::Receiver<Asked>> {
                     tokio::spawn(serve(stream, to.clone()));
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "an order was not taken");
+                    tracing::warn!(%error, "cannot accept a command");
                     tokio::time::sleep(Duration::from_millis(100)).await;
                 }
             }
@@ -160,18 +160,20 @@ async fn serve(stream: tokio::net::UnixStream, to: mpsc::Sender<Asked>) {
         Ok(Ok(order)) => {
             let (answer, answered) = oneshot::channel();
             match to.send((order, answer)).await {
-                Ok(()) => answered.await.unwrap_or_else(|_| Answer::Refused("the sandbox is ending".to_owned())),
-                Err(_) => Answer::Refused("the sandbox is ending".to_owned()),
+                Ok(()) => answered.await.unwrap_or_else(|_| Answer::Refused("the sandbox is shutting down".to_owned())),
+                Err(_) => Answer::Refused("the sandbox is shutting down".to_owned()),
             }
         }
-        Ok(Err(error)) => Answer::Refused(format!("this is no order ({error}): is the sandbox of another version?")),
-        Err(error) => Answer::Refused(format!("the order could not be read: {error}")),
+        Ok(Err(error)) => {
+            Answer::Refused(format!("unrecognized command ({error}): is the running sandbox another version?"))
+        }
+        Err(error) => Answer::Refused(format!("cannot read the command: {error}")),
     };
     let Ok(mut bytes) = serde_json::to_vec(&answer) else {
         return;
     };
     bytes.push(b'\n');
     if let Err(error) = write.write_all(&bytes).await {
-        tracing::debug!(%error, "nobody waited for the answer");
+        tracing::debug!(%error, "cannot send the reply");
     }
 }

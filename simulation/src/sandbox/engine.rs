@@ -76,7 +76,7 @@ pub enum SandboxError {
         source: io::Error,
     },
     /// The API.
-    #[error("the embedded API refused {what}: {why}")]
+    #[error("request to the sandbox's Kubernetes API failed ({what}): {why}")]
     Api {
         /// What.
         what: String,
@@ -84,7 +84,7 @@ pub enum SandboxError {
         why: String,
     },
     /// Something did not happen in time.
-    #[error("{what} did not happen within {within:?}: look at the logs in {logs}", logs = logs.display())]
+    #[error("timed out after {} s waiting for {what}: see the logs in {logs}", within.as_secs(), logs = logs.display())]
     Late {
         /// What.
         what: String,
@@ -210,11 +210,11 @@ impl Sandbox {
         let restored = restore(&mut api, layout)?;
         let now = wall();
         controllers::register_node(&mut api, now, NODE, "zone-1")
-            .map_err(|e| SandboxError::Api { what: "the node".into(), why: e.to_string() })?;
+            .map_err(|e| SandboxError::Api { what: "registering the node".into(), why: e.to_string() })?;
         let api = Arc::new(Mutex::new(api));
         let server = server::serve(api.clone(), SocketAddr::from(([127, 0, 0, 1], 0)))
             .await
-            .map_err(|e| SandboxError::Api { what: "its address".into(), why: e.to_string() })?;
+            .map_err(|e| SandboxError::Api { what: "listening on its address".into(), why: e.to_string() })?;
         let server = Arc::new(server);
         let pool = LoopbackPool::new(options.octet, restored.addresses);
         let settings = KubeletSettings {
@@ -296,7 +296,10 @@ impl Sandbox {
     /// When its port was taken meanwhile.
     pub async fn start_api(&self) -> Result<(), SandboxError> {
         lock(&self.api).faults_mut().set_outage(false);
-        self.server.start().await.map_err(|e| SandboxError::Api { what: "its port".into(), why: e.to_string() })
+        self.server
+            .start()
+            .await
+            .map_err(|e| SandboxError::Api { what: "listening on its port".into(), why: e.to_string() })
     }
 
     /// What it was started with.
@@ -428,7 +431,7 @@ impl Sandbox {
             // Deleting is what a node does that goes down in order; the volumes stay. First of all, because a database
             // that is drained in a pod that does not end is started again.
             if let Err(error) = self.delete_pod(&pod.name, Some(45)) {
-                tracing::warn!(%error, pod = %pod.name, "the pod is not deleted, its processes will be killed");
+                tracing::warn!(%error, pod = %pod.name, "cannot delete the pod: its processes will be killed");
             }
         }
         // The kubelet's signals have arrived by then.
@@ -443,7 +446,7 @@ impl Sandbox {
                 let _ = tokio::time::timeout(Duration::from_secs(2), events.recv()).await;
                 tokio::spawn(async move { while events.recv().await.is_some() {} });
                 if let Err(error) = client.ask(protocol::launcher::Ask::DrainAndStop).await {
-                    tracing::info!(%error, pod = %pod.name, "the launcher was not asked, it drains by itself");
+                    tracing::info!(%error, pod = %pod.name, "cannot ask the launcher to drain: it drains on its own");
                 }
             });
         }
@@ -458,7 +461,7 @@ impl Sandbox {
             process::signal(pid, Signal::Kill);
         }
         if let Err(error) = write_objects(&lock(&self.api), &lock(&self.inner), &self.options.layout) {
-            tracing::error!(%error, "the objects were not kept");
+            tracing::error!(%error, "cannot save the Kubernetes objects");
         }
         self.server.stop().await;
     }
@@ -537,7 +540,8 @@ fn restore(api: &mut ModelApi, layout: &Layout) -> Result<Restored, SandboxError
         path: path.clone(),
         source: io::Error::other(e),
     })?;
-    api.restore(&kept["objects"]).map_err(|why| SandboxError::Api { what: "the objects kept".into(), why })?;
+    api.restore(&kept["objects"])
+        .map_err(|why| SandboxError::Api { what: "restoring the saved objects".into(), why })?;
     Ok(Restored { found: true, addresses: kept["addresses"].as_u64().and_then(|n| u32::try_from(n).ok()).unwrap_or(0) })
 }
 

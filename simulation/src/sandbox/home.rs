@@ -64,7 +64,8 @@ pub enum HomeError {
         source: io::Error,
     },
     /// Another sandbox runs here.
-    #[error("a sandbox runs in {dir} already (process {pid}): stop it with `kill {pid}`, or choose another folder with --dir", dir = dir.display())]
+    #[error("a sandbox is already running in {dir} (process {pid}): stop it with `kill {pid}`, or choose another \
+         directory with --dir", dir = dir.display())]
     Running {
         /// The folder.
         dir: PathBuf,
@@ -72,13 +73,13 @@ pub enum HomeError {
         pid: String,
     },
     /// It holds something else.
-    #[error("{dir} holds files but no sandbox.json, so it is no sandbox's folder: choose another one with --dir", dir = dir.display())]
+    #[error("{dir} is not empty and has no sandbox.json: choose another directory with --dir", dir = dir.display())]
     Foreign {
         /// The folder.
         dir: PathBuf,
     },
     /// The marker is damaged.
-    #[error("{path} is not what a sandbox writes ({why}): remove the folder, or choose another one with --dir", path = path.display())]
+    #[error("{path} is damaged ({why}): remove the directory, or choose another with --dir", path = path.display())]
     Damaged {
         /// The marker.
         path: PathBuf,
@@ -86,7 +87,8 @@ pub enum HomeError {
         why: String,
     },
     /// Another database's data lies here.
-    #[error("{dir} holds a sandbox of {found}, but --database is {asked}: leave the flag out, add --fresh to begin anew, or choose another folder with --dir", dir = dir.display(), found = found.word(), asked = asked.word())]
+    #[error("{dir} contains a {found} sandbox, but --database is {asked}: omit the flag, add --fresh to start over, or \
+         choose another directory with --dir", dir = dir.display(), found = found.word(), asked = asked.word())]
     OtherDatabase {
         /// The folder.
         dir: PathBuf,
@@ -96,7 +98,8 @@ pub enum HomeError {
         asked: Kind,
     },
     /// Processes of a sandbox that was killed.
-    #[error("processes of a killed sandbox still run in {dir}:{list}\nend them with `kill {pids}`, or with `kill -9` what does not end", dir = dir.display(), list = lines(left), pids = pids(left))]
+    #[error("processes of a killed sandbox still run in {dir}:{list}\nstop them with `kill {pids}`, or with `kill -9` if \
+         they do not exit", dir = dir.display(), list = lines(left), pids = pids(left))]
     Leftovers {
         /// The folder.
         dir: PathBuf,
@@ -125,7 +128,7 @@ pub enum HomeError {
         more: usize,
     },
     /// There is no place for the default folder.
-    #[error("neither XDG_STATE_HOME nor HOME is set: choose a folder with --dir")]
+    #[error("neither XDG_STATE_HOME nor HOME is set: choose a directory with --dir")]
     NoDefault,
 }
 
@@ -339,7 +342,8 @@ fn wait_for_leftovers(dir: &Path) -> Result<(), HomeError> {
         if !told {
             told = true;
             eprintln!(
-                "waiting for {} processes of a killed sandbox to drain and end, two minutes at most; quicker with `kill -9 {}`",
+                "waiting up to two minutes for {} processes of a killed sandbox to drain and exit; `kill -9 {}` \
+                 skips the wait",
                 left.len(),
                 pids(&left)
             );

@@ -83,12 +83,12 @@ pub fn start(start: Start, ended: mpsc::UnboundedSender<Ended>) -> io::Result<u3
         .stderr(log)
         .process_group(0)
         .spawn()?;
-    let pid = child.id().ok_or_else(|| io::Error::other("the process ended at once"))?;
+    let pid = child.id().ok_or_else(|| io::Error::other("the process exited immediately"))?;
     tokio::spawn(async move {
         let (code, signal) = match child.wait().await {
             Ok(status) => (status.code(), status.signal()),
             Err(error) => {
-                tracing::error!(%error, pid, "a container's end cannot be awaited");
+                tracing::error!(%error, pid, "cannot wait for a container to exit");
                 (None, None)
             }
         };
@@ -140,7 +140,7 @@ pub fn signal(pid: u32, signal: Signal) {
         Signal::Continue => rustix::process::Signal::CONT,
     };
     if let Err(error) = rustix::process::kill_process(target, number) {
-        tracing::debug!(%error, pid, "no signal was sent");
+        tracing::debug!(%error, pid, "cannot send a signal");
     }
 }
 
@@ -196,7 +196,7 @@ pub fn resolve(
             Some("metadata.uid") => pod["metadata"]["uid"].as_str().unwrap_or_default().to_owned(),
             Some("status.podIP") => address.to_owned(),
             Some(other) => {
-                tracing::warn!(field = other, "a field that the sandbox does not resolve");
+                tracing::warn!(field = other, "the sandbox does not support this downward API field");
                 String::new()
             }
             None => expand(entry["value"].as_str().unwrap_or_default(), &env),

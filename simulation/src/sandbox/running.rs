@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 /// What is in force where no policy file is given.
 pub const POLICY: &str = "\
-# The balanced preset as it is. Edit this file: pilots read it again by themselves.
+# The balanced preset, unchanged. The pilots reload this file when you edit it.
 apiVersion: pilotmesh.io/v1alpha1
 kind: ClusterPolicy
 metadata: { name: sandbox }
@@ -106,7 +106,7 @@ async fn database(kind: Kind, progress: Progress) -> Result<Database, RunError> 
 fn log_to(path: &Path) -> Result<(), RunError> {
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder)
-            .map_err(|source| RunError::System { doing: "make the folder of logs", source })?;
+            .map_err(|source| RunError::System { doing: "create the log directory", source })?;
     }
     let file = std::fs::OpenOptions::new()
         .create(true)
@@ -175,7 +175,7 @@ impl Running {
     /// second time, everything is killed at once. Returns the folder, still ours, and what had to be killed.
     pub async fn end(self, stop: &Stop) -> (Home, Vec<String>) {
         let Self { mut stage, show, home, .. } = self;
-        stage.say("ending: databases drain, then pilots end (once more, and they are killed)");
+        stage.say("shutting down: draining the databases, then stopping the pilots (repeat to kill them)");
         if let Some(writer) = stage.writer.take() {
             drop(writer);
         }

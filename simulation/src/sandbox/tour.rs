@@ -22,15 +22,15 @@ const STREAMING: u32 = 1;
 const GRACE: u64 = 120;
 
 const CHAPTERS: [&str; 9] = [
-    "found a cluster of three: one founds, the others join one by one",
-    "write numbered rows at QUORUM, from here to the end",
+    "create a cluster of three: the members join one at a time",
+    "write numbered rows at QUORUM until the tour ends",
     "scale out to four",
-    "scale in to three: one member hands its data over and leaves",
+    "scale in to three: one member decommissions",
     "kill -9 a database",
-    "scale out to four again, on the volume that was left behind",
-    "scale in, and kill -9 the coordinator inside the decommission",
+    "scale out to four again, reusing the PVC that was left behind",
+    "scale in, and kill -9 the coordinator during the decommission",
     "stop the Kubernetes API for 20 s",
-    "read every acknowledged row back",
+    "read back every acknowledged row",
 ];
 
 /// How the tour is told.
@@ -52,7 +52,7 @@ pub struct TourOptions {
 /// # Errors
 /// When it cannot begin.
 pub async fn run(options: TourOptions) -> Result<ExitCode, RunError> {
-    let stop = Stop::listen().map_err(|source| RunError::System { doing: "handle signals", source })?;
+    let stop = Stop::listen().map_err(|source| RunError::System { doing: "install signal handlers", source })?;
     let form = Form::choose(options.json);
     // Removed when it is dropped, also when something fails.
     let mut temporary = None;
@@ -62,7 +62,7 @@ pub async fn run(options: TourOptions) -> Result<ExitCode, RunError> {
             let fresh = tempfile::Builder::new()
                 .prefix("pilotmesh-tour-")
                 .tempdir()
-                .map_err(|source| RunError::System { doing: "make a temporary folder", source })?;
+                .map_err(|source| RunError::System { doing: "create a temporary directory", source })?;
             let path = fresh.path().to_owned();
             temporary = Some(fresh);
             path
@@ -71,10 +71,10 @@ pub async fn run(options: TourOptions) -> Result<ExitCode, RunError> {
     let home = Home::take(&dir, Wish { database: Some(options.database), fresh: false, octet: options.octet })?;
     if home.returning {
         return Err(RunError::System {
-            doing: "begin the tour",
+            doing: "start the tour",
             source: std::io::Error::other(format!(
-                "{} holds a sandbox already, and the tour begins with an empty one: choose another folder with --dir, \
-                 or go on with that one by `sandbox up`",
+                "{} already contains a sandbox, and the tour needs an empty one: choose another directory with \
+                 --dir, or resume that sandbox with `sandbox up`",
                 dir.display()
             )),
         });
@@ -83,11 +83,11 @@ pub async fn run(options: TourOptions) -> Result<ExitCode, RunError> {
         tell(&introduction(options.database, &dir, options.dir.is_some() || options.keep));
     }
     let plan = Plan { home, replicas: 3, policy: None, grace: GRACE, streaming: Some(STREAMING) };
-    let footer = "Ctrl-C or q ends the tour: databases drain, no process stays".to_owned();
+    let footer = "Ctrl-C or q ends the tour: databases drain and all processes stop".to_owned();
     let mut running = Running::start(plan, form, Tale::new(&CHAPTERS), footer, stop.clone()).await?;
     let result = tokio::select! {
         result = story(&mut running) => result,
-        () = stop.wanted(1) => Err(StoryError::Wrong("the tour was stopped before its end".to_owned())),
+        () = stop.wanted(1) => Err(StoryError::Wrong("the tour was interrupted".to_owned())),
     };
     if let Err(error) = &result {
         running.stage.say(error.to_string());
@@ -130,7 +130,7 @@ async fn story(running: &mut Running) -> Result<(), StoryError> {
     next();
     steps::form(stage, 3).await?;
     next();
-    stage.say("the writer goes on until everything is over; rows are counted above");
+    stage.say("the client keeps writing until the end; its row count is shown above");
     stage.start_writing(WriterSettings::default());
     running.rows.send_replace(stage.writer.as_ref().map(RowWriter::count));
     steps::first_rows(stage).await?;
@@ -155,25 +155,25 @@ async fn story(running: &mut Running) -> Result<(), StoryError> {
 
 fn tell(lines: &[String]) {
     if let Err(error) = say(lines) {
-        tracing::warn!(%error, "nobody reads what is told");
+        tracing::warn!(%error, "cannot write to standard output");
     }
 }
 
 fn introduction(database: Kind, dir: &Path, kept: bool) -> Vec<String> {
     let what = match database {
         Kind::Cassandra => "real Apache Cassandra",
-        Kind::Model => "the model database, a small store of our own",
+        Kind::Model => "the model database, a small built-in store",
     };
-    let fate = if kept { "kept" } else { "removed at the end but for --keep" };
+    let fate = if kept { "kept" } else { "removed at the end unless you pass --keep" };
     let mut lines = vec![
-        format!("The tour: {what} as processes of this machine,"),
-        "a pilot beside each, and no Kubernetes but a small one of our own. In about five".to_owned(),
+        format!("The tour runs {what} as local processes,"),
+        "each with a pilot, against a small built-in Kubernetes API server. In about five".to_owned(),
         "minutes it will:".to_owned(),
         String::new(),
     ];
     lines.extend(CHAPTERS.iter().enumerate().map(|(n, title)| format!("  {}. {title}", n + 1)));
     lines.push(String::new());
-    lines.push("and then tell the evidence. Ctrl-C ends it at any time and leaves no process.".to_owned());
+    lines.push("and then print the results. Ctrl-C stops the tour and all its processes.".to_owned());
     lines.push(format!("Data and logs: {} ({fate})", dir.display()));
     lines.push(String::new());
     lines
@@ -182,15 +182,15 @@ fn introduction(database: Kind, dir: &Path, kept: bool) -> Vec<String> {
 fn conclusion(evidence: &Evidence, fault: Option<&str>, killed: &[String], good: bool) -> Vec<String> {
     let mut lines = vec![String::new(), evidence.render()];
     if let Some(fault) = fault {
-        lines.push(format!("It did not come to its end: {fault}"));
+        lines.push(format!("The tour did not finish: {fault}"));
     }
     for process in killed {
-        lines.push(format!("This process did not end by itself and was killed: {process}"));
+        lines.push(format!("This process did not exit and was killed: {process}"));
     }
     lines.push(if good {
-        "Everything is as it must be.".to_owned()
+        "All checks passed.".to_owned()
     } else {
-        "Something is not as it must be: lines marked with ! say what.".to_owned()
+        "The tour failed: see the errors above and any lines marked with !.".to_owned()
     });
     lines
 }
@@ -202,6 +202,6 @@ fn where_it_lies(dir: &Path) -> Vec<String> {
         format!("data      {dir}/volumes"),
         format!("logs      {dir}/logs"),
         format!("objects   {dir}/objects.json"),
-        format!("again     {} up --dir {dir}", called()),
+        format!("resume    {} up --dir {dir}", called()),
     ]
 }

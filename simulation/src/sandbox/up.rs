@@ -46,7 +46,7 @@ pub struct UpOptions {
 /// # Errors
 /// When it cannot begin.
 pub async fn run(options: UpOptions) -> Result<ExitCode, RunError> {
-    let stop = Stop::listen().map_err(|source| RunError::System { doing: "handle signals", source })?;
+    let stop = Stop::listen().map_err(|source| RunError::System { doing: "install signal handlers", source })?;
     let form = Form::choose(options.json);
     let policy = options.policy.as_deref().map(read_policy).transpose()?;
     let wish = Wish { database: options.database, fresh: options.fresh, octet: options.octet };
@@ -54,13 +54,13 @@ pub async fn run(options: UpOptions) -> Result<ExitCode, RunError> {
     // Waits for what a killed one left.
     let home = tokio::task::spawn_blocking(move || Home::take(&dir, wish))
         .await
-        .map_err(|error| RunError::System { doing: "take the folder", source: std::io::Error::other(error) })??;
+        .map_err(|error| RunError::System { doing: "lock the directory", source: std::io::Error::other(error) })??;
     let layout = home.layout.clone();
     if form != Form::Json {
         tell(&introduction(&home, &options));
     }
     let plan = Plan { home, replicas: options.replicas.unwrap_or(REPLICAS), policy, grace: GRACE, streaming: None };
-    let footer = format!("Ctrl-C or q drains and ends · KUBECONFIG={}", layout.kubeconfig("admin").display());
+    let footer = format!("Ctrl-C or q drains and exits · KUBECONFIG={}", layout.kubeconfig("admin").display());
     let mut running = Running::start(plan, form, Tale::default(), footer, stop.clone()).await?;
     let orders = control::listen(&layout.control());
     let fault = match orders {
@@ -105,47 +105,49 @@ async fn obey(stage: &mut Stage, order: Order) -> Result<Answer, String> {
     let done = match order {
         Order::Scale { replicas } => {
             if !sandbox.server().is_running() {
-                return Err(
-                    "the Kubernetes API is stopped, and a size is written there: `sandbox api start`".to_owned()
-                );
+                return Err("cannot scale while the Kubernetes API is stopped: run `sandbox api start`".to_owned());
             }
             let before = sandbox.replicas();
             sandbox.scale(replicas).map_err(|e| e.to_string())?;
             format!(
-                "the StatefulSet was told {before} and is told {replicas} now; whether it comes to that is the coordinator's word"
+                "scaled the StatefulSet from {before} to {replicas} replicas; the coordinator changes one member at \
+                 a time and may refuse an unsafe scale-in. Follow it with `sandbox status`"
             )
         }
         Order::KillCoordinator => {
             let Some((pod, epoch)) = stage.seen().coordinator() else {
-                return Err("nobody coordinates just now: try again in a moment".to_owned());
+                return Err("there is no coordinator right now: try again in a moment".to_owned());
             };
             signal(stage, &pod, Signal::Kill)?;
-            format!("killed the agent of {pod}, coordinator at epoch {epoch}")
+            format!("killed the pilot of {pod}, coordinator at epoch {epoch}")
         }
         Order::KillDatabase { pod } => {
             known(stage, &pod)?;
             let Some(pid) = stage.seen().database_pid(&pod) else {
-                return Err(format!("{pod} runs no database just now, or its agent does not answer"));
+                return Err(format!("{pod} has no running database, or its pilot is not responding"));
             };
             process::signal(pid, Signal::Kill);
             format!("killed process {pid}, the database of {pod}")
         }
         Order::KillPilot { pod } => {
             let pid = signal(stage, &pod, Signal::Kill)?;
-            format!("killed process {pid}, the agent of {pod}")
+            format!("killed process {pid}, the pilot of {pod}")
         }
         Order::Pause { pod } => {
             let pid = signal(stage, &pod, Signal::Stop)?;
-            format!("process {pid}, the agent of {pod}, stands still: `sandbox resume {pod}` lets it go on")
+            format!("suspended process {pid}, the pilot of {pod}: `sandbox resume {pod}` resumes it")
         }
         Order::Resume { pod } => {
             let pid = signal(stage, &pod, Signal::Continue)?;
-            format!("process {pid}, the agent of {pod}, goes on")
+            format!("resumed process {pid}, the pilot of {pod}")
         }
         Order::Cut { pod } => {
             known(stage, &pod)?;
             sandbox.cut(&pod, &["all".to_owned()]).map_err(|e| e.to_string())?;
-            format!("{pod} hears no pilot and is heard by none; it still reaches the API. `sandbox heal` ends that")
+            format!(
+                "isolated {pod} from the other pilots; it still reaches the Kubernetes API. `sandbox heal` \
+                 reconnects it"
+            )
         }
         Order::Heal => {
             let folder = sandbox.options().layout.root().join("cuts");
@@ -153,15 +155,15 @@ async fn obey(stage: &mut Stage, order: Order) -> Result<Answer, String> {
             for pod in cut.flatten().filter_map(|e| e.file_name().into_string().ok()) {
                 sandbox.cut(&pod, &[]).map_err(|e| e.to_string())?;
             }
-            "nobody is cut off any more".to_owned()
+            "reconnected all pilots".to_owned()
         }
         Order::ApiStop => {
             sandbox.stop_api().await;
-            "the Kubernetes API answers nobody: `sandbox api start` ends that".to_owned()
+            "stopped the Kubernetes API: `sandbox api start` starts it again".to_owned()
         }
         Order::ApiStart => {
             sandbox.start_api().await.map_err(|e| e.to_string())?;
-            "the Kubernetes API answers".to_owned()
+            "the Kubernetes API is running".to_owned()
         }
         Order::Status => {
             let scene = Scene::of(&stage.seen());
@@ -176,7 +178,7 @@ async fn obey(stage: &mut Stage, order: Order) -> Result<Answer, String> {
 fn signal(stage: &Stage, pod: &str, signal: Signal) -> Result<u32, String> {
     known(stage, pod)?;
     let pid = stage.sandbox.pod(pod).and_then(|p| p.processes.get("pilot").copied());
-    let pid = pid.ok_or_else(|| format!("the agent of {pod} does not run just now: try again in a moment"))?;
+    let pid = pid.ok_or_else(|| format!("the pilot of {pod} is not running: try again in a moment"))?;
     process::signal(pid, signal);
     Ok(pid)
 }
@@ -188,12 +190,12 @@ fn known(stage: &Stage, pod: &str) -> Result<(), String> {
         return Ok(());
     }
     let names: Vec<&str> = pods.iter().map(|p| p.name.as_str()).collect();
-    Err(format!("there is no pod {pod}: there are {}", names.join(", ")))
+    Err(format!("there is no pod {pod}: the pods are {}", names.join(", ")))
 }
 
 fn tell(lines: &[String]) {
     if let Err(error) = say(lines) {
-        tracing::warn!(%error, "nobody reads what is told");
+        tracing::warn!(%error, "cannot write to standard output");
     }
 }
 
@@ -201,12 +203,12 @@ fn introduction(home: &Home, options: &UpOptions) -> Vec<String> {
     let layout: &Layout = &home.layout;
     let flag = &options.flag;
     let mut lines = vec![match home.returning {
-        true => format!("The {} sandbox in {} returns.", home.made.database.word(), layout.root().display()),
-        false => format!("A new {} sandbox in {}.", home.made.database.word(), layout.root().display()),
+        true => format!("Resuming the {} sandbox in {}.", home.made.database.word(), layout.root().display()),
+        false => format!("Starting a new {} sandbox in {}.", home.made.database.word(), layout.root().display()),
     }];
     if let (true, Some(asked)) = (home.returning, options.replicas) {
         lines.push(format!(
-            "  It keeps its size, whatever --replicas says: `{} scale {asked}{flag}` changes it.",
+            "  --replicas is ignored for an existing sandbox: run `{} scale {asked}{flag}` instead.",
             called()
         ));
     }
@@ -221,7 +223,7 @@ fn introduction(home: &Home, options: &UpOptions) -> Vec<String> {
         "  curl -s http://ADDRESS:7300/state     # an address from the status".to_owned(),
         String::new(),
         format!("Logs: {}", logs.display()),
-        "Ctrl-C or SIGTERM drains and leaves no process.".to_owned(),
+        "Ctrl-C or SIGTERM drains the databases and stops all processes.".to_owned(),
         String::new(),
     ]);
     lines
@@ -229,7 +231,7 @@ fn introduction(home: &Home, options: &UpOptions) -> Vec<String> {
 
 fn farewell(killed: &[String], options: &UpOptions) -> Vec<String> {
     let mut lines: Vec<String> =
-        killed.iter().map(|p| format!("this process did not end by itself and was killed: {p}")).collect();
-    lines.push(format!("Nothing runs any more. The same cluster again: {} up{}", called(), options.flag));
+        killed.iter().map(|p| format!("this process did not exit and was killed: {p}")).collect();
+    lines.push(format!("The sandbox has stopped. To resume it: {} up{}", called(), options.flag));
     lines
 }

@@ -44,7 +44,7 @@ impl Evidence {
     /// The table for people: no line is longer than 80 characters. Below each step stands what was seen.
     pub fn render(&self) -> String {
         let seconds = |d: Option<Duration>| d.map_or(String::new(), |d| format!("{:.1} s", d.as_secs_f64()));
-        let mut out = format!("  {:<54} {:>10} {:>12}\n", "step", "took", "the database");
+        let mut out = format!("  {:<54} {:>10} {:>12}\n", "step", "took", "in database");
         out.push_str(&format!("{}\n", "-".repeat(WIDTH)));
         for row in &self.rows {
             let mark = if row.good { ' ' } else { '!' };

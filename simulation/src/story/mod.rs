@@ -40,7 +40,7 @@ pub enum StoryError {
     #[error(transparent)]
     Sandbox(#[from] SandboxError),
     /// Something that must come did not.
-    #[error("waited {waited:?} for {what}; last seen: {seen}")]
+    #[error("timed out after {} s waiting for {what}; last state: {seen}", waited.as_secs())]
     Late {
         /// What.
         what: String,
@@ -183,7 +183,7 @@ impl Stage {
             return Ok(());
         };
         let before = writer.acknowledged();
-        self.until_true("fresh acknowledgements", within, || async { writer.acknowledged() > before + 20 }).await?;
+        self.until_true("new acknowledged writes", within, || async { writer.acknowledged() > before + 20 }).await?;
         let to = writer.elapsed();
         self.excused.push((from, to));
         Ok(())
@@ -228,7 +228,7 @@ impl Stage {
             }
             tokio::time::sleep(Duration::from_millis(300)).await;
         }
-        Err(StoryError::Wrong(format!("the pilot of {} does not tell its decisions", pod.name)))
+        Err(StoryError::Wrong(format!("cannot read the decisions of the pilot of {}", pod.name)))
     }
 
     /// Waits until something asynchronous holds, asking again and again.

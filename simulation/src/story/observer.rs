@@ -156,16 +156,19 @@ impl Snapshot {
             .iter()
             .map(|p| {
                 let phase = self.phase(&p.name).map_or("no answer".to_owned(), |p| format!("{p:?}"));
-                format!("{}{}={phase}", p.name, if p.terminating { "(ending)" } else { "" })
+                format!("{}{}={phase}", p.name, if p.terminating { "(terminating)" } else { "" })
             })
             .collect();
         let operation = self.record.as_ref().and_then(|r| r.intent.as_ref()).map(|i| i.operation.to_string());
         let last: Vec<&str> = self.decisions.iter().rev().take(4).map(|b| b.text.as_str()).collect();
+        let coordinator = self.coordinator().map(|(name, epoch)| format!("{name} at epoch {epoch}"));
         format!(
-            "size {}, {}, coordinator {:?}, operation {operation:?}, decisions {last:?}",
+            "{} replicas, {}, coordinator {}, operation {}, last decisions: {}",
             self.replicas,
             pods.join(" "),
-            self.coordinator()
+            coordinator.as_deref().unwrap_or("none"),
+            operation.as_deref().unwrap_or("none"),
+            last.join("; ")
         )
     }
 }

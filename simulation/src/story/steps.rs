@@ -16,7 +16,7 @@ pub async fn form(stage: &mut Stage, members: usize) -> Result<(), StoryError> {
     let begun = Instant::now();
     let mut joining_at_once = 0usize;
     let mut moving = Moving::default();
-    stage.say("one founds once all say their volumes are empty; each join is granted");
+    stage.say("the first member starts once all report empty volumes; the others join in turn");
     stage
         .until(&format!("{members} members"), PATIENCE, |seen| {
             let now_moving = seen
@@ -34,7 +34,7 @@ pub async fn form(stage: &mut Stage, members: usize) -> Result<(), StoryError> {
         &format!("form {members} members"),
         begun.elapsed(),
         Some(moving.total()),
-        format!("one founder, {} joined, never two at once", members.saturating_sub(1)),
+        format!("one initialized the cluster, {} joined, never two at once", members.saturating_sub(1)),
     );
     Ok(())
 }
@@ -59,11 +59,11 @@ pub async fn first_rows(stage: &mut Stage) -> Result<(), StoryError> {
 /// # Errors
 /// When it does not come to that, or another database is restarted.
 pub async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
-    let before = stage.until("a settled mesh", PATIENCE, |seen| seen.is_settled(seen.pods.len())).await?;
+    let before = stage.until("a stable cluster", PATIENCE, |seen| seen.is_settled(seen.pods.len())).await?;
     let from = before.replicas;
     let since = audit::next(stage);
     let begun = Instant::now();
-    stage.say(format!("the StatefulSet is told {members}, as by `kubectl scale`; the mesh does the rest"));
+    stage.say(format!("scaling the StatefulSet to {members}, like `kubectl scale`; the pilots do the rest"));
     stage.sandbox.scale(members)?;
     let mut moving = Moving::default();
     let mut started: BTreeMap<String, Option<ModelTime>> = BTreeMap::new();
@@ -91,16 +91,17 @@ pub async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
         .await?;
     let stayed = before.pods.iter().filter(|p| after.pods.iter().any(|now| now.name == p.name));
     let pids = stayed.map(|p| (p.name.clone(), before.database_pid(&p.name))).collect();
-    after.must_run(&pids, "while the size changed")?;
+    after.must_run(&pids, "while the cluster was scaled")?;
     let writes = audit::record_writes(stage, since)?;
     let mut order: Vec<String> = Vec::new();
     for pod in after.pods.iter().filter(|p| before.database_pid(&p.name).is_none()) {
-        must(started.contains_key(&pod.name), format!("the first database of {} was not seen", pod.name))?;
+        must(started.contains_key(&pod.name), format!("the first database process of {} was not observed", pod.name))?;
     }
     for (name, at) in &started {
-        let at = at.ok_or_else(|| StoryError::Wrong(format!("the first database of {name} was gone at once")))?;
+        let at =
+            at.ok_or_else(|| StoryError::Wrong(format!("the first database process of {name} exited immediately")))?;
         let join = audit::join_opened(&writes, name)
-            .ok_or_else(|| StoryError::Wrong(format!("no write of the record opened the join of {name}")))?;
+            .ok_or_else(|| StoryError::Wrong(format!("the cluster state never recorded the join of {name}")))?;
         must(
             join.time.0 <= at.0 + audit::TICK_MILLIS,
             format!("{name} started {} ms before its join was recorded", join.time.0.saturating_sub(at.0)),
@@ -109,25 +110,27 @@ pub async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
     }
     for pod in before.pods.iter().filter(|p| !after.pods.iter().any(|now| now.name == p.name)) {
         let name = &pod.name;
-        let identity =
-            before.identity(name).ok_or_else(|| StoryError::Wrong(format!("{name} left and had no identity")))?;
+        let identity = before
+            .identity(name)
+            .ok_or_else(|| StoryError::Wrong(format!("{name} was decommissioned but had no host ID")))?;
         audit::must_leave_once(stage, since, &identity, before.record.as_ref())?;
         let retired = audit::retired_by(&writes, &identity).map(|w| w.sequence);
         let gone = audit::pod_gone(stage, name, since);
         must(
             retired.is_some() && gone.is_some() && retired < gone,
             format!(
-                "{name}: {identity} was to be retired (write {retired:?}) before its pod was gone (write {gone:?})"
+                "{name}: host ID {identity} should have been retired (write {retired:?}) before its pod was deleted \
+                 (write {gone:?})"
             ),
         )?;
-        order.push(format!("{name} was confirmed gone and retired before its pod ended"));
+        order.push(format!("{name} left the ring and was retired before its pod exited"));
     }
     let word = if members > from { "scale out" } else { "scale in" };
     stage.evidence.step(
         &format!("{word} {from} -> {members}"),
         begun.elapsed(),
         Some(moving.total()),
-        format!("members seen normal and up by all; {}; no other database restarted", order.join("; ")),
+        format!("all members see each other up and normal; {}; no other database restarted", order.join("; ")),
     );
     Ok(())
 }
@@ -168,7 +171,7 @@ pub async fn kill_database(stage: &mut Stage, pod: &str) -> Result<(), StoryErro
     let pid = before.database_pid(pod).ok_or_else(|| StoryError::Wrong(format!("{pod} runs no database")))?;
     let identity = before.identity(pod);
     let begun = Instant::now();
-    stage.say(format!("SIGKILL to the database of {pod}, process {pid}; its launcher restarts it"));
+    stage.say(format!("sending SIGKILL to the database of {pod} (PID {pid}); its launcher restarts it"));
     crate::sandbox::process::signal(pid, Signal::Kill);
     stage.killed += 1;
     let members = before.pods.len();
@@ -182,19 +185,16 @@ pub async fn kill_database(stage: &mut Stage, pod: &str) -> Result<(), StoryErro
             new.is_some() && seen.is_settled(members)
         })
         .await?;
-    must(seen.identity(pod) == identity, format!("{pod} came back as another identity"))?;
+    must(seen.identity(pod) == identity, format!("{pod} came back with a different host ID"))?;
     must(
         restarted.is_some_and(|after| after <= RESTARTED_WITHIN),
-        format!("the database of {pod} was started again after {restarted:?}, within {RESTARTED_WITHIN:?} is at once"),
+        format!("the database of {pod} was not restarted within {} s", RESTARTED_WITHIN.as_secs()),
     )?;
     stage.evidence.step(
         &format!("kill -9 the database of {pod}"),
         begun.elapsed(),
         Some(begun.elapsed().saturating_sub(restarted.unwrap_or_default())),
-        format!(
-            "process back after {:.1} s by its launcher, same host id",
-            restarted.unwrap_or_default().as_secs_f64()
-        ),
+        format!("restarted by its launcher after {:.1} s, same host ID", restarted.unwrap_or_default().as_secs_f64()),
     );
     Ok(())
 }
@@ -214,10 +214,10 @@ async fn kill_coordinator_watching(
 ) -> Result<Duration, StoryError> {
     let before = stage.until("a coordinator", PATIENCE, |seen| seen.coordinator().is_some()).await?;
     let Some((name, epoch)) = before.coordinator() else {
-        return Err(StoryError::Wrong("nobody coordinates".to_owned()));
+        return Err(StoryError::Wrong("there is no coordinator".to_owned()));
     };
     let begun = Instant::now();
-    stage.say(format!("SIGKILL to {name}, coordinator at epoch {epoch}; another takes over"));
+    stage.say(format!("sending SIGKILL to {name}, coordinator at epoch {epoch}; another pilot takes over"));
     must(stage.sandbox.signal(&name, "pilot", Signal::Kill), format!("{name} runs no pilot"))?;
     let seen = stage
         .until("the next coordinator", Duration::from_secs(60), |seen| {
@@ -227,7 +227,7 @@ async fn kill_coordinator_watching(
         .await?;
     let took = begun.elapsed();
     let Some((next, new)) = seen.coordinator() else {
-        return Err(StoryError::Wrong("the next coordinator is gone again".to_owned()));
+        return Err(StoryError::Wrong("the new coordinator disappeared".to_owned()));
     };
     stage.evidence.step(label, took, None, format!("{name} at epoch {epoch} -> {next} at epoch {new}"));
     Ok(took)
@@ -245,11 +245,11 @@ pub(super) const LOOKED_AGAIN: Duration = Duration::from_millis(1500);
 pub async fn kill_coordinator_while_leaving(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
     let before = stage.seen();
     let leaver = before.pods.last().map(|p| p.name.clone()).unwrap_or_default();
-    let old = before.identity(&leaver).ok_or_else(|| StoryError::Wrong(format!("{leaver} has no identity")))?;
+    let old = before.identity(&leaver).ok_or_else(|| StoryError::Wrong(format!("{leaver} has no host ID")))?;
     let pids = before.pids_but(&leaver);
     let since = audit::next(stage);
     let begun = Instant::now();
-    stage.say(format!("once {leaver} is leaving, the coordinator will be killed"));
+    stage.say(format!("the coordinator will be killed once {leaver} is decommissioning"));
     stage.sandbox.scale(members)?;
     stage
         .until(&format!("{leaver} leaving"), PATIENCE, |seen| seen.phase(&leaver) == Some(DatabasePhase::Leaving))
@@ -261,8 +261,8 @@ pub async fn kill_coordinator_while_leaving(stage: &mut Stage, members: u32) -> 
             last_leaving = killed.elapsed();
         }
     };
-    kill_coordinator_watching(stage, "kill -9 the coordinator inside the decommission", &mut look).await?;
-    stage.say(format!("the next coordinator carries on until peers confirm that {leaver} left"));
+    kill_coordinator_watching(stage, "kill -9 the coordinator during the decommission", &mut look).await?;
+    stage.say(format!("the new coordinator continues until peers confirm that {leaver} has left"));
     let seen = stage
         .until(&format!("{members} members"), PATIENCE, |seen| {
             look(seen);
@@ -271,16 +271,16 @@ pub async fn kill_coordinator_while_leaving(stage: &mut Stage, members: u32) -> 
         .await?;
     must(
         last_leaving > LOOKED_AGAIN,
-        format!("{leaver} was not seen leaving after the coordinator was killed: the kill proves nothing"),
+        format!("{leaver} had finished decommissioning when the coordinator was killed, so failover was not tested"),
     )?;
     seen.must_run(&pids, "while the coordinator changed")?;
     audit::must_leave_once(stage, since, &old, before.record.as_ref())?;
     stage.evidence.step(
-        &format!("scale in to {members} across that change"),
+        &format!("scale in to {members} across the failover"),
         begun.elapsed(),
         None,
         format!(
-            "still leaving {:.1} s after the kill; opened once, retired once, no other database restarted",
+            "still decommissioning {:.1} s after the kill; decommissioned exactly once, no other database restarted",
             last_leaving.as_secs_f64()
         ),
     );
@@ -301,19 +301,19 @@ pub async fn look_on_without_api(
     pids: &BTreeMap<String, Option<u32>>,
 ) -> Result<u64, StoryError> {
     tokio::time::sleep(LAST_ANSWERS).await;
-    stage.until("a look at the mesh without the API", PATIENCE, |seen| !seen.api).await?;
+    stage.until("the API outage to be observed", PATIENCE, |seen| !seen.api).await?;
     let rows = stage.writer.as_ref().map_or(0, |w| w.acknowledged());
     let last = stage.last_decisions().await?;
     stage
         .watch_for(how_long, |seen| {
             must(!seen.api, "the API answered although it was stopped")?;
-            seen.must_run(pids, "while the API was away")
+            seen.must_run(pids, "during the API outage")
         })
         .await?;
     let acts = super::acts(&stage.decided_after(&last).await?);
-    must(acts.is_empty(), format!("there were acts while the API was away: {}", acts.join("; ")))?;
+    must(acts.is_empty(), format!("the coordinator acted during the API outage: {}", acts.join("; ")))?;
     let written = stage.writer.as_ref().map_or(0, |w| w.acknowledged()).saturating_sub(rows);
-    must(stage.writer.is_none() || written > 0, "no row was acknowledged while the API was away")?;
+    must(stage.writer.is_none() || written > 0, "no row was acknowledged during the API outage")?;
     Ok(written)
 }
 
@@ -329,13 +329,13 @@ pub(super) fn has_one_coordinator(seen: &super::Snapshot) -> bool {
 /// # Errors
 /// When anything else happens.
 pub async fn api_outage(stage: &mut Stage, how_long: Duration) -> Result<(), StoryError> {
-    let before = stage.until("a settled mesh", PATIENCE, |seen| seen.is_settled(seen.pods.len())).await?;
+    let before = stage.until("a stable cluster", PATIENCE, |seen| seen.is_settled(seen.pods.len())).await?;
     let pids = before.pids_but("");
-    stage.say("databases must serve, nobody may restart, nothing may be decided");
+    stage.say("databases must keep serving, with no restarts and no new operations");
     stage.sandbox.stop_api().await;
     let looked = look_on_without_api(stage, how_long, &pids).await;
     let begun = Instant::now();
-    stage.say("the API answers again: one coordinator must come of it");
+    stage.say("the API server is back: waiting for exactly one coordinator");
     stage.sandbox.start_api().await?;
     let written = looked?;
     let seen = stage
@@ -343,11 +343,11 @@ pub async fn api_outage(stage: &mut Stage, how_long: Duration) -> Result<(), Sto
         .await?;
     seen.must_run(&pids, "when the API returned")?;
     stage.evidence.step(
-        &format!("API server away for {} s", how_long.as_secs()),
+        &format!("API server down for {} s", how_long.as_secs()),
         begun.elapsed(),
         None,
         format!(
-            "{written} rows acknowledged meanwhile, no act, no database restarted; one coordinator again afterwards"
+            "{written} rows acknowledged meanwhile, no action taken, no database restarted; one coordinator afterwards"
         ),
     );
     Ok(())
@@ -361,7 +361,7 @@ pub async fn settle_accounts(stage: &mut Stage) -> Result<(), StoryError> {
     let Some(writer) = &mut stage.writer else {
         return Ok(());
     };
-    stage.note.send_replace("the writer has stopped; every acknowledged row is read at QUORUM".to_owned());
+    stage.note.send_replace("the client has stopped writing; reading every acknowledged row at QUORUM".to_owned());
     writer.stop().await;
     let acknowledged = writer.acknowledged();
     if let Some(bulk) = &stage.bulk {
@@ -383,11 +383,13 @@ pub async fn settle_accounts(stage: &mut Stage) -> Result<(), StoryError> {
     let gaps: Vec<Gap> = writer.gaps(window).iter().flat_map(|g| unexcused(*g, &stage.excused, window)).collect();
     let told: Vec<String> = gaps
         .iter()
-        .map(|g| format!("{:.1} s from {:.0} s on", g.to.saturating_sub(g.from).as_secs_f64(), g.from.as_secs_f64()))
+        .map(|g| {
+            format!("{:.1} s starting at {:.0} s", g.to.saturating_sub(g.from).as_secs_f64(), g.from.as_secs_f64())
+        })
         .collect();
     let beside = match stage.excused.len() {
         0 => String::new(),
-        n => format!(", beside {n} stretches in which too many were stopped on purpose"),
+        n => format!(", not counting {n} deliberate outages"),
     };
     stage.evidence.fact(
         "5-second windows without an acknowledgement",
@@ -423,22 +425,18 @@ pub fn judge_epochs(stage: &mut Stage) {
         let api = stage.sandbox.api().lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         audit::judge_epochs(api.audit().entries())
     };
-    let mut seen = format!("{} refused, {} committed after a newer stamp", epochs.refused, epochs.late.len());
+    let mut seen = format!("{} rejected, {} committed after a newer epoch", epochs.refused, epochs.late.len());
     if !epochs.late.is_empty() {
         seen.push_str(&format!(": {}", epochs.late.join("; ")));
     }
-    stage.evidence.fact("writes of older epochs", seen, epochs.late.is_empty());
+    stage.evidence.fact("writes from deposed coordinators", seen, epochs.late.is_empty());
 }
 
 /// Notes how many databases ended although nobody had asked for it, beyond those that the story killed.
 pub fn judge_restarts(stage: &mut Stage, killed: u64) {
     let ends: u64 = stage.seen().unintended_ends().values().sum();
     let more = ends.saturating_sub(killed);
-    stage.evidence.fact(
-        "restarts of databases that nobody intended",
-        format!("{more} (killed on purpose: {killed})"),
-        more == 0,
-    );
+    stage.evidence.fact("unexpected database restarts", format!("{more} (killed on purpose: {killed})"), more == 0);
 }
 
 #[cfg(test)]

@@ -19,79 +19,79 @@ use std::time::{Duration, Instant};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Tries to break a mesh of pilots in simulated time, and tells how if it can.
+/// Run pilots under injected faults in a deterministic simulation, and report any invariant violation.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "simulate")]
 struct Arguments {
-    /// Run this seed alone and tell its story.
+    /// Run one seed and print its trace.
     #[arg(long)]
     seed: Option<u64>,
-    /// Run so many seeds; by default 100, and with `--planted` at most 20,000 for each bug.
+    /// The number of seeds to run. Default: 100, or with `--planted` up to 20,000 per bug.
     #[arg(long)]
     seeds: Option<u64>,
-    /// The first of them.
+    /// The first seed.
     #[arg(long, default_value_t = 0)]
     from: u64,
-    /// Let the faults of each run go on for so many simulated minutes, instead of for as many as are drawn.
+    /// Inject faults for this many simulated minutes per run, instead of a random duration.
     #[arg(long)]
     minutes: Option<u64>,
-    /// Run seeds for so many hours, however many that are, and tell what was covered.
+    /// Run seeds for this many hours, then report coverage.
     #[arg(long, conflicts_with_all = ["seed", "planted", "plans"])]
     hours: Option<f64>,
-    /// Time the simulator at 5, 100 and 1,000 members.
+    /// Benchmark the simulator with 5, 100 and 1,000 members.
     #[arg(long, conflicts_with_all = ["seed", "planted", "plans", "hours"])]
     bench: bool,
-    /// Run etcd in all of the seeds, instead of in one of five; or the plans on it, instead of on a ring.
+    /// Use the etcd model in every seed (default: one in five), or for the plans instead of the ring model.
     #[arg(long, conflicts_with_all = ["planted", "bench"])]
     etcd: bool,
-    /// In all of the seeds bring pilots to a cluster that ran without, instead of in three of a hundred.
+    /// Adopt an existing cluster in every seed (default: three in a hundred).
     #[arg(long, conflicts_with_all = ["planted", "plans", "bench", "minutes", "etcd"])]
     adopted: bool,
-    /// In all of the seeds lose a member's disk, instead of in one of ten.
+    /// Lose a member's disk in every seed (default: one in ten).
     #[arg(long, conflicts_with_all = ["planted", "plans", "bench", "minutes", "etcd", "adopted"])]
     losing: bool,
-    /// In all of the seeds a member is away for about as long as tombstones are kept.
+    /// In every seed, keep a member down for about as long as tombstones are kept.
     #[arg(long, conflicts_with_all = ["planted", "plans", "bench", "minutes", "etcd", "adopted", "losing", "elasticsearch"])]
     away: bool,
-    /// Run Elasticsearch in all of the seeds; or the plans on it.
+    /// Use the Elasticsearch model in every seed, or for the plans.
     #[arg(long, conflicts_with_all = ["planted", "bench", "etcd"])]
     elasticsearch: bool,
-    /// 6,000 seeds drawn from the commit, all plans on all databases, and large clusters.
+    /// Run the required tests: 6,000 seeds derived from the commit, all plans on all databases, and large clusters.
     #[arg(long, conflicts_with_all = ["seed", "planted", "plans", "hours", "bench"])]
     gate: bool,
-    /// Of `--gate` what every `cargo test` runs: 2,000 of the seeds, the plans on a ring, and all but the restart of a tenth of
-    /// 1,000 at once.
+    /// Run the part of `--gate` that `cargo test` runs: 2,000 seeds, the plans on the ring model, and the large
+    /// clusters except for the mass restart at 1,000 members.
     #[arg(long, requires = "gate")]
     quick: bool,
-    /// In all of the seeds some of the faults that are rarer than the others, instead of in three of ten.
+    /// Inject the rarer faults in every seed (default: three in ten).
     #[arg(long, conflicts_with_all = ["planted", "plans", "bench", "etcd", "adopted", "losing", "elasticsearch", "away"])]
     rarer: bool,
-    /// In all of the seeds a StatefulSet for each rack, instead of in one of ten.
+    /// Use one StatefulSet per rack in every seed (default: one in ten).
     #[arg(long, conflicts_with_all = ["planted", "plans", "bench", "minutes", "etcd", "adopted", "losing", "elasticsearch", "away", "rarer"])]
     racks: bool,
-    /// Run so many at a time; by default as many as this machine has cores.
+    /// The number of parallel runs. Default: the number of cores.
     #[arg(long)]
     threads: Option<usize>,
-    /// Begin with a seed that is told by the clock instead of `--from`.
+    /// Derive the first seed from the clock instead of `--from`.
     #[arg(long)]
     fresh: bool,
-    /// Put bugs in on purpose and count the seeds until each is found; with `--seed` tell the story of that seed with each.
+    /// Plant known bugs and count the seeds needed to find each. With `--seed`, print that seed's trace for each bug.
     #[arg(long)]
     planted: bool,
-    /// After each write of each workload, each thing that can go wrong or that a user may ask for instead.
+    /// Run the exhaustive plans: every fault or user action after every write of every workload.
     #[arg(long)]
     plans: bool,
-    /// Of the plans or planted bugs only those whose text has this in it, such as `Grow, after step 3` or `BlindRecord`;
-    /// with `--bench` only this many members.
+    /// Run only the plans or planted bugs whose name contains this text, such as `Grow, after step 3` or `BlindRecord`.
+    /// With `--bench`, run only this number of members.
     #[arg(long)]
     only: Option<String>,
-    /// One JSON object a line.
+    /// Print one JSON object per line.
     #[arg(long)]
     json: bool,
-    /// Runs spent on making a failing schedule smaller.
+    /// The number of runs to spend on shrinking a failing schedule.
     #[arg(long, default_value_t = 60)]
     shrink: usize,
-    /// Lines of the story told of a failure.
+    /// The number of trace lines to print for a failure.
     #[arg(long, default_value_t = 40)]
     lines: usize,
 }

@@ -91,13 +91,13 @@ pub struct CassandraHome {
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
     /// The machine lacks programs.
-    #[error("this machine lacks what Cassandra needs:{}", list(missing))]
+    #[error("cannot run Cassandra, prerequisites are missing:{}", list(missing))]
     Missing {
         /// All of them.
         missing: Vec<Missing>,
     },
     /// There is no folder for the cache.
-    #[error("neither XDG_CACHE_HOME nor HOME is set: set one, so that the jars can be kept")]
+    #[error("neither XDG_CACHE_HOME nor HOME is set: set one, so that the jars can be cached")]
     NoCache,
     /// The file system refused.
     #[error("cannot {doing} {path}: {source}", path = path.display())]
@@ -111,7 +111,8 @@ pub enum FetchError {
     },
     /// Maven ended badly.
     #[error(
-        "`mvn` could not fetch Cassandra ({status}); it needs to reach Maven Central or a mirror named in ~/.m2/settings.xml; its last words:\n{output}"
+        "`mvn` could not fetch Cassandra ({status}); it needs to reach Maven Central or a mirror named in \
+         ~/.m2/settings.xml; its output ends with:\n{output}"
     )]
     Maven {
         /// How it ended.
@@ -120,7 +121,8 @@ pub enum FetchError {
         output: String,
     },
     /// Other bytes arrived than were meant.
-    #[error("what was fetched is not what was meant: {}; if Maven's own cache is damaged, remove these files below ~/.m2/repository and try again", wrong.join("; "))]
+    #[error("the downloaded jars failed verification: {}; if Maven's cache is damaged, remove these files from \
+         ~/.m2/repository and try again", wrong.join("; "))]
     Checksums {
         /// Every difference.
         wrong: Vec<String>,

@@ -78,7 +78,7 @@ pub(super) async fn beat(
                 last_write = tokio::time::Instant::now();
                 inner.written = api.store().revision();
                 if let Err(error) = write_objects(&api, &inner, &options.layout) {
-                    tracing::error!(%error, "the objects were not kept");
+                    tracing::error!(%error, "cannot save the Kubernetes objects");
                 }
             }
             (commands, seeds, known)
@@ -89,7 +89,7 @@ pub(super) async fn beat(
                 // As a headless Service would resolve.
                 let path = options.layout.root().join("seeds");
                 if let Err(error) = std::fs::write(&path, seeds.join("\n")) {
-                    tracing::error!(%error, "the seeds were not written");
+                    tracing::error!(%error, "cannot write the seed file");
                 }
                 old.clone_from(&known);
             }
@@ -150,7 +150,7 @@ fn obey(
         KubeletCommand::RemovePod { pod_uid, name, .. } => {
             let folder = options.layout.pod(&pod_uid);
             if let Err(error) = std::fs::remove_dir_all(&folder) {
-                tracing::debug!(%error, pod = %name, "nothing to remove of a pod");
+                tracing::debug!(%error, pod = %name, "cannot remove the pod's directory");
             }
         }
     }

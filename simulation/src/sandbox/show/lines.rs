@@ -12,10 +12,10 @@ pub fn changes(before: &Scene, after: &Scene) -> Vec<String> {
         lines.push(format!("  {}", after.note));
     }
     if before.replicas != after.replicas && before.replicas > 0 {
-        lines.push(format!("  size        {} -> {}", before.replicas, after.replicas));
+        lines.push(format!("  replicas    {} -> {}", before.replicas, after.replicas));
     }
     if before.api != after.api && !before.members.is_empty() {
-        lines.push(format!("  api         {}", if after.api { "answers again" } else { "answers nobody" }));
+        lines.push(format!("  api         {}", if after.api { "running" } else { "stopped" }));
     }
     members(before, after, &mut lines);
     coordinator(before, after, &mut lines);
@@ -55,16 +55,16 @@ fn members(before: &Scene, after: &Scene, lines: &mut Vec<String>) {
     for member in &after.members {
         let pod = &member.pod;
         let Some(old) = before.members.iter().find(|m| m.uid == member.uid) else {
-            lines.push(format!("  {pod} is there, at {}", member.address));
+            lines.push(format!("  {pod} created at {}", member.address));
             continue;
         };
         if member.ending && !old.ending {
-            lines.push(format!("  {pod} is being deleted"));
+            lines.push(format!("  {pod} is terminating"));
         }
         if member.pilot != old.pilot {
             lines.push(format!("  {pod} pilot: {} -> {}", old.pilot.word(), member.pilot.word()));
         } else if member.pilot_pid != old.pilot_pid && member.pilot_pid.is_some() && old.pilot_pid.is_some() {
-            lines.push(format!("  {pod} pilot: another process"));
+            lines.push(format!("  {pod} pilot: restarted"));
         }
         if member.phase != old.phase && member.phase.is_some() {
             let from = old.phase.map_or("?", super::scene::phase_word);
@@ -77,7 +77,7 @@ fn members(before: &Scene, after: &Scene, lines: &mut Vec<String>) {
         }
     }
     for old in before.members.iter().filter(|old| after.members.iter().all(|m| m.uid != old.uid)) {
-        lines.push(format!("  {} is gone", old.pod));
+        lines.push(format!("  {} deleted", old.pod));
     }
 }
 
@@ -92,7 +92,7 @@ fn coordinator(before: &Scene, after: &Scene, lines: &mut Vec<String>) {
     }
     let degraded = |scene: &Scene| scene.coordinator.as_ref().and_then(|c| c.degraded.clone());
     if let (Some(why), true) = (degraded(after), degraded(before).is_none()) {
-        lines.push(format!("  coordinator decides nothing: {why}"));
+        lines.push(format!("  coordinator degraded: {why}"));
     }
 }
 
@@ -140,7 +140,7 @@ mod tests {
             changes(&before, &after),
             [
                 "01:15  1/1  kill it",
-                "01:15    api         answers nobody",
+                "01:15    api         stopped",
                 "01:15    cassandra-1 database: serving -> restarting",
                 "01:15    cassandra-1 database: process 2001 -> 4711",
                 "01:15    cassandra-2 pilot: live -> silent",

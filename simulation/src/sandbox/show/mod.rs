@@ -87,7 +87,7 @@ impl Show {
         // Where it has ended by itself there is nothing left to show.
         let _ = self.end.send(());
         if let Err(error) = self.task.await {
-            tracing::error!(%error, "the show ended badly");
+            tracing::error!(%error, "the live view failed");
         }
     }
 }
@@ -104,7 +104,7 @@ async fn run(form: Form, mut sources: Sources, stop: Stop, mut ended: oneshot::R
         Form::Screen => match Screen::take(stop) {
             Ok(screen) => Stage::Screen(Box::new(screen)),
             Err(error) => {
-                tracing::warn!(%error, "the terminal cannot be taken: lines instead");
+                tracing::warn!(%error, "cannot use the terminal for the live view: printing lines instead");
                 Stage::Lines(Box::default())
             }
         },
@@ -137,7 +137,7 @@ async fn run(form: Form, mut sources: Sources, stop: Stop, mut ended: oneshot::R
         };
         if let Err(error) = shown {
             // The reader went away; the sandbox goes on, and is ended by a signal.
-            tracing::warn!(%error, "nobody can be shown anything any more");
+            tracing::warn!(%error, "cannot write to standard output: the sandbox keeps running without its live view");
             return;
         }
         if last {

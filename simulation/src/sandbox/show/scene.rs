@@ -73,11 +73,11 @@ impl PilotSight {
     pub fn word(self) -> &'static str {
         match self {
             Self::Live => "live",
-            Self::Unheard => "unheard",
+            Self::Unheard => "isolated",
             Self::Silent => "silent",
             Self::Starting => "starting",
             Self::NoAnswer => "no answer",
-            Self::Ended => "ended",
+            Self::Ended => "exited",
         }
     }
 }
@@ -160,7 +160,7 @@ impl Scene {
         let by_leader = leading.as_ref().and_then(|(name, _)| seen.states.get(name)?.operation.clone());
         let operation = by_leader.map(|o| (o.operation.to_string(), readable_bytes(&o.step))).or_else(|| {
             let intent = seen.record.as_ref()?.intent.as_ref()?;
-            let step = if leading.is_some() { "recorded, and about to be taken up" } else { "waits for a coordinator" };
+            let step = if leading.is_some() { "recorded, about to start" } else { "waiting for a coordinator" };
             Some((intent.operation.to_string(), step.to_owned()))
         });
         let members = seen

@@ -50,10 +50,10 @@ pub fn draw(scene: &Scene, width: usize, height: usize, palette: Palette) -> Vec
     lines.push(Line::default());
     let rest = room.saturating_sub(member_room);
     let decision_room = rest.saturating_sub(story.len()).max(DECISIONS).min(rest.saturating_sub(story_room));
-    lines.push(heading("why (newest first)"));
+    lines.push(heading("decisions (newest first)"));
     decisions(scene, width, decision_room, &mut lines);
     if !story.is_empty() {
-        lines.push(heading(if scene.tale.chapters.is_empty() { "the last order" } else { "the tour" }));
+        lines.push(heading(if scene.tale.chapters.is_empty() { "last command" } else { "the tour" }));
         lines.extend(window(story, scene, rest.saturating_sub(decision_room)));
     }
     while lines.len() + 1 < height {
@@ -108,7 +108,7 @@ fn fit(text: &str, width: usize) -> String {
 }
 
 fn members(scene: &Scene, room: usize, palette: Palette, lines: &mut Vec<Line<'static>>) {
-    lines.push(heading(&row(["pod", "address", "pilot", "database", "host id", "process", "starts"])));
+    lines.push(heading(&row(["pod", "address", "pilot", "database", "host ID", "pid", "starts"])));
     if scene.members.is_empty() {
         lines.push(Line::from("no pods yet"));
         return;
@@ -127,7 +127,7 @@ fn members(scene: &Scene, room: usize, palette: Palette, lines: &mut Vec<Line<'s
     }
     if all > shown.len() {
         let serving = scene.members.iter().filter(|m| m.phase == Some(DatabasePhase::Serving)).count();
-        lines.push(Line::from(format!("… {} of {all} pods are not shown; {serving} serve", all - shown.len())));
+        lines.push(Line::from(format!("… {} of {all} pods are not shown; {serving} serving", all - shown.len())));
     }
 }
 
@@ -161,8 +161,8 @@ fn facts(scene: &Scene, palette: Palette, lines: &mut Vec<Line<'static>>) {
     };
     lines.push(match &scene.coordinator {
         Some(c) => {
-            let promises = c.promises.map_or(String::new(), |(of, all)| format!(", {of} of {all} promised it"));
-            let degraded = c.degraded.as_ref().map_or(String::new(), |why| format!(" - decides nothing: {why}"));
+            let promises = c.promises.map_or(String::new(), |(of, all)| format!(", {of} of {all} votes"));
+            let degraded = c.degraded.as_ref().map_or(String::new(), |why| format!(" - degraded: {why}"));
             let style = palette.style(if c.degraded.is_some() { Color::Red } else { Color::Cyan });
             fact("coordinator", format!("{} at epoch {}{promises}{degraded}", c.pilot, c.epoch), style)
         }
@@ -172,9 +172,9 @@ fn facts(scene: &Scene, palette: Palette, lines: &mut Vec<Line<'static>>) {
         Some((name, step)) => fact("operation", format!("{name}: {step}"), palette.style(Color::Yellow)),
         None => fact("operation", "none".to_owned(), Style::new()),
     });
-    let api = if scene.api { "answers" } else { "is stopped" };
+    let api = if scene.api { "running" } else { "stopped" };
     let style = if scene.api { Style::new() } else { palette.style(Color::Red) };
-    lines.push(fact("kubernetes", format!("the API {api}; the StatefulSet is told {}", scene.replicas), style));
+    lines.push(fact("kubernetes", format!("API {api}; StatefulSet replicas: {}", scene.replicas), style));
 }
 
 fn decisions(scene: &Scene, width: usize, room: usize, lines: &mut Vec<Line<'static>>) {
@@ -316,7 +316,7 @@ mod tests {
             for part in [
                 "coordinator",
                 "operation",
-                "the API answers",
+                "API running",
                 "decision 8",
                 "✓ four",
                 "> five",
@@ -346,15 +346,15 @@ mod tests {
         many.members[33].phase = Some(DatabasePhase::Joining);
         let all = told(&many, 80, 24).join("\n");
         assert!(all.contains("cassandra-33") && all.contains("cassandra-0 "), "{all}");
-        assert!(all.contains("pods are not shown; 49 serve"), "{all}");
+        assert!(all.contains("pods are not shown; 49 serving"), "{all}");
     }
 
     #[test]
     fn without_a_story_the_last_order_is_told() {
         let mut quiet = scene(3);
-        assert!(!told(&quiet, 80, 24).join("\n").contains("the last order"));
+        assert!(!told(&quiet, 80, 24).join("\n").contains("last command"));
         quiet.note = "killed process 1, the agent of cassandra-1".to_owned();
-        assert!(told(&quiet, 80, 24).join("\n").contains("the last order\nkilled process 1"));
+        assert!(told(&quiet, 80, 24).join("\n").contains("last command\nkilled process 1"));
     }
 
     #[test]
