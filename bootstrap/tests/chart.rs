@@ -294,8 +294,8 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
 fn an_upgrade_neither_hides_racks_from_their_pilots_nor_shares_out_another_size_than_it_says() {
     let Some(helm) = helm("racks of a cluster that is there") else { return };
     for (spec, racks, told) in [
-        (json!({ "members": 4, "racks": [{}, {}] }), "", Some("racks is absent")),
-        (json!({ "members": 3 }), RACKS, Some("the cluster's 3 would be shared out anew")),
+        (json!({ "members": 4, "racks": [{}, {}] }), "", Some("racks is not set")),
+        (json!({ "members": 3 }), RACKS, Some("the existing 3 members would be redistributed")),
         (json!({ "members": 4 }), RACKS, None),
         (json!({ "members": 6, "racks": [{}, {}] }), RACKS, None),
         (json!({ "members": 6 }), "", None),
@@ -307,6 +307,38 @@ fn an_upgrade_neither_hides_racks_from_their_pilots_nor_shares_out_another_size_
             (Some(said), Some(told)) => assert!(said.contains(told), "{spec}: {said}"),
             (said, told) => assert_eq!(said.as_deref(), told, "{spec}"),
         }
+    }
+}
+
+/// The notes of an install or an upgrade. `helm template` omits them, so a copy of the chart includes them in a manifest.
+fn notes(mut helm: Command, arguments: &[&str]) -> String {
+    let chart = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chart-with-notes");
+    if chart.exists() {
+        std::fs::remove_dir_all(&chart).unwrap();
+    }
+    assert!(Command::new("cp").arg("-R").arg(root().join("bootstrap/chart")).arg(&chart).status().unwrap().success());
+    let manifest = r#"notes: {{ include (print .Template.BasePath "/NOTES.txt") . | toJson }}"#;
+    std::fs::write(chart.join("templates/notes.yaml"), manifest).unwrap();
+    helm.args(["template", "orders"]).arg(&chart).args(["--namespace", NAMESPACE, "--kube-version", "1.37.0"]);
+    helm.args(["--show-only", "templates/notes.yaml", "--values"]).arg(root().join("docs/examples/orders-values.yaml"));
+    let output = helm.args(arguments).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    objects(&String::from_utf8(output.stdout).unwrap())[0]["notes"].as_str().unwrap().to_owned()
+}
+
+/// `members` is only the initial size: any number derived from it could scale a grown cluster in.
+#[test]
+fn notes_never_suggest_a_replica_count() {
+    let Some(helm) = helm("the notes") else { return };
+    for (arguments, kind) in [
+        (&[][..], "statefulset"),
+        (&["--is-upgrade"], "statefulset"),
+        (&["--is-upgrade", "--set", "document=true"], "cassandracluster"),
+    ] {
+        let notes = notes(Command::new(helm.get_program()), arguments);
+        assert!(notes.contains(&format!("kubectl -n shop get {kind} orders\n")), "{notes}");
+        assert!(notes.contains(&format!("kubectl -n shop scale {kind} orders --replicas=N\n")), "{notes}");
+        assert_eq!(notes.matches("--replicas").count(), 1, "{notes}");
     }
 }
 
