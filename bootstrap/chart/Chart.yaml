@@ -1,12 +1,13 @@
 apiVersion: v2
 name: pilotmesh-cassandra
-description: One Apache Cassandra cluster under the care of its pilots. No controller, nothing cluster-scoped.
+description: An Apache Cassandra cluster managed by pilot sidecars, with no operator and no cluster-scoped objects.
 type: application
-# The chart's own version: any change of it.
+# The chart version. Raise it with every change to the chart.
 version: 0.1.0
-# The version of the pilots that it was made with.
+# The pilot version that the chart was written for.
 appVersion: 0.1.0
-# From here on it knows all that the objects say. Native sidecars need 1.33, which the templates look at: before it there are plain ones.
+# The oldest Kubernetes that supports every field used. Native sidecars need 1.33; before that, set pilot.sidecar to
+# plain.
 kubeVersion: ">=1.27.0-0"
 annotations:
   licenses: Apache-2.0

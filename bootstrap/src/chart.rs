@@ -26,7 +26,7 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
 
     let root = schema.as_object_mut().ok_or(SchemaFault("the root"))?;
     root.insert("$comment".to_owned(), json!(format!("Generated. Regenerate: {}", crate::cluster::schema::REGENERATE)));
-    root.insert("title".to_owned(), json!("Values of the chart pilotmesh-cassandra"));
+    root.insert("title".to_owned(), json!("Values of the pilotmesh-cassandra chart"));
     let properties = part(&mut schema, "/properties")?.as_object_mut().ok_or(SchemaFault("properties"))?;
     properties.insert("policy".to_owned(), policy);
     let limits = json!({
@@ -43,7 +43,7 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     properties.insert(
         "settings".to_owned(),
         json!({
-            "description": "A cassandra.yaml of your own, merged over the pilot's. What the pilot alone sets is refused.",
+            "description": "Your own cassandra.yaml settings, merged over the pilot's. Settings that the pilot manages are rejected.",
             "type": "object",
             "propertyNames": { "not": { "enum": OWNED } },
         }),
@@ -51,7 +51,7 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     properties.insert(
         "grace".to_owned(),
         json!({
-            "description": "How long a pod may take to end: hours, minutes and seconds, from 60s to 24h. Default: 300s.",
+            "description": "The pods' termination grace period in hours, minutes and seconds, from 60s to 24h. Default: 300s.",
             "type": "string",
             "pattern": "^(?:[0-9]{1,5}[hms])(?: ?[0-9]{1,5}[ms])?(?: ?[0-9]{1,5}s)?$",
         }),
@@ -59,19 +59,20 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     properties.insert(
         "version".to_owned(),
         json!({
-            "description": "The version of Cassandra: 5.0, or a patch of it such as 5.0.9, in quotes. Default: 5.0.",
+            "description": "The Cassandra version, in quotes: 5.0, or a patch release such as 5.0.9. Default: 5.0.",
             "type": "string",
             "pattern": r"^5\.0(\.[0-9]{1,5})?$",
         }),
     );
     properties.insert(
         "imagePullPolicy".to_owned(),
-        json!({ "description": "When images are pulled.", "enum": ["Always", "IfNotPresent", "Never"] }),
+        json!({ "description": "The image pull policy.", "enum": ["Always", "IfNotPresent", "Never"] }),
     );
     properties.insert(
         "name".to_owned(),
         json!({
-            "description": "The name of the set. Default: the release's name. Never change it: another name is another cluster.",
+            "description": "The StatefulSet's name. Default: the release name. Do not change it: a different name is a different \
+             cluster.",
             "type": "string",
             "pattern": "^[a-z]([-a-z0-9]*[a-z0-9])?$",
             "maxLength": MAX_SET_CHARS,
@@ -79,11 +80,11 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     );
     properties.insert(
         "document".to_owned(),
-        json!({ "description": "Whether the cluster has a document in the Kubernetes API, in which its size is set.", "type": "boolean" }),
+        json!({ "description": "Whether to create a CassandraCluster resource, which then holds the member count.", "type": "boolean" }),
     );
     properties.insert(
         "networkPolicy".to_owned(),
-        json!({ "description": "Whether a NetworkPolicy is made.", "type": "boolean" }),
+        json!({ "description": "Whether to create a NetworkPolicy.", "type": "boolean" }),
     );
     // What Helm itself hands to a chart that another one contains.
     properties.insert("global".to_owned(), json!({ "description": "Not used.", "type": "object" }));
@@ -92,7 +93,7 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
 
 /// A part of the schema is not where it is expected: a fault of this program.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the schema of the values has no {0}: report this as a fault of pilot")]
+#[error("the values schema has no {0}: please report this bug")]
 pub struct SchemaFault(&'static str);
 
 fn part<'s>(schema: &'s mut Value, pointer: &'static str) -> Result<&'s mut Value, SchemaFault> {

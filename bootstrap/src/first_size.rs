@@ -65,9 +65,9 @@ pub enum Why {
 impl fmt::Display for Why {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Asked => "no cluster was here before: as many as were asked for",
-            Self::Recorded => "the cluster was here before: as many as its record names",
-            Self::Already => "as many were asked for already",
+            Self::Asked => "this is a new cluster, so the requested member count applies",
+            Self::Recorded => "the cluster existed before, so the member count comes from its state ConfigMap",
+            Self::Already => "it already had at least that many replicas",
         })
     }
 }

@@ -20,19 +20,18 @@ const BLOCK: usize = 512;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ImageFault {
     /// The name.
-    #[error(
-        "the image's name is `{0}` but must be registry, path and tag: write registry.example/pilot:0.1.0 for instance"
-    )]
+    #[error("the image name is `{0}` but must have a registry, a path and a tag, such as registry.example/pilot:0.1.0")]
     Name(String),
     /// No program at all, or not one of these machines.
     #[error(
-        "the program is {0} but must be one for Linux on x86-64 or AArch64: give what `cargo build` made for such a target"
+        "the binary is {0} but must be a Linux executable for x86-64 or AArch64: build `pilot` for one of these \
+         targets"
     )]
     NoProgram(&'static str),
     /// It would find no libraries.
     #[error(
-        "the program wants the dynamic linker {0} but must be static, for the image holds nothing else: build it with \
-         RUSTFLAGS=\"-C target-feature=+crt-static\" and --target, as docs/kubernetes.md tells"
+        "the binary needs the dynamic linker {0} but must be static, because the image contains nothing else: build \
+         it with RUSTFLAGS=\"-C target-feature=+crt-static\" and --target, as docs/getting-started.md describes"
     )]
     Dynamic(String),
 }
@@ -207,15 +206,15 @@ fn architecture(program: &[u8]) -> Result<&'static str, ImageFault> {
     let place = |at: usize| word(at).and_then(|n| usize::try_from(n).ok());
     // ELF, 64 bits, least byte first.
     if program.get(..6) != Some(b"\x7fELF\x02\x01") {
-        return Err(ImageFault::NoProgram("no 64-bit ELF file"));
+        return Err(ImageFault::NoProgram("not a 64-bit ELF file"));
     }
     let architecture = match half(18) {
         Some(62) => "amd64",
         Some(183) => "arm64",
-        Some(_) => return Err(ImageFault::NoProgram("for another machine")),
-        None => return Err(ImageFault::NoProgram("cut off")),
+        Some(_) => return Err(ImageFault::NoProgram("for another architecture")),
+        None => return Err(ImageFault::NoProgram("truncated")),
     };
-    let cut_off = ImageFault::NoProgram("cut off");
+    let cut_off = ImageFault::NoProgram("truncated");
     let (Some(table), Some(size), Some(count)) = (place(32), half(54), half(56)) else { return Err(cut_off) };
     for number in 0..usize::from(count) {
         let at = number.checked_mul(usize::from(size)).and_then(|offset| offset.checked_add(table));

@@ -38,7 +38,7 @@ pub fn objects(subject: &Subject, labels: &Labels) -> Vec<Map> {
             }
             .note(
                 "automountServiceAccountToken",
-                "The pilot's container mounts a token of its own; the database has none.",
+                "Only the pilot container mounts a token; the database container gets none.",
             ),
         );
     }

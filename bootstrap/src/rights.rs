@@ -285,47 +285,41 @@ impl Rule {
     pub fn why(self) -> &'static str {
         match self {
             Self::Pods => {
-                "Which pods there are, and the pilot's own: whether it is ending, and how long that may take. `patch` writes\n\
-                 the coordinator's epoch on a pod before it is evicted, and gives its pilot another image. Names of pods to come\n\
-                 are not known here."
+                "List the cluster's pods, and read the pilot's own pod to see whether it is terminating. `patch` writes the\n\
+                 coordinator's epoch to a pod before evicting it, and updates its pilot image. Pod names are not known in advance."
             }
-            Self::Evictions => {
-                "Restarting members one after the other when the template has changed, within the disruption budget."
-            }
+            Self::Evictions => "Evict pods for rolling restarts, within the PodDisruptionBudget.",
             Self::Set => {
-                "The size that is wanted, and a greater one until members have left. The coordinator's epoch on the set fences writes\n\
-                 of an earlier coordinator."
+                "Read the replica count, and hold it up until decommissions finish. The coordinator's epoch on the StatefulSet\n\
+                 fences writes from earlier coordinators."
             }
             Self::Revisions => {
-                "From which template a pod was made: what admission changes in pods is no reason to restart them."
+                "Read the template that a pod was created from, so that changes by admission webhooks do not cause restarts."
             }
-            Self::Claims => {
-                "Which volume is whose: cluster and identity are written on each claim. Names of claims to come are not\n\
-                 known here."
-            }
-            Self::Record => "The record of the cluster: who its members are, and the operation under way.",
-            Self::NewRecord => {
-                "Making the record when the cluster is founded. Kubernetes cannot narrow `create` to a name."
-            }
-            Self::Lease => "Electing the coordinator: its Lease.",
-            Self::NewLease => "Making the Lease at the first election. Kubernetes cannot narrow `create` to a name.",
-            Self::Events => "Telling people what is done and why.",
-            Self::Document => "The cluster's document: how many members it asks for.",
-            Self::DocumentStatus => "Telling in the document how the cluster stands.",
-            Self::Pilots => "Telling in an object for each pilot how it is: `kubectl get pilots`.",
+            Self::Claims => "Record the cluster ID and the host ID on each PVC. PVC names are not known in advance.",
+            Self::Record => "Read and update the cluster state: the members and the operation in progress.",
+            Self::NewRecord => "Create the cluster state ConfigMap. Kubernetes cannot restrict `create` to a name.",
+            Self::Lease => "Elect the coordinator through its Lease.",
+            Self::NewLease => "Create the Lease at the first election. Kubernetes cannot restrict `create` to a name.",
+            Self::Events => "Report decisions as Events.",
+            Self::Document => "Read the desired member count from the CassandraCluster.",
+            Self::DocumentStatus => "Write the CassandraCluster's status.",
+            Self::Pilots => "Maintain a Pilot object for each pod, for `kubectl get pilots`.",
             Self::DocumentMap => {
-                "The cluster's document: how many members it asks for, and telling beside it how the cluster stands."
+                "Read the desired member count from the CassandraCluster's ConfigMap, and write the status there."
             }
             Self::Services => {
-                "Keeping the Services as they were rendered. One that is missing is made by server-side apply, which names it."
+                "Keep the Services as rendered. A missing one is recreated by server-side apply, which RBAC can restrict to a name."
             }
-            Self::Budget => "Keeping the disruption budget as it was rendered, likewise.",
+            Self::Budget => "Keep the PodDisruptionBudget as rendered, in the same way.",
             Self::Racks => {
-                "A set for each further rack of the document, kept in step with the first. Names of racks to come are not known here."
+                "Create a StatefulSet for each additional rack and keep it in sync with the first. Rack names are not known in advance."
             }
-            Self::Volumes => "On which node a member's volume is: nothing of that member can run on another one.",
+            Self::Volumes => {
+                "Find the node that a member's volume is bound to, which is the only node the member can run on."
+            }
             Self::Nodes => {
-                "Whether that node is marked as out of service: then a member whose claim you delete is replaced without another word."
+                "Check whether that node is tainted out-of-service. If so, deleting the member's PVC replaces it without manual approval."
             }
         }
     }

@@ -138,8 +138,8 @@ fn equal_programs_give_equal_bytes_and_another_one_another_digest() {
 #[test]
 fn what_could_not_run_in_the_image_is_refused() {
     let refused = |program: &[u8]| archive(program, &name()).unwrap_err();
-    assert_eq!(refused(b"#!/bin/sh\n"), ImageFault::NoProgram("no 64-bit ELF file"));
-    assert_eq!(refused(&program(8, &[])), ImageFault::NoProgram("for another machine"));
+    assert_eq!(refused(b"#!/bin/sh\n"), ImageFault::NoProgram("not a 64-bit ELF file"));
+    assert_eq!(refused(&program(8, &[])), ImageFault::NoProgram("for another architecture"));
     let dynamic = program(62, &[(1, "load"), (3, "/lib64/ld-linux-x86-64.so.2")]);
     assert_eq!(refused(&dynamic), ImageFault::Dynamic("/lib64/ld-linux-x86-64.so.2".to_owned()));
     // This very test is linked dynamically wherever tests are built as usual.

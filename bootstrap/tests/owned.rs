@@ -175,14 +175,14 @@ fn racks_that_cannot_be_had_are_refused_and_nothing_is_made() {
     let by_zone = DOCUMENT.replace("racks: [{name: a, zone: za}, {name: b, zone: zb}]", "spread: {racks: zones}");
     let by_zone = json!(render(&CassandraCluster::parse(&by_zone, "document").unwrap()).unwrap().last());
     for (first, named, told) in [
-        (first(), &[][..], "no document names any"),
-        (first(), &["b", "a"], "the set db is the rack a"),
-        (first(), &["a", "b", "a"], "named twice"),
-        (first(), &["a", "b", "other"], "somebody else's"),
+        (first(), &[][..], "no CassandraCluster lists any"),
+        (first(), &["b", "a"], "StatefulSet db is rack a"),
+        (first(), &["a", "b", "a"], "listed twice"),
+        (first(), &["a", "b", "other"], "does not belong to this cluster"),
         (first(), &["a", &"b".repeat(50)], "at most 52"),
-        (first(), &["a", "7"], "which is no name"),
+        (first(), &["a", "7"], "which is not a valid name"),
         (rolls, &["a", "b"], "OnDelete"),
-        (by_zone, &["rack1", "b"], "takes its zone for its rack"),
+        (by_zone, &["rack1", "b"], "use their zone as their rack"),
     ] {
         let racks = racks(&[&first], named);
         assert!(racks.refused.as_ref().is_some_and(|why| why.contains(told)), "{told}: {:?}", racks.refused);
@@ -194,16 +194,16 @@ fn racks_that_cannot_be_had_are_refused_and_nothing_is_made() {
 #[test]
 fn faults_of_a_documents_racks_are_named() {
     for (word, instead, told) in [
-        ("members: 5", "members: 1", "no more than there are members (1)"),
+        ("members: 5", "members: 1", "not exceed the number of members (1)"),
         ("name: b", "name: a", "spec.racks.1.name"),
         ("name: b", "name: B", "spec.racks.1.name"),
         ("name: db", &format!("name: {}", "d".repeat(51)), "spec.racks.1.name"),
         (", zone: zb", "", "spec.racks.1.zone"),
         ("zone: zb", "zone: z b", "spec.racks.1.zone"),
         ("[{name: a, zone: za}, {name: b, zone: zb}]", "[]", "1 to 16 racks"),
-        ("members: 5", "members: 5\n  rack: r", "beside spec.rack"),
-        ("members: 5", "members: 5\n  spread: {racks: zones}", "beside spec.spread.racks"),
-        ("members: 5", &format!("members: 5\n  pod: {{nodeSelector: {{{ZONE}: z}}}}"), "beside a zone"),
+        ("members: 5", "members: 5\n  rack: r", "combined with spec.rack"),
+        ("members: 5", "members: 5\n  spread: {racks: zones}", "combined with spec.spread.racks"),
+        ("members: 5", &format!("members: 5\n  pod: {{nodeSelector: {{{ZONE}: z}}}}"), "combined with a zone"),
     ] {
         let faults = CassandraCluster::parse(&DOCUMENT.replace(word, instead), "document").unwrap_err().to_string();
         assert!(faults.contains(told), "{instead}: {faults}");

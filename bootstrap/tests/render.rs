@@ -123,7 +123,7 @@ fn a_document_of_the_least_is_enough() {
     assert!(settings.text_at(&["data", "driver.yaml"]).unwrap().contains("heap: 512M"), "half of the limit");
     assert!(objects.iter().all(|object| object.get("metadata").unwrap().at(&["namespace"]).is_none()));
     for (from, to, told) in [
-        ("members: 1", "members: 51", "spec.members is 51 but must lie within the policy's scale.bounds (1 to 50)"),
+        ("members: 1", "members: 51", "spec.members is 51 but must be within the policy's scale.bounds (1 to 50)"),
         ("{memory: 1Gi}", "{cpu: 1}", "spec.resources.limits.memory is missing"),
         (
             "members: 1",
@@ -133,11 +133,11 @@ fn a_document_of_the_least_is_enough() {
         (
             "members: 1",
             "members: 1\n  settings: {rpc_address: x}",
-            "spec.settings.rpc_address is set by the pilot alone and must be absent",
+            "spec.settings.rpc_address is managed by the pilot and must be omitted",
         ),
-        ("members: 1", "members: 1\n  memebers: 2", "spec.memebers is not known but must be one of members, version"),
-        ("members: 1", "members: 1\n  version: 5.0", "spec.version is 5 but must be text"),
-        ("members: 1", "members: 1\n  version: \"4.1\"", "other versions have no driver yet"),
+        ("members: 1", "members: 1\n  memebers: 2", "spec.memebers is unknown but must be one of members, version"),
+        ("members: 1", "members: 1\n  version: 5.0", "spec.version is 5 but must be a string"),
+        ("members: 1", "members: 1\n  version: \"4.1\"", "other versions are not supported yet"),
     ] {
         let told_now = faults(&least.replace(from, to));
         assert!(told_now.contains(told), "{told_now}");
@@ -193,7 +193,7 @@ fn what_the_schema_names_is_read_and_what_it_does_not_name_is_refused() {
             text.push_str(if depth + 1 == parts.len() { " ~\n" } else { "\n" });
         }
         let told = faults(&text);
-        assert!(!told.contains(&format!("{path} is not known")), "{path} is in the schema only:\n{told}");
+        assert!(!told.contains(&format!("{path} is unknown")), "{path} is in the schema only:\n{told}");
         assert!(told.contains(&format!("{path} is empty")), "{path}:\n{told}");
     }
 }

@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/name: cassandra
     app.kubernetes.io/instance: cassandra
     app.kubernetes.io/part-of: pilotmesh
-# The pilot's container mounts a token of its own; the database has none.
+# Only the pilot container mounts a token; the database container gets none.
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -22,9 +22,8 @@ metadata:
     app.kubernetes.io/instance: cassandra
     app.kubernetes.io/part-of: pilotmesh
 rules:
-  # Which pods there are, and the pilot's own: whether it is ending, and how long that may take. `patch` writes
-  # the coordinator's epoch on a pod before it is evicted, and gives its pilot another image. Names of pods to come
-  # are not known here.
+  # List the cluster's pods, and read the pilot's own pod to see whether it is terminating. `patch` writes the
+  # coordinator's epoch to a pod before evicting it, and updates its pilot image. Pod names are not known in advance.
   - apiGroups:
       - ""
     resources:
@@ -33,15 +32,15 @@ rules:
       - get
       - list
       - patch
-  # Restarting members one after the other when the template has changed, within the disruption budget.
+  # Evict pods for rolling restarts, within the PodDisruptionBudget.
   - apiGroups:
       - ""
     resources:
       - pods/eviction
     verbs:
       - create
-  # The size that is wanted, and a greater one until members have left. The coordinator's epoch on the set fences writes
-  # of an earlier coordinator.
+  # Read the replica count, and hold it up until decommissions finish. The coordinator's epoch on the StatefulSet
+  # fences writes from earlier coordinators.
   - apiGroups:
       - apps
     resources:
@@ -51,15 +50,14 @@ rules:
     verbs:
       - get
       - patch
-  # From which template a pod was made: what admission changes in pods is no reason to restart them.
+  # Read the template that a pod was created from, so that changes by admission webhooks do not cause restarts.
   - apiGroups:
       - apps
     resources:
       - controllerrevisions
     verbs:
       - get
-  # Which volume is whose: cluster and identity are written on each claim. Names of claims to come are not
-  # known here.
+  # Record the cluster ID and the host ID on each PVC. PVC names are not known in advance.
   - apiGroups:
       - ""
     resources:
@@ -68,7 +66,7 @@ rules:
       - get
       - list
       - patch
-  # The record of the cluster: who its members are, and the operation under way.
+  # Read and update the cluster state: the members and the operation in progress.
   - apiGroups:
       - ""
     resources:
@@ -78,14 +76,14 @@ rules:
     verbs:
       - get
       - update
-  # Making the record when the cluster is founded. Kubernetes cannot narrow `create` to a name.
+  # Create the cluster state ConfigMap. Kubernetes cannot restrict `create` to a name.
   - apiGroups:
       - ""
     resources:
       - configmaps
     verbs:
       - create
-  # Electing the coordinator: its Lease.
+  # Elect the coordinator through its Lease.
   - apiGroups:
       - coordination.k8s.io
     resources:
@@ -95,14 +93,14 @@ rules:
     verbs:
       - get
       - update
-  # Making the Lease at the first election. Kubernetes cannot narrow `create` to a name.
+  # Create the Lease at the first election. Kubernetes cannot restrict `create` to a name.
   - apiGroups:
       - coordination.k8s.io
     resources:
       - leases
     verbs:
       - create
-  # Telling people what is done and why.
+  # Report decisions as Events.
   - apiGroups:
       - events.k8s.io
     resources:
@@ -168,7 +166,7 @@ data:
     overrides: |
       concurrent_reads: 32
 ---
-# Members one by one: pilots find each other through it before any of them is ready.
+# The headless Service. Pilots use it to find each other before any pod is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -189,7 +187,7 @@ spec:
     - name: pilot
       port: 7300
 ---
-# Clients connect here, to members that serve.
+# The client Service. It routes only to serving members.
 apiVersion: v1
 kind: Service
 metadata:
@@ -207,7 +205,7 @@ spec:
       port: 9042
       targetPort: cql
 ---
-# One member at a time may be evicted; one that does not serve anyway may always be.
+# Allows one eviction at a time. A pod that is not ready can always be evicted.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

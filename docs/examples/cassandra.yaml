@@ -1,5 +1,5 @@
-# A Cassandra cluster of three: the document from which `pilot render` makes cassandra-statefulset.yaml, beside this.
-# Every setting: docs/reference/cassandracluster.md.
+# A three-member Cassandra cluster. `pilot render` turns this file into cassandra-statefulset.yaml.
+# docs/reference/cassandracluster.md lists every field.
 apiVersion: pilotmesh.io/v1alpha1
 kind: CassandraCluster
 metadata:

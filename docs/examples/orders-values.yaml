@@ -1,4 +1,4 @@
-# Values of the Helm chart: the `spec` of a cluster document, word for word.
+# Helm values. They are the same fields as the `spec` of a CassandraCluster.
 members: 3
 pilot: { image: registry.example/pilot:0.1.0 }
 storage: { size: 100Gi, class: fast }

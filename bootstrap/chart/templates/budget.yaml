@@ -1,4 +1,4 @@
-# One member at a time may be evicted; one that does not serve anyway may always be.
+# Allows one eviction at a time. A pod that is not ready can always be evicted.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

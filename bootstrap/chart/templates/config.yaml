@@ -1,5 +1,6 @@
 {{- include "pilotmesh.check" . -}}
-# What pilots may do on their own. A change is taken over without a restart, within a minute or so (the kubelet's pace).
+# The policy: what the pilots may do automatically. Changes apply without a restart, once the kubelet syncs them (about
+# a minute).
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -16,8 +17,8 @@ data:
     spec:
       {{- .Values.policy | default dict | toYaml | nindent 6 }}
 ---
-# How Cassandra is run. `overrides` is merged over the cassandra.yaml that the pilot renders; a change is read when a
-# pilot starts and takes effect at the database's next start.
+# The Cassandra driver's settings. `overrides` is merged over the generated cassandra.yaml. A pilot reads changes when
+# it starts, and they take effect at the database's next start.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -22,7 +22,7 @@ spec:
         {{- include "pilotmesh.otherPodLabels" . | nindent 8 }}
     spec:
       restartPolicy: Never
-      # Its rights are among those of the pilots.
+      # The pilots' Role includes the permissions that this Job needs.
       serviceAccountName: {{ include "pilotmesh.account" . }}
       automountServiceAccountToken: true
       enableServiceLinks: false

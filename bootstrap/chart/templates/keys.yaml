@@ -20,7 +20,7 @@ metadata:
     helm.sh/resource-policy: keep
 stringData:
   first: {{ randBytes 32 | quote }}
-  # The key to send with: one that is added is known to all pilots before any of them uses it.
+  # The key used for sending. During a rotation, change it only after all pilots have the new key.
   primary: first
 {{- end }}
 {{- end }}

@@ -14,7 +14,7 @@ spec:
   policyTypes:
     - Ingress
   ingress:
-    # Members among themselves: the database, and streams and gossip of their pilots.
+    # Between members: Cassandra, and the pilots' control connections and gossip.
     - from:
         - podSelector:
             matchLabels:
@@ -28,7 +28,7 @@ spec:
           protocol: TCP
         - port: 7302
           protocol: UDP
-    # Clients of the database.
+    # Cassandra clients.
     - ports:
         - port: 9042
           protocol: TCP
@@ -41,7 +41,7 @@ spec:
             matchLabels:
               pilotmesh.io/client-of: {{ include "pilotmesh.name" . | quote }}
       {{- end }}
-    # Probes, metrics and what pilots know: whoever reads it can change nothing by it.
+    # Probes, metrics and the pilots' read-only state endpoints.
     - ports:
         - port: 7300
           protocol: TCP

@@ -5,7 +5,7 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "pilotmesh.labels" . | nindent 4 }}
-# The pilot's container mounts a token of its own; the database has none.
+# Only the pilot container mounts a token; the database container gets none.
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -16,83 +16,81 @@ metadata:
   labels:
     {{- include "pilotmesh.labels" . | nindent 4 }}
 rules:
-  # Which pods there are, and the pilot's own: whether it is ending, and how long that may take. `patch` writes
-  # the coordinator's epoch on a pod before it is evicted, and gives its pilot another image. Names of pods to come
-  # are not known here.
+  # List the cluster's pods, and read the pilot's own pod to see whether it is terminating. `patch` writes the
+  # coordinator's epoch to a pod before evicting it, and updates its pilot image. Pod names are not known in advance.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, patch]
-  # Restarting members one after the other when the template has changed, within the disruption budget.
+  # Evict pods for rolling restarts, within the PodDisruptionBudget.
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
-  # The size that is wanted, and a greater one until members have left. The coordinator's epoch on the set fences writes
-  # of an earlier coordinator.
-  # The Job of first-size.yaml gives the first size by it.
+  # Read the replica count, and hold it up until decommissions finish. The coordinator's epoch on the StatefulSet
+  # fences writes from earlier coordinators.
+  # The Job in first-size.yaml uses this to set the initial replica count.
   - apiGroups: [apps]
     resources: [statefulsets]
     resourceNames: [{{ include "pilotmesh.name" . | quote }}]
     verbs: [get, patch]
-  # From which template a pod was made: what admission changes in pods is no reason to restart them.
+  # Read the template that a pod was created from, so that changes by admission webhooks do not cause restarts.
   - apiGroups: [apps]
     resources: [controllerrevisions]
     verbs: [get]
-  # Which volume is whose: cluster and identity are written on each claim. Names of claims to come are not
-  # known here.
+  # Record the cluster ID and the host ID on each PVC. PVC names are not known in advance.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [get, list, patch]
-  # The record of the cluster: who its members are, and the operation under way.
+  # Read and update the cluster state: the members and the operation in progress.
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [{{ include "pilotmesh.name" . }}-pilots]
     verbs: [get, update]
-  # Making the record when the cluster is founded. Kubernetes cannot narrow `create` to a name.
+  # Create the cluster state ConfigMap. Kubernetes cannot restrict `create` to a name.
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [create]
-  # Electing the coordinator: its Lease.
+  # Elect the coordinator through its Lease.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [{{ include "pilotmesh.name" . }}-pilots]
     verbs: [get, update]
-  # Making the Lease at the first election. Kubernetes cannot narrow `create` to a name.
+  # Create the Lease at the first election. Kubernetes cannot restrict `create` to a name.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [create]
-  # Telling people what is done and why.
+  # Report decisions as Events.
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create]
   {{- if .Values.document }}
-  # The cluster's document: how many members it asks for.
-  # The Job of first-size.yaml gives the first number.
+  # Read the desired member count from the CassandraCluster.
+  # The Job in first-size.yaml uses `patch` to set the initial member count.
   - apiGroups: [pilotmesh.io]
     resources: [cassandraclusters]
     resourceNames: [{{ include "pilotmesh.name" . | quote }}]
     verbs: [get, patch]
-  # Telling in the document how the cluster stands.
+  # Write the CassandraCluster's status.
   - apiGroups: [pilotmesh.io]
     resources: [cassandraclusters/status]
     resourceNames: [{{ include "pilotmesh.name" . | quote }}]
     verbs: [patch]
-  # Telling in an object for each pilot how it is: `kubectl get pilots`.
+  # Maintain a Pilot object for each pod, for `kubectl get pilots`.
   - apiGroups: [pilotmesh.io]
     resources: [pilots]
     verbs: [list, create, patch]
-  # Keeping the Services as they were rendered. One that is missing is made by server-side apply, which names it.
+  # Keep the Services as rendered. A missing one is recreated by server-side apply, which RBAC can restrict to a name.
   - apiGroups: [""]
     resources: [services]
     resourceNames: [{{ include "pilotmesh.name" . | quote }}, {{ include "pilotmesh.name" . }}-members]
     verbs: [get, patch, create]
-  # Keeping the disruption budget as it was rendered, likewise.
+  # Keep the PodDisruptionBudget as rendered, in the same way.
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
     resourceNames: [{{ include "pilotmesh.name" . | quote }}]
     verbs: [get, patch, create]
   {{- end }}
   {{- if .Values.racks }}
-  # A set for each further rack of the document, kept in step with the first. Names of racks to come are not known here.
+  # Create a StatefulSet for each additional rack and keep it in sync with the first. Rack names are not known in advance.
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [list, create, patch]

@@ -1,4 +1,4 @@
-# Members one by one: pilots find each other through it before any of them is ready.
+# The headless Service. Pilots use it to find each other before any pod is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -17,7 +17,7 @@ spec:
     - name: pilot
       port: 7300
 ---
-# Clients connect here, to members that serve.
+# The client Service. It routes only to serving members.
 apiVersion: v1
 kind: Service
 metadata:

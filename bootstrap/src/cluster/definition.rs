@@ -100,28 +100,29 @@ fn documents() -> Value {
     }
     spec["properties"]["storage"]["x-kubernetes-validations"] = json!([{
         "rule": "self == oldSelf",
-        "message": "Kubernetes changes no claim template of a set that is there: docs/install.md tells how volumes grow",
+        "message": "storage is immutable because a StatefulSet's volumeClaimTemplates are: see docs/tasks/expand-volumes.md",
     }]);
     spec["x-kubernetes-validations"] = json!([{
         "rule": "!has(self.rack) || !has(self.spread) || !has(self.spread.racks) || self.spread.racks != 'zones'",
-        "message": "rack must be absent where spread.racks is zones: each member's rack has its zone's name then",
+        "message": "rack must be omitted if spread.racks is zones: each rack is then named after its zone",
     }, {
         "rule": "!has(self.racks) || !(has(self.rack) || has(self.spread) && has(self.spread.racks))",
-        "message": "racks must be absent beside rack and spread.racks: remove one of the two",
+        "message": "racks cannot be combined with rack or spread.racks: remove one of the two",
     }, {
         "rule": format!("!(has(self.racks) || has(oldSelf.racks)) || {} == {}", first_rack("self"), first_rack("oldSelf")),
         "message": format!(
-            "the first rack must keep its name, which is {DEFAULT_RACK} where none was given: its members stay in it (docs/racks.md)"
+            "the first rack cannot be renamed, because its members stay in it; its name is {DEFAULT_RACK} if none \
+             was set (docs/cassandra/racks.md)"
         ),
     }]);
     spec["properties"]["racks"]["x-kubernetes-validations"] = json!([{
         "rule": "self.all(one, self.exists_one(other, other.name == one.name))",
-        "message": "each rack must have a name of its own",
+        "message": "rack names must be unique",
     }]);
     let names = json!({ "kind": KIND, "plural": PLURAL, "shortNames": ["cassc"], "categories": ["all"] });
     let schema = json!({
         "type": "object",
-        "description": "A Cassandra cluster under the care of its pilots.",
+        "description": "A Cassandra cluster managed by pilots.",
         "required": ["spec"],
         "properties": { "spec": spec, "status": status() },
     });
@@ -138,11 +139,16 @@ fn documents() -> Value {
         schema,
         subresources,
         vec![
-            column("Members", "integer", ".spec.members", "How many are asked for"),
-            column("Serving", "integer", ".status.serving", "How many serve"),
-            column("Ready", "string", ".status.conditions[?(@.type==\"Ready\")].status", "All members serve"),
-            column("Coordinator", "string", ".status.coordinator", "The pilot that decides"),
-            column("Operation", "string", ".status.operation", "What is under way"),
+            column("Members", "integer", ".spec.members", "The desired number of members"),
+            column("Serving", "integer", ".status.serving", "The number of serving members"),
+            column(
+                "Ready",
+                "string",
+                ".status.conditions[?(@.type==\"Ready\")].status",
+                "Whether all members are serving",
+            ),
+            column("Coordinator", "string", ".status.coordinator", "The pilot that coordinates the cluster"),
+            column("Operation", "string", ".status.operation", "The operation in progress"),
         ],
     )
 }
@@ -171,7 +177,8 @@ fn pilots() -> Value {
     });
     let schema = json!({
         "type": "object",
-        "description": "How a pilot and its database are, as its coordinator knows it. It is written for people: to change it changes nothing.",
+        "description": "The state of one pilot and its database, as seen by the coordinator. Informational only: editing it has no \
+         effect.",
         "properties": { "status": status },
     });
     define(
@@ -179,10 +186,10 @@ fn pilots() -> Value {
         schema,
         json!({}),
         vec![
-            column("Database", "string", ".status.database", "What its database does"),
-            column("Heard", "boolean", ".status.heard", "Whether the coordinator hears it"),
-            column("Coordinates", "boolean", ".status.coordinates", "Whether it decides for the others"),
-            column("Version", "string", ".status.version", "The version that its database runs"),
+            column("Database", "string", ".status.database", "The database's phase"),
+            column("Heard", "boolean", ".status.heard", "Whether the coordinator can reach this pilot"),
+            column("Coordinates", "boolean", ".status.coordinates", "Whether this pilot is the coordinator"),
+            column("Version", "string", ".status.version", "The running database version"),
         ],
     )
 }
@@ -195,7 +202,7 @@ fn define(mut names: Value, schema: Value, subresources: Value, mut columns: Vec
     let kind = names["kind"].as_str().unwrap_or_default().to_owned();
     names["listKind"] = json!(format!("{kind}List"));
     names["singular"] = json!(kind.to_lowercase());
-    columns.push(column("Age", "date", ".metadata.creationTimestamp", "Since when it is there"));
+    columns.push(column("Age", "date", ".metadata.creationTimestamp", "Time since creation"));
     json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
@@ -222,7 +229,7 @@ fn status() -> Value {
     let count = || json!({ "type": "integer", "minimum": 0 });
     json!({
         "type": "object",
-        "description": "What the pilots tell of it.",
+        "description": "The cluster's status, written by the coordinator.",
         "properties": {
             "observedGeneration": count(),
             "members": count(),

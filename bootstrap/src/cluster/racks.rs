@@ -21,7 +21,7 @@ impl Reader {
             self.beyond(
                 found,
                 &format!("be a list of 1 to {MOST} racks"),
-                "write [{ name: a, zone: eu-west-1a }] for instance",
+                "for example, [{ name: a, zone: eu-west-1a }]",
             );
             return None;
         }
@@ -29,7 +29,7 @@ impl Reader {
             members.filter(|members| usize::try_from(*members).is_ok_and(|members| members < items.len()))
         {
             let (many, rule) =
-                (format!("{} racks", items.len()), format!("be no more than there are members ({members})"));
+                (format!("{} racks", items.len()), format!("not exceed the number of members ({members})"));
             self.fault(found.node.at, &found.path, FaultKind::Conflict, many, &rule, "raise spec.members");
         }
         let mut racks = Vec::new();
@@ -45,14 +45,18 @@ impl Reader {
     fn rack(&mut self, found: &Found<'_>, longest: usize, before: &[Rack]) -> Option<Rack> {
         let s = self.section(found, &["name", "zone"])?;
         let name = self.needed(&s, "name", "add \"name: a\"").and_then(|found| {
-            let rule = format!("be at most {longest} lower-case letters, digits and dashes, beginning with a letter, and no other rack's");
-            let keeps = |name: &str| names::is_service(name) && name.len() <= longest && before.iter().all(|rack| rack.name != name);
+            let rule = format!(
+                "be unique and at most {longest} lower-case letters, digits and dashes, starting with a letter"
+            );
+            let keeps = |name: &str| {
+                names::is_service(name) && name.len() <= longest && before.iter().all(|rack| rack.name != name)
+            };
             self.text_like(&found, keeps, &rule, "choose another name")
         });
-        let remedy = format!("`kubectl get nodes -L {ZONE}` names the zones");
+        let remedy = format!("`kubectl get nodes -L {ZONE}` lists the zones");
         let zone = self.needed(&s, "zone", &remedy).and_then(|found| {
             let is_value = |zone: &str| names::is_label(&zone.to_ascii_lowercase().replace(['_', '.'], "-"));
-            self.text_like(&found, is_value, "be the value of a label", &remedy)
+            self.text_like(&found, is_value, "be a valid label value", &remedy)
         });
         Some(Rack { name: name?, zone: zone? })
     }
@@ -66,12 +70,12 @@ impl Reader {
             ("a zone in spec.pod.nodeSelector", pod.and_then(|pod| pod.node_selector.as_ref()?.get(ZONE)).is_some()),
         ];
         for (other, _) in others.into_iter().filter(|(_, given)| *given) {
-            let rule = format!("be absent beside {other}");
+            let rule = format!("not be combined with {other}");
             self.fault(
                 racks.node.at,
                 &racks.path,
                 FaultKind::Conflict,
-                "given".to_owned(),
+                "set".to_owned(),
                 &rule,
                 "remove one of the two",
             );

@@ -37,8 +37,8 @@ pub(super) fn parse(text: &str, source: &str) -> Result<CassandraCluster, Faults
                 "",
                 FaultKind::Missing,
                 "not understood".into(),
-                "be a cluster document",
-                "report this as a fault of pilot, with the file",
+                "be a CassandraCluster",
+                "please report this bug, with the file",
             );
             Err(Faults { source: source.to_owned(), faults: reader.faults, omitted: 0 })
         }
@@ -66,13 +66,14 @@ impl Reader {
         let section = self.section(found, &["name", "namespace"])?;
         let name = self.needed(&section, "name", "add the line \"name: orders\"").and_then(|found| {
             let rule = format!(
-                "be 1 to {MAX_SET_CHARS} lower-case letters, digits and dashes, beginning with a letter and not ending with a dash"
+                "be 1 to {MAX_SET_CHARS} lower-case letters, digits and dashes, starting with a letter and not \
+                 ending with a dash"
             );
             self.text_like(&found, |name| is_service(name) && name.len() <= MAX_SET_CHARS, &rule, "choose another name")
         });
         let namespace = section.get("namespace").map(|found| {
             let rule = "be 1 to 63 lower-case letters, digits and dashes, without a dash at either end";
-            self.text_like(&found, is_label, rule, "give the namespace's name")
+            self.text_like(&found, is_label, rule, "use the name of the namespace")
         });
         Some(Metadata { name: name?, namespace: all(namespace)? })
     }
@@ -111,8 +112,8 @@ impl Reader {
                 |version| {
                     version == VERSION || version.strip_prefix("5.0.").is_some_and(|patch| patch.parse::<u16>().is_ok())
                 },
-                "be 5.0, or a patch of it such as \"5.0.9\"",
-                "choose one of these; other versions have no driver yet",
+                "be 5.0, or a patch release such as \"5.0.9\"",
+                "other versions are not supported yet",
             )
         });
         let image = s.get("image").map(|found| self.image(&found));
@@ -134,7 +135,7 @@ impl Reader {
                     "spec.resources.limits.memory",
                     FaultKind::Missing,
                     "missing".into(),
-                    "be given: the Java heap goes by it",
+                    "be set, because the Java heap size is derived from it",
                     limits,
                 );
             }
@@ -185,8 +186,8 @@ impl Reader {
     }
 
     fn image(&mut self, found: &Found<'_>) -> Option<String> {
-        let rule = "be an image's name: registry, path, and a tag or digest";
-        self.text_like(found, is_image, rule, "write registry.example/name:tag for instance")
+        let rule = "be an image name";
+        self.text_like(found, is_image, rule, "for example, registry.example/name:tag")
     }
 
     fn pilot(&mut self, found: &Found<'_>) -> Option<Pilot> {
@@ -204,13 +205,13 @@ impl Reader {
         let size = self.needed(&s, "size", "add the line \"size: 100Gi\"").and_then(|found| {
             let size = self.quantity(&found, "100Gi")?;
             if size.units() < 1 << 30 {
-                self.beyond(&found, "be at least 1Gi: commit log and hints alone take as much", "raise it");
+                self.beyond(&found, "be at least 1Gi, which the commit log and hints alone can fill", "raise it");
             }
             Some(size)
         });
         let class = s.get("class").map(|found| {
             let rule = "be the name of a StorageClass";
-            self.text_like(&found, |name| name.split('.').all(is_label), rule, "`kubectl get storageclass` names them")
+            self.text_like(&found, |name| name.split('.').all(is_label), rule, "`kubectl get storageclass` lists them")
         });
         Some(Storage { size: size?, class: all(class)? })
     }
@@ -228,7 +229,7 @@ impl Reader {
                     && request.exceeds(limit)
                 {
                     let path = format!("{}.requests.{name}", found.path);
-                    let rule = format!("be no more than the limit ({limit})");
+                    let rule = format!("not exceed the limit ({limit})");
                     let (kind, remedy) = (FaultKind::Conflict, "lower it, or raise the limit");
                     self.fault(found.node.at, &path, kind, request.to_string(), &rule, remedy);
                 }
@@ -246,7 +247,7 @@ impl Reader {
 
     /// As the Java machine takes it: a whole number with one letter.
     fn heap(&mut self, found: &Found<'_>, resources: Option<&Resources>) -> Option<Quantity> {
-        let rule = "be a whole number of mebibytes or gibibytes, as the Java machine takes it: 512M or 4G";
+        let rule = "be a whole number of mebibytes (M) or gibibytes (G)";
         let text = self.text_like(
             found,
             |text| {
@@ -254,7 +255,7 @@ impl Reader {
                 number.len() <= 6 && number.parse::<u32>().is_ok_and(|number| number > 0)
             },
             rule,
-            "write 4G for instance",
+            "for example, 512M or 4G",
         )?;
         // The Java machine's `M` is a mebibyte.
         let heap = Quantity::parse(&format!("{text}i"))?;
@@ -263,7 +264,7 @@ impl Reader {
             && heap.units().saturating_mul(4) > limit.units().saturating_mul(3)
         {
             let rule = format!(
-                "be at most three quarters of the memory limit ({limit}): Cassandra needs memory beside its heap"
+                "be at most three quarters of the memory limit ({limit}), because Cassandra also needs off-heap memory"
             );
             self.fault(
                 found.node.at,
@@ -278,7 +279,7 @@ impl Reader {
     }
 
     fn settings(&mut self, found: &Found<'_>) -> Option<Map> {
-        let map = self.map(found, "settings of cassandra.yaml")?;
+        let map = self.map(found, "cassandra.yaml settings")?;
         let Written::Map(entries) = &found.node.value else { return Some(map) };
         for entry in entries {
             let name = entry.name();
@@ -288,9 +289,9 @@ impl Reader {
                     entry.key.at,
                     &path,
                     FaultKind::Unsupported,
-                    "set by the pilot alone".into(),
-                    "be absent",
-                    "remove it: the pilot knows addresses, seeds, folders and names of each member",
+                    "managed by the pilot".into(),
+                    "be omitted",
+                    "remove it; the pilot sets each member's addresses, seeds, directories and names",
                 );
             }
         }
@@ -308,12 +309,12 @@ impl Reader {
 
     fn grace(&mut self, found: &Found<'_>) -> Option<Seconds> {
         let rule = "be a duration in whole seconds from 60s to 24h";
-        let text = self.text_like(found, |_| true, rule, "write 300s for instance")?;
+        let text = self.text_like(found, |_| true, rule, "for example, 300s")?;
         let seconds = humantime::parse_duration(&text).ok().filter(|d| d.subsec_nanos() == 0).map(|d| d.as_secs());
         match seconds.filter(|seconds| (60..=86_400).contains(seconds)) {
             Some(seconds) => Some(Seconds(seconds)),
             None => {
-                self.beyond(found, rule, "write 300s for instance");
+                self.beyond(found, rule, "for example, 300s");
                 None
             }
         }
@@ -331,8 +332,8 @@ impl Reader {
     fn one_word_for_racks(&mut self, spec: &Section<'_>, spread: Option<Option<Spread>>) {
         let by_zone = spread.flatten().is_some_and(|spread| spread.racks == Some(Racks::Zones));
         let Some(rack) = spec.get("rack").filter(|_| by_zone) else { return };
-        let rule = "be absent where spread.racks is zones: each member's rack has its zone's name then";
-        self.fault(rack.node.at, &rack.path, FaultKind::Conflict, "given".to_owned(), rule, "remove one of the two");
+        let rule = "be omitted if spread.racks is zones, which names each rack after its zone";
+        self.fault(rack.node.at, &rack.path, FaultKind::Conflict, "set".to_owned(), rule, "remove one of the two");
     }
 
     /// As a policy file would be read; faults are named from here.
@@ -358,7 +359,7 @@ impl Reader {
         let (Some(members), Some(found)) = (members, section.get("members")) else { return };
         let bounds = &policy.scale.bounds;
         if members < bounds.min || members > bounds.max {
-            let rule = format!("lie within the policy's scale.bounds ({} to {})", bounds.min, bounds.max);
+            let rule = format!("be within the policy's scale.bounds ({} to {})", bounds.min, bounds.max);
             let (kind, remedy) = (FaultKind::Conflict, "change it, or spec.policy.scale.bounds");
             self.fault(found.node.at, &found.path, kind, members.to_string(), &rule, remedy);
         }
@@ -387,13 +388,18 @@ impl Reader {
     }
 
     fn name_of_secret(&mut self, found: &Found<'_>) -> Option<String> {
-        self.text_like(found, |name| name.split('.').all(is_label), "be the name of a Secret", "give its name")
+        self.text_like(
+            found,
+            |name| name.split('.').all(is_label),
+            "be the name of a Secret",
+            "use the name of the Secret",
+        )
     }
 
     fn network(&mut self, found: &Found<'_>) -> Option<Network> {
         let s = self.section(found, &["clients"])?;
         let words = [("namespace", Clients::Namespace), ("anybody", Clients::Anybody), ("labelled", Clients::Labelled)];
-        let clients = self.needed(&s, "clients", "write who may connect, or remove the section");
+        let clients = self.needed(&s, "clients", "set which clients may connect, or remove the section");
         let clients = clients.and_then(|found| self.one_of(&found, &words));
         Some(Network { clients: clients? })
     }
@@ -401,16 +407,16 @@ impl Reader {
     fn pod(&mut self, found: &Found<'_>) -> Option<Pod> {
         let s = self.section(found, &["nodeSelector", "tolerations", "priorityClass"])?;
         let node_selector = s.get("nodeSelector").map(|found| {
-            let map = self.map(&found, "labels of nodes")?;
+            let map = self.map(&found, "node labels")?;
             if map.entries().iter().any(|entry| entry.value.text().is_none()) {
-                self.beyond(&found, "have texts as values", "put numbers, true and false in quotes");
+                self.beyond(&found, "have only string values", "put numbers, true and false in quotes");
             }
             Some(map)
         });
         let tolerations = s.get("tolerations").map(|found| self.tolerations(&found));
         let priority_class = s.get("priorityClass").map(|found| {
             let rule = "be the name of a PriorityClass";
-            self.text_like(&found, |name| name.split('.').all(is_label), rule, "give its name")
+            self.text_like(&found, |name| name.split('.').all(is_label), rule, "use the name of the PriorityClass")
         });
         Some(Pod {
             node_selector: all(node_selector)?,
@@ -421,7 +427,7 @@ impl Reader {
 
     fn tolerations(&mut self, found: &Found<'_>) -> Option<Vec<Map>> {
         let Written::List(items) = &found.node.value else {
-            self.beyond(found, "be a list of tolerations", "write each with a dash before it");
+            self.beyond(found, "be a list of tolerations", "start each item with a dash");
             return None;
         };
         let mut read = Vec::new();

@@ -52,7 +52,7 @@ impl Reader {
     pub(super) fn section<'n>(&mut self, found: &Found<'n>, names: &[&str]) -> Option<Section<'n>> {
         let Written::Map(entries) = &found.node.value else {
             let list = names.join(", ");
-            self.wrong_type(found, &format!("be a mapping of {list}"), "write its settings below it, one a line");
+            self.wrong_type(found, &format!("be a mapping of {list}"), "write its fields below it, one per line");
             return None;
         };
         let mut distinct: BTreeMap<String, &Entry> = BTreeMap::new();
@@ -65,10 +65,17 @@ impl Reader {
                     None => "remove it".to_owned(),
                 };
                 let rule = format!("be one of {}", names.join(", "));
-                self.fault(entry.key.at, &path, FaultKind::Unknown, "not known".into(), &rule, &remedy);
+                self.fault(entry.key.at, &path, FaultKind::Unknown, "unknown".into(), &rule, &remedy);
             } else if let Some(first) = distinct.get(&name) {
-                let said = format!("given again (first at line {})", first.key.at.line);
-                self.fault(entry.key.at, &path, FaultKind::Duplicate, said, "be given once", "remove one of the two");
+                let said = format!("set again (first at line {})", first.key.at.line);
+                self.fault(
+                    entry.key.at,
+                    &path,
+                    FaultKind::Duplicate,
+                    said,
+                    "be set only once",
+                    "remove one of the two",
+                );
             } else {
                 distinct.insert(name, entry);
             }
@@ -81,7 +88,7 @@ impl Reader {
         let found = section.get(name);
         if found.is_none() {
             let path = path_of(&section.path, name);
-            self.fault(section.at, &path, FaultKind::Missing, "missing".into(), "be given", remedy);
+            self.fault(section.at, &path, FaultKind::Missing, "missing".into(), "be set", remedy);
         }
         found
     }
@@ -89,7 +96,11 @@ impl Reader {
     pub(super) fn text(&mut self, found: &Found<'_>) -> Option<String> {
         match &found.node.value {
             Written::Text(text) if text.chars().any(char::is_control) || text.trim() != text || text.is_empty() => {
-                self.beyond(found, "be one line of printable characters", "remove what does not print");
+                self.beyond(
+                    found,
+                    "be one line of printable characters",
+                    "remove control characters and surrounding spaces",
+                );
                 None
             }
             Written::Text(text) => Some(text.clone()),
@@ -99,7 +110,7 @@ impl Reader {
             | Written::Fraction(_)
             | Written::List(_)
             | Written::Map(_) => {
-                self.wrong_type(found, "be text", "write a text, in quotes if it looks like a number");
+                self.wrong_type(found, "be a string", "put it in quotes if it looks like a number");
                 None
             }
         }
@@ -123,7 +134,7 @@ impl Reader {
 
     pub(super) fn texts(&mut self, found: &Found<'_>) -> Option<Vec<String>> {
         let Written::List(items) = &found.node.value else {
-            self.wrong_type(found, "be a list of texts", "write one a line, with a dash before it");
+            self.wrong_type(found, "be a list of strings", "write one per line, starting with a dash");
             return None;
         };
         let read =
@@ -137,7 +148,7 @@ impl Reader {
             Written::Whole(number) => {
                 let fits = u32::try_from(*number).ok().filter(|number| (least..=most).contains(number));
                 if fits.is_none() {
-                    self.beyond(found, &rule, "choose one within");
+                    self.beyond(found, &rule, "choose a value in that range");
                 }
                 fits
             }
@@ -162,11 +173,7 @@ impl Reader {
         };
         let read = Quantity::parse(&text).filter(|quantity| !quantity.is_zero());
         if read.is_none() {
-            self.wrong_type(
-                found,
-                "be an amount above 0, as Kubernetes writes it",
-                &format!("write {example} for instance"),
-            );
+            self.wrong_type(found, "be a Kubernetes quantity above 0", &format!("for example, {example}"));
         }
         read
     }
@@ -175,7 +182,7 @@ impl Reader {
         if let Written::Flag(flag) = found.node.value {
             return Some(flag);
         }
-        self.wrong_type(found, "be true or false", "write one of these words, without quotes");
+        self.wrong_type(found, "be true or false", "write it without quotes");
         None
     }
 
@@ -185,7 +192,7 @@ impl Reader {
         let rule = format!("be one of {}", known.join(", "));
         let Written::Text(text) = &found.node.value else {
             // `off` and `no` are texts here, but people who know YAML 1.1 may well have met them as false.
-            self.wrong_type(found, &rule, "write one of these words");
+            self.wrong_type(found, &rule, "choose one of these values");
             return None;
         };
         match words.iter().find(|(word, _)| word == text) {
@@ -193,7 +200,7 @@ impl Reader {
             None => {
                 let remedy = match nearest(text, &known) {
                     Some(near) => format!("did you mean {near}?"),
-                    None => "write one of these words".to_owned(),
+                    None => "choose one of these values".to_owned(),
                 };
                 self.fault(found.node.at, &found.path, FaultKind::Unknown, quoted(text), &rule, &remedy);
                 None
@@ -204,7 +211,7 @@ impl Reader {
     /// Any mapping: its names are judged by whoever it is for.
     pub(super) fn map(&mut self, found: &Found<'_>, what: &str) -> Option<Map> {
         let crate::manifest::Value::Map(map) = crate::manifest::Value::from(found.node) else {
-            self.wrong_type(found, &format!("be a mapping: {what}"), "write \"name: value\", one a line");
+            self.wrong_type(found, &format!("be a mapping of {what}"), "write one \"name: value\" per line");
             return None;
         };
         self.duplicates(found);
@@ -219,13 +226,13 @@ impl Reader {
             let path = path_of(&found.path, &name);
             match first.get(&name) {
                 Some(at) => {
-                    let said = format!("given again (first at line {})", at.line);
+                    let said = format!("set again (first at line {})", at.line);
                     self.fault(
                         entry.key.at,
                         &path,
                         FaultKind::Duplicate,
                         said,
-                        "be given once",
+                        "be set only once",
                         "remove one of the two",
                     );
                 }

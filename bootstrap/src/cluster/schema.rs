@@ -38,15 +38,16 @@ pub(crate) fn close(schema: &mut Value) {
 }
 
 const INTRODUCTION: &str = "\
-# The cluster document, setting by setting
+# CassandraCluster reference
 
-Generated from the types by `bootstrap/src/cluster/schema.rs`; `cassandracluster.schema.json` beside it is the same for
-machines (JSON Schema 2020-12). `pilot render` makes every object of it: [install.md](../install.md).
+Generated from the Rust types by `bootstrap/src/cluster/schema.rs`. `cassandracluster.schema.json` describes the same fields as
+JSON Schema 2020-12. `pilot render` turns a CassandraCluster into manifests, and the Helm chart takes its `spec` as values:
+see [Install](../tasks/install.md).
 
-A setting that stands here in **bold** must be given. One that does not stand here is refused. `apiVersion` is
-`pilotmesh.io/v1alpha1`, `kind` is `CassandraCluster`.
+Fields in **bold** are required if their parent is present. Unknown fields are rejected. `apiVersion` is
+`pilotmesh.io/v1alpha1` and `kind` is `CassandraCluster`.
 
-| setting | what it is |
+| field | description |
 | --- | --- |
 ";
 

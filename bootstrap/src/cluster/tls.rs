@@ -7,27 +7,27 @@ use policies::fault::FaultKind;
 use policies::file::{Written, path_of};
 use schemars::JsonSchema;
 
-/// What is encrypted. The Secrets are as cert-manager writes them: `tls.crt`, `tls.key` and `ca.crt`, in PEM. They are never
-/// rendered: make them yourself, or have them made. A renewed certificate is taken up without a restart.
+/// TLS settings. Each Secret holds `tls.crt`, `tls.key` and `ca.crt` in PEM format, as cert-manager writes them. You
+/// create the Secrets. Renewed certificates are loaded without a restart.
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 pub struct Tls {
-    /// Between the database and its clients, pilots among them. Without it they speak plain text.
+    /// TLS between Cassandra and its clients, including the pilots. Default: unencrypted.
     pub client: Option<ClientTls>,
-    /// Between members: each shows the others its certificate, and all that they say is encrypted. Without it they speak plain
-    /// text. A cluster that runs already changes over in three steps: docs/security.md tells them.
+    /// Mutual TLS between members. Default: unencrypted. Enable it on a running cluster in three steps
+    /// (docs/cassandra/security.md).
     pub internode: Option<InternodeTls>,
 }
 
-/// TLS with clients.
+/// TLS for clients.
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
 pub struct ClientTls {
-    /// The Secret with the certificate that clients are shown.
+    /// The Secret with the server certificate that clients see.
     pub secret: String,
-    /// Whether clients may speak plain text as well. Default: `false`.
+    /// Whether unencrypted connections are also accepted. Default: `false`.
     pub optional: Option<bool>,
-    /// Whether clients must show a certificate that the Secret's `ca.crt` vouches for. Pilots show the Secret's own. Default:
-    /// `false`.
+    /// Whether clients must present a certificate signed by the Secret's `ca.crt`. The pilots present the Secret's own
+    /// certificate. Default: `false`.
     pub require_client_certificate: Option<bool>,
 }
 
@@ -35,22 +35,22 @@ pub struct ClientTls {
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
 pub struct InternodeTls {
-    /// The Secret with the certificate that members show each other: it must be good for servers and for clients. The one for
-    /// clients will do.
+    /// The Secret with the certificate that members present to each other. It must be valid for both server and client
+    /// authentication, and can be the same Secret as `client.secret`.
     pub secret: String,
-    /// What of plain text is left: only while a running cluster changes over. Default: `refused`.
+    /// Whether unencrypted traffic is still allowed, for enabling TLS on a running cluster. Default: `refused`.
     pub plain_text: Option<PlainText>,
 }
 
-/// Plain text between members that have certificates.
+/// Whether members that have certificates still use unencrypted connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
 pub enum PlainText {
-    /// It is neither spoken nor taken.
+    /// Send and accept only TLS.
     Refused,
-    /// TLS is spoken, and plain text still taken: the second step.
+    /// Send TLS and accept both: the second step.
     Accepted,
-    /// Plain text is still spoken, and TLS taken, too: the first step.
+    /// Send unencrypted and accept both: the first step.
     Spoken,
 }
 
@@ -100,7 +100,7 @@ impl Reader {
                 for option in options {
                     let (name, by) = (option.name(), format!("spec.tls.{side}"));
                     if given(side) && SET_BY_TLS.contains(&name.as_str()) {
-                        let (rule, remedy) = (format!("be absent beside {by}, which sets it"), "remove one of the two");
+                        let (rule, remedy) = (format!("be omitted because {by} sets it"), "remove one of the two");
                         let found = option.value.value.describe();
                         self.fault(option.key.at, &path_of(&path, &name), FaultKind::Conflict, found, &rule, remedy);
                     }
@@ -109,7 +109,7 @@ impl Reader {
                     options.iter().any(|o| o.name() == name && matches!(o.value.value, Written::Flag(true)))
                 };
                 if side == "client" && !given(side) && is("enabled") && !is("optional") {
-                    let rule = "be left to spec.tls.client: pilots look at their databases as clients do";
+                    let rule = "be configured through spec.tls.client, so that the pilots can connect too";
                     let remedy = "write spec.tls.client instead";
                     let path = path_of(&path, "enabled");
                     self.fault(entry.key.at, &path, FaultKind::Conflict, "true".into(), rule, remedy);

@@ -5,7 +5,7 @@ use serde::ser::{Serialize, Serializer};
 
 /// A tree could not be written. Only a fault of ours, or a text that no YAML can carry, leads here.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the object cannot be written: {0}")]
+#[error("cannot serialize the object: {0}")]
 pub struct PrintError(String);
 
 impl PrintError {

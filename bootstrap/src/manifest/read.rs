@@ -31,7 +31,7 @@ pub fn objects(text: &str, source: &str) -> Result<Vec<Document>, Faults> {
             1,
             format!("{} bytes long", text.len()),
             format!("be no longer than {MAX_FILE_BYTES} bytes"),
-            "give fewer objects at once",
+            "split the file",
         ));
     } else {
         for (line, text) in cut(text) {

@@ -67,43 +67,48 @@ impl Sets {
     fn refuse(&self, first: &SetFacts, written: &Value, named: &[Rack]) -> Option<String> {
         let name = &first.object.name;
         let Some((own, further)) = named.split_first() else {
-            let remedy = "name them there; name only the first to give the others up";
+            let remedy = "list them in spec.racks; to remove the others, list only the first";
             return Some(format!(
-                "the cluster has several racks, and no document names any: each keeps its members; {remedy}"
+                "the cluster has several racks but no CassandraCluster lists any, so each keeps its members; {remedy}"
             ));
         };
         let is_in = rack_of(written);
         if is_in != Some(&own.name) {
             return Some(match is_in {
                 Some(rack) => format!(
-                    "the first rack is {}, but the set {name} is the rack {rack}: name that one first",
+                    "the first entry of spec.racks is {}, but StatefulSet {name} is rack {rack}: list that rack first",
                     own.name
                 ),
                 None => {
-                    format!("each pod of the set {name} takes its zone for its rack: remove `racks` from the document")
+                    format!(
+                        "the pods of StatefulSet {name} use their zone as their rack: remove spec.racks from the \
+                         CassandraCluster"
+                    )
                 }
             });
         }
         if first.rolls_itself {
             return Some(format!(
-                "the set {name} restarts its pods without regard to other racks: set its updateStrategy to OnDelete"
+                "StatefulSet {name} restarts its own pods without regard to other racks: set its updateStrategy to \
+                 OnDelete"
             ));
         }
         let mut seen = BTreeSet::from([&own.name]);
         further.iter().find_map(|rack| {
             let set = names::rack(name, &rack.name);
             let why = if !seen.insert(&rack.name) {
-                "is named twice".to_owned()
+                "is listed twice".to_owned()
             } else if set.len() > MAX_SET_CHARS || !names::is_service(&rack.name) {
                 format!(
-                    "would have the set {set}, which is no name of at most {MAX_SET_CHARS} letters, digits and dashes"
+                    "would need StatefulSet {set}, which is not a valid name of at most {MAX_SET_CHARS} letters, \
+                     digits and dashes"
                 )
             } else if self.foreign.contains(&set) {
-                format!("would have the set {set}, which is somebody else's")
+                format!("would need StatefulSet {set}, which exists and does not belong to this cluster")
             } else {
                 return None;
             };
-            Some(format!("the rack {} {why}: choose another name", rack.name))
+            Some(format!("rack {} {why}: choose another name", rack.name))
         })
     }
 }

@@ -41,21 +41,21 @@ pub fn objects(set: &str, namespace: Option<&String>) -> [(Owned, Map); 3] {
             "Service",
             Owned::Service(names::members(set)),
             members,
-            "Members one by one: pilots find each other through it before any of them is ready.",
+            "The headless Service. Pilots use it to find each other before any pod is ready.",
         ),
         object(
             "v1",
             "Service",
             Owned::Service(set.to_owned()),
             clients,
-            "Clients connect here, to members that serve.",
+            "The client Service. It routes only to serving members.",
         ),
         object(
             "policy/v1",
             "PodDisruptionBudget",
             Owned::Budget(set.to_owned()),
             budget,
-            "One member at a time may be evicted; one that does not serve anyway may always be.",
+            "Allows one eviction at a time. A pod that is not ready can always be evicted.",
         ),
     ]
 }

@@ -11,7 +11,7 @@ metadata:
     app.kubernetes.io/name: cassandra
     app.kubernetes.io/instance: orders
     app.kubernetes.io/part-of: pilotmesh
-# The pilot's container mounts a token of its own; the database has none.
+# Only the pilot container mounts a token; the database container gets none.
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -24,9 +24,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/part-of: pilotmesh
 rules:
-  # Which pods there are, and the pilot's own: whether it is ending, and how long that may take. `patch` writes
-  # the coordinator's epoch on a pod before it is evicted, and gives its pilot another image. Names of pods to come
-  # are not known here.
+  # List the cluster's pods, and read the pilot's own pod to see whether it is terminating. `patch` writes the
+  # coordinator's epoch to a pod before evicting it, and updates its pilot image. Pod names are not known in advance.
   - apiGroups:
       - ""
     resources:
@@ -35,15 +34,15 @@ rules:
       - get
       - list
       - patch
-  # Restarting members one after the other when the template has changed, within the disruption budget.
+  # Evict pods for rolling restarts, within the PodDisruptionBudget.
   - apiGroups:
       - ""
     resources:
       - pods/eviction
     verbs:
       - create
-  # The size that is wanted, and a greater one until members have left. The coordinator's epoch on the set fences writes
-  # of an earlier coordinator.
+  # Read the replica count, and hold it up until decommissions finish. The coordinator's epoch on the StatefulSet
+  # fences writes from earlier coordinators.
   - apiGroups:
       - apps
     resources:
@@ -53,15 +52,14 @@ rules:
     verbs:
       - get
       - patch
-  # From which template a pod was made: what admission changes in pods is no reason to restart them.
+  # Read the template that a pod was created from, so that changes by admission webhooks do not cause restarts.
   - apiGroups:
       - apps
     resources:
       - controllerrevisions
     verbs:
       - get
-  # Which volume is whose: cluster and identity are written on each claim. Names of claims to come are not
-  # known here.
+  # Record the cluster ID and the host ID on each PVC. PVC names are not known in advance.
   - apiGroups:
       - ""
     resources:
@@ -70,7 +68,7 @@ rules:
       - get
       - list
       - patch
-  # The record of the cluster: who its members are, and the operation under way.
+  # Read and update the cluster state: the members and the operation in progress.
   - apiGroups:
       - ""
     resources:
@@ -80,14 +78,14 @@ rules:
     verbs:
       - get
       - update
-  # Making the record when the cluster is founded. Kubernetes cannot narrow `create` to a name.
+  # Create the cluster state ConfigMap. Kubernetes cannot restrict `create` to a name.
   - apiGroups:
       - ""
     resources:
       - configmaps
     verbs:
       - create
-  # Electing the coordinator: its Lease.
+  # Elect the coordinator through its Lease.
   - apiGroups:
       - coordination.k8s.io
     resources:
@@ -97,14 +95,14 @@ rules:
     verbs:
       - get
       - update
-  # Making the Lease at the first election. Kubernetes cannot narrow `create` to a name.
+  # Create the Lease at the first election. Kubernetes cannot restrict `create` to a name.
   - apiGroups:
       - coordination.k8s.io
     resources:
       - leases
     verbs:
       - create
-  # Telling people what is done and why.
+  # Report decisions as Events.
   - apiGroups:
       - events.k8s.io
     resources:
@@ -190,7 +188,7 @@ data:
     jvm_options:
       - -Dcassandra.available_processors=4
 ---
-# Members one by one: pilots find each other through it before any of them is ready.
+# The headless Service. Pilots use it to find each other before any pod is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -212,7 +210,7 @@ spec:
     - name: pilot
       port: 7300
 ---
-# Clients connect here, to members that serve.
+# The client Service. It routes only to serving members.
 apiVersion: v1
 kind: Service
 metadata:
@@ -231,7 +229,7 @@ spec:
       port: 9042
       targetPort: cql
 ---
-# One member at a time may be evicted; one that does not serve anyway may always be.
+# Allows one eviction at a time. A pod that is not ready can always be evicted.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

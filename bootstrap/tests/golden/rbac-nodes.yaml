@@ -7,14 +7,14 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/part-of: pilotmesh
 rules:
-  # On which node a member's volume is: nothing of that member can run on another one.
+  # Find the node that a member's volume is bound to, which is the only node the member can run on.
   - apiGroups:
       - ""
     resources:
       - persistentvolumes
     verbs:
       - get
-  # Whether that node is marked as out of service: then a member whose claim you delete is replaced without another word.
+  # Check whether that node is tainted out-of-service. If so, deleting the member's PVC replaces it without manual approval.
   - apiGroups:
       - ""
     resources:

@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/name: cassandra
     app.kubernetes.io/instance: orders
     app.kubernetes.io/part-of: pilotmesh
-# The pilot's container mounts a token of its own; the database has none.
+# Only the pilot container mounts a token; the database container gets none.
 automountServiceAccountToken: false
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -20,9 +20,8 @@ metadata:
     app.kubernetes.io/instance: orders
     app.kubernetes.io/part-of: pilotmesh
 rules:
-  # Which pods there are, and the pilot's own: whether it is ending, and how long that may take. `patch` writes
-  # the coordinator's epoch on a pod before it is evicted, and gives its pilot another image. Names of pods to come
-  # are not known here.
+  # List the cluster's pods, and read the pilot's own pod to see whether it is terminating. `patch` writes the
+  # coordinator's epoch to a pod before evicting it, and updates its pilot image. Pod names are not known in advance.
   - apiGroups:
       - ""
     resources:
@@ -31,15 +30,15 @@ rules:
       - get
       - list
       - patch
-  # Restarting members one after the other when the template has changed, within the disruption budget.
+  # Evict pods for rolling restarts, within the PodDisruptionBudget.
   - apiGroups:
       - ""
     resources:
       - pods/eviction
     verbs:
       - create
-  # The size that is wanted, and a greater one until members have left. The coordinator's epoch on the set fences writes
-  # of an earlier coordinator.
+  # Read the replica count, and hold it up until decommissions finish. The coordinator's epoch on the StatefulSet
+  # fences writes from earlier coordinators.
   - apiGroups:
       - apps
     resources:
@@ -49,15 +48,14 @@ rules:
     verbs:
       - get
       - patch
-  # From which template a pod was made: what admission changes in pods is no reason to restart them.
+  # Read the template that a pod was created from, so that changes by admission webhooks do not cause restarts.
   - apiGroups:
       - apps
     resources:
       - controllerrevisions
     verbs:
       - get
-  # Which volume is whose: cluster and identity are written on each claim. Names of claims to come are not
-  # known here.
+  # Record the cluster ID and the host ID on each PVC. PVC names are not known in advance.
   - apiGroups:
       - ""
     resources:
@@ -66,7 +64,7 @@ rules:
       - get
       - list
       - patch
-  # The record of the cluster: who its members are, and the operation under way.
+  # Read and update the cluster state: the members and the operation in progress.
   - apiGroups:
       - ""
     resources:
@@ -76,14 +74,14 @@ rules:
     verbs:
       - get
       - update
-  # Making the record when the cluster is founded. Kubernetes cannot narrow `create` to a name.
+  # Create the cluster state ConfigMap. Kubernetes cannot restrict `create` to a name.
   - apiGroups:
       - ""
     resources:
       - configmaps
     verbs:
       - create
-  # Electing the coordinator: its Lease.
+  # Elect the coordinator through its Lease.
   - apiGroups:
       - coordination.k8s.io
     resources:
@@ -93,21 +91,21 @@ rules:
     verbs:
       - get
       - update
-  # Making the Lease at the first election. Kubernetes cannot narrow `create` to a name.
+  # Create the Lease at the first election. Kubernetes cannot restrict `create` to a name.
   - apiGroups:
       - coordination.k8s.io
     resources:
       - leases
     verbs:
       - create
-  # Telling people what is done and why.
+  # Report decisions as Events.
   - apiGroups:
       - events.k8s.io
     resources:
       - events
     verbs:
       - create
-  # The cluster's document: how many members it asks for.
+  # Read the desired member count from the CassandraCluster.
   - apiGroups:
       - pilotmesh.io
     resources:
@@ -116,7 +114,7 @@ rules:
       - orders
     verbs:
       - get
-  # Telling in the document how the cluster stands.
+  # Write the CassandraCluster's status.
   - apiGroups:
       - pilotmesh.io
     resources:
@@ -125,7 +123,7 @@ rules:
       - orders
     verbs:
       - patch
-  # Telling in an object for each pilot how it is: `kubectl get pilots`.
+  # Maintain a Pilot object for each pod, for `kubectl get pilots`.
   - apiGroups:
       - pilotmesh.io
     resources:
@@ -134,7 +132,7 @@ rules:
       - list
       - create
       - patch
-  # Keeping the Services as they were rendered. One that is missing is made by server-side apply, which names it.
+  # Keep the Services as rendered. A missing one is recreated by server-side apply, which RBAC can restrict to a name.
   - apiGroups:
       - ""
     resources:
@@ -146,7 +144,7 @@ rules:
       - get
       - patch
       - create
-  # Keeping the disruption budget as it was rendered, likewise.
+  # Keep the PodDisruptionBudget as rendered, in the same way.
   - apiGroups:
       - policy
     resources:
@@ -157,7 +155,7 @@ rules:
       - get
       - patch
       - create
-  # A set for each further rack of the document, kept in step with the first. Names of racks to come are not known here.
+  # Create a StatefulSet for each additional rack and keep it in sync with the first. Rack names are not known in advance.
   - apiGroups:
       - apps
     resources:

@@ -1,4 +1,4 @@
-# `helm test`: any pilot answers, and somebody coordinates and may decide. `pilot status` ends with 0 only then.
+# `helm test` passes if a pilot answers and there is a coordinator that can make decisions.
 apiVersion: v1
 kind: Pod
 metadata:

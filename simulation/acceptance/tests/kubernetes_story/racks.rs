@@ -93,10 +93,10 @@ impl Story {
             ])
         };
         for (spec, told) in [
-            (json!({ "racks": self.racks(&["b", "a"])? }), "the first rack must keep its name"),
-            (json!({ "racks": null }), "the first rack must keep its name"),
-            (json!({ "racks": self.racks(&["a", "b", "b"])? }), "a name of its own"),
-            (json!({ "rack": "a" }), "racks must be absent beside"),
+            (json!({ "racks": self.racks(&["b", "a"])? }), "the first rack cannot be renamed"),
+            (json!({ "racks": null }), "the first rack cannot be renamed"),
+            (json!({ "racks": self.racks(&["a", "b", "b"])? }), "rack names must be unique"),
+            (json!({ "rack": "a" }), "racks cannot be combined with"),
         ] {
             let said = change(spec.clone()).err().ok_or(format!("{spec} is admitted"))?;
             must(said.contains(told), format!("{spec}: {said}"))?;
@@ -119,7 +119,9 @@ impl Story {
             ])
         };
         let said = answered(async || {
-            Ok(Some(refused()?).filter(|said| said.contains("somebody else's")).ok_or("it is not refused".into()))
+            Ok(Some(refused()?)
+                .filter(|said| said.contains("does not belong to this cluster"))
+                .ok_or("it is not refused".into()))
         })
         .await?;
         let generation =
