@@ -481,7 +481,7 @@ fn an_order_to_nobody_says_how_to_start_somebody() {
         let told = run(folder.path(), order);
         assert_eq!(told.status.code(), Some(1));
         let expected = format!(
-            "sandbox: no sandbox runs in {dir}: start one with `sandbox up --dir {dir}`\n",
+            "sandbox: no sandbox is running in {dir}: start one with `sandbox up --dir {dir}`\n",
             dir = folder.path().display()
         );
         assert_eq!(text(&told.stderr), expected);

@@ -16,7 +16,7 @@ pub async fn form(stage: &mut Stage, members: usize) -> Result<(), StoryError> {
     let begun = Instant::now();
     let mut joining_at_once = 0usize;
     let mut moving = Moving::default();
-    stage.say("the first member starts once all report empty volumes; the others join in turn");
+    stage.say("once all volumes are known to be empty, the members start one at a time");
     stage
         .until(&format!("{members} members"), PATIENCE, |seen| {
             let now_moving = seen
@@ -171,7 +171,7 @@ pub async fn kill_database(stage: &mut Stage, pod: &str) -> Result<(), StoryErro
     let pid = before.database_pid(pod).ok_or_else(|| StoryError::Wrong(format!("{pod} runs no database")))?;
     let identity = before.identity(pod);
     let begun = Instant::now();
-    stage.say(format!("sending SIGKILL to the database of {pod} (PID {pid}); its launcher restarts it"));
+    stage.say(format!("SIGKILL to the database of {pod} (PID {pid}); its launcher restarts it"));
     crate::sandbox::process::signal(pid, Signal::Kill);
     stage.killed += 1;
     let members = before.pods.len();
@@ -217,7 +217,7 @@ async fn kill_coordinator_watching(
         return Err(StoryError::Wrong("there is no coordinator".to_owned()));
     };
     let begun = Instant::now();
-    stage.say(format!("sending SIGKILL to {name}, coordinator at epoch {epoch}; another pilot takes over"));
+    stage.say(format!("SIGKILL to {name}, coordinator at epoch {epoch}; another pilot takes over"));
     must(stage.sandbox.signal(&name, "pilot", Signal::Kill), format!("{name} runs no pilot"))?;
     let seen = stage
         .until("the next coordinator", Duration::from_secs(60), |seen| {
