@@ -48,6 +48,19 @@ pub trait Driver: Send + Sync {
         Box::pin(async { Ok(context) })
     }
 
+    /// [`Self::prepare`] for a driver that also reads files in the database's container, such as the image's own configuration. What
+    /// it reads counts for every [`Self::program`] until the next call.
+    ///
+    /// # Errors
+    /// If the start must not be tried yet; the message has the remedy.
+    fn prepare_start<'a>(
+        &'a self,
+        context: StartContext,
+        _tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<StartContext, String>> {
+        self.prepare(context)
+    }
+
     /// What lies on the volume. Only meaningful while no process runs on it.
     ///
     /// `known` is the identity that this pilot has durably recorded for this volume. Where data is found, and the

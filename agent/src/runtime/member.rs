@@ -243,7 +243,8 @@ pub async fn act(
                 Some(lost) => driver.last_address(&lost, &seeds).await?,
                 None => None,
             };
-            let context = driver.prepare(place.context(kind, cluster_name, seeds, replaces)).await?;
+            let tools: Arc<dyn ToolRunner> = Arc::new(ThroughLauncher(launcher.clone()));
+            let context = driver.prepare_start(place.context(kind, cluster_name, seeds, replaces), &tools).await?;
             let program = driver.program(&context).map_err(|e| e.to_string())?;
             Ask::Start { program, permission: StartPermission { pod: place.pod.clone(), identity, begun_under } }
         }
@@ -255,7 +256,8 @@ pub async fn act(
         LocalAct::Deadline(left) => Ask::Deadline { left },
         LocalAct::TellSeeds { cluster } => {
             let cluster_name = database_cluster_name(&place.cluster_name, &cluster);
-            let context = driver.prepare(place.context(StartKind::Return, cluster_name, seeds, None)).await?;
+            // Not prepared: what would block the next start must not keep the seeds from the running process.
+            let context = place.context(StartKind::Return, cluster_name, seeds, None);
             let program = driver.step(&LocalStep::ReloadSeeds(context)).map_err(|error| error.to_string())?;
             return run(launcher.clone(), &program, TOLD_WITHIN).await;
         }

@@ -5,6 +5,7 @@ use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::launcher::{DatabaseProgram, ProcessState, Program, ToolOutcome};
 use protocol::time::Millis;
 use rustix::process::{Pid, Signal, kill_process};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -38,6 +39,20 @@ impl ToolRunner for LocalTools {
     }
 }
 
+/// Runs tools on this machine with the variables of a container.
+struct ToolsWithEnv(BTreeMap<String, String>);
+
+impl ToolRunner for ToolsWithEnv {
+    fn run<'a>(&'a self, program: &'a Program, limit: Duration) -> BoxFuture<'a, Result<ToolOutcome, ToolError>> {
+        Box::pin(async move { LocalTools.run(&within_env(program, &self.0), limit).await })
+    }
+}
+
+/// A program whose own variables are added to these.
+fn within_env(program: &Program, env: &BTreeMap<String, String>) -> Program {
+    Program { argv: program.argv.clone(), env: env.clone().into_iter().chain(program.env.clone()).collect() }
+}
+
 /// One member: its driver, and its process while it runs.
 pub struct Member {
     driver: Arc<dyn Driver>,
@@ -46,6 +61,7 @@ pub struct Member {
     log: PathBuf,
     running: Option<(Child, Instant)>,
     program: Option<DatabaseProgram>,
+    env: BTreeMap<String, String>,
 }
 
 /// A member could not be run.
@@ -100,7 +116,13 @@ const LOOK: Duration = Duration::from_secs(2);
 impl Member {
     /// A member that does not run yet. Its output is appended to `log`.
     pub fn new(driver: Arc<dyn Driver>, context: StartContext, log: PathBuf) -> Self {
-        Self { driver, context, tools: Arc::new(LocalTools), log, running: None, program: None }
+        Self { driver, context, tools: Arc::new(LocalTools), log, running: None, program: None, env: BTreeMap::new() }
+    }
+
+    /// Gives its process and its tools these variables, as a container does.
+    #[must_use]
+    pub fn with_env(self, env: BTreeMap<String, String>) -> Self {
+        Self { tools: Arc::new(ToolsWithEnv(env.clone())), env, ..self }
     }
 
     /// Its driver.
@@ -123,7 +145,7 @@ impl Member {
     /// # Errors
     /// When the start must not be tried yet, in the driver's words.
     pub async fn prepare(&mut self) -> Result<(), String> {
-        self.context = self.driver.prepare(self.context.clone()).await?;
+        self.context = self.driver.prepare_start(self.context.clone(), &self.tools).await?;
         Ok(())
     }
 
@@ -143,7 +165,7 @@ impl Member {
         let log =
             File::options().create(true).append(true).open(&self.log).map_err(|e| failed("open", &self.log, e))?;
         let errors = log.try_clone().map_err(|e| failed("open", &self.log, e))?;
-        let mut command = command(&program.run)
+        let mut command = command(&within_env(&program.run, &self.env))
             .map_err(|reason| failed("run", &self.log, io::Error::new(io::ErrorKind::InvalidInput, reason)))?;
         let child = command
             .stdin(Stdio::null())

@@ -3,16 +3,17 @@
 //! What the pilot must say is through whom the others are found: a new member that took itself for a seed would own a part
 //! of the ring and hold nothing of it, and addresses of pods do not last.
 
+use super::image::ALLOW_GROUP_0;
 use super::settings::{Settings, text};
 use super::{java, tools, yaml};
 use crate::driver::{RenderError, StartContext, StartKind};
 use protocol::launcher::{DatabaseProgram, Program};
 use std::collections::BTreeMap;
 
-/// Runs the entry point with the command that the image has by default; options of ours come after the user's.
+/// Prepares the command that the image has by default; options of ours come after the user's.
 const ENTRY_POINT: &str = r#"
 if [ -n "${PILOT_JVM_OPTIONS:-}" ]; then export JVM_EXTRA_OPTS="${JVM_EXTRA_OPTS:-} $PILOT_JVM_OPTIONS"; fi
-exec docker-entrypoint.sh cassandra -f
+set -- cassandra -f
 "#;
 
 /// The same, only where the volume says who the member is: who Cassandra is lies in a table of its own, and without that it
@@ -32,16 +33,17 @@ pub(super) fn program(settings: &Settings, context: &StartContext) -> Result<Dat
     if !options.is_empty() {
         env.insert("PILOT_JVM_OPTIONS".to_owned(), options.join(" "));
     }
+    let start = format!("{ENTRY_POINT}{ALLOW_GROUP_0}exec docker-entrypoint.sh \"$@\"\n");
     let script = match context.kind {
         // Its user's own seeds: the others may have no pilots yet.
-        StartKind::Adopt => format!("{AS_WHO_IT_IS}{ENTRY_POINT}"),
+        StartKind::Adopt => format!("{AS_WHO_IT_IS}{start}"),
         StartKind::Return => {
             env.insert("CASSANDRA_SEEDS".to_owned(), seeds(context)?);
-            format!("{AS_WHO_IT_IS}{ENTRY_POINT}")
+            format!("{AS_WHO_IT_IS}{start}")
         }
         StartKind::Found | StartKind::Join => {
             env.insert("CASSANDRA_SEEDS".to_owned(), seeds(context)?);
-            ENTRY_POINT.to_owned()
+            start
         }
     };
     let argv = ["sh", "-c", &script, "cassandra", &text(&settings.volume)].map(str::to_owned).to_vec();
@@ -74,6 +76,7 @@ fn seeds(context: &StartContext) -> Result<String, RenderError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::driver::cassandra::base::Base;
     use crate::driver::cassandra::settings::Run;
     use crate::driver::cassandra::{notes, render};
     use std::process::Command;
@@ -164,7 +167,7 @@ mod tests {
         let volume = volume_of_a_member();
         let mut replaces = context(StartKind::Join, &["10.0.0.1"]);
         replaces.replaces = Some("10.0.0.9".parse().expect("address"));
-        let program = render::program(&settings(volume.path()), &replaces).expect("renders");
+        let program = render::program(&settings(volume.path()), &Base::default(), &replaces).expect("renders");
         let remembers = || !run(&program, &[]).1.contains("-Dcassandra.load_ring_state=false");
         assert!(!remembers());
         notes::write(volume.path(), notes::VERSION, "5.0.9").expect("written");

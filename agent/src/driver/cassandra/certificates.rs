@@ -49,6 +49,12 @@ impl Certificates {
     }
 }
 
+/// The addresses of the other members that do not accept TLS, as a list for a message. Empty if there are none.
+pub(super) async fn members_without_tls(cassandra: &Cassandra, context: &StartContext) -> String {
+    let members = cassandra.others(context, |member| tls::lacks_tls(member, TLS_WITHIN)).await;
+    members.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
 impl Cassandra {
     /// Hands changed certificates to the running database, and has it use them. Without us it would see them within ten minutes.
     pub(super) async fn renew_certificates(&self, certificates: &mut Certificates, tools: &Arc<dyn ToolRunner>) {
@@ -90,7 +96,7 @@ impl Cassandra {
 
     /// Gives the database the certificates that are mounted now.
     fn hand_over_certificates(&self) -> Result<(HandedOver, SeenTo), String> {
-        let seen_to = yaml::seen_to(&self.settings).map_err(|error| error.to_string())?;
+        let seen_to = yaml::seen_to(&self.settings, &self.base()).map_err(|error| error.to_string())?;
         let handed = tls::hand_over(&seen_to.by_us, &self.settings.tls_folder()).map_err(|error| error.to_string())?;
         Ok((handed, seen_to))
     }

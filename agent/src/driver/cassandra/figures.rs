@@ -1,8 +1,10 @@
 //! What Cassandra counts of its own work, as its virtual tables show it.
 
+use super::connections;
 use super::cql::rows;
 use super::wire::{Connection, CqlError};
 use crate::driver::{Figure, FigureKind};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// Numbers for people are read this seldom: tables with a thousand lines may lie behind them.
@@ -13,10 +15,12 @@ pub(super) const WITHIN: Duration = Duration::from_secs(5);
 
 /// What clients ask for, and the tables in which the coordinating node counts it.
 const REQUESTS: [(&str, &str); 3] = [
-    ("read", "SELECT count, p99th_ms FROM system_views.coordinator_read_latency"),
-    ("range", "SELECT count, p99th_ms FROM system_views.coordinator_scan_latency"),
-    ("write", "SELECT count, p99th_ms FROM system_views.coordinator_write_latency"),
+    ("read", "SELECT keyspace_name, count, p99th_ms FROM system_views.coordinator_read_latency"),
+    ("range", "SELECT keyspace_name, count, p99th_ms FROM system_views.coordinator_scan_latency"),
+    ("write", "SELECT keyspace_name, count, p99th_ms FROM system_views.coordinator_write_latency"),
 ];
+/// Cassandra's own keyspaces. Most requests to them are the pilot's probes, several each second.
+const SYSTEM: [&str; 5] = ["system", "system_auth", "system_distributed", "system_schema", "system_traces"];
 const POOLS: &str = "SELECT name, active_tasks, pending_tasks, blocked_tasks_all_time FROM system_views.thread_pools";
 const CACHES: &str = "SELECT name, hit_count, request_count FROM system_views.caches";
 const CLIENTS: &str = "SELECT port FROM system_views.clients";
@@ -44,23 +48,32 @@ struct Counted {
     clients: usize,
 }
 
-/// How many requests a table had, and the time of its slow ones in milliseconds.
+/// A table's request count and its 99th percentile in seconds, rounded to three places.
+///
+/// The column is named `p99th_ms`, but since 4.1 Cassandra stores microseconds and still divides them by a million.
 type Asked = (Option<i64>, Option<f64>);
 /// Its name; questions that it could answer, and all.
 type Cache = (String, Option<i64>, Option<i64>);
 /// Its name; tasks that run, that wait, and that ever found no place.
 type Pool = (String, Option<i32>, Option<i32>, Option<i64>);
 
-/// Asks for all of them.
-pub(super) async fn look(connection: &mut Connection) -> Result<Vec<Figure>, CqlError> {
+/// Reads all metrics of the server that listens for clients at `listener`.
+pub(super) async fn look(connection: &mut Connection, listener: SocketAddr) -> Result<Vec<Figure>, CqlError> {
+    let clients = match tokio::task::spawn_blocking(move || connections::accepted(listener)).await {
+        // This connection is one of them, so zero means that the socket table is not the server's.
+        Ok(Some(clients)) if clients > 0 => clients,
+        Ok(_) | Err(_) => rows::<(Option<i32>,)>(connection, CLIENTS).await?.len(),
+    };
     let mut counted = Counted {
         pools: rows(connection, POOLS).await?,
         caches: rows(connection, CACHES).await?,
-        clients: rows::<(Option<i32>,)>(connection, CLIENTS).await?.len(),
+        clients,
         ..Counted::default()
     };
     for (kind, statement) in REQUESTS {
-        counted.requests.push((kind, rows(connection, statement).await?));
+        let mut tables = rows::<(String, Option<i64>, Option<f64>)>(connection, statement).await?;
+        tables.retain(|(keyspace, ..)| !SYSTEM.contains(&keyspace.as_str()));
+        counted.requests.push((kind, tables.into_iter().map(|(_, count, slow)| (count, slow)).collect()));
     }
     Ok(figures(&counted))
 }
@@ -80,7 +93,7 @@ fn figures(counted: &Counted) -> Vec<Figure> {
     // A table that nobody has asked has no time: it says nothing.
     let slow = counted.requests.iter().map(|(kind, tables)| {
         let times = tables.iter().filter_map(|(_, time)| *time).filter(|time| time.is_finite());
-        (*kind, times.fold(0.0, f64::max) / 1000.0)
+        (*kind, times.fold(0.0, f64::max))
     });
     let pools = |value: fn(&Pool) -> Option<f64>| {
         let one = |name: &'static str| Some((name, value(counted.pools.iter().find(|pool| pool.0 == name)?)?));
@@ -153,7 +166,7 @@ mod tests {
     #[test]
     fn figures_are_sums_over_tables_and_only_of_pools_and_caches_that_are_known() {
         let counted = Counted {
-            requests: vec![("read", vec![(Some(3), Some(2.0)), (Some(4), Some(f64::NAN)), (None, None)])],
+            requests: vec![("read", vec![(Some(3), Some(0.002)), (Some(4), Some(f64::NAN)), (None, None)])],
             pools: vec![("ReadStage".into(), Some(1), Some(2), Some(3)), ("Another".into(), Some(9), Some(9), Some(9))],
             caches: vec![("keys".into(), Some(5), Some(7))],
             clients: 2,

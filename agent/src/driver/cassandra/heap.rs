@@ -19,8 +19,9 @@ fi
 
 #[cfg(test)]
 mod tests {
+    use crate::driver::cassandra::base::Base;
     use crate::driver::cassandra::settings::{Run, Settings};
-    use crate::driver::cassandra::{render, tools};
+    use crate::driver::cassandra::{image, render, tools};
     use crate::driver::{StartContext, StartKind};
     use protocol::launcher::Program;
     use std::process::Command;
@@ -58,7 +59,10 @@ chmod 755 bin/*
 
         fn server(&self) -> Program {
             let context = StartContext::example(StartKind::Found, &[]);
-            render::program(&self.settings, &context).expect("renders").run
+            let mut run = render::program(&self.settings, &Base::default(), &context).expect("renders").run;
+            // Ignore the limits of the machine that runs this test.
+            run.argv.iter_mut().filter(|word| *word == image::CGROUP).for_each(|word| word.push_str("/none"));
+            run
         }
 
         /// What a program says in a container with these variables.

@@ -5,17 +5,23 @@
 //! run for it, beside the looks, and seldom ([`MODE_EVERY`]). Acts (drain, leave) go through `nodetool` too.
 
 mod as_before;
+mod base;
 mod certificates;
+mod connections;
 mod cql;
 mod credentials;
 mod facts;
 mod figures;
 mod heap;
+mod image;
 mod java;
+mod layout;
 mod leftovers;
 mod modes;
 mod notes;
+mod preflight;
 mod racks;
+mod renamed;
 mod render;
 mod roles;
 pub mod rows;
@@ -62,6 +68,8 @@ pub struct Cassandra {
     began: Instant,
     memory: AsyncMutex<Memory>,
     figures: Arc<Mutex<Vec<Figure>>>,
+    /// The image's or the user's `cassandra.yaml`, as it was read for the last start.
+    base: Mutex<base::Base>,
 }
 
 /// What one look leaves for the next.
@@ -139,7 +147,13 @@ impl Memory {
 impl Cassandra {
     /// A driver for one member.
     pub fn new(settings: Settings) -> Self {
-        Self { settings, began: Instant::now(), memory: AsyncMutex::new(Memory::new()), figures: Arc::default() }
+        Self {
+            settings,
+            began: Instant::now(),
+            memory: AsyncMutex::new(Memory::new()),
+            figures: Arc::default(),
+            base: Mutex::default(),
+        }
     }
 
     /// The settings of the user's that are left out because the pilot sets them, in order; for a line in the log.
@@ -234,7 +248,9 @@ impl Cassandra {
         memory.counted = Some(Instant::now());
         let settings = self.settings.clone();
         tokio::spawn(async move {
-            let read = async { figures::look(&mut Connection::open(at, access(&settings, true)).await?).await };
+            let listener = SocketAddr::new(yaml::client_listener(&settings, at.ip()), at.port());
+            let read =
+                async { figures::look(&mut Connection::open(at, access(&settings, true)).await?, listener).await };
             match timeout(figures::WITHIN, read).await {
                 Ok(Ok(figures)) => put(figures),
                 // It may not let this role read them, be of a version that has others, or have better things to do.
@@ -334,13 +350,24 @@ impl Driver for Cassandra {
     }
 
     fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
-        render::program(&self.settings, context)
+        render::program(&self.settings, &self.base(), context)
     }
 
     fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
         Box::pin(async {
             self.make_ready(&context).await?;
             self.placed(context).await
+        })
+    }
+
+    fn prepare_start<'a>(
+        &'a self,
+        context: StartContext,
+        tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<StartContext, String>> {
+        Box::pin(async move {
+            self.load_base(&context, tools.as_ref()).await?;
+            self.prepare(context).await
         })
     }
 
@@ -415,8 +442,11 @@ impl Driver for Cassandra {
             LocalStep::ReloadSeeds(context) if self.settings.run == Run::EntryPoint => {
                 as_before::reload_seeds(&self.settings, context)
             }
+            LocalStep::ReloadSeeds(context) if matches!(self.settings.run, Run::Image { .. }) => {
+                Ok(image::reload_seeds(&self.settings, &yaml::seed_provider(&self.settings, context)?))
+            }
             LocalStep::ReloadSeeds(context) => {
-                Ok(tools::reload_seeds(&self.settings, &yaml::render(&self.settings, context)?))
+                Ok(tools::reload_seeds(&self.settings, &yaml::render(&self.settings, &self.base(), context)?))
             }
             LocalStep::LimitStreaming { mebibytes_per_second } => {
                 Ok(tools::limit_streaming(&self.settings, *mebibytes_per_second))

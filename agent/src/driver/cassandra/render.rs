@@ -1,13 +1,18 @@
 //! What is written and run to start one Cassandra: pure, from settings and context.
 
+use super::base::Base;
 use super::settings::{Run, Settings, text};
-use super::{as_before, heap, java, notes, tools, yaml};
+use super::{as_before, image, java, notes, tools, yaml};
 use crate::driver::{RenderError, StartContext};
 use protocol::launcher::{DatabaseProgram, Program};
 use std::collections::BTreeMap;
 
 /// Files, and the programs that start, drain and leave.
-pub(super) fn program(settings: &Settings, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
+pub(super) fn program(
+    settings: &Settings,
+    base: &Base,
+    context: &StartContext,
+) -> Result<DatabaseProgram, RenderError> {
     if context.replaces == Some(context.address) {
         return Err(RenderError::SameAddress { address: context.address });
     }
@@ -43,7 +48,7 @@ pub(super) fn program(settings: &Settings, context: &StartContext) -> Result<Dat
                 env: BTreeMap::new(),
             }
         }
-        Run::Image { conf } => image(settings, conf, context),
+        Run::Image { conf } => image::server(settings, conf, context),
         Run::EntryPoint => {
             let program = as_before::program(settings, context)?;
             return Ok(DatabaseProgram { run: knowing_nobody_at_first(settings, context, program.run), ..program });
@@ -53,7 +58,7 @@ pub(super) fn program(settings: &Settings, context: &StartContext) -> Result<Dat
     check_name("the cluster's name", &context.cluster_name)?;
     check_name("the data centre", &context.data_center)?;
     check_name("the rack", &context.rack)?;
-    write("cassandra.yaml", yaml::render(settings, context)?);
+    write("cassandra.yaml", yaml::render(settings, base, context)?);
     write("cassandra-rackdc.properties", format!("dc={}\nrack={}\n", context.data_center, context.rack));
     Ok(DatabaseProgram { files, run, drain: tools::drain(settings), leave: tools::leave(settings) })
 }
@@ -83,49 +88,6 @@ fn knowing_nobody_at_first(settings: &Settings, context: &StartContext, run: Pro
     let served = text(&settings.volume.join(notes::VERSION));
     let before = ["sh", "-c", KNOWING_NOBODY_AT_FIRST, "cassandra", &served].map(str::to_owned);
     Program { argv: before.into_iter().chain(run.argv).collect(), env: run.env }
-}
-
-/// Lays what was rendered over a fresh copy of the image's own configuration, so that an upgraded image brings its own
-/// options, and gives way to the server.
-const OVER_THE_IMAGES_OWN: &str = r#"
-set -e
-stock=$1 rendered=$2 conf=$3
-shift 3
-mkdir -p "$CASSANDRA_LOG_DIR"
-rm -rf "$conf"
-mkdir -p "$conf"
-cp -rL "$stock"/. "$conf"/
-chmod -R u+w "$conf"
-cp "$rendered"/* "$conf"/
-export CASSANDRA_CONF="$conf"
-exec "$@"
-"#;
-
-fn image(settings: &Settings, conf: &std::path::Path, context: &StartContext) -> Program {
-    let mut env = BTreeMap::new();
-    env.insert("JVM_EXTRA_OPTS".to_owned(), java::common(settings, context).join(" "));
-    env.insert("JMX_PORT".to_owned(), settings.ports.jmx.to_string());
-    env.insert("CASSANDRA_LOG_DIR".to_owned(), text(&settings.config.join("logs")));
-    if let Some(heap) = &settings.heap {
-        env.insert("MAX_HEAP_SIZE".to_owned(), heap.clone());
-    }
-    let script = format!("{}{OVER_THE_IMAGES_OWN}", heap::BOTH_SIZES);
-    Program {
-        argv: [
-            "sh",
-            "-c",
-            &script,
-            "cassandra",
-            &text(conf),
-            &text(&settings.config.join("rendered")),
-            &text(&settings.image_conf()),
-            "cassandra",
-            "-f",
-        ]
-        .map(str::to_owned)
-        .to_vec(),
-        env,
-    }
 }
 
 fn check_name(what: &'static str, name: &str) -> Result<(), RenderError> {
@@ -159,6 +121,10 @@ mod tests {
     use super::*;
     use crate::driver::StartKind;
     use crate::driver::cassandra::settings::Timing;
+
+    fn program(settings: &Settings, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
+        super::program(settings, &Base::default(), context)
+    }
 
     fn jars() -> Settings {
         let mut settings = Settings::new(

@@ -1,25 +1,20 @@
-//! `cassandra.yaml`: ours, the user's merged over it, and the seeds.
+//! `cassandra.yaml`: the pilot's settings, the base file and the user's overrides, merged; and the seeds.
 
+use super::base::{Base, class_name, enables_tls};
 use super::racks;
-use super::settings::{Settings, Timing, text};
+use super::renamed::current_name;
+use super::settings::{Run, Settings, Timing, text};
 use super::tls::{PlainText, Stores, Tls};
 use crate::driver::{RenderError, StartContext, StartKind};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 pub use bootstrap::cassandra::OWNED;
-use bootstrap::cassandra::{CLIENT_TLS as CLIENT, INTERNODE_TLS as INTERNODE};
+use bootstrap::cassandra::{CLIENT_TLS as CLIENT, INTERNODE_TLS as INTERNODE, SET_BY_TLS};
 
 /// The folders of the volume that hold what belongs to one identity.
 pub(super) const DATA_FOLDERS: [&str; 5] = ["data", "commitlog", "saved_caches", "hints", "cdc_raw"];
-
-/// Settings that the pilot writes and Cassandra 4.0 called otherwise. Given both names, Cassandra does not start.
-const RENAMED: [(&str, &str); 3] = [
-    ("commitlog_segment_size_in_mb", "commitlog_segment_size"),
-    ("commitlog_sync_group_window_in_ms", "commitlog_sync_group_window"),
-    ("commitlog_sync_period_in_ms", "commitlog_sync_period"),
-];
 
 /// The ways to sync the commit log beside `batch`, and the pause without which Cassandra does not start that way: the stock one.
 const PAUSES: [(&str, &str, &str); 2] =
@@ -59,7 +54,7 @@ fn is_left_out(settings: &Settings, key: &str, value: &Value) -> bool {
 fn switches_off(settings: &Settings, key: &str, value: &Value) -> bool {
     match key {
         "authenticator" | "authorizer" => {
-            let class = value.as_str().or_else(|| value["class_name"].as_str()).unwrap_or_default();
+            let class = class_name(value).unwrap_or_default();
             let allows_all = ["AllowAllAuthenticator", "AllowAllAuthorizer"].iter().any(|all| class.ends_with(all));
             settings.credentials.is_some() && allows_all
         }
@@ -69,12 +64,94 @@ fn switches_off(settings: &Settings, key: &str, value: &Value) -> bool {
     }
 }
 
+/// The settings of the base file that take effect. They win over the pilot's defaults, and lose to [`OWNED`] and to the overrides.
+///
+/// # Errors
+/// If the overrides are not a mapping.
+pub(super) fn inherited(settings: &Settings, base: &Base) -> Result<Map<String, Value>, RenderError> {
+    let overrides = effective_overrides(settings)?;
+    let overridden: BTreeSet<String> = overrides.keys().map(|key| current_name(key)).collect();
+    // The mode and its interval are only valid together, so both come from one source.
+    let is_sync = |name: &str| name.starts_with("commitlog_sync");
+    let keeps_sync = !overridden.iter().any(|name| is_sync(name)) && !has_stock_sync(base);
+    let mut inherited = Map::new();
+    for (key, value) in &base.settings {
+        let is_replaced = is_left_out(settings, key, value) || yields_to_default(settings, key, value);
+        if is_replaced || (is_sync(key) && !keeps_sync) {
+            continue;
+        }
+        if is_tls(key) {
+            inherited.extend(inherited_tls(settings, key, value, overrides.get(key)).map(|tls| (key.clone(), tls)));
+        } else if !overridden.contains(&current_name(key)) {
+            inherited.insert(key.clone(), value.clone());
+        }
+    }
+    Ok(inherited)
+}
+
+/// The settings of the base file that do not take effect.
+///
+/// # Errors
+/// If the overrides are not a mapping.
+pub(super) fn replaced(settings: &Settings, base: &Base) -> Result<Vec<String>, RenderError> {
+    let inherited = inherited(settings, base)?;
+    Ok(base.settings.keys().filter(|key| !inherited.contains_key(*key)).cloned().collect())
+}
+
+/// Whether the base file syncs the commit log as the stock file does. The pilot's default replaces that, and nothing else.
+fn has_stock_sync(base: &Base) -> bool {
+    let is_stock_period = |(key, value): (&String, &Value)| {
+        current_name(key) == "commitlog_sync_period" && [json!("10000ms"), json!(10_000)].contains(value)
+    };
+    base.settings.get("commitlog_sync") == Some(&json!("periodic")) && base.settings.iter().any(is_stock_period)
+}
+
+/// Whether this is a value of the stock file for which the pilot chooses another.
+fn yields_to_default(settings: &Settings, key: &str, value: &Value) -> bool {
+    match key {
+        "allocate_tokens_for_local_replication_factor" => *value == json!(3),
+        "commitlog_segment_size" => settings.frugal && *value == json!("32MiB"),
+        "authenticator" | "authorizer" | "num_tokens" | "partitioner" => value.is_null(),
+        _ => false,
+    }
+}
+
+/// What is left of the base file's TLS options beside the pilot's and the overrides. Neither source weakens what the other requires.
+fn inherited_tls(settings: &Settings, side: &str, base: &Value, overrides: Option<&Value>) -> Option<Value> {
+    let pilot_encrypts = if side == CLIENT { settings.tls.client.is_some() } else { settings.tls.internode.is_some() };
+    if !enables_tls(base) {
+        return (!pilot_encrypts && overrides.is_none()).then(|| base.clone());
+    }
+    let mut options = base.as_object()?.clone();
+    match &settings.tls.client {
+        Some(client) if side == CLIENT => {
+            options.extend((!client.optional).then(|| ("optional".to_owned(), json!(false))));
+            options.extend(client.require_client_certificate.then(|| ("require_client_auth".to_owned(), json!(true))));
+        }
+        // Running members may trust only the pilot's certificates.
+        Some(_) | None if pilot_encrypts => options.retain(|key, _| !SET_BY_TLS.contains(&key.as_str())),
+        Some(_) | None => {}
+    }
+    options.extend(overrides.and_then(Value::as_object).cloned().unwrap_or_default());
+    Some(Value::Object(options))
+}
+
+fn effective_overrides(settings: &Settings) -> Result<Map<String, Value>, RenderError> {
+    let mut overrides = user_settings(settings)?;
+    overrides.retain(|key, value| !is_left_out(settings, key, value));
+    Ok(overrides)
+}
+
 /// The whole file.
-pub(super) fn render(settings: &Settings, context: &StartContext) -> Result<String, RenderError> {
+pub(super) fn render(settings: &Settings, base: &Base, context: &StartContext) -> Result<String, RenderError> {
     let mut all = ours(settings, context)?;
-    let own = user_settings(settings)?;
+    let mut own = inherited(settings, base)?;
+    for (key, value) in effective_overrides(settings)? {
+        // Inherited TLS options have their overrides in them already.
+        own.entry(key).or_insert(value);
+    }
     // A pause says which way is meant, and Cassandra does not start with one that its way has no use for.
-    let meant = PAUSES.iter().find(|(_, pause, _)| own.keys().any(|key| present_name(key) == *pause));
+    let meant = PAUSES.iter().find(|(_, pause, _)| own.keys().any(|key| current_name(key) == *pause));
     if let Some((way, ..)) = meant {
         all.insert("commitlog_sync".to_owned(), json!(way));
     }
@@ -82,14 +159,11 @@ pub(super) fn render(settings: &Settings, context: &StartContext) -> Result<Stri
         all.insert((*pause).to_owned(), json!(stock));
     }
     for (key, value) in own {
-        if is_left_out(settings, &key, &value) {
-            continue;
-        }
         match (all.get_mut(&key), value) {
             // Ciphers and protocols of the user's go with our certificates.
             (Some(Value::Object(ours)), Value::Object(own)) if is_tls(&key) && !has_stores(&own) => ours.extend(own),
             (_, value) => {
-                all.remove(present_name(&key));
+                all.remove(&current_name(&key));
                 all.insert(key, value);
             }
         }
@@ -105,15 +179,32 @@ pub(super) fn render(settings: &Settings, context: &StartContext) -> Result<Stri
             left_out.join(", ")
         ));
     }
-    let body =
-        serde_saphyr::to_string(&Value::Object(all)).map_err(|e| RenderError::Overrides { reason: e.to_string() })?;
-    file.push_str(&body);
+    for (key, value) in &all {
+        match base.lines_of(key, value) {
+            Some(lines) => file.push_str(lines),
+            None => file.push_str(&entry(key, value)?),
+        }
+    }
     Ok(file)
 }
 
-/// What Cassandra calls this setting since 4.1.
-fn present_name(setting: &str) -> &str {
-    RENAMED.iter().find(|(before, _)| *before == setting).map_or(setting, |(_, present)| present)
+/// The `seed_provider` entry of the file.
+pub(super) fn seed_provider(settings: &Settings, context: &StartContext) -> Result<String, RenderError> {
+    entry("seed_provider", ours(settings, context)?.get("seed_provider").unwrap_or(&Value::Null))
+}
+
+fn entry(key: &str, value: &Value) -> Result<String, RenderError> {
+    serde_saphyr::to_string(&json!({ key: value })).map_err(|e| RenderError::Overrides { reason: e.to_string() })
+}
+
+/// Where Cassandra listens for clients. In a pod that is every address, because `kubectl port-forward` and a bare `cqlsh` connect to
+/// localhost. Members that run from jars may share a network, so each keeps to its own address.
+pub(super) fn client_listener(settings: &Settings, address: IpAddr) -> IpAddr {
+    match (&settings.run, address) {
+        (Run::Jars { .. }, _) => address,
+        (Run::Image { .. } | Run::EntryPoint, IpAddr::V4(_)) => Ipv4Addr::UNSPECIFIED.into(),
+        (Run::Image { .. } | Run::EntryPoint, IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
+    }
 }
 
 fn is_tls(setting: &str) -> bool {
@@ -138,8 +229,10 @@ pub(super) struct SeenTo {
 ///
 /// # Errors
 /// When what the user gave is no mapping.
-pub(super) fn seen_to(settings: &Settings) -> Result<SeenTo, RenderError> {
-    let own = user_settings(settings)?;
+pub(super) fn seen_to(settings: &Settings, base: &Base) -> Result<SeenTo, RenderError> {
+    let mut own = user_settings(settings)?;
+    // The stock file names a keystore although its TLS is off.
+    own.extend(inherited(settings, base)?.into_iter().filter(|(key, value)| is_tls(key) && enables_tls(value)));
     let theirs = |setting: &str| {
         let given = own.get(setting).filter(|value| !switches_off(settings, setting, value));
         given.and_then(Value::as_object).is_some_and(has_stores)
@@ -197,9 +290,10 @@ fn ours(settings: &Settings, context: &StartContext) -> Result<Map<String, Value
             "parameters": [{ "seeds": seeds }],
         }]),
     );
-    for key in ["listen_address", "broadcast_address", "rpc_address", "broadcast_rpc_address"] {
+    for key in ["listen_address", "broadcast_address", "broadcast_rpc_address"] {
         set(key, json!(address));
     }
+    set("rpc_address", json!(client_listener(settings, context.address).to_string()));
     set("storage_port", json!(settings.ports.storage));
     set("native_transport_port", json!(settings.ports.native));
     set("start_native_transport", json!(true));
@@ -257,8 +351,15 @@ fn ours(settings: &Settings, context: &StartContext) -> Result<Map<String, Value
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::driver::cassandra::settings::Run;
     use crate::driver::cassandra::tls::{ClientTls, InternodeTls};
+
+    fn render(settings: &Settings, context: &StartContext) -> Result<String, RenderError> {
+        super::render(settings, &Base::default(), context)
+    }
+
+    fn seen_to(settings: &Settings) -> Result<SeenTo, RenderError> {
+        super::seen_to(settings, &Base::default())
+    }
 
     fn settings(overrides: Option<&str>) -> Settings {
         let mut settings = Settings::new(
@@ -381,9 +482,8 @@ mod tests {
             for (key, value) in user_settings(&settings).expect("yaml") {
                 assert_eq!(read[&key], value, "{own}");
             }
-            for (before, present) in RENAMED {
-                assert!(!(read.contains_key(before) && read.contains_key(present)), "{own}: {file}");
-            }
+            let names: BTreeSet<String> = read.keys().map(|key| current_name(key)).collect();
+            assert_eq!(names.len(), read.len(), "{own}: {file}");
         }
     }
 

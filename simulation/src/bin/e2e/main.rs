@@ -112,6 +112,7 @@ const UNTYPED: &[&str] = &[
 const TESTS: &str = "simulation/acceptance/tests";
 /// Tests of the package `acceptance`, and their files: of these a shard reads what it runs.
 const ACCEPTANCE: &[(&str, &str)] = &[
+    ("cassandra_config", "cassandra_config"),
     ("cassandra_driver", "cassandra_driver*"),
     ("conformance", "conformance"),
     ("in_process", "in_process"),
@@ -347,6 +348,13 @@ const SHARDS: &[Shard] = &[
             "--skip",
             "tls::",
         ],
+    },
+    Shard {
+        name: "cassandra-config",
+        shows: "a mounted cassandra.yaml, localhost, metrics against nodetool and commit log modes on real Cassandra",
+        reads: REAL,
+        env: &[],
+        argv: &["cargo", "test", "-p", "acceptance", "--test", "cassandra_config", "--", "--ignored", "--nocapture"],
     },
     Shard {
         name: "cassandra-tls",

@@ -64,6 +64,21 @@ pub(in super::super) async fn refuses_tls(address: SocketAddr, secret: &Mounted,
     }
 }
 
+/// The same as [`refuses_tls`] without a certificate of our own. A member with TLS shows its certificate, and the handshake ends there.
+pub(in super::super) async fn lacks_tls(address: SocketAddr, within: Duration) -> bool {
+    let Ok(builder) = ClientConfig::builder_with_provider(Arc::new(provider())).with_safe_default_protocol_versions()
+    else {
+        return false;
+    };
+    let config = Arc::new(builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth());
+    let handshake = async {
+        let stream = TcpStream::connect(address).await?;
+        TlsConnector::from(config).connect(ServerName::IpAddress(address.ip().into()), stream).await
+    };
+    let is_plain = |error: &io::Error| is_no_tls(error) || error.kind() == io::ErrorKind::UnexpectedEof;
+    matches!(timeout(within, handshake).await, Ok(Err(error)) if is_plain(&error))
+}
+
 /// Whether a member takes nothing but TLS from other members: it ends what begins as Cassandra's plain text does. One that takes
 /// it waits for the rest.
 pub(in super::super) async fn refuses_plain(address: SocketAddr, within: Duration) -> bool {

@@ -12,7 +12,7 @@ mod stores;
 #[cfg(test)]
 mod tests;
 
-pub(super) use connect::{ConnectError, Connected, connect, refuses_plain, refuses_tls};
+pub(super) use connect::{ConnectError, Connected, connect, lacks_tls, refuses_plain, refuses_tls};
 pub(super) use mounted::{Mounted, TlsError};
 pub(super) use stores::{HandedOver, Stores, hand_over};
 

@@ -1,0 +1,6 @@
+//! Configuration and metrics of real Cassandra, started the way a pod starts it. `cargo e2e --shard cassandra-config` runs them.
+
+mod commit_log;
+mod metrics;
+mod mounted;
+mod pod;
