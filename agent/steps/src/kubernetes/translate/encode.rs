@@ -19,6 +19,8 @@ const MERGE: &str = "application/merge-patch+json";
 const APPLY: &str = "application/apply-patch+yaml";
 /// Merges lists by the names of their items: other containers stay as they are.
 const MERGE_BY_NAME: &str = "application/strategic-merge-patch+json";
+/// The API server rejects an Event whose note has more bytes than this.
+const NOTE_LIMIT: usize = 1024;
 
 fn get(path: String) -> HttpCall {
     HttpCall { method: "GET", path, content_type: JSON, body: None }
@@ -259,7 +261,7 @@ fn record_body(names: &Names, record: &ClusterRecord, target: Option<&Target>) -
 }
 
 fn event_body(names: &Names, event: &EventContent, wall: &str) -> Value {
-    let note: String = event.note.chars().take(1000).collect();
+    let note = &event.note[..event.note.floor_char_boundary(NOTE_LIMIT)];
     let mut body = json!({
         "apiVersion": "events.k8s.io/v1",
         "kind": "Event",

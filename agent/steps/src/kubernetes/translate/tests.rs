@@ -309,12 +309,12 @@ fn an_event_is_about_the_set_and_no_longer_than_the_api_takes() {
     let event = |warning| {
         let (reason, unique) = ("Joined".to_owned(), "3-1".to_owned());
         let set = Some(Uid::new("of the set"));
-        sent(&Call::PostEvent(EventContent { reason, note: "é".repeat(2_000), warning, unique, set }))
+        sent(&Call::PostEvent(EventContent { reason, note: "€".repeat(2_000), warning, unique, set }))
     };
     let posted = event(true);
     assert_eq!(posted["regarding"]["uid"], "of the set", "`kubectl describe` looks for it");
     assert_eq!((&posted["regarding"]["name"], &posted["type"]), (&json!("orders"), &json!("Warning")));
-    assert_eq!(posted["note"].as_str().map(|note| note.chars().count()), Some(1_000));
+    assert_eq!(posted["note"].as_str().map(str::len), Some(1_023), "whole characters, within 1,024 bytes");
     assert_eq!(event(false)["type"], "Normal");
 }
 
