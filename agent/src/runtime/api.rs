@@ -1,16 +1,25 @@
 //! Sends calls to the Kubernetes API, once each, in time.
 
-use crate::kubernetes::call::{Answer, Call, Failure};
-use crate::kubernetes::translate::{Names, encode, read};
+mod list;
+
+use crate::kubernetes::call::{Answer, Call, Failure, TIMEOUT};
+use crate::kubernetes::translate::{HttpCall, Names, encode, read};
 use crate::machine::SharedClock;
 use crate::runtime::rights::may_read;
 use http_body_util::BodyExt;
+use hyper::body::Bytes;
 use kube::client::Body;
+use list::Filters;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// The longest answer that is read, in bytes: a set of a thousand pods has about 10 MB.
+/// The longest answer that is read, in bytes: a page of 500 pods has about 5 MB.
 const LONGEST: usize = 32 << 20;
+/// How long a connection may be silent. Longer than any call's own timeout.
+const SILENT: Duration = TIMEOUT.saturating_add(Duration::from_secs(5));
+/// How long connecting may take. Includes resolving the host name, which a resolver retries after 5 s.
+const CONNECT: Duration = Duration::from_secs(15);
 
 /// Why there is no client.
 #[derive(Debug, thiserror::Error)]
@@ -51,7 +60,7 @@ pub async fn client(kubeconfig: Option<&Path>) -> Result<kube::Client, ApiError>
         Some(path) => given(path, None).await?,
         None => kube::Config::incluster().map_err(|e| ApiError::InCluster(e.to_string()))?,
     };
-    connect(config, Duration::from_secs(5))
+    connect(config, SILENT)
 }
 
 /// A person's client, found as `kubectl` finds its own, and the namespace that goes with it.
@@ -70,7 +79,7 @@ pub async fn client_of_a_person(
         (None, None) => kube::Config::infer().await.map_err(|e| ApiError::Person(e.to_string()))?,
     };
     let namespace = config.default_namespace.clone();
-    Ok((connect(config, Duration::from_secs(30))?, namespace))
+    Ok((connect(config, SILENT)?, namespace))
 }
 
 async fn given(path: &Path, context: Option<&str>) -> Result<kube::Config, ApiError> {
@@ -90,7 +99,7 @@ fn connect(mut config: kube::Config, within: Duration) -> Result<kube::Client, A
     }
     // kube would send a refused write again by itself, for minutes; who writes must know what was sent.
     config.default_retry = false;
-    config.connect_timeout = Some(within.min(Duration::from_secs(2)));
+    config.connect_timeout = Some(within.min(CONNECT));
     config.read_timeout = Some(within);
     // Else how long a connection was idle would count as waiting for the next answer.
     config.reset_reader_on_write = true;
@@ -104,12 +113,42 @@ pub struct Api {
     client: kube::Client,
     names: Names,
     clock: SharedClock,
+    filters: Arc<Mutex<Filters>>,
+}
+
+/// A failed call, with the pause that the API server asked for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Failed {
+    /// How the call failed.
+    pub failure: Failure,
+    /// The response's `Retry-After`, if the server was overloaded or unavailable.
+    pub retry_after: Option<Duration>,
+}
+
+impl From<Failure> for Failed {
+    fn from(failure: Failure) -> Self {
+        Self { failure, retry_after: None }
+    }
+}
+
+struct Response {
+    status: u16,
+    retry_after: Option<Duration>,
+    body: Bytes,
+}
+
+impl Response {
+    fn failed(&self, failure: Failure) -> Failed {
+        // An eviction that a PodDisruptionBudget refuses has the header too, but that is no reason to pause other calls.
+        let retry_after = self.retry_after.filter(|_| matches!(failure, Failure::Ambiguous(_)));
+        Failed { failure, retry_after }
+    }
 }
 
 impl Api {
     /// Speaks through a client.
     pub fn new(client: kube::Client, names: Names, clock: SharedClock) -> Self {
-        Self { client, names, clock }
+        Self { client, names, clock, filters: Arc::default() }
     }
 
     /// Sends a call once. No answer in time is a failure that says nothing of what was done.
@@ -117,18 +156,40 @@ impl Api {
     /// # Errors
     /// As [`Failure`] tells them apart.
     pub async fn send(&self, call: &Call, within: Duration) -> Result<Answer, Failure> {
+        self.send_with_retry_after(call, within).await.map_err(|failed| failed.failure)
+    }
+
+    /// Like [`Self::send`], but a failure also carries the response's `Retry-After`.
+    ///
+    /// # Errors
+    /// As [`Failure`] tells them apart.
+    pub async fn send_with_retry_after(&self, call: &Call, within: Duration) -> Result<Answer, Failed> {
         match tokio::time::timeout(within, self.exchange(call)).await {
             Ok(result) => result,
-            Err(_) => Err(Failure::Ambiguous(format!("no answer within {within:?}"))),
+            Err(_) => Err(Failure::Ambiguous(format!("no answer within {within:?}")).into()),
         }
     }
 
-    async fn exchange(&self, call: &Call) -> Result<Answer, Failure> {
+    async fn exchange(&self, call: &Call) -> Result<Answer, Failed> {
         if matches!(call, Call::GetOutside(_)) && !may_read(&self.client, call.access()).await {
-            return Err(Failure::Unreadable("the pilot's account may not read it (`pilot rbac --nodes`)".to_owned()));
+            return Err(
+                Failure::Unreadable("the pilot's account may not read it (`pilot rbac --nodes`)".to_owned()).into()
+            );
         }
         let wall = humantime::format_rfc3339_micros(self.clock.wall()).to_string();
         let http = encode(&self.names, call, &wall)?;
+        if matches!(call, Call::ListSets | Call::ListPods | Call::ListClaims | Call::ListPilots) {
+            return self.list(call, &http).await;
+        }
+        let response = self.request(&http).await?;
+        let answer = read(&self.names, call, response.status, &response.body).map_err(|e| response.failed(e))?;
+        if matches!(answer, Answer::Set(_)) {
+            self.filters().learn_selector(&response.body);
+        }
+        Ok(answer)
+    }
+
+    async fn request(&self, http: &HttpCall) -> Result<Response, Failure> {
         let unreadable = |what: &str, e: &dyn std::fmt::Display| Failure::Unreadable(format!("{what}: {e}"));
         let bytes = match &http.body {
             Some(body) => serde_json::to_vec(body).map_err(|e| unreadable("the request", &e))?,
@@ -143,12 +204,15 @@ impl Api {
             .map_err(|e| unreadable("the request", &e))?;
         let response = self.client.send(request).await.map_err(|e| Failure::Ambiguous(e.to_string()))?;
         let status = response.status().as_u16();
+        // Kubernetes sends whole seconds, never the header's other form, a date.
+        let retry_after = response.headers().get(http::header::RETRY_AFTER);
+        let retry_after = retry_after.and_then(|value| value.to_str().ok()?.parse().ok()).map(Duration::from_secs);
         let body = http_body_util::Limited::new(response.into_body(), LONGEST)
             .collect()
             .await
             .map_err(|e| Failure::Ambiguous(format!("the answer broke off: {e}")))?
             .to_bytes();
-        read(&self.names, call, status, &body)
+        Ok(Response { status, retry_after, body })
     }
 }
 

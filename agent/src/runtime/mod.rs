@@ -501,8 +501,13 @@ impl<M: Machine> Shell<M> {
                     let board = self.board.clone();
                     tokio::spawn(async move {
                         // The machine waits for an answer: a panic is one that says nothing of what was done.
-                        let sent = caught(api.send(&call, within.into())).await;
-                        let result = sent.unwrap_or_else(|panicked| Err(Failure::Ambiguous(panicked.to_string())));
+                        let sent = caught(api.send_with_retry_after(&call, within.into())).await;
+                        let result =
+                            sent.unwrap_or_else(|panicked| Err(Failure::Ambiguous(panicked.to_string()).into()));
+                        if let Some(wait) = result.as_ref().err().and_then(|failed| failed.retry_after) {
+                            let _ = events.send(Event::RetryAfter { id, wait: wait.into() }).await;
+                        }
+                        let result = result.map_err(|failed| failed.failure);
                         if let Err(error) = &result {
                             let right = call.access().right();
                             tracing::debug!(verb = right.verb, resource = right.rule.resource(), %error, "Kubernetes API request failed");

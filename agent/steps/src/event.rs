@@ -5,6 +5,7 @@ use protocol::database::{DatabaseState, Versions, VolumeState};
 use protocol::id::{OperationId, PilotId};
 use protocol::launcher::LauncherStatus;
 use protocol::message::Message;
+use protocol::time::Millis;
 use protocol::view::View;
 
 /// Something that happened.
@@ -31,6 +32,13 @@ pub enum Event {
         id: CallId,
         /// What it came to.
         result: Result<Answer, Failure>,
+    },
+    /// The response to a call had a `Retry-After` header. Arrives before the call's result.
+    RetryAfter {
+        /// The call.
+        id: CallId,
+        /// The pause that the API server asked for.
+        wait: Millis,
     },
     /// What was to be kept is on disk: everything up to this number.
     Kept(u64),

@@ -18,6 +18,11 @@ use protocol::time::Millis;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a call may take, unless it is for the Lease. An admission webhook may take 30 s, and the API server itself
+/// ends a write after 34 s.
+pub const TIMEOUT: Duration = Duration::from_secs(35);
 
 /// What a Lease says.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -183,6 +188,40 @@ impl Call {
             Self::GetOutside(Question::Volume(_)) => Access::GetVolume,
             Self::GetOutside(Question::Node(_)) => Access::GetNode,
             Self::PostEvent(_) => Access::CreateEvent,
+        }
+    }
+
+    /// The object version that a write is conditional on. `None` for reads, creations and Lease writes.
+    pub fn target(&self) -> Option<&Target> {
+        match self {
+            Self::ReplaceRecord(target, _)
+            | Self::Correct(_, target, _)
+            | Self::StampSet(target)
+            | Self::Scale(target, _)
+            | Self::MarkClaim(target, _)
+            | Self::StampPod(target)
+            | Self::EvictPod(target)
+            | Self::GiveImage { pod: target, .. }
+            | Self::TellDocument(_, target, _) => Some(target),
+            Self::TellPilot { read, .. } => read.as_ref(),
+            Self::GetLease
+            | Self::CreateLease(_)
+            | Self::ReplaceLease { .. }
+            | Self::GetRecord
+            | Self::CreateRecord(_)
+            | Self::GetSet
+            | Self::ListSets
+            | Self::GetOwned(_)
+            | Self::Make(..)
+            | Self::GetRevision(_)
+            | Self::ListPods
+            | Self::ListClaims
+            | Self::GetOwnPod
+            | Self::GetOwnClaim
+            | Self::GetDocument(_)
+            | Self::ListPilots
+            | Self::GetOutside(_)
+            | Self::PostEvent(_) => None,
         }
     }
 

@@ -27,8 +27,9 @@ impl Pilot {
             return false;
         };
         let epoch = leading.epoch;
-        self.carry_out(now, act);
-        self.tell(now, epoch, reasons);
+        if self.carry_out(now, act) {
+            self.tell(now, epoch, reasons);
+        }
         true
     }
 
@@ -39,14 +40,14 @@ impl Pilot {
         if !self.leadership.as_ref().is_some_and(may) {
             return false;
         }
-        self.carry_out(now, act);
-        true
+        self.carry_out(now, act)
     }
 
-    /// One write, sent once, or an order announced.
-    fn carry_out(&mut self, now: Timestamp, act: Act) {
+    /// One write, sent once, or an order announced. Returns false if the write has to wait for the API server.
+    fn carry_out(&mut self, now: Timestamp, act: Act) -> bool {
+        let subject = act_word(&act);
         let Some(leading) = &mut self.leadership else {
-            return;
+            return false;
         };
         let call = match act {
             Act::CreateRecord(record) => Call::CreateRecord(record),
@@ -76,11 +77,34 @@ impl Pilot {
                 leading.poked = false;
                 leading.hurry = true;
                 self.announce(now, to, pod, operation, kind);
-                return;
+                self.forget_overdue(&Purpose::Act);
+                return true;
             }
         };
-        leading.step = Step::Acting;
-        self.call(now, Purpose::Act, call);
+        self.write(now, subject, call)
+    }
+
+    /// Sends a write, unless it has to wait. A write is never queued: it is decided again, on fresh reads.
+    fn write(&mut self, now: Timestamp, subject: String, call: Call) -> bool {
+        let obstacle = match self.write_in_progress(now, &call) {
+            Some(running) => Some(format!(
+                "the Kubernetes API has not answered this write after {}s; an admission webhook may be slow",
+                running.as_secs()
+            )),
+            None => self.is_throttled(now).then(|| "the Kubernetes API asked for a pause (Retry-After)".to_owned()),
+        };
+        let Some(leading) = &mut self.leadership else {
+            return false;
+        };
+        let Some(fact) = obstacle else {
+            leading.step = Step::Acting;
+            self.call(now, Purpose::Act, call);
+            return true;
+        };
+        (leading.step, leading.looked_at, leading.hurry) = (Step::Idle, now, true);
+        let epoch = leading.epoch;
+        self.tell(now, epoch, vec![Reason { verdict: Verdict::Wait, subject, rule: Rule::UnknownHolds, fact }]);
+        false
     }
 
     pub(crate) fn acted(&mut self, now: Timestamp, call: &Call, result: Result<Answer, Failure>) {

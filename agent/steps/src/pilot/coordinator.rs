@@ -106,11 +106,7 @@ impl Pilot {
                     self.act_alone(now);
                 }
             }
-            Step::Looking(_) => {
-                if now.since(leading.looked_at) > FRESH {
-                    leading.step = Step::Idle;
-                }
-            }
+            Step::Looking(_) => self.repeat_overdue_reads(now),
             Step::Acting => {}
         }
     }
@@ -309,6 +305,7 @@ impl Pilot {
             None => {
                 leading.step = Step::Idle;
                 leading.rest = LOOK_FOR_NEWS;
+                self.forget_overdue(&Purpose::Act);
                 self.tell(now, epoch, reasons);
             }
         }

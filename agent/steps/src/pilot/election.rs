@@ -118,6 +118,7 @@ impl Pilot {
             || !self.floor_known
             || now < self.election.hold_until
         {
+            self.forget_overdue(&Purpose::Candidacy);
             return;
         }
         if let Some((id, epoch)) = self.coordinator(now)
@@ -126,6 +127,7 @@ impl Pilot {
             self.election.failures = 0;
             self.election.nobody_since = None;
             self.election.waits_for = None;
+            self.forget_overdue(&Purpose::Candidacy);
             return;
         }
         let since = *self.election.nobody_since.get_or_insert(now);
@@ -222,6 +224,8 @@ impl Pilot {
         };
         self.election.lease_answer = None;
         self.election.record_answer = None;
+        // Further copies of these reads must not start a second attempt beside this one.
+        self.pending.retain(|_, pending| pending.purpose != Purpose::Candidacy);
         self.stand(now, lease, record.as_ref());
     }
 
@@ -371,7 +375,8 @@ impl Pilot {
             return;
         }
         let old = patience.map_or(Duration::ZERO, |p| p);
-        self.leadership = Some(Leadership::begin(now, epoch, lease, until, now.plus(rules.renew_every), now.plus(old)));
+        self.leadership =
+            Some(Leadership::begin(now, epoch, lease, until, sent.plus(rules.renew_every), now.plus(old)));
         self.raise_floor(epoch);
         self.election.failures = 0;
         self.election.nobody_since = None;

@@ -3,6 +3,7 @@
 use super::drift::Corrections;
 use super::pause::doubled;
 use super::promises::Promises;
+use super::slow_reads::Reads;
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseFacts};
 use bootstrap::owned::racks::Sets;
 use policies::document::DocumentStatus;
@@ -134,6 +135,8 @@ pub(crate) struct Leadership {
     pub(super) image_ignored_since: Option<Timestamp>,
     /// Since then no look at the world has come to its end.
     pub(super) blind_since: Option<Timestamp>,
+    /// How long the slowest read of the last completed pass took.
+    pub(super) slowest_read: Duration,
 }
 
 /// Where a coordinator stands between looking and acting.
@@ -161,6 +164,7 @@ pub(super) struct Look {
     pub(super) record: Option<Option<RecordFacts>>,
     pub(super) document: Option<Option<DocumentFacts>>,
     pub(super) objects: Option<Option<BTreeMap<PilotName, PilotObject>>>,
+    pub(super) reads: Reads,
 }
 
 /// All that a look has found.
@@ -258,6 +262,7 @@ impl Leadership {
             steady_since: now,
             image_ignored_since: None,
             blind_since: None,
+            slowest_read: Duration::ZERO,
         }
     }
 

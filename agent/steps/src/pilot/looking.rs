@@ -42,7 +42,15 @@ impl Pilot {
         }
     }
 
-    pub(crate) fn observed(&mut self, now: Timestamp, number: u64, call: &Call, result: Result<Answer, Failure>) {
+    pub(crate) fn observed(
+        &mut self,
+        now: Timestamp,
+        number: u64,
+        call: &Call,
+        sent: Timestamp,
+        result: Result<Answer, Failure>,
+    ) {
+        self.read_answered(now, number, call, sent);
         let Some(leading) = &mut self.leadership else {
             return;
         };
@@ -101,7 +109,7 @@ impl Pilot {
                 leading.hurry = true;
                 leading.rest_longer(&failure);
                 let epoch = leading.epoch;
-                let blind = now.since(*leading.blind_since.get_or_insert(now));
+                let blind = now.since(*leading.blind_since.get_or_insert(sent));
                 self.tell(
                     now,
                     epoch,
@@ -120,6 +128,12 @@ impl Pilot {
                 return;
             }
         }
+        if self.is_reading(number) {
+            return;
+        }
+        let Some(Step::Looking(look)) = self.leadership.as_ref().map(|leading| &leading.step) else {
+            return;
+        };
         let look = look.clone();
         let Look {
             keeps_up: true,
@@ -130,6 +144,7 @@ impl Pilot {
             record: Some(record),
             document: Some(document),
             objects: Some(objects),
+            reads: _,
         } = *look
         else {
             return;
@@ -156,7 +171,9 @@ impl Pilot {
             }
             leading.blind_since = None;
         }
-        self.decide(now, seen.without_claims_of_neighbours());
+        if self.ensure_fresh_reads(now) {
+            self.decide(now, seen.without_claims_of_neighbours());
+        }
     }
 
     fn without_set(&mut self, now: Timestamp) {

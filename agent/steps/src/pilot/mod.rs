@@ -6,6 +6,7 @@
 mod absences;
 mod acting;
 mod adoption;
+mod calls;
 mod coordinator;
 pub mod decisions;
 mod drift;
@@ -27,6 +28,7 @@ mod racks;
 mod repairing;
 mod reporting;
 mod returning;
+mod slow_reads;
 pub mod state;
 #[cfg(test)]
 mod tests;
@@ -46,7 +48,7 @@ use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, PilotId, PilotName, Uid};
 use protocol::launcher::LauncherStatus;
 use protocol::report::{ApiReach, Brief, Report};
-use protocol::time::{Millis, Timestamp};
+use protocol::time::Timestamp;
 use protocol::view::{Liveness, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -105,7 +107,7 @@ pub struct Setup {
 
 /// A longer silence of the own clock than this between two events is a sleep: leadership is cleared.
 const SLEPT: Duration = Duration::from_secs(3);
-/// A call to the API may take so long.
+/// A healthy API server answers within this. A call that takes longer is overdue: see [`calls`].
 const CALL: Duration = Duration::from_secs(2);
 /// An order is fetched and delivered within this, or lapses.
 const FRESH_ORDER: Duration = Duration::from_secs(3);
@@ -156,6 +158,7 @@ struct Pending {
     sent: Timestamp,
     /// The version of the Lease as it was known then.
     lease: Option<u64>,
+    progress: calls::Progress,
 }
 
 /// What waits for the disk, and the memory that will be on it then.
@@ -243,6 +246,7 @@ pub struct Pilot {
     orders: orders::Orders,
 
     pending: BTreeMap<CallId, Pending>,
+    pacing: calls::Pacing,
     next_call: u64,
     next_local: u64,
     published: Option<Report>,
@@ -288,6 +292,7 @@ impl Pilot {
             mesh: mesh::Mesh::default(),
             orders: orders::Orders::new(nonce),
             pending: BTreeMap::new(),
+            pacing: calls::Pacing::default(),
             next_call: 0,
             next_local: 0,
             published: None,
@@ -310,6 +315,7 @@ impl Pilot {
             Event::StreamEnded { peer, process_ended } => self.stream_ended(now, &peer, process_ended),
             Event::Message(from, message) => self.take_message(now, &from, message),
             Event::Api { id, result } => self.take_answer(now, id, result),
+            Event::RetryAfter { id, wait } => self.retry_after(now, id, wait),
             Event::Kept(number) => self.take_kept(number),
             Event::NotKept(number, why) => self.not_kept(now, number, why),
             Event::Launcher(status) => self.take_launcher(now, status.map(|s| *s)),
@@ -327,6 +333,7 @@ impl Pilot {
 
     /// Derives everything again from what is known.
     fn run(&mut self, now: Timestamp) {
+        self.advance_calls(now);
         self.mute.watch(now, self.phase());
         self.mind_namesake(now);
         self.learn(now);
@@ -403,18 +410,6 @@ impl Pilot {
         }
     }
 
-    /// Starts a call. Its answer comes back as an event, or as a failure when the time is over.
-    fn call(&mut self, now: Timestamp, purpose: Purpose, call: Call) {
-        self.next_call += 1;
-        let id = CallId(self.next_call);
-        self.out.push(Effect::Api { id, call: Box::new(call.clone()), within: Millis::from(CALL) });
-        self.pending.insert(id, Pending { purpose, call, sent: now, lease: self.newest.lease() });
-    }
-
-    fn in_flight(&self, purpose: impl Fn(&Purpose) -> bool) -> bool {
-        self.pending.values().any(|p| purpose(&p.purpose))
-    }
-
     fn take_answer(&mut self, now: Timestamp, id: CallId, result: Result<Answer, Failure>) {
         let Some(pending) = self.pending.remove(&id) else {
             // Nobody waits for it any more; what it shows is known all the same.
@@ -422,10 +417,9 @@ impl Pilot {
             return;
         };
         let result = result.and_then(|answer| self.newest.check(answer, pending.lease));
-        self.api = match &result {
-            Ok(_) | Err(Failure::Conflict(_) | Failure::Refused { .. } | Failure::Unreadable(_)) => ApiReach::Reachable,
-            Err(Failure::Ambiguous(_)) => ApiReach::Unreachable,
-        };
+        if !self.call_finished(now, &pending, &result) {
+            return;
+        }
         if let Ok(Answer::Lease(Some(lease))) = &result {
             self.raise_floor(lease.content.epoch);
         }
@@ -439,7 +433,7 @@ impl Pilot {
             Purpose::TookIt { sent, patience, epoch } => self.took_it(now, sent, patience, epoch, result),
             Purpose::Renew => self.renew_result(now, pending.sent, result),
             Purpose::Renewed { sent } => self.renewed(now, sent, result),
-            Purpose::Observe(round) => self.observed(now, round, &pending.call, result),
+            Purpose::Observe(round) => self.observed(now, round, &pending.call, pending.sent, result),
             Purpose::Act => self.acted(now, &pending.call, result),
             // What it came to is for the next coordinator to see; here only that it is over counts.
             Purpose::LastAct => {}

@@ -213,10 +213,10 @@ fn the_end_of_another_pod_of_its_name_is_none_of_its_business() {
 }
 
 #[test]
-fn whether_its_set_is_there_is_asked_once_until_that_is_answered() {
+fn unanswered_read_of_the_statefulset_is_repeated_every_3s() {
     let mut story = Story::beside(member(), running());
     story.held = |call| *call == Call::GetSet;
     story.launcher(LauncherStatus { terminating: true, ..running() });
     story.pass(20 * SECOND);
-    assert_eq!(story.count(|call| *call == Call::GetSet), 1);
+    assert_eq!(story.count(|call| *call == Call::GetSet), 6);
 }

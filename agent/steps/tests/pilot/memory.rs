@@ -440,7 +440,7 @@ fn who_lacks_something_that_the_record_will_say_reads_it_every_five_seconds() {
         assert_eq!(story.count(|call| *call == Call::GetRecord), if reads { 6 } else { 0 }, "{who}");
         story.held = |_| true;
         story.pass(30 * SECOND);
-        assert_eq!(story.count(|call| *call == Call::GetRecord), if reads { 7 } else { 0 }, "{who}, unanswered");
+        assert_eq!(story.count(|call| *call == Call::GetRecord), if reads { 12 } else { 0 }, "{who}, unanswered");
     }
 }
 

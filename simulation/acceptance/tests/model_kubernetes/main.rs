@@ -4,6 +4,7 @@ mod approve;
 mod first_size;
 mod kubectl;
 mod kubelets;
+mod pilot_client;
 mod preconditions;
 mod served;
 mod statefulsets;

@@ -141,6 +141,8 @@ impl World {
                 self.broken.fronts.lose_quorum(self.cluster.clone(), self.now + length);
             }
             Action::Refuse(door, length) => self.broken.fronts.refuse(*door, self.now + length),
+            Action::SlowWrites(door, delay, length) => self.broken.fronts.slow_writes(*door, *delay, self.now + length),
+            Action::SlowReads(door, delay, length) => self.broken.fronts.slow_reads(*door, *delay, self.now + length),
             Action::LoseNode(ordinal, length) => self.lose_node(*ordinal, *length),
             Action::OlderPilot(ordinal) => self.change_build(*ordinal, true),
             Action::NewerPilot(ordinal) => self.change_build(*ordinal, false),

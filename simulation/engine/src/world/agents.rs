@@ -67,6 +67,11 @@ pub(crate) struct Agent {
 }
 
 impl Agent {
+    /// Whether this call has neither been answered nor timed out.
+    pub(super) fn awaits(&self, call: CallId) -> bool {
+        self.calls.contains(&call)
+    }
+
     /// The pod that it runs in.
     pub(crate) fn place(&self) -> &PilotName {
         &self.place

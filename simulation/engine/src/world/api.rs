@@ -83,6 +83,15 @@ impl World {
                 }
             }
         }
+        let delay = self.broken.fronts.delay(self.now, &request.call);
+        match delay {
+            Some(delay) if write => {
+                self.broken.fronts.in_admission.insert((request.life, request.id));
+                arrives += delay;
+            }
+            Some(delay) => request.answer_after = request.answer_after.map(|back| back + delay),
+            None => {}
+        }
         if planted == Some(Planted::IntentBeforeRecord) && matches!(*request.call, Call::ReplaceRecord(..)) {
             request.answer_after = None;
             let event = Event::Api { id: request.id, result: Ok(Answer::Written) };
@@ -96,7 +105,8 @@ impl World {
         if planted == Some(Planted::ClientRetries) && write && request.answer_after.is_none() {
             self.after(arrives + 1_000, Happening::Request(Box::new(request.clone())));
         }
-        if write && arrives > there {
+        // Behind a slow webhook a renewal is always on its way, even at rest.
+        if write && arrives > there && !(lease && delay.is_some()) {
             self.last_write_arrives = self.last_write_arrives.max(self.now + arrives);
         }
         self.after(arrives, Happening::Request(Box::new(request)));
@@ -148,6 +158,11 @@ impl World {
     pub(crate) fn execute(&mut self, request: Request) {
         let ordinal = self.ordinal_of_sender(&request);
         let Request { life, from, id, call, answer_after, held, sent } = request;
+        if self.broken.fronts.in_admission.remove(&(life, id))
+            && !self.agents.get(&life).is_some_and(|agent| agent.awaits(id))
+        {
+            return self.tell(format!("{from} {} -> cancelled during admission", word(&call)));
+        }
         self.note_declared(life, &call);
         let names = names(&from.name);
         let wall = self.clock(&from.name).wall(self.now);

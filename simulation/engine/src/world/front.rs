@@ -1,9 +1,11 @@
 //! Front ends of the API that lie or refuse: one whose cache stands still, a store without a quorum, an admission webhook
 //! or a changed Role that says no.
 
+use super::agents::Life;
 use super::cluster::{Cluster, NAMESPACE};
 use crate::kubernetes::{ApiError, Body, Reason, Response};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use steps::event::CallId;
 use steps::kubernetes::call::Call;
 use steps::kubernetes::translate::HttpCall;
 
@@ -124,6 +126,17 @@ pub(crate) struct Fronts {
     /// The store behind all of them has no quorum: what was cached is read, nothing is written.
     no_quorum: Option<Still>,
     refusing: BTreeMap<Door, u64>,
+    slow_writes: BTreeMap<Door, Slow>,
+    slow_reads: BTreeMap<Door, Slow>,
+    /// Writes that are waiting for a slow admission webhook.
+    pub(super) in_admission: BTreeSet<(Life, CallId)>,
+}
+
+/// Added latency, in milliseconds.
+#[derive(Clone, Copy)]
+struct Slow {
+    delay: u64,
+    until: u64,
 }
 
 impl Fronts {
@@ -144,7 +157,29 @@ impl Fronts {
 
     /// All show what is so now, and take every write.
     pub(crate) fn are_well(&self, now: u64) -> bool {
-        !self.any_stands_still(now) && self.refusing.values().all(|until| *until <= now)
+        let mut slow = self.slow_writes.values().chain(self.slow_reads.values());
+        !self.any_stands_still(now)
+            && self.refusing.values().all(|until| *until <= now)
+            && slow.all(|slow| slow.until <= now)
+    }
+
+    /// Delays writes through this door.
+    pub(crate) fn slow_writes(&mut self, door: Door, delay: u64, until: u64) {
+        self.slow_writes.insert(door, Slow { delay, until });
+    }
+
+    /// Delays the answers to reads of this kind of object.
+    pub(crate) fn slow_reads(&mut self, door: Door, delay: u64, until: u64) {
+        self.slow_reads.insert(door, Slow { delay, until });
+    }
+
+    /// The latency added to this call, if any.
+    pub(crate) fn delay(&self, now: u64, call: &Call) -> Option<u64> {
+        let slow = match Door::of(call) {
+            Some(door) => self.slow_writes.get(&door),
+            None => self.slow_reads.get(&Door::shown_by(call)?),
+        };
+        slow.filter(|slow| now < slow.until).map(|slow| slow.delay)
     }
 
     /// The store loses its quorum.

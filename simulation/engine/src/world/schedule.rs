@@ -112,6 +112,11 @@ pub enum Action {
     NoStoreQuorum(u64),
     /// Writes to such objects are refused: by an admission webhook, a quota, a Role that was changed.
     Refuse(Door, u64),
+    /// An admission webhook delays writes to such objects by the first duration, for the second duration. As on a real API
+    /// server, a write is cancelled if its client gives up meanwhile.
+    SlowWrites(Door, u64, u64),
+    /// Answers to reads of such objects are delayed by the first duration, for the second duration.
+    SlowReads(Door, u64, u64),
     /// The pilot of this pod is set back to the build before.
     OlderPilot(u32),
     /// The pilot of this pod is upgraded to this build.
@@ -187,6 +192,8 @@ impl Action {
             | Self::Approve
             | Self::NoStoreQuorum(_)
             | Self::Refuse(..)
+            | Self::SlowWrites(..)
+            | Self::SlowReads(..)
             | Self::Strip
             | Self::Budget(_)
             | Self::SecondBudget(_)
@@ -233,6 +240,7 @@ impl Action {
             Self::StaleReads(..) | Self::StaleObjects(..) | Self::LaggingFront(..) | Self::StaleRestart(..) => "stale",
             Self::NoStoreQuorum(_) => "store",
             Self::Refuse(..) => "refuse",
+            Self::SlowWrites(..) | Self::SlowReads(..) => "slow",
             Self::LoseNode(..) => "node",
             Self::OlderPilot(_) | Self::NewerPilot(_) => "build",
             Self::Strip => "strip",

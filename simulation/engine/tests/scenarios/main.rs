@@ -15,5 +15,6 @@ mod pairs;
 mod pilots;
 mod racks;
 mod searching;
+mod slow_api;
 mod support;
 mod versions;
