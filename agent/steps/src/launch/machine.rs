@@ -87,7 +87,7 @@ enum Process {
     Draining {
         alive: Alive,
         drain: Job,
-        give_up: Timestamp,
+        since: Timestamp,
     },
     Stopping {
         alive: Alive,

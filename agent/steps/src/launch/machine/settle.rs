@@ -55,7 +55,8 @@ impl Machine {
             }
             Process::Backoff { since, until } => self.settle_backoff(now, since, until),
             Process::Running(alive) => self.settle_running(now, alive),
-            Process::Draining { alive, drain, give_up } => {
+            Process::Draining { alive, drain, since } => {
+                let give_up = self.drain_deadline(since);
                 let skip = self.wish == Wish::Stop { drain: false };
                 if skip || self.due(now, give_up) {
                     self.signal(drain, Signal::Kill);
@@ -206,16 +207,20 @@ impl Machine {
             self.begin_stop(now, alive);
             return;
         };
-        let whole = Duration::from(self.care().time_to_drain);
-        let drain_time = self.terminating.map_or(whole, |terminating| self.time_to_drain(terminating));
-        let stop_time = Duration::from(self.care().stop_timeout).min(drain_time / 2);
-        let mut give_up = now.plus(drain_time.saturating_sub(stop_time));
-        if let Some(terminating) = self.terminating {
-            give_up = give_up.min(terminating.deadline.minus(stop_time));
-        }
         let drain = self.job();
         self.out.push(Effect::RunProgram { job: drain, purpose: Purpose::Drain, program });
-        self.process = Process::Draining { alive, drain, give_up: give_up.max(now) };
+        self.process = Process::Draining { alive, drain, since: now };
+    }
+
+    /// When a drain that began at `since` is abandoned. In a terminating pod it gets the rest of the grace period, otherwise
+    /// `time_to_drain`. The stop keeps its `stop_timeout` out of that, but no more than half.
+    fn drain_deadline(&self, since: Timestamp) -> Timestamp {
+        let available = match self.terminating {
+            Some(terminating) => terminating.deadline.since(since),
+            None => self.care().time_to_drain.into(),
+        };
+        let stop_time = Duration::from(self.care().stop_timeout).min(available / 2);
+        since.plus(available.saturating_sub(stop_time))
     }
 
     pub(super) fn begin_stop(&mut self, now: Timestamp, alive: Alive) {

@@ -171,3 +171,35 @@ fn a_drain_that_outlives_its_database_says_nothing_of_the_next_one() {
     ends(&mut world);
     assert!(matches!(world.process(), ProcessState::Draining { .. }));
 }
+
+/// Asserts that a drain that never finishes is abandoned after exactly this long.
+fn assert_drain_is_abandoned_after(world: &mut World, millis: u64) {
+    world.pass(millis - 1, false);
+    assert!(matches!(world.process(), ProcessState::Draining { .. }));
+    world.pass(1, false);
+    assert!(matches!(world.process(), ProcessState::Stopping { .. }));
+}
+
+fn draining_with_grace(millis: u64) -> World {
+    let mut world = World::new();
+    world.accepted(Ask::Care(Care { stop_timeout: Millis(60_000), ..settings("pod").care }));
+    world.accepted(start("pod", None));
+    world.ask(Ask::Watch);
+    world.accepted(Ask::Deadline { left: Millis(millis) });
+    world.accepted(Ask::DrainAndStop);
+    world
+}
+
+#[test]
+fn drain_in_a_terminating_pod_gets_the_remaining_grace_period() {
+    for (grace, drain) in [(3_600_000, 3_540_000), (300_000, 240_000), (30_000, 15_000)] {
+        assert_drain_is_abandoned_after(&mut draining_with_grace(grace), drain);
+    }
+}
+
+#[test]
+fn running_drain_follows_a_corrected_deadline() {
+    let mut world = draining_with_grace(300_000);
+    world.accepted(Ask::Deadline { left: Millis(20_000) });
+    assert_drain_is_abandoned_after(&mut world, 10_000);
+}
