@@ -37,6 +37,18 @@ pub struct Durable {
     pub obeyed: Vec<Obeyed>,
     /// The roster it was last told.
     pub roster: Vec<Voter>,
+    /// The [`PROGRAMS_REVISION`] of the programs that the launcher last accepted. An older pilot drops this field, so it is 0 again
+    /// after a rollback.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub programs_revision: u32,
+}
+
+/// Raise this if a release corrects the drain or leave program: running launchers are then given the new programs, without a restart
+/// of their database.
+pub const PROGRAMS_REVISION: u32 = 1;
+
+fn is_zero(number: &u32) -> bool {
+    *number == 0
 }
 
 /// One obeyed order.

@@ -1,6 +1,6 @@
 //! Care for the own member: what needs nobody, and the gate before its start.
 
-use super::durable::Obeyed;
+use super::durable::{Obeyed, PROGRAMS_REVISION};
 use super::pause::{Chore, Pauses};
 use super::{CALL, Pilot, Purpose};
 use crate::effect::{Effect, LocalAct, StartAs};
@@ -45,6 +45,8 @@ pub(crate) struct Local {
     may_return: Option<Timestamp>,
     /// When the launcher of a crashed database was told the present addresses.
     refreshed: Option<Timestamp>,
+    /// When the launcher was last asked to replace the programs of an earlier release.
+    renewed: Option<Timestamp>,
     /// The record had been read when this life of the launcher was asked for a start.
     started_by_record: bool,
     /// Since when the ending member has known of nobody who coordinates: the next one takes over within seconds.
@@ -239,6 +241,7 @@ impl Pilot {
             self.care_crashed(now);
             self.care_broken_join(now);
             self.care_unseen(now);
+            self.renew_stored_programs(now);
         }
         self.keep_at_orders(now);
     }
@@ -471,6 +474,32 @@ impl Pilot {
         self.keep_then(effects);
     }
 
+    /// Replaces the programs that an earlier release left with the launcher, while the database keeps running. This cannot wait for
+    /// a decommission: a terminating launcher accepts no new programs.
+    fn renew_stored_programs(&mut self, now: Timestamp) {
+        if self.durable.programs_revision == PROGRAMS_REVISION || !self.runs() || self.leaving || self.database_left() {
+            return;
+        }
+        let permission = self.launcher.as_ref().and_then(|status| status.permission.as_ref());
+        let permitted = permission.filter(|p| p.pod == self.setup.pod).and_then(|p| p.identity.as_ref());
+        // A new member gets new programs anyway when it first serves.
+        if permitted.is_none() || permitted != self.durable.identity.as_ref() || self.memory_is_older() {
+            return;
+        }
+        let must_stop = self.has_missed_too_much() || self.runs_what_was_replaced() || self.local.ends_unheard();
+        // The programs name the seeds, so the peers' addresses should be known first.
+        let role = self.comes_back_as();
+        let gathers = self.gathers(role, self.started.unwrap_or(now), now);
+        if must_stop || gathers || !self.local.acts.is_empty() || !self.local.pauses.over(Chore::Memory, now) {
+            return;
+        }
+        if self.local.renewed.is_none_or(|at| now.since(at) >= GATHER) {
+            self.local.renewed = Some(now);
+            let effects = self.start_effect(role);
+            self.keep_then(effects);
+        }
+    }
+
     /// A join whose streams broke off stands still for ever: the database says so and waits for somebody to start it again.
     /// It owns nothing yet, so nothing is lost by that, and it begins anew under the same grant.
     fn care_broken_join(&mut self, now: Timestamp) {
@@ -650,6 +679,10 @@ impl Pilot {
             return;
         };
         let (_, act) = self.local.acts.remove(at);
+        if result.is_ok() && matches!(act, LocalAct::Start { .. }) {
+            // Persisted with the next write. If it is lost, the programs are only sent once more.
+            self.durable.programs_revision = PROGRAMS_REVISION;
+        }
         match (result, act) {
             (Err(why), act) => {
                 self.local.trouble = Some((Chore::from(&act), format!("{}: {why}", act_word(&act))));

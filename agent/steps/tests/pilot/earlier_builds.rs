@@ -238,6 +238,7 @@ fn builds_that_follow_each_other_read_each_others_memory() {
             replaces: Some(DatabaseIdentity::new("host-1")),
             obeyed: vec![obeyed],
             roster: voters(0..1),
+            programs_revision: 1,
         },
     );
     let program = |word: &str| Program {

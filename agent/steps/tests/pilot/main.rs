@@ -12,4 +12,5 @@ mod namesake;
 mod orders;
 mod repairing;
 mod reporting;
+mod stored_programs;
 mod story;

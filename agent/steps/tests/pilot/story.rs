@@ -21,7 +21,7 @@ use std::time::Duration;
 use steps::effect::{Effect, LocalAct, StartAs};
 use steps::event::{CallId, Event};
 use steps::kubernetes::call::{Answer, Call, Failure, LeaseContent, LeaseFacts, OwnPod};
-use steps::pilot::durable::Durable;
+use steps::pilot::durable::{Durable, PROGRAMS_REVISION};
 use steps::pilot::{Pilot, Rules, Setup};
 
 pub(crate) const SECOND: u64 = 1_000;
@@ -103,7 +103,12 @@ pub(crate) fn running() -> LauncherStatus {
 }
 
 pub(crate) fn member() -> Durable {
-    Durable { identity: Some(identity()), claim: Some(Uid::new("claim-0")), ..Durable::default() }
+    Durable {
+        identity: Some(identity()),
+        claim: Some(Uid::new("claim-0")),
+        programs_revision: PROGRAMS_REVISION,
+        ..Durable::default()
+    }
 }
 
 pub(crate) fn another() -> DatabaseIdentity {
