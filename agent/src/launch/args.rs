@@ -5,30 +5,32 @@ use protocol::id::Uid;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Runs a database under the care of its pilot: the entrypoint of the database container.
+/// Start and supervise the database: the entrypoint of the database container.
 ///
-/// Starts nothing until the pilot's agent has brought a permission for this pod.
+/// The launcher starts nothing until the pilot agent gives it permission for this pod.
 #[derive(Debug, Clone, clap::Args)]
 pub struct LaunchArgs {
-    /// The socket on which the agent is served, in a volume that both containers mount.
+    /// The socket that the agent connects to, on a volume that both containers mount.
     #[arg(long, env = "PILOT_LAUNCHER_SOCKET", default_value = "/var/run/pilot/launcher.sock")]
     pub socket: PathBuf,
-    /// Where permission, leave and crash accounts are kept, on the database's volume.
+    /// The directory for the launcher's state (start permission, decommission progress, crash counts), on the data
+    /// volume.
     #[arg(long, env = "PILOT_LAUNCHER_STATE", default_value = "/var/lib/pilot/launcher")]
     pub state_dir: PathBuf,
-    /// The uid of this pod (downward API, `metadata.uid`).
+    /// The pod's UID (downward API, `metadata.uid`).
     #[arg(long, env = "POD_UID")]
     pub pod_uid: String,
-    /// The pod's grace period, counted from the stop signal; the agent refines it.
+    /// The pod's termination grace period, counted from SIGTERM. The agent supplies the exact deadline when it knows
+    /// it.
     #[arg(long, env = "PILOT_GRACE", default_value = "60s", value_parser = humantime::parse_duration)]
     pub grace: Duration,
-    /// So long without any agent, a terminating launcher drains and stops without a word.
+    /// How long a terminating launcher waits for an agent before it drains and stops the database on its own.
     #[arg(long, env = "PILOT_REATTACH", default_value = "5s", value_parser = humantime::parse_duration)]
     pub reattach: Duration,
-    /// A folder in which the agent may have files written before each start; may be repeated.
+    /// A directory in which the agent may have files written before each start. May be repeated.
     #[arg(long = "files-under", env = "PILOT_FILES_UNDER", value_delimiter = ':')]
     pub files_under: Vec<PathBuf>,
-    /// The database's command, used where the agent names none.
+    /// The command that starts the database, unless the agent supplies one.
     #[arg(last = true)]
     pub command: Vec<String>,
 }

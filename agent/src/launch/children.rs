@@ -59,10 +59,7 @@ impl Children {
     /// Starts a program in a process group of its own. With `keep`, its output is kept; else it is passed through.
     pub(super) fn spawn(&mut self, job: Job, program: &Program, keep: bool) -> io::Result<u32> {
         let Some((name, arguments)) = program.argv.split_first() else {
-            return Err(io::Error::new(
-                io::ErrorKind::InvalidInput,
-                "the command is empty, but needs at least a program",
-            ));
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, "the command is empty"));
         };
         let stdio = || {
             if keep { Stdio::piped() } else { Stdio::inherit() }

@@ -74,7 +74,7 @@ async fn read_lines(client: Client, read: OwnedReadHalf, to: &mpsc::Sender<FromC
         if line.pop() != Some(b'\n') {
             let why = match length > LONGEST_LINE {
                 true => format!("a line is longer than {LONGEST_LINE} bytes"),
-                false => "the last line has no end".to_owned(),
+                false => "the last line is incomplete".to_owned(),
             };
             return Err(io::Error::new(io::ErrorKind::InvalidData, why));
         }

@@ -89,7 +89,7 @@ pub enum LaunchError {
         source: io::Error,
     },
     /// No random numbers.
-    #[error("the system gives no random numbers: the launcher cannot name this life of its own")]
+    #[error("the operating system provided no random bytes for the launcher's instance ID")]
     Random,
 }
 
@@ -114,16 +114,17 @@ pub async fn run(settings: LaunchSettings) -> Result<ExitCode, LaunchError> {
 pub async fn run_to_code(settings: LaunchSettings) -> Result<u8, LaunchError> {
     // First of all: a process number one that has not said what it does with SIGTERM never hears of it, and its pod would end only when
     // its grace is over. Where a pod is deleted just as it starts, that word comes within milliseconds.
-    let mut terminate = signal(SignalKind::terminate()).map_err(attempt("hear SIGTERM"))?;
-    let mut interrupt = signal(SignalKind::interrupt()).map_err(attempt("hear SIGINT"))?;
-    std::fs::create_dir_all(&settings.state_dir).map_err(attempt(format!("make {}", settings.state_dir.display())))?;
+    let mut terminate = signal(SignalKind::terminate()).map_err(attempt("install the SIGTERM handler"))?;
+    let mut interrupt = signal(SignalKind::interrupt()).map_err(attempt("install the SIGINT handler"))?;
+    std::fs::create_dir_all(&settings.state_dir)
+        .map_err(attempt(format!("create {}", settings.state_dir.display())))?;
     // The files are locked: from here on no other launcher uses this volume, nor this socket.
     let (store, found) = Store::open(&settings.state_dir)?;
     if settings.adopt_orphans {
         rustix::process::set_child_subreaper(Some(getpid()))
-            .map_err(|error| attempt("become the one that orphans are given to")(error.into()))?;
+            .map_err(|error| attempt("become the child subreaper")(error.into()))?;
     }
-    let mut child = signal(SignalKind::child()).map_err(attempt("hear SIGCHLD"))?;
+    let mut child = signal(SignalKind::child()).map_err(attempt("install the SIGCHLD handler"))?;
     let survivor = end_survivor(&settings).await;
     let listener = listen(&settings.socket).map_err(attempt(format!("listen on {}", settings.socket.display())))?;
     let (to, mut from_clients) = mpsc::channel(256);
@@ -147,7 +148,7 @@ pub async fn run_to_code(settings: LaunchSettings) -> Result<u8, LaunchError> {
                 Ok((stream, _)) => launcher.connect(stream, to.clone()),
                 Err(error) => {
                     // Out of file descriptors, most likely: not to spin on it is all that can be done.
-                    tracing::warn!(%error, "a connection could not be accepted");
+                    tracing::warn!(%error, "cannot accept a connection");
                     tokio::time::sleep(LOOK_AGAIN).await;
                 }
             },
@@ -156,7 +157,7 @@ pub async fn run_to_code(settings: LaunchSettings) -> Result<u8, LaunchError> {
     }
     let code = launcher.end().await;
     if let Err(error) = std::fs::remove_file(&settings.socket) {
-        tracing::warn!(%error, "the socket could not be removed");
+        tracing::warn!(%error, "cannot remove the socket");
     }
     Ok(code)
 }
@@ -248,9 +249,7 @@ impl Launcher {
             }
             Effect::Account(accounts) => match self.store.keep_accounts(&accounts) {
                 Ok(()) => None,
-                Err(why) => {
-                    Some(Event::Trouble(format!("starts and ends of the database could not be written down ({why})")))
-                }
+                Err(why) => Some(Event::Trouble(format!("cannot save the database's start and crash counts ({why})"))),
             },
             Effect::StartDatabase { job, files, program } => {
                 self.memory_kills = facts::memory_kills(self.memory_events.as_deref());
@@ -259,7 +258,7 @@ impl Launcher {
                     Ok(pid) => {
                         tracing::info!(pid, program = told(&program.argv), "database started");
                         if let Err(error) = Survivor::of(pid).write(&self.survivor_file) {
-                            tracing::warn!(%error, "the database's process could not be written down");
+                            tracing::warn!(%error, "cannot save the database's PID");
                         }
                         Event::Spawned { job, pid }
                     }
@@ -270,10 +269,11 @@ impl Launcher {
                 Ok(pid) => {
                     match purpose {
                         Purpose::Drain | Purpose::Leave => {
-                            tracing::info!(pid, ?purpose, program = told(&program.argv), "program started");
+                            let purpose = if purpose == Purpose::Drain { "drain" } else { "decommission" };
+                            tracing::info!(pid, purpose, program = told(&program.argv), "command started");
                         }
                         Purpose::Tool => {
-                            tracing::debug!(pid, program = ?program.argv, "tool started");
+                            tracing::debug!(pid, program = told(&program.argv), "tool started");
                         }
                     }
                     Event::Spawned { job, pid }
@@ -282,7 +282,7 @@ impl Launcher {
             }),
             Effect::Signal { job, signal } => match self.children.signal(job, signal) {
                 Ok(()) => None,
-                Err(error) => Some(Event::Trouble(format!("a process could not be signalled: {error}"))),
+                Err(error) => Some(Event::Trouble(format!("cannot signal a process: {error}"))),
             },
             Effect::Reply { client, id, reply } => {
                 let reply = match reply {
@@ -308,7 +308,7 @@ impl Launcher {
         let bytes = match say(line) {
             Ok(bytes) => bytes,
             Err(error) => {
-                return Some(Event::Trouble(format!("a line could not be written: {error}")));
+                return Some(Event::Trouble(format!("cannot serialize a message to the agent: {error}")));
             }
         };
         let mut gone = None;
@@ -318,7 +318,7 @@ impl Launcher {
                 None => true,
             };
             if !taken && let Some(connection) = self.connections.remove(client) {
-                tracing::warn!(client = client.0, "an agent does not read: it is cut off");
+                tracing::warn!(client = client.0, "disconnecting an agent that has stopped reading");
                 connection.close().abort();
                 gone = Some(Event::Gone(*client));
             }
@@ -347,7 +347,7 @@ impl Launcher {
             FromClient::Heard(_, Heard::Garbage(_)) => {}
             FromClient::Closed(client, why) => {
                 if let Some(why) = why {
-                    tracing::warn!(client = client.0, why, "an agent's connection was closed");
+                    tracing::warn!(client = client.0, why, "closed the connection to an agent");
                 }
                 if let Some(connection) = self.connections.remove(&client) {
                     connection.close();
@@ -358,7 +358,7 @@ impl Launcher {
     }
 
     fn terminate(&mut self, signal: &str) {
-        tracing::info!(signal, "told to end");
+        tracing::info!(signal, "launcher terminating");
         self.handle(Event::Terminate);
     }
 
@@ -369,7 +369,7 @@ impl Launcher {
                     self.reaped(one);
                 }
             }
-            Err(error) => self.handle(Event::Trouble(format!("ended processes could not be taken in: {error}"))),
+            Err(error) => self.handle(Event::Trouble(format!("cannot reap exited processes: {error}"))),
         }
         self.look_at_dying();
     }
@@ -393,7 +393,7 @@ impl Launcher {
                     out_of_memory: kills > self.memory_kills && self.memory_kills.is_some(),
                     ..End::default()
                 };
-                tracing::info!(pid, ?code, ?signal, oom = end.out_of_memory, "database ended");
+                tracing::info!(pid, code, signal, oom = end.out_of_memory, "database exited");
                 self.dying.push(Dying { job, pid, end, since: facts::now() });
             }
         }
@@ -409,7 +409,7 @@ impl Launcher {
         for one in ended {
             if group_lives(one.pid) {
                 self.handle(Event::Trouble(format!(
-                    "processes of the database's group {} do not end although they were killed",
+                    "the database's process group {} is still running after SIGKILL",
                     one.pid
                 )));
             }
@@ -417,7 +417,7 @@ impl Launcher {
                 Ok(()) => {}
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => {
-                    tracing::warn!(%error, "the record of the database's process could not be removed");
+                    tracing::warn!(%error, "cannot remove the database's PID file");
                 }
             }
             self.handle(Event::Ended { job: one.job, end: one.end });
@@ -449,7 +449,7 @@ impl Launcher {
     /// Kills what is left, lets the last words out, and ends.
     async fn end(self) -> u8 {
         if let Err(error) = self.children.kill_all() {
-            tracing::warn!(%error, "what is left could not be killed");
+            tracing::warn!(%error, "cannot kill the remaining processes");
         }
         let writers: Vec<_> = self.connections.into_values().map(Connection::close).collect();
         let all = async {
@@ -459,10 +459,10 @@ impl Launcher {
             }
         };
         if tokio::time::timeout(LAST_WORDS, all).await.is_err() {
-            tracing::warn!("an agent did not take the last words");
+            tracing::warn!("timed out sending the final status to an agent");
         }
         let code = self.exit.unwrap_or(0);
-        tracing::info!(code, "launcher ends");
+        tracing::info!(code, "launcher exiting");
         code
     }
 }
@@ -507,14 +507,14 @@ fn listen(path: &Path) -> io::Result<UnixListener> {
 fn write_files(roots: &[PathBuf], files: &BTreeMap<String, String>) -> io::Result<()> {
     for (path, content) in files {
         write_file(roots, Path::new(path), content)
-            .map_err(|error| io::Error::new(error.kind(), format!("{path} could not be written: {error}")))?;
+            .map_err(|error| io::Error::new(error.kind(), format!("cannot write {path}: {error}")))?;
     }
     Ok(())
 }
 
 fn write_file(roots: &[PathBuf], path: &Path, content: &str) -> io::Result<()> {
     let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it names no file"));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "the path has no file name"));
     };
     std::fs::create_dir_all(parent)?;
     let real = parent.canonicalize()?;
@@ -522,7 +522,7 @@ fn write_file(roots: &[PathBuf], path: &Path, content: &str) -> io::Result<()> {
     if !inside {
         return Err(io::Error::new(
             io::ErrorKind::PermissionDenied,
-            format!("a link leads to {}, outside of the folders allowed", real.display()),
+            format!("a symbolic link leads to {}, outside the directories allowed by --files-under", real.display()),
         ));
     }
     let target = real.join(name);
@@ -575,7 +575,7 @@ async fn end_survivor(settings: &LaunchSettings) -> Option<String> {
     }
     let ends = |signal: Signal, within: Duration| async move {
         if let Err(error) = signal_group(pid, signal) {
-            tracing::warn!(%error, pid, "the database of an earlier launcher could not be signalled");
+            tracing::warn!(%error, pid, "cannot signal the database left by a previous launcher");
         }
         let ended = async {
             while group_lives(pid) {
@@ -586,7 +586,7 @@ async fn end_survivor(settings: &LaunchSettings) -> Option<String> {
     };
     let stopped = ends(Signal::Stop, settings.care.stop_timeout.into()).await || ends(Signal::Kill, GROUP_STUCK).await;
     Some(match stopped {
-        true => format!("the database of an earlier launcher still ran as process {pid}: it was stopped"),
-        false => format!("the database of an earlier launcher still runs as process {pid} and cannot be killed"),
+        true => format!("stopped the database (process {pid}) that a previous launcher left running"),
+        false => format!("cannot kill the database (process {pid}) that a previous launcher left running"),
     })
 }

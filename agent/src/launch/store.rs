@@ -63,7 +63,7 @@ fn open<T: DeserializeOwned + Default>(
         Loaded::Fresh => return Ok((file, T::default())),
         Loaded::Good(bytes) => match serde_json::from_slice(&bytes) {
             Ok(value) => return Ok((file, value)),
-            Err(error) => format!("its content is not understood: {error}"),
+            Err(error) => format!("cannot parse it: {error}"),
         },
         Loaded::GoodButSuspect { reason, .. } | Loaded::Damaged { reason } => reason,
     };
@@ -76,7 +76,7 @@ fn open<T: DeserializeOwned + Default>(
     })?;
     drop(file);
     trouble.push(format!(
-        "{} is damaged ({reason}): it was moved to {}, and nothing in it is believed",
+        "{} is damaged ({reason}): it was moved to {} and its content is ignored",
         path.display(),
         aside.display()
     ));

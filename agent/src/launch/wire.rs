@@ -35,7 +35,7 @@ pub fn hear(line: &[u8]) -> Heard {
         Err(error) => return Heard::Garbage(error.to_string()),
     };
     let Some(id) = value.get("id").and_then(Value::as_u64) else {
-        return Heard::Garbage("a request needs a number `id`".to_owned());
+        return Heard::Garbage("a request needs a numeric `id`".to_owned());
     };
     let ask = value.get_mut("ask").map_or(Value::Null, Value::take);
     let word = match &ask {
@@ -44,13 +44,13 @@ pub fn hear(line: &[u8]) -> Heard {
         Value::Object(_) | Value::Null | Value::Bool(_) | Value::Number(_) | Value::Array(_) => None,
     };
     match word {
-        None => Heard::Garbage("a request needs one word in `ask`".to_owned()),
+        None => Heard::Garbage("a request needs exactly one request type in `ask`".to_owned()),
         Some(word) if !WORDS.contains(&word.as_str()) => Heard::Answer { id, reply: Reply::Unsupported },
         Some(word) => match serde_json::from_value(ask) {
             Ok(ask) => Heard::Ask { id, ask },
             Err(error) => Heard::Answer {
                 id,
-                reply: Reply::Refused(format!("`{word}` is not as this launcher knows it: {error}")),
+                reply: Reply::Refused(format!("this launcher cannot parse the `{word}` request: {error}")),
             },
         },
     }

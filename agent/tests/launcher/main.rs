@@ -95,7 +95,7 @@ async fn a_killed_database_comes_back_with_no_agent_there() {
     assert_eq!(agent.last.starts, 3);
     assert_eq!(agent.last.unintended_ends, 2);
     assert_eq!(agent.last.ends[0].signal, Some(9));
-    assert!(agent.last.notices[0].contains("earlier launcher"), "{:?}", agent.last.notices);
+    assert!(agent.last.notices[0].contains("previous launcher"), "{:?}", agent.last.notices);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -162,7 +162,7 @@ fn tell(lines: &[String]) {
 fn introduction(database: Kind, dir: &Path, kept: bool) -> Vec<String> {
     let what = match database {
         Kind::Cassandra => "real Apache Cassandra",
-        Kind::Model => "the model database, a small built-in store",
+        Kind::Model => "the model database (a small built-in store)",
     };
     let fate = if kept { "kept" } else { "removed at the end unless you pass --keep" };
     let mut lines = vec![

@@ -190,7 +190,7 @@ fn least_kept(tables: Vec<(String, Option<i32>)>) -> Option<u64> {
 /// The data centre of the node at the other end.
 pub(super) async fn data_center(connection: &mut Connection) -> Result<String, CqlError> {
     let rows = rows::<(String,)>(connection, DATA_CENTER).await?;
-    rows.into_iter().next().map(|(center,)| center).ok_or(CqlError::Unexpected("no row of itself"))
+    rows.into_iter().next().map(|(center,)| center).ok_or(CqlError::Unexpected("no row in system.local"))
 }
 
 /// Whether this role may read what a pilot has to.

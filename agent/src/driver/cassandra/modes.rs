@@ -81,7 +81,7 @@ impl Modes {
             let mode = match tools.run(&program, tools::LOOK_TIMEOUT).await {
                 Ok(outcome) => facts::mode(&outcome.stdout),
                 Err(error) => {
-                    tracing::debug!(%error, "the operation mode could not be asked");
+                    tracing::debug!(%error, "cannot query Cassandra's operation mode");
                     None
                 }
             };

@@ -29,8 +29,8 @@ pub(super) fn write(volume: &Path, note: &str, text: &str) -> Result<(), VolumeE
     }
     let new = volume.join(format!("{note}.new"));
     fs::write(&new, format!("{text}\n")).map_err(|e| failed("write", &new, e))?;
-    fs::File::open(&new).and_then(|file| file.sync_all()).map_err(|e| failed("make durable", &new, e))?;
-    fs::rename(&new, &path).map_err(|e| failed("put in place", &path, e))
+    fs::File::open(&new).and_then(|file| file.sync_all()).map_err(|e| failed("sync", &new, e))?;
+    fs::rename(&new, &path).map_err(|e| failed("replace", &path, e))
 }
 
 /// What was noted, if anything.

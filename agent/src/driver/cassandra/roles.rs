@@ -89,18 +89,23 @@ impl Roles {
                 self.complaint = None;
                 match done {
                     Done::Known(role) => {
-                        tracing::info!(role = role.username, "the database knows the pilots' role");
+                        tracing::info!(role = role.username, "logged in to Cassandra with the pilots' role");
                         (self.known, self.unknown_since) = (Some(role), Arc::default());
                     }
-                    Done::Chore(chore) => tracing::info!(?chore, "the roles have their copies"),
+                    Done::Chore(Chore::Copy(replicas)) => {
+                        tracing::info!(replicas, "set the replication factor of system_auth");
+                    }
+                    Done::Chore(Chore::Repair(replicas)) => {
+                        tracing::info!(replicas, "repaired system_auth on this member");
+                    }
                 }
             }
             // A new database makes its first role some seconds after it has begun to serve.
             Err(why) if self.unknown_since.get().is_none_or(|since| since.elapsed() < NEW_FOR) => {
-                tracing::debug!(why, "the pilots' role cannot be made yet");
+                tracing::debug!(why, "cannot create the pilots' role yet");
             }
             Err(why) if self.complaint.as_ref() != Some(&why) => {
-                tracing::warn!(why, "the database's roles are not as they should be");
+                tracing::warn!(why, "cannot set up Cassandra's roles");
                 self.complaint = Some(why);
             }
             Err(_) => {}
@@ -171,7 +176,7 @@ impl Cassandra {
                 match timeout(WITHIN, keeper.provide(&own, &unknown_since)).await {
                     Ok(Ok(())) => Ok(Done::Known(own)),
                     Ok(Err(error)) => Err(error.to_string()),
-                    Err(_) => Err("the database does not answer in time".to_owned()),
+                    Err(_) => Err("timed out waiting for Cassandra".to_owned()),
                 }
             }));
         } else if let Some(found) = found.filter(|_| whole_for >= settled(self.settings.timing))
@@ -253,13 +258,15 @@ impl Keeper {
         match chore {
             Chore::Copy(copies) => match timeout(WITHIN, self.copy(copies)).await {
                 Ok(done) => done.map_err(|error| error.to_string()),
-                Err(_) => Err("the database does not answer in time".to_owned()),
+                Err(_) => Err("timed out waiting for Cassandra".to_owned()),
             },
             Chore::Repair(copies) => {
                 let program = tools::nodetool(&self.settings, &["repair", "--full", KEYSPACE]);
                 let outcome = tools.run(&program, REPAIR_TIMEOUT).await.map_err(|error| error.to_string())?;
                 if outcome.code != Some(0) {
-                    return Err(format!("`nodetool repair` ended with {:?}: {}", outcome.code, outcome.stderr.trim()));
+                    let status =
+                        outcome.code.map_or_else(|| "no exit code".to_owned(), |code| format!("exit code {code}"));
+                    return Err(format!("`nodetool repair` failed ({status}): {}", outcome.stderr.trim()));
                 }
                 notes::write(&self.settings.volume, notes::ROLES, &copies.to_string())
                     .map_err(|error| error.to_string())

@@ -41,10 +41,10 @@ pub(super) fn move_aside(volume: &Path, label: &str) -> Result<MovedAside, Volum
     }
     let begun = exists(&unfinished)?;
     if !begun {
-        if !any_folder_with_data(volume).map_err(|e| failed("look into", volume, e))? {
+        if !any_folder_with_data(volume).map_err(|e| failed("inspect", volume, e))? {
             return Ok(MovedAside::Nothing);
         }
-        fs::create_dir_all(&unfinished).map_err(|e| failed("make", &unfinished, e))?;
+        fs::create_dir_all(&unfinished).map_err(|e| failed("create", &unfinished, e))?;
         sync(&retired)?;
         sync(volume)?;
     }
@@ -123,12 +123,12 @@ fn check_label(label: &str) -> Result<(), VolumeError> {
 }
 
 fn exists(path: &Path) -> Result<bool, VolumeError> {
-    path.try_exists().map_err(|e| failed("look at", path, e))
+    path.try_exists().map_err(|e| failed("inspect", path, e))
 }
 
 /// A rename is only durable once the folder it happened in is.
 fn sync(folder: &Path) -> Result<(), VolumeError> {
-    File::open(folder).and_then(|f| f.sync_all()).map_err(|e| failed("make durable", folder, e))
+    File::open(folder).and_then(|f| f.sync_all()).map_err(|e| failed("sync", folder, e))
 }
 
 fn failed(doing: &'static str, path: &Path, source: io::Error) -> VolumeError {

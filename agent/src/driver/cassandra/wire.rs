@@ -45,38 +45,38 @@ pub(super) struct Access<'a> {
 /// Why a node could not be asked.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CqlError {
-    #[error("no credentials: {0}")]
+    #[error("cannot load the credentials: {0}")]
     Credentials(#[from] CredentialsError),
-    #[error("no TLS: {0}")]
+    #[error("cannot set up TLS: {0}")]
     Tls(#[from] TlsError),
     #[error(
-        "the database speaks plain text, but TLS is demanded here: restart it with its present settings, or allow both by \
-         `optional` until it is"
+        "Cassandra accepts only unencrypted connections but TLS is required: restart it with its current settings, \
+         or set `optional` to allow both until then"
     )]
     NotTls,
     #[error("the connection failed: {0}")]
     Connection(#[from] io::Error),
-    #[error("the database asks for a password: give `credentials`, a folder with the files `username` and `password`")]
+    #[error("Cassandra requires a password: set `credentials` to a directory with the files `username` and `password`")]
     NoRole,
-    #[error("the database lets this role not do it: {0}")]
+    #[error("Cassandra denied access to this role: {0}")]
     NotLetIn(String),
-    #[error("the database refuses: {0}")]
+    #[error("Cassandra rejected the request: {0}")]
     Refused(String),
-    #[error("the database gave another answer than was asked for: {0}")]
+    #[error("unexpected response from Cassandra: {0}")]
     Unexpected(&'static str),
-    #[error("an answer of {0} bytes is longer than {LONGEST}")]
+    #[error("a response of {0} bytes exceeds the limit of {LONGEST}")]
     Long(usize),
-    #[error("a question cannot be written: {0}")]
+    #[error("cannot serialize a CQL request: {0}")]
     Request(#[from] CqlRequestSerializationError),
-    #[error("an answer cannot be read: {0}")]
+    #[error("cannot parse a CQL response: {0}")]
     Extensions(#[from] FrameBodyExtensionsParseError),
-    #[error("an answer cannot be read: {0}")]
+    #[error("cannot parse a CQL response: {0}")]
     Response(#[from] CqlResponseParseError),
-    #[error("an answer's columns cannot be read: {0}")]
+    #[error("cannot parse the columns of a CQL response: {0}")]
     Metadata(#[from] ResultMetadataAndRowsCountParseError),
-    #[error("an answer has other columns than asked for: {0}")]
+    #[error("a CQL response has unexpected columns: {0}")]
     Columns(#[from] scylla_cql::deserialize::TypeCheckError),
-    #[error("a row cannot be read: {0}")]
+    #[error("cannot parse a CQL row: {0}")]
     Row(#[from] scylla_cql::deserialize::DeserializationError),
 }
 
@@ -139,7 +139,7 @@ impl Connection {
             return Ok(connection);
         }
         if !matches!(greeting, Response::Authenticate(_)) {
-            return Err(CqlError::Unexpected("no greeting"));
+            return Err(CqlError::Unexpected("neither READY nor AUTHENTICATE after STARTUP"));
         }
         let Credentials { username, password } = role.ok_or(CqlError::NoRole)?;
         let response = Some(format!("\0{username}\0{password}").into_bytes());
@@ -147,7 +147,7 @@ impl Connection {
         if matches!(answer, Response::AuthSuccess(_)) {
             Ok(connection)
         } else {
-            Err(CqlError::Unexpected("no word about the password"))
+            Err(CqlError::Unexpected("no AUTH_SUCCESS after sending the password"))
         }
     }
 
@@ -172,9 +172,9 @@ impl Connection {
         self.stream.read_exact(&mut header).await?;
         let [version, flags, _, _, kind, length @ ..] = header;
         if version != 0x84 {
-            return Err(CqlError::Unexpected("not version 4 of its protocol"));
+            return Err(CqlError::Unexpected("not version 4 of the native protocol"));
         }
-        let kind = ResponseOpcode::try_from(kind).map_err(|_| CqlError::Unexpected("an unknown kind"))?;
+        let kind = ResponseOpcode::try_from(kind).map_err(|_| CqlError::Unexpected("unknown opcode"))?;
         let length = usize::try_from(u32::from_be_bytes(length)).unwrap_or(usize::MAX);
         if length > LONGEST {
             return Err(CqlError::Long(length));

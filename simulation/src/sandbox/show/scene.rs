@@ -77,7 +77,7 @@ impl PilotSight {
             Self::Silent => "silent",
             Self::Starting => "starting",
             Self::NoAnswer => "no answer",
-            Self::Ended => "exited",
+            Self::Ended => "stopped",
         }
     }
 }

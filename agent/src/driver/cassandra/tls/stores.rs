@@ -46,7 +46,7 @@ pub(in super::super) fn hand_over(tls: &Tls, folder: &Path) -> Result<HandedOver
         let mounted = Mounted::read(secret)?;
         let own = mounted.own()?;
         let path = secret.join("tls.key");
-        let why = "Cassandra reads RSA keys, and those of elliptic curves that they name; no Ed25519";
+        let why = "Cassandra supports RSA keys and EC keys on named curves, but not Ed25519";
         let key = key::pkcs8(&own.key).ok_or_else(|| TlsError::Key { path, why: why.to_owned() })?;
         let stores = Stores::of(folder, side);
         let all = format!("{}{}", pem("PRIVATE KEY", &key), chain(&own.chain));
