@@ -32,11 +32,11 @@ resources: {}
 # imagePullPolicy: IfNotPresent
 # imagePullSecrets: [registry]
 
-# The Java heap size. Default: the larger of half the memory limit (up to 1 GiB) and a quarter of it (up to 8 GiB).
+# The Java heap size. Default: half the memory limit, up to 31 GiB.
 # heap: 2G
 # jvmOptions: [-Dcassandra.available_processors=4]
 
-# Your own cassandra.yaml settings, merged over the pilot's.
+# Your own cassandra.yaml settings, merged over the image's file and the pilot's defaults.
 # settings:
 #   concurrent_reads: 32
 

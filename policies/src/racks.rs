@@ -16,13 +16,13 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// A rack, as a document names it.
+/// A Cassandra rack and its zone.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 pub struct Rack {
-    /// What the database calls it: 1 to 20 lower-case letters, digits and dashes, beginning with a letter. Another name is another rack.
+    /// The rack's name in Cassandra: 1 to 20 lower-case letters, digits and dashes, starting with a letter. A new name means a new rack.
     #[schemars(length(min = 1, max = 20), regex(pattern = r"^[a-z]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
-    /// Its pods run on nodes whose label `topology.kubernetes.io/zone` says this.
+    /// The rack's pods run on nodes with this `topology.kubernetes.io/zone` label.
     #[schemars(length(min = 1, max = 63), regex(pattern = r"^[A-Za-z0-9]([-_.A-Za-z0-9]*[A-Za-z0-9])?$"))]
     pub zone: String,
 }

@@ -126,8 +126,8 @@ pub struct InjectArgs {
     #[arg(long, value_name = "NAME")]
     pub keys_secret: Option<String>,
     /// The Secret with the `username` and `password` that the pilot uses to log in to the database. It is mounted at
-    /// `/etc/pilot/credentials`. Unless you use --adopt, `driver.yaml` must name that directory.
-    #[arg(long, value_name = "NAME", requires = "driver")]
+    /// `/etc/pilot/credentials`. With --settings-configmap, `driver.yaml` must name that directory.
+    #[arg(long, value_name = "NAME")]
     pub credentials_secret: Option<String>,
     /// The Secret with the database's TLS certificates. It is mounted at `/etc/pilot/tls/client`, with an in-memory
     /// directory at `/var/run/pilot-tls`. `driver.yaml` must name both.

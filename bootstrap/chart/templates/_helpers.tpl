@@ -124,7 +124,7 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- . -}}
 {{- else -}}
 {{- $mebibytes := div $bytes 1048576 -}}
-{{- $heap := max (min (div $mebibytes 2) 1024) (min (div $mebibytes 4) 8192) 1 -}}
+{{- $heap := max (min (div $mebibytes 2) 31744) 1 -}}
 {{- if eq (mod $heap 1024) 0 }}{{ div $heap 1024 }}G{{ else }}{{ $heap }}M{{ end -}}
 {{- end -}}
 {{- end -}}

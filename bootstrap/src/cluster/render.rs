@@ -471,10 +471,10 @@ fn driver_tls(tls: &Tls) -> Option<Map> {
         .then(|| map! { "folder": pod::TLS_AT }.with("client", client).with("internode", internode))
 }
 
-/// The heap for a memory limit: a half up to 1 GiB, or a quarter up to 8 GiB, whichever is more.
+/// The heap for a memory limit: half of it, up to 31 GiB, which is Cassandra 5.0's own rule.
 fn usual_heap(limit: &Quantity) -> String {
     let mebibytes = limit.units() >> 20;
-    let heap = (mebibytes / 2).min(1 << 10).max((mebibytes / 4).min(8 << 10)).max(1);
+    let heap = (mebibytes / 2).clamp(1, 31 << 10);
     if heap.is_multiple_of(1024) { format!("{}G", heap / 1024) } else { format!("{heap}M") }
 }
 
@@ -487,10 +487,10 @@ mod tests {
         for (limit, heap) in [
             ("1Gi", "512M"),
             ("2Gi", "1G"),
-            ("4Gi", "1G"),
-            ("8Gi", "2G"),
-            ("32Gi", "8G"),
-            ("256Gi", "8G"),
+            ("4Gi", "2G"),
+            ("8Gi", "4G"),
+            ("32Gi", "16G"),
+            ("256Gi", "31G"),
             ("1M", "1M"),
         ] {
             assert_eq!(usual_heap(&Quantity::parse(limit).unwrap()), heap, "{limit}");

@@ -51,12 +51,12 @@ pub struct Spec {
     /// The Cassandra container's resources. `limits.memory` is required because the heap size is derived from it.
     pub resources: Resources,
     /// The Java heap size (minimum and maximum) in `M` or `G`, where `4G` is 4 GiB. At most three quarters of the
-    /// memory limit. Default: the larger of half the limit (up to 1 GiB) and a quarter of the limit (up to 8 GiB).
+    /// memory limit. Default: half the limit, up to 31 GiB.
     #[schemars(with = "Option<String>", regex(pattern = r"^[0-9]{1,6}[MG]$"))]
     pub heap: Option<Quantity>,
     /// Extra JVM options, appended after the pilot's.
     pub jvm_options: Option<Vec<String>>,
-    /// Your own `cassandra.yaml` settings, merged over the pilot's. Settings that the pilot manages (addresses, seeds,
+    /// Your own `cassandra.yaml` settings, merged over the image's file and the pilot's defaults. Settings that the pilot manages (addresses, seeds,
     /// directories, cluster name, snitch) are rejected.
     pub settings: Option<Map>,
     /// Password authentication. Without it, any client that can connect has full access, as in stock Cassandra.

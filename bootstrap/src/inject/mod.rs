@@ -6,6 +6,7 @@
 
 mod adoption;
 mod component;
+mod configuration;
 mod database;
 pub mod edit;
 mod facts;
@@ -94,10 +95,7 @@ const DEAD_VARIABLES: [(&str, &str); 10] = [
     ("CASSANDRA_ENDPOINT_SNITCH", "the pilot sets GossipingPropertyFileSnitch"),
     ("CASSANDRA_NUM_TOKENS", "write num_tokens into `overrides` of the driver's settings (--settings-configmap)"),
     ("JVM_EXTRA_OPTS", "write it into jvm_options of the driver's settings (--settings-configmap)"),
-    (
-        "CASSANDRA_CONF",
-        "the pilot starts from /etc/cassandra, or from what run.image.conf of the driver's settings says",
-    ),
+    ("CASSANDRA_CONF", "only its cassandra.yaml is read; set run.image.conf in driver.yaml for the other files"),
 ];
 
 /// Brings pilots into a set. `others` are the objects in the same file, `place` tells where something stands in it.
@@ -121,7 +119,10 @@ pub fn inject(
         judge.founded();
     }
     let facts = judge.judge(options);
-    let Some(facts) = facts else { return Err(judge.faults) };
+    if let Some(facts) = facts.as_ref().filter(|_| !options.adopt) {
+        notes.extend(judge.configuration(&facts.container, options));
+    }
+    let Some(facts) = facts.filter(|_| judge.faults.is_empty()) else { return Err(judge.faults) };
     let Value::Map(object) = root else { return Err(Vec::new()) };
     let mut work = Work { editor: Editor::new(object), notes: Vec::new(), container: facts.container.clone(), earlier };
     work.bring(&facts, options, had_pilots);
@@ -449,7 +450,9 @@ impl Work {
         }
         let mut heap = in_container(container, &["env"]);
         heap.push(Step::named("MAX_HEAP_SIZE"));
-        if !parts.adopt && parts.settings.is_none() && find(self.editor.root(), &heap).is_none() {
+        let limit = in_container(container, &["resources", "limits", "memory"]);
+        let is_sized = [heap, limit].iter().any(|at| find(self.editor.root(), at).is_some());
+        if !parts.adopt && parts.settings.is_none() && !is_sized {
             self.notes.push(format!(
                 "nothing says how large the heap of container {container} is, so Cassandra goes by the memory of the whole node: \
                  set variable MAX_HEAP_SIZE, or heap in the driver's settings (--settings-configmap)"
