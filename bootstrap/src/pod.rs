@@ -79,13 +79,13 @@ pub const DEFAULT_RACK: &str = "rack1";
 /// The annotation of a template that `kubectl rollout restart` writes.
 pub const RESTARTED: &str = "kubectl.kubernetes.io/restartedAt";
 
-/// How the pilot runs beside its database.
+/// The kind of container that the pilot runs in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
 pub enum Sidecar {
-    /// An init container that stays: it starts before the database and ends after it.
+    /// A native sidecar: it starts before the database and stops after it.
     Native,
-    /// A container like the database's: for clusters without native sidecars.
+    /// A regular container, for Kubernetes versions without native sidecars.
     Plain,
 }
 
@@ -211,7 +211,7 @@ impl PilotParts {
         container.set("resources", self.resources.clone());
         container.set("securityContext", self.security());
         container.set("volumeMounts", list![mount(BIN, BIN_AT)]);
-        container.about("Hands the pilot's binary to the database's container, whose image stays as it is.")
+        container.about("Copies the pilot binary to a shared volume, so that the database image needs no changes.")
     }
 
     /// The sidecar: the pilot's agent.
@@ -263,13 +263,13 @@ impl PilotParts {
         container
             .note(
                 "startupProbe",
-                "This process alone: a probe that waited for the database would wait for ever, for its container starts later.",
+                "Checks only the pilot, because the database container starts after this probe succeeds.",
             )
-            .note("readinessProbe", "The database serves as a member.")
+            .note("readinessProbe", "Ready when the database is serving as a member of the cluster.")
             .about(if native {
-                "A native sidecar: starts before the database, ends after it."
+                "A native sidecar: it starts before the database and stops after it."
             } else {
-                "Beside the database. Where it ends first, the launcher goes on alone."
+                "A regular container. If it stops before the database, the launcher finishes the shutdown alone."
             })
     }
 
@@ -352,7 +352,7 @@ impl PilotParts {
         volumes.extend(self.internode_tls.as_ref().map(|name| secret(INTERNODE_TLS, name)));
         let in_memory = || {
             map! { "name": TLS, "emptyDir": map! { "medium": "Memory", "sizeLimit": "1Mi" } }.about(
-                "The same in the form that the database reads. In memory: a key is never written to a node's disk.",
+                "The certificates in Cassandra's format. In memory, so that private keys never reach the node's disk.",
             )
         };
         volumes.extend(self.has_tls().then(in_memory));
@@ -382,9 +382,6 @@ impl PilotParts {
             "updateStrategy": map! { "type": "OnDelete" },
             "persistentVolumeClaimRetentionPolicy": map! { "whenDeleted": "Retain", "whenScaled": "Retain" },
         }
-        .note(
-            "podManagementPolicy",
-            "The pilots keep the order: all pods are made at once, and a database starts when it may.",
-        )
+        .note("podManagementPolicy", "All pods are created at once, and the pilots decide when each database starts.")
     }
 }

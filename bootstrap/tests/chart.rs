@@ -357,13 +357,13 @@ fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
         (format!("{least}memebers: 3\n"), "memebers"),
         (format!("{least}spread: {{nods: off}}\n"), "nods"),
         (format!("{least}spread: {{nodes: sometimes}}\n"), "/spread/nodes"),
-        (format!("{least}rack: a\nspread: {{racks: zones}}\n"), "rack must be absent where spread.racks is zones"),
+        (format!("{least}rack: a\nspread: {{racks: zones}}\n"), "rack must be absent if spread.racks is zones"),
         (format!("{least}policy: {{scale: {{bound: {{min: 3}}}}}}\n"), "bound"),
         (format!("{least}policy: {{replace: {{after: 15m}}}}\n"), "replace"),
         (format!("{least}settings: {{rpc_address: x}}\n"), "rpc_address"),
         (format!("{least}{RACKS}\n"), "set document to true"),
-        (format!("{least}{RACKS}\ndocument: true\nrack: a\n"), "racks must be absent beside rack"),
-        (format!("{least}{RACKS}\ndocument: true\n"), "racks are 2 but must be no more than there are members (1)"),
+        (format!("{least}{RACKS}\ndocument: true\nrack: a\n"), "racks cannot be combined with rack"),
+        (format!("{least}{RACKS}\ndocument: true\n"), "racks has 2 entries but must not have more than members (1)"),
         (format!("{least}racks: [{{name: a}}]\ndocument: true\n"), "zone"),
         (format!("{least}keys: {{}}\n"), "secret"),
         (format!("{least}tls: {{internode: {{}}}}\n"), "secret"),
@@ -372,11 +372,11 @@ fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
             format!(
                 "{least}tls: {{client: {{secret: a}}}}\nsettings: {{client_encryption_options: {{keystore: b}}}}\n"
             ),
-            "settings.client_encryption_options.keystore must be absent beside tls.client, which sets it",
+            "settings.client_encryption_options.keystore cannot be combined with tls.client, which sets it",
         ),
         (
             format!("{least}settings: {{client_encryption_options: {{enabled: true}}}}\n"),
-            "settings.client_encryption_options.enabled must be left to tls.client",
+            "settings.client_encryption_options.enabled cannot be set directly: use tls.client",
         ),
         (format!("{least}version: 5.0\n"), "/version"),
         (format!("{least}version: \"4.1\"\n"), "/version"),
@@ -448,7 +448,7 @@ fn no_set_is_made_beside_pods_that_it_would_end() {
     let made = |there: Value| template(beside(helm.get_program(), there), "a", &values(LEAST));
     let object = |metadata: Value| json!({ "apiVersion": "v1", "kind": "Any", "metadata": metadata });
     let said = made(json!({ pod: object(json!({ "name": "a-1" })) })).expect_err("the pod would end");
-    assert!(said.contains("StatefulSet a is not there") && said.contains("with its `replicas`"), "{said}");
+    assert!(said.contains("StatefulSet a does not exist") && said.contains("with its previous `replicas`"), "{said}");
     for harmless in [
         json!({}),
         json!({ set: object(json!({ "name": "a" })), pod: object(json!({ "name": "a-1" })) }),

@@ -87,10 +87,7 @@ fn who_takes_pilots_out_of_a_cluster_that_they_founded_is_told_by_what_names_its
 #[test]
 fn a_cluster_that_its_pilots_founded_is_not_adopted() {
     let told = refused(&injected(BEFORE, &options()), &adopting());
-    assert!(
-        told.contains("injected is that of pilots which found their cluster themselves but must be absent"),
-        "{told}"
-    );
+    assert!(told.contains("injected is from a cluster that pilots initialized but must be absent"), "{told}");
 }
 
 #[test]
@@ -202,7 +199,7 @@ fn where_an_older_pilot_did_not_keep_what_it_wrote_it_is_told_what_is_written_an
     }
     let old = text.replace(line, &format!("{}{kept}", &line[..line.len() - line.trim_start().len()]));
     let done = inject_file(&old, "orders.yaml", &options()).unwrap();
-    assert!(done.notes.iter().any(|note| note.starts_with("container pilot is written anew")), "{:?}", done.notes);
+    assert!(done.notes.iter().any(|note| note.starts_with("container pilot is replaced")), "{:?}", done.notes);
     assert!(!done.after.contains("RUST_LOG"), "{}", done.after);
 }
 
@@ -239,35 +236,35 @@ fn each_thing_that_is_not_safe_is_refused_with_its_place_and_the_remedy() {
         "      hostNetwork: true\n      terminationGracePeriodSeconds",
         "orders.yaml:28:20: spec.template.spec.hostNetwork is true but must be false",
     );
-    refusal("name: exporter", "name: pilot", "containers[pilot] is a container of yours but must be absent");
-    refusal("name: tune", "name: pilot-install", "initContainers[pilot-install] is a container of yours");
+    refusal("name: exporter", "name: pilot", "containers[pilot] is an existing container but must be absent");
+    refusal("name: tune", "name: pilot-install", "initContainers[pilot-install] is an existing container");
     refusal(
         "- { name: logs, emptyDir: {} }",
         "- { name: logs, emptyDir: {} }\n        - { name: pilot-run, emptyDir: {} }",
-        "volumes[pilot-run] is a volume of yours",
+        "volumes[pilot-run] is an existing volume",
     );
-    refusal("mountPath: /var/log/cassandra", "mountPath: /var/run/pilot", "is a mount of yours but must be free");
+    refusal("mountPath: /var/log/cassandra", "mountPath: /var/run/pilot", "is already mounted but must be free");
     refusal("image: cassandra:5.0.6", "image: cassandra:4.1", "is \"4.1\" but must be Cassandra 5.0");
-    refusal("image: cassandra:5.0.6", "image: bitnami/cassandra:5.0", "must be laid out like the official image");
+    refusal("image: cassandra:5.0.6", "image: bitnami/cassandra:5.0", "must have the official image's layout");
     refusal(
         "image: cassandra:5.0.6",
         "image: shop/db:1",
-        "exporter, cassandra but must have one that runs a known database image: name the database's with --container",
+        "exporter, cassandra but must include a container with a known database image: select it with --container",
     );
     refusal(
         "image: registry.example/exporter:2",
         "image: cassandra:5.0",
-        "exporter, cassandra but must have one database only",
+        "exporter, cassandra but must include only one database container",
     );
     refusal(
         "- { name: data, mountPath: /var/lib/cassandra }",
         "- { name: logs, mountPath: /var/lib/cassandra }",
-        "volumes[logs] is where the data lies but must be no emptyDir",
+        "volumes[logs] is an emptyDir that holds the data but must be a PVC",
     );
     refusal(
         "- { name: data, mountPath: /var/lib/cassandra }",
         "- { name: x, mountPath: /data }",
-        "spec.volumeClaimTemplates is missing but must give each member a claim",
+        "spec.volumeClaimTemplates is missing but must give each member a PVC",
     );
     refusal(
         "  replicas: 3",
@@ -277,12 +274,12 @@ fn each_thing_that_is_not_safe_is_refused_with_its_place_and_the_remedy() {
     refusal(
         "  serviceName: orders\n",
         "",
-        "spec.serviceName is missing but must be given: pilots find each other through it",
+        "spec.serviceName is missing but must be set, because pilots find each other",
     );
     refusal(
         "  publishNotReadyAddresses: true\n",
         "",
-        "spec.serviceName is the Service orders of this file, which is not headless or hides members",
+        "spec.serviceName is Service orders, which is not headless or hides pods",
     );
     refusal(
         "- { name: cql, containerPort: 9042 }",
@@ -292,12 +289,12 @@ fn each_thing_that_is_not_safe_is_refused_with_its_place_and_the_remedy() {
     refusal(
         "            - { name: MAX_HEAP_SIZE, value: 2G }",
         "            - { name: POD_UID, value: x }",
-        "env[POD_UID] is something else but must be the pod's uid",
+        "env[POD_UID] is something else but must be the pod's UID",
     );
     refusal(
         "          ports:\n",
         "          securityContext: { runAsUser: 0 }\n          ports:\n",
-        "runAsUser is 0 but must be no root",
+        "runAsUser is 0 but must not be root",
     );
     refusal("  name: orders\n  labels", "  name: 5orders\n  labels", "metadata.name is \"5orders\" but must be");
     refusal(
@@ -305,7 +302,7 @@ fn each_thing_that_is_not_safe_is_refused_with_its_place_and_the_remedy() {
         "  annotations: none\nspec:\n  serviceName",
         "metadata.annotations is something else but must be a mapping",
     );
-    refusal("kind: StatefulSet", "kind: Deployment", "the file is without a StatefulSet");
+    refusal("kind: StatefulSet", "kind: Deployment", "the file is a manifest without a StatefulSet");
     refusal(
         "- { name: data, mountPath: /var/lib/cassandra }",
         "- { name: data, mountPath: /var/lib/cassandra, readOnly: true }",
@@ -403,13 +400,13 @@ fn what_is_not_plain_can_be_said() {
     let group = set.at(&["spec", "template", "spec", "securityContext", "fsGroup"]);
     assert_eq!(group, Some(&Value::Whole(1001)), "the Secret with the keys is readable by this group only");
     let told = refused(&unknown.replace("{ runAsUser: 1001 }", "{}"), &said);
-    assert!(told.contains("runAsUser is missing but must be given"), "{told}");
+    assert!(told.contains("runAsUser is missing but must be set"), "{told}");
     let told = refused(BEFORE, &Options { container: Some("db".into()), ..options() });
-    assert!(told.contains("name one of these"), "{told}");
+    assert!(told.contains("pass one of these to --container"), "{told}");
     let told = refused(BEFORE, &Options { claim_template: Some("logs".into()), ..options() });
-    assert!(told.contains("without logs but must have the template of --claim-template"), "{told}");
+    assert!(told.contains("missing logs but must include the template that --claim-template names"), "{told}");
     let told = refused(BEFORE, &Options { set: Some("other".into()), ..options() });
-    assert!(told.contains("must have other: correct --set"), "{told}");
+    assert!(told.contains("must contain other: correct --set"), "{told}");
 }
 
 /// Anything that may stand somewhere in a set without being our business.
@@ -488,7 +485,7 @@ proptest! {
 #[test]
 fn a_set_that_runs_keeps_what_its_database_and_its_rolls_go_by_and_is_given_back() {
     let live = BEFORE.replace("  name: orders\n  labels", "  name: orders\n  uid: 1b9c\n  labels");
-    assert!(refused(&live, &options()).contains("say --adopt"));
+    assert!(refused(&live, &options()).contains("pass --adopt"));
     let done = inject_file(&live, "orders.yaml", &adopting()).unwrap();
     assert_eq!(
         done.notes.iter().filter(|note| note.contains("has no effect") || note.contains("is not run")).count(),
@@ -604,16 +601,16 @@ fn of_an_account_that_gets_the_pilots_rights_no_other_container_gets_the_token_u
         let own = format!("      serviceAccountName: shop\n{more}      terminationGracePeriodSeconds");
         let done = inject_file(&BEFORE.replace("      terminationGracePeriodSeconds", &own), "f", &options()).unwrap();
         let mounted = set(&done.after).at(&["spec", "template", "spec", "automountServiceAccountToken"]).cloned();
-        (mounted, done.notes.into_iter().find(|note| note.contains("keep their account shop")).unwrap())
+        (mounted, done.notes.into_iter().find(|note| note.contains("keep ServiceAccount shop")).unwrap())
     };
     for quiet in ["", "      automountServiceAccountToken: false\n"] {
         let (mounted, note) = with(quiet);
         assert_eq!(mounted, Some(Value::Flag(false)), "{quiet}");
-        assert!(note.contains("no other container has its token"), "{note}");
+        assert!(note.contains("only the pilot container gets the token"), "{note}");
     }
     let (mounted, note) = with("      automountServiceAccountToken: true\n");
     assert_eq!(mounted, Some(Value::Flag(true)));
-    assert!(note.contains("every container of the pod has them"), "{note}");
+    assert!(note.contains("gives them to every container"), "{note}");
 }
 
 #[test]
@@ -633,5 +630,5 @@ fn a_part_of_the_data_on_a_volume_of_its_own_is_refused_and_so_are_settings_for_
     assert_ne!(apart, BEFORE);
     assert!(refused(&apart, &options()).contains("/var/lib/cassandra/commitlog"));
     let settings = Options { settings: Some("driver".to_owned()), ..adopting() };
-    assert!(refused(BEFORE, &settings).contains("settings for the driver"));
+    assert!(refused(BEFORE, &settings).contains("must have no driver settings"));
 }

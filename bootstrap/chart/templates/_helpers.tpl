@@ -2,7 +2,7 @@
 {{- define "pilotmesh.name" -}}
 {{- $name := .Values.name | default .Release.Name -}}
 {{- if not (and (regexMatch "^[a-z]([-a-z0-9]*[a-z0-9])?$" $name) (le (len $name) 52)) -}}
-{{- fail (printf "the name is %q but must be 1 to 52 lower-case letters, digits and dashes, beginning with a letter and not ending with a dash: choose another name for the release, or set the value `name`" $name) -}}
+{{- fail (printf "the name is %q but must be 1 to 52 lower-case letters, digits and dashes, starting with a letter and not ending with a dash: choose another name for the release, or set the value `name`" $name) -}}
 {{- end -}}
 {{- $name -}}
 {{- end -}}
@@ -175,7 +175,7 @@ another version of the chart writes there besides is no reason to restart a data
 {{- end -}}
 {{- end -}}
 {{- if or (lt $seconds 60) (gt $seconds 86400) -}}
-{{- fail (printf "grace is %s but must be from 60s to 24h: write 300s for instance" $text) -}}
+{{- fail (printf "grace is %s but must be from 60s to 24h: for example, use 300s" $text) -}}
 {{- end -}}
 {{- $seconds -}}
 {{- end -}}
@@ -195,24 +195,24 @@ another version of the chart writes there besides is no reason to restart a data
 {{- end -}}
 {{- with .Values.racks -}}
 {{- if not $.Values.document -}}
-{{- fail "racks is given, and pilots make racks after a document in the Kubernetes API: set document to true" -}}
+{{- fail "racks needs a CassandraCluster resource, from which the pilots create the StatefulSets: set document to true" -}}
 {{- end -}}
 {{- if or $.Values.rack ($.Values.spread).racks (hasKey (($.Values.pod).nodeSelector | default dict) "topology.kubernetes.io/zone") -}}
-{{- fail "racks must be absent beside rack, spread.racks and a zone in pod.nodeSelector: remove one of the two" -}}
+{{- fail "racks cannot be combined with rack, spread.racks or a zone in pod.nodeSelector: remove one of the two" -}}
 {{- end -}}
 {{- if and $.Release.IsInstall (lt $members (len . | int64)) -}}
-{{- fail (printf "racks are %d but must be no more than there are members (%d): raise members" (len .) $members) -}}
+{{- fail (printf "racks has %d entries but must not have more than members (%d): raise members" (len .) $members) -}}
 {{- end -}}
 {{- $seen := list (first .).name -}}
 {{- range rest . -}}
 {{- if or (has .name $seen) (gt (len (printf "%s-%s" (include "pilotmesh.name" $) .name)) 52) -}}
-{{- fail (printf "the rack %s must have a name of its own, of at most 51 characters together with the cluster's: choose another" .name) -}}
+{{- fail (printf "rack %s must have a unique name, of at most 51 characters together with the cluster name: rename it" .name) -}}
 {{- end -}}
 {{- $seen = append $seen .name -}}
 {{- end -}}
 {{- end -}}
 {{- if and .Values.rack (eq ((.Values.spread).racks | toString) "zones") -}}
-{{- fail "rack must be absent where spread.racks is zones: each member's rack has its zone's name then" -}}
+{{- fail "rack must be absent if spread.racks is zones, which names each rack after its zone: remove one of the two" -}}
 {{- end -}}
 {{- $tls := .Values.tls | default dict -}}
 {{- $settings := .Values.settings | default dict -}}
@@ -221,11 +221,11 @@ another version of the chart writes there besides is no reason to restart a data
 {{- $options := get $settings $setting | default dict -}}
 {{- range $name, $_ := $options -}}
 {{- if and (hasKey $tls $side) (has $name $set) -}}
-{{- fail (printf "settings.%s.%s must be absent beside tls.%s, which sets it: remove one of the two" $setting $name $side) -}}
+{{- fail (printf "settings.%s.%s cannot be combined with tls.%s, which sets it: remove one of the two" $setting $name $side) -}}
 {{- end -}}
 {{- end -}}
 {{- if and (eq $side "client") (not (hasKey $tls $side)) (eq (get $options "enabled" | toString) "true") (ne (get $options "optional" | toString) "true") -}}
-{{- fail "settings.client_encryption_options.enabled must be left to tls.client: pilots look at their databases as clients do" -}}
+{{- fail "settings.client_encryption_options.enabled cannot be set directly: use tls.client, because the pilots connect as clients and need the certificates" -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -292,7 +292,7 @@ tolerations:
 {{/* The container of the pilot's agent, among the init containers or beside the database. */}}
 {{- define "pilotmesh.pilot" -}}
 {{- $plain := eq (.Values.pilot.sidecar | toString) "plain" -}}
-# {{ $plain | ternary "Beside the database. Where it ends first, the launcher goes on alone." "A native sidecar: starts before the database, ends after it." }}
+# {{ $plain | ternary "A regular container. If it stops before the database, the launcher finishes the shutdown alone." "A native sidecar: it starts before the database and stops after it." }}
 - name: pilot
   {{- include "pilotmesh.pilotImage" . | nindent 2 }}
   {{- if not $plain }}
@@ -339,7 +339,7 @@ tolerations:
     - { name: pilot, containerPort: 7300 }
     - { name: stream, containerPort: 7301 }
     - { name: gossip, containerPort: 7302, protocol: UDP }
-  # This process alone: a probe that waited for the database would wait for ever, for its container starts later.
+  # Checks only the pilot, because the database container starts after this probe succeeds.
   startupProbe:
     httpGet: { path: /startupz, port: pilot }
     periodSeconds: 1
@@ -349,7 +349,7 @@ tolerations:
     periodSeconds: 10
     timeoutSeconds: 5
     failureThreshold: 3
-  # The database serves as a member.
+  # Ready when the database is serving as a member of the cluster.
   readinessProbe:
     httpGet: { path: /readyz, port: pilot }
     periodSeconds: 2

@@ -6,7 +6,7 @@ end all but the first, before the Job of first-size.yaml can give it their numbe
 {{- if not (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
 {{- with lookup "v1" "Pod" .Release.Namespace (printf "%s-1" $name) -}}
 {{- if not (or .metadata.ownerReferences .metadata.deletionTimestamp) -}}
-{{- fail (printf "StatefulSet %s is not there but must be while its pods run: Helm would make it with one pod, and all members but the first would end; make it yourself first, as it was and with its `replicas` (docs/install.md, larger volumes)" $name) -}}
+{{- fail (printf "StatefulSet %s does not exist but its pods are running: Helm would create it with one replica and terminate all other members; recreate it yourself first, with its previous `replicas` (see docs/tasks/expand-volumes.md)" $name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -24,9 +24,9 @@ metadata:
   {{- end }}
 spec:
   serviceName: {{ include "pilotmesh.name" . }}-members
-  # No `replicas`, in no revision: Helm would write back whatever a revision says, and so scale with each upgrade and
-  # rollback. The first size is given by the Job of first-size.yaml.
-  # The pilots keep the order: all pods are made at once, and a database starts when it may.
+  # `replicas` is left out on purpose: Helm would reset it, and so scale the cluster, at every upgrade and
+  # rollback. The Job in first-size.yaml sets the initial count.
+  # All pods are created at once, and the pilots decide when each database starts.
   podManagementPolicy: Parallel
   updateStrategy:
     type: OnDelete
@@ -48,8 +48,8 @@ spec:
       serviceAccountName: {{ include "pilotmesh.account" . }}
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # Time to stream data away when the set is scaled in. Convenience, not correctness: a leave that is cut off is
-      # resumed. The launcher is told the same (--grace).
+      # Time for a decommission when the StatefulSet is scaled in. An interrupted decommission is started
+      # again. The launcher's --grace has the same value.
       terminationGracePeriodSeconds: {{ include "pilotmesh.grace" . }}
       securityContext:
         runAsNonRoot: true
@@ -71,7 +71,7 @@ spec:
       {{- end }}
       {{- $spread := include "pilotmesh.spread" (dict "root" . "over" "zones" "key" "topology.kubernetes.io/zone") }}
       {{- if eq ((.Values.spread).nodes | toString) "required" }}
-      # One member a node. A constraint on how they are spread would let two share one, where there are fewer nodes than members.
+      # One member per node. A topology spread constraint would let two share a node if there are too few nodes.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -88,7 +88,7 @@ spec:
       {{- end }}
       {{- $plain := eq (.Values.pilot.sidecar | toString) "plain" }}
       initContainers:
-        # Hands the pilot's binary to the database's container, whose image stays as it is.
+        # Copies the pilot binary to a shared volume, so that the database image needs no changes.
         - name: pilot-install
           {{- include "pilotmesh.pilotImage" . | nindent 10 }}
           args: [install, /pilot-bin]
@@ -103,8 +103,8 @@ spec:
         {{- include "pilotmesh.pilot" . | nindent 8 }}
         {{- end }}
       containers:
-        # A stock image. Its process number one is the launcher; it starts the database when the pilot says that it may.
-        # No probes: a member that waits or joins is not to be killed, and the launcher restarts a database that crashed.
+        # An unmodified image. The launcher runs as PID 1 and starts the database when the pilot allows it.
+        # No probes: they would kill a waiting or bootstrapping member, and the launcher restarts a crashed one.
         - name: database
           image: {{ .Values.image | default (printf "cassandra:%s" (.Values.version | default "5.0")) | quote }}
           {{- with .Values.imagePullPolicy }}
@@ -148,7 +148,7 @@ spec:
         - name: pilot-settings
           configMap: { name: {{ include "pilotmesh.name" . }}-settings }
         - name: pilot-keys
-          # Read by owner and group only: 0440.
+          # Mode 0440: readable by owner and group only.
           secret: { secretName: {{ include "pilotmesh.keys" . | quote }}, defaultMode: 288 }
         {{- with .Values.authentication }}
         - name: pilot-credentials
@@ -167,7 +167,7 @@ spec:
           secret: { secretName: {{ .secret | quote }}, defaultMode: 288 }
         {{- end }}
         {{- if or (.Values.tls).client (.Values.tls).internode }}
-        # The same in the form that the database reads. In memory: a key is never written to a node's disk.
+        # The certificates in Cassandra's format. In memory, so that private keys never reach the node's disk.
         - name: pilot-tls
           emptyDir: { medium: Memory, sizeLimit: 1Mi }
         {{- end }}

@@ -14,9 +14,9 @@ impl Judge<'_> {
     /// Pilots gave the database names that its image's entry point does not know.
     pub(super) fn founded(&mut self) {
         let at = super::edit::keys(&["metadata", "annotations", super::INJECTED]);
-        let rule = "be absent for --adopt: databases of such a cluster do not start by their image's own entry point";
-        let remedy = "leave --adopt out, or take the pilots out first (--remove)";
-        self.conflict(&at, "that of pilots which found their cluster themselves", rule, remedy);
+        let rule = "be absent with --adopt (the image's entry point cannot start this cluster's members)";
+        let remedy = "omit --adopt, or run `pilot inject --remove` first";
+        self.conflict(&at, "from a cluster that pilots initialized", rule, remedy);
     }
 
     /// The launcher runs the image's entry point, with what the image gives it by default.
@@ -30,17 +30,17 @@ impl Judge<'_> {
         let (command, args) = (words("command"), words("args"));
         let entry = command.is_empty() || matches!(command.as_slice(), [one] if ENTRY_POINT.contains(&one.as_str()));
         if !entry {
-            let rule = "be absent: a pilot starts an adopted database by its image's own entry point";
-            let remedy = "move what it sets into variables of the container (CASSANDRA_*, JVM_EXTRA_OPTS) or an init container, \
-                          and roll that out first";
+            let rule = "be absent (an adopted database is started by the image's entry point)";
+            let remedy = "move its settings to environment variables (CASSANDRA_*, JVM_EXTRA_OPTS) or an init container, and \
+             roll that out first";
             self.conflict(&in_container(container, &["command"]), &quoted(&command.join(" ")), rule, remedy);
         }
         // `-R` lets it run as root, which it does not.
         let args: Vec<String> = args.into_iter().filter(|word| word != "-R").collect();
         let usual = [&["cassandra", "-f"][..], &["-f"], &["cassandra"], &[]];
         if entry && !usual.iter().any(|usual| args == *usual) {
-            let rule = "be absent, or `cassandra -f`: that is what the launcher has the entry point run";
-            let remedy = "move options into the variable JVM_EXTRA_OPTS, and roll that out first";
+            let rule = "be absent or `cassandra -f`, which is what the launcher passes to the entry point";
+            let remedy = "move the options to JVM_EXTRA_OPTS, and roll that out first";
             self.conflict(&in_container(container, &["args"]), &quoted(&args.join(" ")), rule, remedy);
         }
     }
@@ -48,10 +48,9 @@ impl Judge<'_> {
     /// The data lies where a pilot looks for it.
     pub(super) fn lies_as_before(&mut self, data: &str) {
         if data != DATA_AT {
-            let rule = format!(
-                "be {DATA_AT}: a pilot looks there for the folders data, commitlog, hints and saved_caches, all on one claim"
-            );
-            let remedy = "a set that is laid out otherwise cannot be adopted: add a new one as a second data centre";
+            let rule = format!("be {DATA_AT}, with data, commitlog, hints and saved_caches on that one PVC");
+            let remedy = "this layout cannot be adopted; migrate the data to a new StatefulSet, for example as a second \
+             datacenter";
             let at = super::edit::keys(&["spec", "volumeClaimTemplates"]);
             self.conflict(&at, &format!("mounted at {data}"), &rule, remedy);
         }

@@ -58,15 +58,15 @@ impl Judge<'_> {
             .collect();
         let names: Vec<&str> = containers.iter().map(|(name, _)| name.as_str()).collect();
         if containers.is_empty() {
-            self.missing(&at, "have the database's container", "is this the right StatefulSet?");
+            self.missing(&at, "include the database container", "check that this is the right StatefulSet");
             return None;
         }
         let chosen = match &options.container {
             Some(wanted) => match containers.iter().find(|(name, _)| name == wanted) {
                 Some(found) => found.clone(),
                 None => {
-                    let rule = format!("have the container that --container names, {wanted}");
-                    self.conflict(&at, &names.join(", "), &rule, "name one of these");
+                    let rule = format!("include {wanted}, which --container names");
+                    self.conflict(&at, &names.join(", "), &rule, "pass one of these to --container");
                     return None;
                 }
             },
@@ -78,12 +78,12 @@ impl Judge<'_> {
                 }
                 let [one] = candidates.as_slice() else {
                     let (found, rule) = if candidates.is_empty() {
-                        (names.join(", "), "have one that runs a known database image")
+                        (names.join(", "), "include a container with a known database image")
                     } else {
                         let names: Vec<&str> = candidates.iter().map(|(name, _)| name.as_str()).collect();
-                        (names.join(", "), "have one database only")
+                        (names.join(", "), "include only one database container")
                     };
-                    self.conflict(&at, &found, rule, "name the database's with --container");
+                    self.conflict(&at, &found, rule, "select it with --container");
                     return None;
                 };
                 (*one).clone()
@@ -98,19 +98,19 @@ impl Judge<'_> {
             return true;
         }
         let found = quoted(name);
-        let laid_out = "if it is laid out like the official image (`cassandra` and `nodetool` in PATH, /etc/cassandra), say so \
-                        with --database cassandra";
+        let laid_out = "if it has the official image's layout (`cassandra` and `nodetool` in PATH, /etc/cassandra), pass \
+         --database cassandra";
         match image(name) {
             Image::Official => return true,
             Image::Version(tag) => {
                 let found = quoted(&tag);
-                self.conflict(&at, &found, "be Cassandra 5.0: other versions have no driver yet", "use a 5.0 image");
+                self.conflict(&at, &found, "be Cassandra 5.0, the only supported version", "use a 5.0 image");
             }
             Image::Other => {
-                let rule = "be laid out like the official image: this one keeps its configuration elsewhere";
+                let rule = "have the official image's layout, with its configuration in /etc/cassandra";
                 self.conflict(&at, &found, rule, "use cassandra:5.0");
             }
-            Image::Unknown => self.conflict(&at, &found, "be a known database image: cassandra", laid_out),
+            Image::Unknown => self.conflict(&at, &found, "be a known database image (cassandra)", laid_out),
         }
         false
     }
@@ -144,8 +144,8 @@ impl Judge<'_> {
             }
             (several, _) => {
                 let names: Vec<&str> = several.iter().filter_map(|mount| mount.name()).collect();
-                let remedy = "name the data's with --claim-template";
-                self.conflict(&mounts_at, &names.join(", "), "have the data on one claim", remedy);
+                let remedy = "select the data PVC with --claim-template";
+                self.conflict(&mounts_at, &names.join(", "), "identify one data PVC", remedy);
                 return None;
             }
         };
@@ -156,26 +156,24 @@ impl Judge<'_> {
         };
         if let Some(part) = mounts.iter().find(lies_below) {
             let found = quoted(part.text_at(&["mountPath"]).unwrap_or_default());
-            let rule =
-                "hold all of a member's data: what is left of one part would be taken for that of another member";
+            let rule = "hold all of a member's data, or a leftover part could be mistaken for another member's";
             self.conflict(
                 &mounts_at,
                 &found,
-                &format!("be no volume of its own: {path} is to {rule}"),
-                "bring it onto that claim first",
+                &format!("not be a separate volume ({path} has to {rule})"),
+                "move it to the data PVC first",
             );
         }
         if chosen.at(&["subPathExpr"]).is_some() || chosen.at(&["readOnly"]) == Some(&Value::Flag(true)) {
-            let rule =
-                "be writable, and the whole volume or a fixed part of it: the pilot keeps its memory beside the data";
-            self.conflict(&mounts_at, "read-only, or a part named by a variable", rule, "mount it plainly");
+            let rule = "be writable and use a fixed path, because the pilot stores its state files there";
+            self.conflict(&mounts_at, "read-only or uses subPathExpr", rule, "remove readOnly and subPathExpr");
         }
         Some((chosen.name()?.to_owned(), path, chosen.text_at(&["subPath"]).map(str::to_owned)))
     }
 
     fn no_claim(&mut self, container: &str, mounts: &[Value], options: &Options) {
         let at = keys(&["spec", "volumeClaimTemplates"]);
-        let remedy = format!("add a template, and mount it at {DATA_AT} in container {container}");
+        let remedy = format!("add a volumeClaimTemplate and mount it at {DATA_AT} in container {container}");
         let on = mounts.iter().find(|mount| mount.text_at(&["mountPath"]) == Some(DATA_AT)).and_then(Value::name);
         let volumes = self.set.list_at(&["spec", "template", "spec", "volumes"]);
         let volume = volumes.iter().find(|volume| on.is_some() && volume.name() == on);
@@ -183,15 +181,15 @@ impl Judge<'_> {
             (Some(volume), _) if volume.at(&["emptyDir"]).is_some() => {
                 let mut at = in_pod(&["volumes"]);
                 at.push(Step::named(on.unwrap_or_default()));
-                let rule = "be no emptyDir: its data is lost with the pod, and a member without its data is a dead one";
-                self.conflict(&at, "where the data lies", rule, &remedy);
+                let rule = "be a PVC, because an emptyDir is lost with its pod";
+                self.conflict(&at, "an emptyDir that holds the data", rule, &remedy);
             }
             (_, Some(wanted)) => {
-                let rule = "have the template of --claim-template, mounted in the database's container";
-                self.conflict(&at, &format!("without {wanted}"), rule, "correct the name, or mount it");
+                let rule = "include the template that --claim-template names, mounted in the database container";
+                self.conflict(&at, &format!("missing {wanted}"), rule, "correct the name, or mount it");
             }
             (Some(_) | None, None) => {
-                self.missing(&at, "give each member a claim of its own that holds its data", &remedy);
+                self.missing(&at, "give each member a PVC for its data", &remedy);
             }
         }
     }
@@ -214,8 +212,8 @@ impl Judge<'_> {
         let at = in_container(container, &["securityContext", "runAsUser"]);
         match user.map(Value::whole) {
             Some(Some(0)) => {
-                let remedy = "write the image's user; the official one is 999";
-                self.conflict(&at, "0", "be no root: Cassandra refuses to run as root", remedy);
+                let remedy = "set it to the image's user, which is 999 in the official image";
+                self.conflict(&at, "0", "not be root, because Cassandra refuses to run as root", remedy);
                 None
             }
             Some(_) => {
@@ -223,8 +221,8 @@ impl Judge<'_> {
                 Some((own, group))
             }
             None if options.known_layout => {
-                let rule = "be given: the image's entry point, which would choose it, is not run";
-                self.missing(&at, rule, "write the image's user; the official one is 999");
+                let rule = "be set, because the image's entry point, which would switch the user, is not run";
+                self.missing(&at, rule, "set it to the image's user, which is 999 in the official image");
                 None
             }
             None => {

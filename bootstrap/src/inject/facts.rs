@@ -101,9 +101,9 @@ impl Judge<'_> {
             self.running();
         }
         if options.adopt && options.settings.is_some() {
-            let rule = "be none for a set that was adopted: its databases keep their own configuration, and start with no other";
-            let remedy = "leave --settings-configmap out, and write it into the set's own configuration";
-            self.conflict(&keys(&["metadata", "annotations", INJECTED]), "settings for the driver", rule, remedy);
+            let rule = "have no driver settings, because an adopted cluster keeps its own configuration";
+            let remedy = "omit --settings-configmap and change the StatefulSet's own configuration";
+            self.conflict(&keys(&["metadata", "annotations", INJECTED]), "from an adopted cluster", rule, remedy);
         }
         self.foreign_names();
         self.network();
@@ -154,7 +154,7 @@ impl Judge<'_> {
                 (Some(_), Shape::List) => "be a list",
             };
             let found = "something else";
-            self.refuse(at, FaultKind::WrongType, found, rule, "mend it: Kubernetes would not take it either");
+            self.refuse(at, FaultKind::WrongType, found, rule, "fix it; Kubernetes would reject it too");
         }
     }
 
@@ -164,7 +164,7 @@ impl Judge<'_> {
             Some(name) if names::is_service(name) && name.len() <= names::MAX_SET_CHARS => Some(name.to_owned()),
             Some(name) => {
                 let rule = format!(
-                    "be 1 to {} lower-case letters, digits and dashes, beginning with a letter",
+                    "be 1 to {} lower-case letters, digits and dashes, starting with a letter",
                     names::MAX_SET_CHARS
                 );
                 let found = quoted(name);
@@ -172,7 +172,7 @@ impl Judge<'_> {
                 None
             }
             None => {
-                self.missing(&at, "be given: objects of the pilots are named after it", "name the set");
+                self.missing(&at, "be set, because the pilots' objects are named after it", "name the StatefulSet");
                 None
             }
         }
@@ -186,18 +186,18 @@ impl Judge<'_> {
         }
         self.conflict(
             &at,
-            "that of a set in the cluster",
-            "be absent: pilots found a cluster on empty volumes only, and start no database on data of a cluster that they \
-             did not found",
-            "say --adopt, and the pilots take over the database that runs there with its data",
+            "set (the StatefulSet already exists)",
+            "be absent, because pilots initialize a cluster only on empty volumes",
+            "pass --adopt to take over the running database and its data",
         );
         let at = keys(&["spec", "podManagementPolicy"]);
         if find(self.set, &at).and_then(Value::text) != Some("Parallel") {
             self.conflict(
                 &at,
-                "not Parallel in the cluster",
-                "be Parallel, and Kubernetes changes it in no set that is there",
-                "`kubectl delete statefulset NAME --cascade=orphan` leaves pods and claims, then apply the injected file",
+                "not Parallel in the existing StatefulSet",
+                "be Parallel, and the field is immutable",
+                "run `kubectl delete statefulset NAME --cascade=orphan`, which keeps pods and PVCs, then apply \
+                 the injected file",
             );
         }
     }
@@ -209,7 +209,12 @@ impl Judge<'_> {
                 let mut at = in_pod(&[kind]);
                 at.push(Step::named(name));
                 if find(self.set, &at).is_some() {
-                    self.conflict(&at, "a container of yours", "be absent: the pilot's has this name", "rename yours");
+                    self.conflict(
+                        &at,
+                        "an existing container",
+                        "be absent, because a pilot container has this name",
+                        "rename it",
+                    );
                 }
             }
         }
@@ -217,7 +222,12 @@ impl Judge<'_> {
             let mut at = in_pod(&["volumes"]);
             at.push(Step::named(name));
             if find(self.set, &at).is_some() {
-                self.conflict(&at, "a volume of yours", "be absent: one of the pilot's has this name", "rename yours");
+                self.conflict(
+                    &at,
+                    "an existing volume",
+                    "be absent, because a pilot volume has this name",
+                    "rename it",
+                );
             }
         }
     }
@@ -226,7 +236,7 @@ impl Judge<'_> {
         let at = in_pod(&["hostNetwork"]);
         if find(self.set, &at) == Some(&Value::Flag(true)) {
             let rule = format!(
-                "be false: pilots of two sets on one node would take each other's ports ({}, {}, {})",
+                "be false, because two pilots on one node would need the same ports ({}, {}, {})",
                 pod::HTTP_PORT,
                 pod::STREAM_PORT,
                 pod::GOSSIP_PORT
@@ -243,7 +253,12 @@ impl Judge<'_> {
                         at.push(Step::named(container.name().unwrap_or_default()));
                         at.push(Step::key("ports"));
                         let found = number.to_string();
-                        self.conflict(&at, &found, "be another port: the pilot listens there", "move yours");
+                        self.conflict(
+                            &at,
+                            &found,
+                            "be another port, because the pilot listens on this one",
+                            "choose a different one",
+                        );
                     }
                 }
             }
@@ -254,8 +269,13 @@ impl Judge<'_> {
         for when in ["whenDeleted", "whenScaled"] {
             let at = keys(&["spec", "persistentVolumeClaimRetentionPolicy", when]);
             if find(self.set, &at).and_then(Value::text) == Some("Delete") {
-                let remedy = "write Retain, and delete claims yourself when you are sure";
-                self.conflict(&at, "Delete", "be Retain: a leave that is cut off is resumed on its data", remedy);
+                let remedy = "set it to Retain, and delete unused PVCs yourself";
+                self.conflict(
+                    &at,
+                    "Delete",
+                    "be Retain, because an interrupted decommission resumes from its data",
+                    remedy,
+                );
             }
         }
     }
@@ -263,8 +283,8 @@ impl Judge<'_> {
     fn service(&mut self) -> Option<String> {
         let at = keys(&["spec", "serviceName"]);
         let Some(name) = find(self.set, &at).and_then(Value::text).filter(|name| !name.is_empty()) else {
-            let remedy = "name a headless Service with publishNotReadyAddresses: true, and make it";
-            self.missing(&at, "be given: pilots find each other through it", remedy);
+            let remedy = "create a headless Service with publishNotReadyAddresses: true, and name it here";
+            self.missing(&at, "be set, because pilots find each other through this Service", remedy);
             return None;
         };
         let name = name.to_owned();
@@ -279,12 +299,10 @@ impl Judge<'_> {
             if !headless || says("publishNotReadyAddresses") != Some(&Value::Flag(true)) {
                 self.conflict(
                     &at,
-                    &format!(
-                        "the Service {name} of this file, which is not headless or hides members that are not ready"
-                    ),
-                    "be a Service with clusterIP: None and publishNotReadyAddresses: true: no pilot would find another \
-                     before the first database serves",
-                    "write both into it; clients that want ready members only need a second Service",
+                    &format!("Service {name}, which is not headless or hides pods that are not ready,"),
+                    "have clusterIP: None and publishNotReadyAddresses: true, so that pilots find each other \
+                     before any pod is ready",
+                    "set both, and add a second Service for clients that need ready members only",
                 );
             }
         }
@@ -297,7 +315,7 @@ impl Judge<'_> {
             let mut at = in_container(container, &["volumeMounts"]);
             at.push(Step::item("mountPath", path));
             if find(self.set, &at).is_some() {
-                self.conflict(&at, "a mount of yours", "be free: the pilot's volume is mounted there", "move yours");
+                self.conflict(&at, "already mounted", "be free for a pilot volume", "choose a different one");
             }
         }
         let mut at = in_container(container, &["env"]);
@@ -305,14 +323,14 @@ impl Judge<'_> {
         if let Some(variable) = find(self.set, &at)
             && variable.text_at(&["valueFrom", "fieldRef", "fieldPath"]) != Some("metadata.uid")
         {
-            let remedy = "take it from the downward API, or rename yours";
-            self.conflict(&at, "something else", "be the pod's uid: the launcher goes by it", remedy);
+            let remedy = "take it from metadata.uid through the downward API, or rename your variable";
+            self.conflict(&at, "something else", "be the pod's UID, which the launcher needs", remedy);
         }
         let mut at = in_container(container, &["env"]);
         at.push(Step::named("LOCAL_JMX"));
         let found = find(self.set, &at).and_then(|variable| variable.text_at(&["value"]));
         if let Some(found) = found.filter(|value| *value != "yes").map(quoted) {
-            let rule = "be `yes` or absent: a pilot drains and decommissions with nodetool, beside the database and without a password";
+            let rule = "be `yes` or absent, because the pilot runs nodetool locally and without a password";
             self.conflict(&at, &found, rule, "remove it");
         }
     }

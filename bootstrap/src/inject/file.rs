@@ -46,14 +46,13 @@ pub fn remove_file(text: &str, source: &str, set: Option<&str>) -> Result<Done, 
     let place = |at: &[Step]| place(&documents[number], at);
     let mut done = remove(object, &place).map_err(|found| faults(source, found))?;
     if super::annotation(object).is_none() {
-        done.notes
-            .push(format!("the set has no annotation {INJECTED}: no pilots were injected, and nothing is changed"));
+        done.notes.push(format!("the StatefulSet has no {INJECTED} annotation, so there is nothing to remove"));
     } else if !super::was_adopted(object) {
         done.notes.push(
-            "where these pilots have founded the cluster, its databases start with no other names than they have: before you apply this, \
-             write into their container CASSANDRA_CLUSTER_NAME as `nodetool describecluster` shows it, \
-             CASSANDRA_ENDPOINT_SNITCH=GossipingPropertyFileSnitch, and CASSANDRA_DC, CASSANDRA_RACK and CASSANDRA_NUM_TOKENS as \
-             `nodetool status` shows them"
+            "if the pilots initialized this cluster, Cassandra starts only with the same names. Before you apply \
+             this, set these variables in the database container: CASSANDRA_CLUSTER_NAME as in `nodetool \
+             describecluster`, CASSANDRA_ENDPOINT_SNITCH=GossipingPropertyFileSnitch, and CASSANDRA_DC, \
+             CASSANDRA_RACK and CASSANDRA_NUM_TOKENS as in `nodetool status`"
                 .to_owned(),
         );
     }
@@ -62,8 +61,8 @@ pub fn remove_file(text: &str, source: &str, set: Option<&str>) -> Result<Done, 
     let there = object.get("metadata").is_some_and(|metadata| metadata.at(&["uid"]).is_some());
     if there && policy(object) != policy(&done.object) {
         done.notes.push(format!(
-            "spec.podManagementPolicy goes back, and Kubernetes changes it in no set that is there: `kubectl delete statefulset \
-             {} --cascade=orphan` leaves pods and claims, then apply this",
+            "spec.podManagementPolicy is restored, and the field is immutable: run `kubectl delete statefulset {} \
+             --cascade=orphan`, which keeps pods and PVCs, then apply this",
             name(object)
         ));
         // It will be another one.
@@ -131,21 +130,24 @@ fn choose<'d>(documents: &'d [Document], wanted: Option<&str>) -> Result<(usize,
         ([one], _) => Ok(**one),
         ([], Some(wanted)) => Err(fault(
             FaultKind::Missing,
-            format!("one with the StatefulSets {}", if names.is_empty() { "none".into() } else { names.join(", ") }),
-            &format!("have {wanted}"),
+            format!(
+                "a manifest with the StatefulSets {}",
+                if names.is_empty() { "none".into() } else { names.join(", ") }
+            ),
+            &format!("contain {wanted}"),
             "correct --set",
         )),
         ([], None) => Err(fault(
             FaultKind::Missing,
-            "without a StatefulSet (apps/v1)".into(),
-            "have the database's",
-            "is it the right file?",
+            "a manifest without a StatefulSet (apps/v1)".into(),
+            "contain the database's StatefulSet",
+            "check that this is the right file",
         )),
         (_, _) => Err(fault(
             FaultKind::Conflict,
-            format!("one with the StatefulSets {}", names.join(", ")),
-            "have one, or it must be said which",
-            "name the database's with --set",
+            format!("a manifest with the StatefulSets {}", names.join(", ")),
+            "contain only one",
+            "select one with --set",
         )),
     }
 }

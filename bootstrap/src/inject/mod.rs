@@ -86,15 +86,18 @@ const SEEN_AGAIN: i128 = 20;
 /// Variables that have no effect under a pilot: most of them the official image's entry point writes into
 /// `cassandra.yaml`. With what takes their place.
 const DEAD_VARIABLES: [(&str, &str); 10] = [
-    ("CASSANDRA_SEEDS", "the pilots know the members"),
-    ("CASSANDRA_BROADCAST_ADDRESS", "the pilot takes the pod's address"),
-    ("CASSANDRA_BROADCAST_RPC_ADDRESS", "the pilot takes the pod's address"),
-    ("CASSANDRA_LISTEN_ADDRESS", "the pilot takes the pod's address"),
-    ("CASSANDRA_RPC_ADDRESS", "the pilot takes the pod's address"),
-    ("CASSANDRA_START_RPC", "it has no meaning since Cassandra 4"),
+    ("CASSANDRA_SEEDS", "the pilots choose the seeds"),
+    ("CASSANDRA_BROADCAST_ADDRESS", "the pilot sets the addresses"),
+    ("CASSANDRA_BROADCAST_RPC_ADDRESS", "the pilot sets the addresses"),
+    ("CASSANDRA_LISTEN_ADDRESS", "the pilot sets the addresses"),
+    ("CASSANDRA_RPC_ADDRESS", "the pilot sets the addresses"),
+    ("CASSANDRA_START_RPC", "Cassandra 4.0 removed this setting"),
     ("CASSANDRA_ENDPOINT_SNITCH", "the pilot sets GossipingPropertyFileSnitch"),
-    ("CASSANDRA_NUM_TOKENS", "write num_tokens into `overrides` of the driver's settings (--settings-configmap)"),
-    ("JVM_EXTRA_OPTS", "write it into jvm_options of the driver's settings (--settings-configmap)"),
+    (
+        "CASSANDRA_NUM_TOKENS",
+        "set num_tokens in a mounted cassandra.yaml, or under `overrides` in driver.yaml (--settings-configmap)",
+    ),
+    ("JVM_EXTRA_OPTS", "move it to `jvm_options` in driver.yaml (--settings-configmap)"),
     ("CASSANDRA_CONF", "only its cassandra.yaml is read; set run.image.conf in driver.yaml for the other files"),
 ];
 
@@ -154,8 +157,8 @@ pub fn remove(object: &Map, place: &dyn Fn(&[Step]) -> Position) -> Result<Remov
             path: edit::written(&at),
             kind: FaultKind::WrongType,
             found: "not readable".into(),
-            rule: "be what `pilot inject` wrote there".into(),
-            remedy: "restore it from your file's history: it holds what was replaced".into(),
+            rule: "be as `pilot inject` wrote it".into(),
+            remedy: "restore it from version control; it records what the injection replaced".into(),
         }]);
     };
     let mut object = object.clone();
@@ -168,8 +171,10 @@ pub fn remove(object: &Map, place: &dyn Fn(&[Step]) -> Position) -> Result<Remov
         annotations.remove(INJECTED);
     }
     let (object, lost) = undo(object, &log);
-    let notes =
-        lost.into_iter().map(|path| format!("{path} is gone, so what it was before could not be put back")).collect();
+    let notes = lost
+        .into_iter()
+        .map(|path| format!("{path} no longer exists, so its original value was not restored"))
+        .collect();
     Ok(Removed { object, notes })
 }
 
@@ -225,9 +230,9 @@ fn unwritable(error: &PrintError) -> Fault {
         at: Position::START,
         path: String::new(),
         kind: FaultKind::Syntax,
-        found: format!("not to be written ({error})"),
+        found: format!("not serializable ({error})"),
         rule: "be a Kubernetes object".into(),
-        remedy: "report this as a fault of pilot, with the file".into(),
+        remedy: "report this as a pilotmesh bug, and attach the file".into(),
     }
 }
 
@@ -246,9 +251,9 @@ impl Work {
         if !options.adopt && !had_pilots && find(self.editor.root(), &manages).and_then(Value::text) != Some("Parallel")
         {
             self.notes.push(format!(
-                "spec.podManagementPolicy becomes Parallel. Kubernetes changes it in no set that is there: if {} is, \
-                 `kubectl delete statefulset {0} --cascade=orphan` first; but see that its volumes are empty, for pilots start \
-                 no database on data of a cluster that they did not found",
+                "spec.podManagementPolicy becomes Parallel, and the field is immutable. If StatefulSet {} exists, \
+                 run `kubectl delete statefulset {0} --cascade=orphan` first. Its PVCs must be empty; to keep \
+                 existing data, use --adopt",
                 facts.set
             ));
         }
@@ -297,8 +302,8 @@ impl Work {
                 }
             }
             Some(Earlier { wrote: None, name, now }) if !alike(&now, &wrote) => self.notes.push(format!(
-                "container {name} is written anew, for an older pilot did not keep what it wrote: compare its arguments and resources \
-                 with those that you had, and write again what was yours"
+                "container {name} is replaced, because an older `pilot inject` did not record what it wrote: \
+                 compare its arguments and resources with the previous ones, and reapply your changes"
             )),
             Some(_) | None => {}
         }
@@ -359,7 +364,8 @@ impl Work {
             Some(value) => Some(value.to_owned()),
             None => {
                 self.notes.push(format!(
-                    "variable {variable} is no plain value and has no effect: give the pilot {argument} yourself"
+                    "variable {variable} has no effect because it is not a literal value: add {argument} to the \
+                     pilot container's arguments"
                 ));
                 None
             }
@@ -371,14 +377,15 @@ impl Work {
         let strategy = keys(&["spec", "updateStrategy", "type"]);
         if find(self.editor.root(), &strategy).and_then(Value::text) == Some("OnDelete") {
             self.notes.push(
-                "spec.updateStrategy is OnDelete: delete the pods yourself, one at a time, each when the one before serves again"
+                "spec.updateStrategy is OnDelete: delete the pods yourself, one at a time, and wait until each is \
+                 ready again"
                     .to_owned(),
             );
         }
         if let Some(size) = find(self.editor.root(), &keys(&["spec", "replicas"])).and_then(Value::whole) {
             self.notes.push(format!(
-                "spec.replicas is {size}, and `kubectl apply` makes that the size: where more pods run by now, write their number there \
-                 first, or those beyond {size} end with nodes that nobody has decommissioned"
+                "spec.replicas is {size}, and `kubectl apply` will set that count. If more pods are running, \
+                 update it first, or the extra members are stopped without being decommissioned"
             ));
         }
         let ready = keys(&["spec", "minReadySeconds"]);
@@ -393,12 +400,16 @@ impl Work {
             Some(account) => {
                 let mounted = find(self.editor.root(), &token) == Some(&Value::Flag(true));
                 let who = if mounted {
-                    "every container of the pod has them, by automountServiceAccountToken: write false if none of yours needs its token"
+                    "automountServiceAccountToken gives them to every container: set it to false if none of yours \
+                     needs the token"
                 } else {
                     self.editor.set(&token, false);
-                    "no other container has its token: if one of yours needs it, write automountServiceAccountToken: true"
+                    "only the pilot container gets the token: set automountServiceAccountToken to true if one of \
+                     yours needs it"
                 };
-                self.notes.push(format!("the pods keep their account {account}, which gets the pilots' rights; {who}"));
+                self.notes.push(format!(
+                    "the pods keep ServiceAccount {account}, which needs the pilots' RBAC permissions; {who}"
+                ));
             }
             None => {
                 self.editor.set(&in_pod(&["serviceAccountName"]), names::account(&facts.set));
@@ -420,24 +431,25 @@ impl Work {
                 let words: Vec<&str> = words.iter().filter_map(Value::text).collect();
                 let shown: String = words.join(" ").chars().take(80).filter(|c| !c.is_control()).collect();
                 self.notes.push(format!(
-                    "{what} of container {container} (`{shown}`) is not run: the launcher starts `cassandra -f` when the pilot says \
-                     that it may. What it set belongs into the driver's settings (--settings-configmap)"
+                    "{what} of container {container} (`{shown}`) is not run: the launcher starts `cassandra -f` \
+                     itself. Move any settings to a mounted cassandra.yaml or to driver.yaml \
+                     (--settings-configmap)"
                 ));
             }
         }
         self.editor.set(&in_container(container, &["command"]), parts.launch_command());
         self.editor.set(&in_container(container, &["args"]), parts.launch_args());
         for (what, why) in [
-            ("startupProbe", "a member that waits or joins is not to be killed"),
-            ("livenessProbe", "the launcher restarts a database that crashed, and nothing is killed for being slow"),
-            ("readinessProbe", "the pilot's says whether its database serves"),
-            ("lifecycle", "the launcher drains, or lets the member leave, when the pod ends"),
+            ("startupProbe", "it would kill a member that is waiting or bootstrapping"),
+            ("livenessProbe", "the launcher restarts a crashed database, and a slow one must not be killed"),
+            ("readinessProbe", "the pilot's readiness probe reports whether the database is serving"),
+            ("lifecycle", "the launcher drains or decommissions the member when the pod terminates"),
         ] {
             let at = in_container(container, &[what]);
             if find(self.editor.root(), &at).is_some_and(|found| *found != Value::Nothing) {
                 // Of a set that `kubectl apply` has not made it takes out only what is said to be nothing.
                 self.editor.set(&at, Value::Nothing);
-                self.notes.push(format!("{what} of container {container} is taken out: {why}"));
+                self.notes.push(format!("{what} of container {container} is removed: {why}"));
             }
         }
         let dead = if parts.adopt { &DEAD_VARIABLES[..0] } else { &DEAD_VARIABLES[..] };
@@ -454,8 +466,8 @@ impl Work {
         let is_sized = [heap, limit].iter().any(|at| find(self.editor.root(), at).is_some());
         if !parts.adopt && parts.settings.is_none() && !is_sized {
             self.notes.push(format!(
-                "nothing says how large the heap of container {container} is, so Cassandra goes by the memory of the whole node: \
-                 set variable MAX_HEAP_SIZE, or heap in the driver's settings (--settings-configmap)"
+                "container {container} has no heap size and no memory limit, so Cassandra sizes its heap by the \
+                 node's memory: set resources.limits.memory or MAX_HEAP_SIZE"
             ));
         }
         let mut uid = in_container(container, &["env"]);

@@ -40,7 +40,7 @@ spec:
             - |-
               echo tuned
               echo really
-        # Hands the pilot's binary to the database's container, whose image stays as it is.
+        # Copies the pilot binary to a shared volume, so that the database image needs no changes.
         - name: pilot-install
           image: registry.example/pilot:0.1.0
           args:
@@ -63,7 +63,7 @@ spec:
           volumeMounts:
             - name: pilot-bin
               mountPath: /pilot-bin
-        # A native sidecar: starts before the database, ends after it.
+        # A native sidecar: it starts before the database and stops after it.
         - name: pilot
           image: registry.example/pilot:0.1.0
           restartPolicy: Always
@@ -106,7 +106,7 @@ spec:
             - name: gossip
               containerPort: 7302
               protocol: UDP
-          # This process alone: a probe that waited for the database would wait for ever, for its container starts later.
+          # Checks only the pilot, because the database container starts after this probe succeeds.
           startupProbe:
             httpGet:
               path: /startupz
@@ -120,7 +120,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
-          # The database serves as a member.
+          # Ready when the database is serving as a member of the cluster.
           readinessProbe:
             httpGet:
               path: /readyz

@@ -21,7 +21,7 @@ set -- cassandra -f
 const AS_WHO_IT_IS: &str = r#"
 set -- "$1"/data/system/local-*/*-Data.db
 if [ ! -e "$1" ]; then
-  echo "not started: no file $1. The data must lie in the folder data of the claim's volume, and say whose it is" >&2
+  echo "Cassandra was not started: $1 does not exist. The PVC must have a data directory that includes the system.local table" >&2
   exit 78
 fi
 "#;

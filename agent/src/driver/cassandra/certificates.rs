@@ -42,7 +42,7 @@ impl Certificates {
     fn complain(&mut self, complaint: Option<String>) {
         if self.complaint != complaint {
             if let Some(complaint) = &complaint {
-                tracing::warn!(%complaint, "the database's certificates need somebody");
+                tracing::warn!(%complaint, "Cassandra's certificates need attention");
             }
             self.complaint = complaint;
         }
@@ -78,15 +78,15 @@ impl Cassandra {
             certificates.renewing = Some(tokio::spawn(async move {
                 match tools.run(&program, tools::LOOK_TIMEOUT).await {
                     Ok(outcome) if outcome.code == Some(0) => {
-                        tracing::info!("the database uses its new certificates for new connections");
+                        tracing::info!("Cassandra reloaded its certificates for new connections");
                         true
                     }
                     Ok(outcome) => {
-                        tracing::debug!(?outcome, "the database did not take up its new certificates");
+                        tracing::debug!(code = outcome.code, stderr = %outcome.stderr.trim(), "nodetool reloadssl failed");
                         false
                     }
                     Err(error) => {
-                        tracing::debug!(%error, "the database could not be told of its new certificates");
+                        tracing::debug!(%error, "cannot run nodetool reloadssl");
                         false
                     }
                 }
@@ -108,7 +108,7 @@ impl Cassandra {
     pub(super) async fn make_ready(&self, context: &StartContext) -> Result<(), String> {
         let (handed, seen_to) = self.hand_over_certificates()?;
         for doubt in handed.doubts {
-            tracing::warn!(%doubt, "the database starts with certificates that others will refuse");
+            tracing::warn!(%doubt, "starting Cassandra with certificates that peers will reject");
         }
         if self.settings.run == Run::EntryPoint {
             // What members speak with each other is their user's.
@@ -126,8 +126,9 @@ impl Cassandra {
                 let refusing = refusing.await;
                 if !refusing.is_empty() {
                     return Err(format!(
-                        "this member is to speak TLS with others, but {} know no TLS yet, so it would be alone: let all members restart \
-                         with `spoken` as tls.internode's word for plain text first, then with `accepted`, then without it",
+                        "this member would use internode TLS, but {} do not accept TLS yet, so it would be \
+                         isolated: roll out tls.internode.plainText (plain_text in driver.yaml) as `spoken` \
+                         first, then as `accepted`, then remove it",
                         list(refusing)
                     ));
                 }
@@ -137,8 +138,9 @@ impl Cassandra {
                 let refusing = self.others(context, |member| tls::refuses_plain(member, PLAIN_WITHIN)).await;
                 if !refusing.is_empty() {
                     return Err(format!(
-                        "this member is to speak plain text with others, but {} take nothing but TLS, so it would be alone: let all \
-                         members restart with `accepted` as tls.internode's word for plain text first, then with `spoken`, then without TLS",
+                        "this member would use plain text, but {} accept only internode TLS, so it would be \
+                         isolated: roll out tls.internode.plainText (plain_text in driver.yaml) as `accepted` \
+                         first, then as `spoken`, then remove tls.internode",
                         list(refusing)
                     ));
                 }

@@ -26,7 +26,7 @@ pub(super) enum CredentialsError {
     #[error("cannot read {path}: {source}; the Secret needs the entries `username` and `password`", path = path.display())]
     Read { path: PathBuf, source: io::Error },
     #[error(
-        "{path} is empty or longer than {LONGEST} bytes, or no text, and must be one line: mend the Secret",
+        "{path} must be one line of text, of 1 to {LONGEST} bytes: fix the Secret",
         path = path.display()
     )]
     Content { path: PathBuf },

@@ -29,7 +29,7 @@ impl Cassandra {
             for member in context.seeds.iter().filter(|member| **member != context.address) {
                 match self.known_to(*member).await {
                     Ok((local, peers)) => joiner = join(&context, &local, &peers),
-                    Err(error) => tracing::debug!(%member, error, "who is in which rack was not told"),
+                    Err(error) => tracing::debug!(%member, error, "cannot read the racks from this member"),
                 }
                 if joiner.is_some() {
                     break;
@@ -39,14 +39,14 @@ impl Cassandra {
                 (Some(joiner), _) => joiner,
                 (None, None) => context,
                 (None, Some(lost)) => {
-                    return Err(format!("in which rack {lost} was cannot be told, so it cannot be replaced yet"));
+                    return Err(format!("cannot replace {lost} yet: no member reported its rack"));
                 }
             };
         }
         for (note, place) in [(notes::DATA_CENTER, &mut context.data_center), (notes::RACK, &mut context.rack)] {
             let placed = placed_in(&self.settings.volume, note, place).map_err(|error| error.to_string())?;
             if placed != *place {
-                tracing::warn!(%placed, given = place, "the member stays in the data centre and rack that its data was placed for");
+                tracing::warn!(%placed, given = place, "ignoring the configured datacenter or rack: a member with data cannot move");
                 *place = placed;
             }
         }
@@ -59,7 +59,7 @@ impl Cassandra {
         let note = |note, place| notes::write(&self.settings.volume, note, place);
         match note(notes::DATA_CENTER, center).and_then(|()| note(notes::RACK, rack)) {
             Ok(()) => memory.place_noted = true,
-            Err(error) => tracing::warn!(%error, center, rack, "where the data was placed could not be noted"),
+            Err(error) => tracing::warn!(%error, center, rack, "cannot record the datacenter and rack on the volume"),
         }
     }
 }
@@ -88,7 +88,11 @@ fn join(context: &StartContext, local: &Local, peers: &[Peer]) -> Option<StartCo
         None => (local.data_center.clone().unwrap_or_else(|| context.data_center.clone()), context.rack.clone()),
     };
     if (&data_center, &rack) != (&context.data_center, &context.rack) {
-        tracing::warn!(data_center, rack, "the member's place is told by the others, not by its pod");
+        tracing::warn!(
+            data_center,
+            rack,
+            "using the datacenter and rack that the cluster reports instead of the configured ones"
+        );
     }
     let racks = local.rack.iter().chain(peers.iter().filter_map(|peer| peer.rack.as_ref())).cloned().collect();
     Some(StartContext { data_center, rack, racks, ..context.clone() })

@@ -55,8 +55,8 @@ pub(super) fn program(
         }
     };
     let run = knowing_nobody_at_first(settings, context, run);
-    check_name("the cluster's name", &context.cluster_name)?;
-    check_name("the data centre", &context.data_center)?;
+    check_name("the cluster name", &context.cluster_name)?;
+    check_name("the datacenter", &context.data_center)?;
     check_name("the rack", &context.rack)?;
     write("cassandra.yaml", yaml::render(settings, base, context)?);
     write("cassandra-rackdc.properties", format!("dc={}\nrack={}\n", context.data_center, context.rack));

@@ -79,7 +79,7 @@ pub(super) fn of_data(volume: &Path) -> Versions {
     match look() {
         Ok(versions) => versions,
         Err(error) => {
-            tracing::warn!(%error, "which version has written the data is not known");
+            tracing::warn!(%error, "cannot determine which Cassandra version wrote the data");
             Versions::default()
         }
     }

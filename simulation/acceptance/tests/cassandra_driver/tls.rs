@@ -197,7 +197,7 @@ async fn a_cluster_that_speaks_nothing_but_tls_is_founded_and_joined() {
     let seeds: Vec<_> = members.iter().map(|m| m.context().clone()).collect();
     rig.tls = Tls::default();
     let refused = rig.member(1, StartKind::Return, &seeds.iter().collect::<Vec<_>>()).prepare().await;
-    assert!(refused.as_ref().is_err_and(|why| why.contains("take nothing but TLS")), "{refused:?}");
+    assert!(refused.as_ref().is_err_and(|why| why.contains("accept only internode TLS")), "{refused:?}");
     for member in &mut members {
         member.end(Signal::TERM).await.expect("ends");
     }
@@ -243,7 +243,7 @@ async fn a_running_cluster_changes_over_to_tls_member_by_member_and_no_acknowled
     rig.tls = with(PlainText::Accepted);
     let mut hasty = rig.member(2, StartKind::Return, &seeds.iter().collect::<Vec<_>>());
     let refused = hasty.prepare().await.expect_err("it would be alone");
-    assert!(refused.contains("know no TLS yet"), "{refused}");
+    assert!(refused.contains("do not accept TLS yet"), "{refused}");
     said("TLS at once is refused");
 
     for (plain_text, done) in [

@@ -150,8 +150,8 @@ impl ServerCertVerifier for OfOurs {
         }
         let list = |names: &BTreeSet<String>| names.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         Err(rustls::Error::General(format!(
-            "the server's certificate is for [{}] but must carry a DNS name of ours [{}]: give all members certificates with one \
-             name in common",
+            "the server's certificate is for [{}] but must share a DNS name with the pilot's [{}]: give all \
+             members' certificates a common name",
             list(&theirs),
             list(&self.names)
         )))

@@ -23,21 +23,21 @@ pub(in super::super) enum TlsError {
         path = path.display()
     )]
     Read { path: PathBuf, source: io::Error },
-    #[error("{path} is longer than {LONGEST} bytes, which no certificate is: mend the Secret", path = path.display())]
+    #[error("{path} is longer than {LONGEST} bytes, too long for a certificate: fix the Secret", path = path.display())]
     Long { path: PathBuf },
-    #[error("{path} holds no {what} in PEM ({why}): mend the Secret", path = path.display())]
+    #[error("{path} contains no PEM {what} ({why}): fix the Secret", path = path.display())]
     Pem { path: PathBuf, what: &'static str, why: String },
     #[error(
-        "{path} is not the key of the first certificate in `tls.crt` beside it, or of a kind that is not supported ({why}): put a \
-         key and its own certificate into the Secret",
+        "{path} is not the key of the first certificate in `tls.crt`, or its type is unsupported ({why}): put a \
+         matching key and certificate into the Secret",
         path = path.display()
     )]
     Key { path: PathBuf, why: String },
-    #[error("{path} holds an authority that nothing can be checked against ({why}): mend the Secret", path = path.display())]
+    #[error("{path} contains an unusable CA certificate ({why}): fix the Secret", path = path.display())]
     Authority { path: PathBuf, why: rustls::Error },
     #[error("cannot write {path}, from which the database reads its certificates: {source}", path = path.display())]
     Write { path: PathBuf, source: io::Error },
-    #[error("the TLS library cannot be set up: {0}")]
+    #[error("cannot initialize the TLS library: {0}")]
     Library(#[from] rustls::Error),
 }
 
@@ -104,7 +104,8 @@ impl Mounted {
         Ok(checked.err().map(|why| {
             let path = self.folder.join("tls.crt");
             format!(
-                "{} is refused by whoever believes the `ca.crt` beside it ({why}): have the certificate renewed, or mend the Secret",
+                "{} fails verification against the Secret's `ca.crt` ({why}): renew the certificate or fix the \
+                 Secret",
                 path.display()
             )
         }))
