@@ -30,7 +30,8 @@ exec "$JAVA" $MODULES -Xmx"$MAX_HEAP_SIZE" -javaagent:"$JAMM" -Djava.net.preferI
 
 const NODETOOL: &str = r#"#!/bin/sh
 exec "$JAVA" $MODULES -Xmx64M -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Duser.language=en -Duser.home="$POD" \
-  -Dcassandra.storagedir="$POD" -cp "$POD/conf:$LIB/*" org.apache.cassandra.tools.NodeTool -h 127.0.0.1 "$@"
+  -Dcassandra.storagedir="$POD" -Dcassandra.logdir="$POD" -cp "$POD/conf:$LIB/*" \
+  org.apache.cassandra.tools.NodeTool -h 127.0.0.1 "$@"
 "#;
 
 const LOGBACK: &str = r#"<configuration>
