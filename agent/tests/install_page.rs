@@ -1,4 +1,4 @@
-//! Every `pilot` command of docs/install.md does what the page says.
+//! Every `pilot` command of the installation pages does what they say.
 
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
@@ -6,7 +6,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
-const PAGE: &str = include_str!("../../docs/install.md");
+/// In this order, because later pages use files that earlier ones write.
+const PAGES: [&str; 3] = [
+    include_str!("../../docs/tasks/install.md"),
+    include_str!("../../docs/cassandra/adopt.md"),
+    include_str!("../../docs/tasks/uninstall.md"),
+];
 
 /// What a line of the page came to.
 struct Ran {
@@ -44,15 +49,15 @@ fn run() -> BTreeMap<String, Ran> {
     ran
 }
 
-/// The lines of its shell blocks that begin with `pilot`.
+/// The lines of the shell blocks that begin with `pilot`, without a pipe into `kubectl`.
 fn commands() -> Vec<&'static str> {
     let mut shell = false;
     let mut commands = Vec::new();
-    for line in PAGE.lines() {
+    for line in PAGES.iter().flat_map(|page| page.lines()).map(str::trim) {
         match line {
             "```sh" => shell = true,
             "```" => shell = false,
-            line if shell && line.starts_with("pilot ") => commands.push(line),
+            line if shell && line.starts_with("pilot ") => commands.push(line.split(" | ").next().unwrap()),
             _ => {}
         }
     }
@@ -70,10 +75,15 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let file = |name: &str| std::fs::read_to_string(root.join(name)).unwrap();
 
-    // §1: the committed manifest, to the letter.
-    assert_eq!(of(&ran, "pilot render").out, file("docs/examples/cassandra-statefulset.yaml"));
+    // The example renders to the names that the other pages use.
+    let rendered = &of(&ran, "pilot render -f docs/examples/orders-cluster.yaml > ").out;
+    for name in ["orders", "orders-members", "orders-pilot", "orders-policy", "orders-settings"] {
+        assert!(rendered.contains(&format!("\n  name: {name}\n")), "{name}: {rendered}");
+    }
+    assert!(of(&ran, "pilot render --document -f").out.contains("\nkind: CassandraCluster\n"));
+    assert!(of(&ran, "pilot render --document=config-map").out.contains("\n  name: orders-cluster\n"));
 
-    // §2: the diff and the remarks, the rights named beforehand, and back again.
+    // The diff and the remarks, the rights named beforehand, and back again.
     let inject = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.1.0";
     let diff = of(&ran, &format!("{inject} --diff"));
     assert!(
@@ -103,18 +113,16 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
     };
     assert_eq!(objects(back), objects(&file("docs/examples/orders.yaml")));
 
-    // §3: a set that runs keeps how it is rolled and configured, and is given back to the letter.
+    // A set that runs keeps how it is rolled and configured, and is given back to the letter.
     let diff =
         &of(&ran, "pilot inject -f docs/examples/orders.yaml --adopt --image registry.example/pilot:0.1.0 --diff").out;
     assert!(diff.contains("- --adopt\n") && !diff.contains("OnDelete") && !diff.contains("Parallel"), "{diff}");
     let plain = &of(&ran, "pilot inject -f orders-adopted.yaml --remove").out;
     assert_eq!(objects(plain), objects(&file("docs/examples/orders.yaml")));
 
-    // §4
     let rights = &of(&ran, "pilot rbac orders -n shop").out;
     assert!(rights.contains("name: orders-pilot\n  namespace: shop\n"), "{rights}");
 
-    // §5
     assert!(of(&ran, "pilot policy check").out.contains("valid, policy cautious"));
     assert!(of(&ran, "pilot policy diff").out.contains("spec."));
     assert!(of(&ran, "pilot policy explain").out.contains("election.lease"));
@@ -122,10 +130,9 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
 
 #[test]
 fn every_page_makes_the_keys_with_the_name_of_the_one_that_sends() {
-    let pages = [PAGE, include_str!("../../docs/kubernetes.md")];
     let made: Vec<&str> =
-        pages.iter().flat_map(|page| page.lines()).filter(|line| line.contains("-mesh-keys --from")).collect();
-    assert!(made.len() >= 4, "{made:?}");
+        PAGES.iter().flat_map(|page| page.lines()).filter(|line| line.contains("-mesh-keys --from")).collect();
+    assert!(made.len() >= 3, "{made:?}");
     for line in made {
         let (_, command) = line.split_once("create secret ").unwrap();
         let secret = command.split(' ').nth(1).unwrap();

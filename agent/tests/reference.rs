@@ -35,13 +35,13 @@ fn every_type_that_the_page_links_to_is_told_on_it() {
 
 #[test]
 fn every_rule_and_every_condition_is_told_in_the_operations_guide() {
-    let page = include_str!("../../docs/operations.md");
+    let page = include_str!("../../docs/reference/conditions-events.md");
     let told = |word: &str| page.lines().any(|line| line.starts_with(&format!("| `{word}` |")));
     for rule in policies::plan::Rule::ALL {
-        assert!(told(rule.word()), "docs/operations.md does not tell the rule {}", rule.word());
+        assert!(told(rule.word()), "docs/reference/conditions-events.md does not tell the rule {}", rule.word());
     }
     let of_record = [policies::decide::SIZE_REFUSED, policies::replace::DATA_LOST, policies::upgrade::VERSION_REFUSED];
     for condition in of_record.into_iter().chain(policies::document::CONDITIONS) {
-        assert!(told(condition), "docs/operations.md does not tell the condition {condition}");
+        assert!(told(condition), "docs/reference/conditions-events.md does not tell the condition {condition}");
     }
 }

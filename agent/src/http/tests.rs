@@ -381,9 +381,9 @@ async fn metrics_are_whole_and_their_series_do_not_grow_with_the_mesh() {
     once.sort_unstable();
     once.dedup();
     assert_eq!(once.len(), names.len(), "no family is told twice");
-    let page = include_str!("../../../docs/metrics.md");
+    let page = include_str!("../../../docs/reference/metrics.md");
     for name in names.iter().filter_map(|family| family.split(' ').next()) {
-        assert!(page.contains(&format!("\n| `{name}")), "docs/metrics.md does not tell {name}");
+        assert!(page.contains(&format!("\n| `{name}")), "docs/reference/metrics.md does not tell {name}");
     }
 
     board.set(large(), decisions(), health());

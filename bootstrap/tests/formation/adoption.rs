@@ -1,5 +1,5 @@
 //! When databases that ran before they had pilots become one cluster: a world for each row of the table in
-//! `docs/formation.md`.
+//! `docs/concepts/membership.md`.
 
 use crate::world::{EPOCH, add, all_empty, all_serve, claim, claim_of, identity, mint, name, pilot, report_of, voter};
 use bootstrap::formation::adopt;

@@ -1,4 +1,4 @@
-//! Who founds a cluster and when nobody may: one world for each row of the table in `docs/formation.md`.
+//! Who founds a cluster and when nobody may: one world for each case in `docs/concepts/membership.md`.
 
 use crate::world::{EPOCH, all_empty, all_empty_from, claim_of, mint, name, object, pilot, report_of, voter};
 use bootstrap::formation::found;

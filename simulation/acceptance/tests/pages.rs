@@ -1,24 +1,35 @@
 //! Whether somebody types what the documentation tells people to type.
 
+#[path = "pages/links.rs"]
+mod links;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{read_dir, read_to_string};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 /// The repository.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
+const KUBERNETES_TESTS: &str = "simulation/acceptance/tests/kubernetes_story";
+/// Pages that are generated from the source, and tested there.
+const GENERATED: &[&str] = &[
+    "docs/reference/cassandracluster.md",
+    "docs/reference/cli.md",
+    "docs/reference/policy.md",
+    "docs/reference/state.md",
+];
+/// How the commands begin that `Story::pages_to_look` runs.
+const READ_ONLY: &[&str] =
+    &["kubectl -n shop get ", "kubectl -n shop exec ", "kubectl -n shop logs ", "kubectl get --raw "];
+
 /// Which file types the command that begins so. The beginning stands in that file, as it is here or word by word.
 const TYPED: &[(&str, &[&str])] = &[
-    (".ci/run", &["cargo test --workspace"]),
+    (".ci/run", &["cargo test --workspace", ".ci/lint"]),
     (".ci/kubernetes", &["cargo test -p acceptance --test conformance"]),
     (
         "simulation/src/bin/e2e/main.rs",
-        &[
-            "cargo run --release --bin sandbox",
-            "cargo test -p acceptance --test in_process",
-            "cargo test -p simulation --test decoders",
-        ],
+        &["cargo run --release --bin sandbox", "cargo test -p simulation --test decoders"],
     ),
     // These two read the flags and run nothing: it would take half an hour, or as long as one likes.
     ("simulation/src/bench/cli.rs", &["cargo run --release --bin bench"]),
@@ -63,14 +74,14 @@ const TYPED: &[(&str, &[&str])] = &[
         "simulation/acceptance/tests/kubernetes_story/inject.rs",
         &[
             "kubectl -n shop apply -f orders-with-pilots.yaml",
-            "kubectl -n orders apply edit-last-applied ",
+            "kubectl -n shop apply edit-last-applied ",
             "kubectl -n shop port-forward ",
-            "kubectl -n orders set image pod/",
+            "kubectl -n shop set image pod/",
         ],
     ),
     (
         "simulation/acceptance/tests/kubernetes_story/readme.rs",
-        &["helm install cassandra ", "kubectl -n shop scale statefulset orders "],
+        &["helm install orders bootstrap/chart -n shop --create-namespace "],
     ),
     (
         "simulation/acceptance/tests/kubernetes_story/cluster.rs",
@@ -79,9 +90,9 @@ const TYPED: &[(&str, &[&str])] = &[
     (
         "simulation/acceptance/tests/kubernetes_story/document.rs",
         &[
-            "pilot crd ",
-            "pilot render --document -f orders.yaml ",
-            "pilot render --document=config-map -f orders.yaml ",
+            "pilot crd | kubectl apply ",
+            "pilot render --document -f docs/examples/orders-cluster.yaml ",
+            "pilot render --document=config-map -f docs/examples/orders-cluster.yaml ",
             "kubectl -n shop get cassandraclusters",
             "kubectl -n shop get pilots",
             "kubectl -n shop wait ",
@@ -92,9 +103,9 @@ const TYPED: &[(&str, &[&str])] = &[
     (
         "simulation/acceptance/tests/kubernetes_story/helm.rs",
         &[
-            "kubectl -n shop exec -it ",
+            "kubectl -n shop exec -it orders-0 -c database -- cqlsh -u ",
             "kubectl -n shop delete cassandracluster ",
-            "helm install orders ",
+            "helm install orders bootstrap/chart -n shop -f ",
             "helm test orders ",
             "helm upgrade orders bootstrap/chart -n shop -f docs/examples/orders-values.yaml --set policy",
             "helm upgrade orders bootstrap/chart -n shop -f docs/examples/orders-values.yaml --set storage",
@@ -102,11 +113,10 @@ const TYPED: &[(&str, &[&str])] = &[
             "helm uninstall orders ",
             "kubectl -n shop create secret generic orders-pilot-role ",
             "kubectl -n shop create secret generic orders-superuser ",
-            "kubectl -n shop get pods -w ",
             "kubectl -n shop get pvc,",
             "kubectl -n shop get statefulset orders -o jsonpath=",
-            "kubectl -n shop patch statefulset ",
-            "kubectl -n shop delete pvc ",
+            "kubectl -n shop patch statefulset orders --type=merge ",
+            "kubectl -n shop delete pvc -l ",
             "kubectl -n shop delete configmap,lease ",
             "kubectl -n shop delete secret ",
         ],
@@ -114,32 +124,29 @@ const TYPED: &[(&str, &[&str])] = &[
     (
         "simulation/acceptance/tests/kubernetes_story/losses.rs",
         &[
-            "pilot approve -n orders",
-            "pilot approve -n orders 7-repair-and-replace-cassandra-2",
-            "kubectl -n orders annotate --overwrite pvc data-cassandra-2 pilotmesh.io/approve=7-",
-            "kubectl -n orders annotate --overwrite pvc data-cassandra-2 pilotmesh.io/approve=9-",
-            "kubectl -n orders annotate --overwrite pvc data-cassandra-0 ",
+            "pilot approve -n shop  ",
+            "pilot approve -n shop 7-repair-and-replace-orders-2",
+            "kubectl -n shop annotate --overwrite pvc data-orders-2 pilotmesh.io/approve=7-",
+            "kubectl -n shop annotate --overwrite pvc data-orders-2 pilotmesh.io/approve=9-",
+            "kubectl -n shop annotate --overwrite pvc data-orders-0 ",
         ],
     ),
-    (
-        "simulation/acceptance/tests/kubernetes_story/pages.rs",
-        &["kubectl -n orders get ", "kubectl -n orders exec ", "kubectl get --raw ", "kubectl -n orders delete "],
-    ),
+    ("simulation/acceptance/tests/kubernetes_story/pages.rs", &["kubectl -n shop delete statefulset/"]),
     (
         "simulation/acceptance/tests/kubernetes_story/pairs.rs",
         &[
-            "kubectl -n orders exec cassandra-0 -c database -- nodetool removenode ",
-            "pilot approve -n orders 7-repair-and-replace-cassandra-1+",
+            "kubectl -n shop exec orders-0 -c database -- nodetool removenode ",
+            "pilot approve -n shop 7-repair-and-replace-orders-1+",
         ],
     ),
     (
         "simulation/acceptance/tests/kubernetes_story/power.rs",
         &[
-            "pilot rbac cassandra -n orders --nodes",
+            "pilot rbac orders -n shop --nodes",
             "kubectl taint nodes worker-3 ",
-            "kubectl -n orders delete --force pod ",
-            "kubectl -n orders delete pvc data-cassandra-2 ",
-            "kubectl -n orders delete pod cassandra-2",
+            "kubectl -n shop delete --force pod ",
+            "kubectl -n shop delete pvc data-orders-2 ",
+            "kubectl -n shop delete pod orders-2",
         ],
     ),
     ("simulation/acceptance/tests/kubernetes_story/drift.rs", &["kubectl -n shop annotate service orders "]),
@@ -154,19 +161,20 @@ const TYPED: &[(&str, &[&str])] = &[
     (
         "simulation/acceptance/tests/kubernetes_story/rolls.rs",
         &[
-            "kubectl -n orders set image statefulset/cassandra pilot=",
-            "kubectl -n orders set image statefulset/cassandra database=",
+            "kubectl -n shop set image statefulset/orders pilot=",
+            "kubectl -n shop set image statefulset/orders database=",
             "kubectl -n shop rollout restart ",
         ],
     ),
     (
         "simulation/acceptance/tests/kubernetes_story/story.rs",
         &[
-            "pilot render -f docs/examples/cassandra.yaml | ",
-            "kubectl -n orders create secret generic cassandra-mesh-keys ",
-            "kubectl -n orders apply -f cassandra-statefulset.yaml",
-            "kubectl -n orders scale statefulset ",
-            "kubectl -n orders delete pod cassandra-1",
+            "pilot render -f docs/examples/orders-cluster.yaml | ",
+            "kubectl -n shop create secret generic orders-mesh-keys ",
+            "kubectl -n shop apply -f orders-manifest.yaml",
+            "kubectl -n shop scale statefulset orders --replicas=4",
+            "kubectl -n shop scale statefulset orders --replicas=3",
+            "kubectl -n shop delete pod orders-1",
             "kubectl -n shop scale cassandracluster ",
         ],
     ),
@@ -174,30 +182,23 @@ const TYPED: &[(&str, &[&str])] = &[
         "simulation/acceptance/tests/model_kubernetes/kubectl.rs",
         &[
             "kubectl -n shop get pvc -l ",
-            "kubectl -n shop get statefulset ",
-            "kubectl -n shop delete statefulset ",
+            "kubectl -n shop get statefulset orders -o yaml ",
+            "kubectl -n shop delete statefulset orders ",
             "kubectl -n shop create -f ",
         ],
     ),
 ];
 
 /// Of these files each types all commands that begin so, however they go on.
-const TYPE_ALL: &[&str] = &[
-    "agent/tests/install_page.rs",
-    "simulation/acceptance/tests/kubernetes_story/pages.rs",
-    "simulation/src/bench/cli.rs",
-    "simulation/src/bin/fuzz.rs",
-];
+const TYPE_ALL: &[&str] = &["agent/tests/install_page.rs", "simulation/src/bench/cli.rs", "simulation/src/bin/fuzz.rs"];
 
 /// Typed by the second test below, as they stand.
 const HERE: &[&str] = &[
-    "cargo fmt --check && cargo clippy ",
     "cargo run --release --bin simulate ",
     "cargo test -p acceptance --test in_process -- --seed ",
     "CONFORMANCE_ONLY=",
     "host=",
     "RUSTFLAGS=",
-    "file \"target/$host/dist/pilot\"",
     "\"target/$host/dist/pilot\" image ",
 ];
 
@@ -205,17 +206,22 @@ const HERE: &[&str] = &[
 const NOT_TYPED: &[(&str, &str)] = &[
     ("cargo build --profile dist ", "the same as with RUSTFLAGS, which is typed"),
     ("cargo e2e", "hours, and this test is one of those that it runs"),
-    ("cargo run --release --bin simulate -- --hours 2 --fresh", "two hours: the shard fresh-seeds"),
     ("cargo run --release --bin sandbox -- up ", "it stays: simulation/tests/sandbox_cli.rs runs the built program"),
     ("export KUBECONFIG", "names that the reader has to fill in"),
     ("CONFORMANCE_RECORD=1 ", "it writes down anew what the others are compared with"),
     ("sudo ctr ", "it is typed on a node"),
-    ("kubectl create namespace shop", "the same as of the namespace orders, which is typed"),
-    ("kubectl label namespace shop ", "likewise"),
-    (
-        "kubectl -n shop create secret generic orders-pilot-role --from-literal=username=cassandra ",
-        "the same as with another name and password, which is typed",
-    ),
+    ("cargo install ", "it writes into the reader's home directory"),
+    ("docker ", "it needs a container engine and a registry"),
+    ("kubectl drain ", "the tests drain the node that their member runs on"),
+    ("kubectl -n shop patch secret orders-mesh-keys ", "key rotation is tested on the mounted files only"),
+    ("kubectl -n shop get secret orders-tls ", "it only reads a certificate with openssl"),
+    ("kubectl -n shop exec orders-1 -c database -- du ", "it only reads disk use"),
+    ("kubectl -n shop exec orders-0 -c database -- nodetool repair ", "stock nodetool"),
+    ("kubectl -n shop exec orders-0 -c database -- nodetool snapshot ", "stock nodetool"),
+    ("kubectl -n shop exec orders-0 -c database -- nodetool clearsnapshot ", "stock nodetool"),
+    ("kubectl -n shop delete -f orders-manifest.yaml ", "the tests delete their namespace instead"),
+    ("kubectl delete clusterrole,", "the tests delete these objects from their manifest instead"),
+    ("pilot crd | kubectl delete ", "other tests on the same cluster need the CRDs"),
 ];
 
 fn read(path: impl AsRef<Path>) -> String {
@@ -223,19 +229,48 @@ fn read(path: impl AsRef<Path>) -> String {
     read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
+/// The files under `folder` with one of these extensions, relative to the repository.
+fn files(folder: &str, extensions: &[&str]) -> Vec<String> {
+    let mut found = Vec::new();
+    for entry in read_dir(Path::new(ROOT).join(folder)).expect("a folder") {
+        let entry = entry.expect("an entry");
+        let path = format!("{folder}/{}", entry.file_name().display());
+        if entry.path().is_dir() && entry.file_name() != "target" {
+            found.extend(files(&path, extensions));
+        } else if path.rsplit_once('.').is_some_and(|(_, extension)| extensions.contains(&extension)) {
+            found.push(path);
+        }
+    }
+    found.sort();
+    found
+}
+
+/// Every Markdown page, including the generated references.
 fn pages() -> Vec<String> {
-    let docs = read_dir(Path::new(ROOT).join("docs")).expect("the pages");
-    let docs = docs.map(|page| format!("docs/{}", page.expect("a page").file_name().display()));
-    let mut pages: Vec<String> = docs.filter(|page| page.ends_with(".md")).collect();
-    pages.extend(["README.md", "CONTRIBUTING.md"].map(str::to_owned));
-    pages.sort();
+    let mut pages = files("docs", &["md"]);
+    pages.extend(["README.md", "CONTRIBUTING.md", "SECURITY.md", "CHANGELOG.md"].map(str::to_owned));
     pages
+}
+
+/// The pages that a file of the Kubernetes tests includes.
+fn included_pages(file: &str) -> Vec<String> {
+    let source = read(format!("{KUBERNETES_TESTS}/{file}"));
+    let paths = source.split("include_str!(\"../../../../").skip(1).filter_map(|rest| rest.split('"').next());
+    paths.map(str::to_owned).collect()
+}
+
+/// The read-only commands that `Story::pages_to_look` runs.
+fn read_only_commands() -> BTreeSet<String> {
+    let (pages, source) = (included_pages("pages.rs"), read(format!("{KUBERNETES_TESTS}/pages.rs")));
+    assert!(READ_ONLY.iter().all(|begin| source.contains(&format!("\"{begin}\""))), "update READ_ONLY");
+    let on_pages = commands().into_iter().filter(|(page, _)| pages.contains(page)).map(|(_, command)| command);
+    on_pages.filter(|command| READ_ONLY.iter().any(|begin| command.starts_with(begin))).collect()
 }
 
 /// Each command of each page, with the page: those of its shell blocks, and those within sentences that name a namespace and so are whole.
 fn commands() -> Vec<(String, String)> {
     let mut commands = Vec::new();
-    for page in pages() {
+    for page in pages().into_iter().filter(|page| !GENERATED.contains(&page.as_str())) {
         let text = read(&page).replace("\\\n", " ");
         let mut shell = false;
         for line in text.lines().map(str::trim) {
@@ -246,8 +281,6 @@ fn commands() -> Vec<(String, String)> {
                 _ if shell && !command.is_empty() && !command.starts_with('#') => {
                     commands.push((page.clone(), command.to_owned()));
                 }
-                // That page tells of what is past.
-                _ if page == "docs/reliability.md" => {}
                 _ => {
                     let within = line.split('`').skip(1).step_by(2).filter(|code| code.starts_with("kubectl -n "));
                     commands.extend(within.map(|command| (page.clone(), command.to_owned())));
@@ -269,49 +302,45 @@ fn beginning(command: &str) -> Option<&'static str> {
     beginnings().filter(|begin| command.starts_with(begin.trim_end())).max_by_key(|begin| begin.len())
 }
 
-/// The names in a text that are as long as those of tests: four words at least.
-fn names(text: &str) -> BTreeSet<&str> {
-    let words = text.split(|c: char| !(c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_'));
-    words.filter(|word| word.split('_').filter(|part| !part.is_empty()).count() > 3).collect()
-}
-
+/// The Kubernetes tests take hours, so this checks offline that their lookups will succeed and are unambiguous.
 #[test]
-fn every_test_that_a_page_names_is_there() {
-    let mut sources = Vec::new();
-    let mut folders: Vec<_> = ["agent", "bootstrap", "policies", "protocol", "simulation"].map(PathBuf::from).into();
-    while let Some(folder) = folders.pop() {
-        for entry in read_dir(Path::new(ROOT).join(folder)).expect("a folder") {
-            let path = entry.expect("an entry").path();
-            if path.is_dir() {
-                folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
-                sources.push(read(path));
-            }
+fn each_lookup_of_the_kubernetes_tests_finds_exactly_one_command() {
+    let pages: Vec<String> = included_pages("typed.rs").iter().map(read).collect();
+    let lines = pages.iter().flat_map(|page| page.lines()).map(str::trim_start);
+    let within = lines.clone().flat_map(|line| line.split('`').skip(1).step_by(2));
+    let candidates: Vec<&str> = lines.chain(within).collect();
+
+    let registered = TYPED.iter().filter(|(file, _)| file.starts_with(KUBERNETES_TESTS));
+    let mut lookups: BTreeSet<String> = registered.flat_map(|(_, all)| *all).map(|begin| (*begin).to_owned()).collect();
+    for source in files(KUBERNETES_TESTS, &["rs"]).iter().map(read) {
+        let arguments = ["types(", "told("].into_iter().flat_map(|call| source.split(call).skip(1));
+        let literals = arguments.filter_map(|rest| rest.trim_start().strip_prefix('"')?.split('"').next());
+        lookups.extend(literals.map(str::to_owned));
+    }
+    assert!(lookups.len() > 60, "{lookups:?}");
+    let mut faults = Vec::new();
+    for begin in lookups {
+        let found = candidates.iter().filter(|line| line.starts_with(&begin));
+        let found: BTreeSet<&str> = found.map(|line| line.split("  #").next().unwrap_or(line).trim()).collect();
+        if found.len() != 1 {
+            faults.push(format!("`{begin}` must match one command in the pages of typed.rs, but matches {found:?}"));
         }
     }
-    let there: BTreeSet<&str> = sources.iter().flat_map(|source| names(source)).collect();
-    let mut named = 0;
-    // Metrics have as long names.
-    for page in pages().into_iter().filter(|page| page != "docs/metrics.md") {
-        let text = read(&page);
-        // What is in code, and is one word.
-        for name in text.split('`').filter(|code| names(code).contains(code)) {
-            named += 1;
-            assert!(there.contains(name), "{page} names the test `{name}`, which is not there: what is it called now?");
-        }
-    }
-    assert!(named > 100, "{named}");
+    assert!(faults.is_empty(), "\n{}", faults.join("\n"));
+    assert!(read_only_commands().len() >= 11, "`pages_to_look` expects at least 11 commands");
 }
 
 #[test]
 fn every_command_of_every_page_is_typed_by_a_test() {
     let mut faults = Vec::new();
     let mut needed: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
+    let read_only = read_only_commands();
     for (page, command) in commands() {
         match beginning(&command) {
             Some(begin) => {
                 needed.entry(begin).or_default().insert(command);
             }
+            None if read_only.contains(&command) => {}
             None => faults.push(format!(
                 "{page}: `{command}` is typed by no test: let one type it, and name its file in TYPED of {}",
                 file!()

@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn whatever_the_page_tells_to_measure_is_understood() {
-        let lines = include_str!("../../../docs/benchmarks.md").lines();
+        let lines = include_str!("../../../docs/reference/benchmarks.md").lines();
         let lines: Vec<&str> = lines.filter(|line| line.starts_with("cargo run --release --bin bench")).collect();
         assert!(!lines.is_empty());
         for line in lines {

@@ -187,7 +187,7 @@ mod tests {
 
     #[test]
     fn whatever_the_page_tells_to_fuzz_is_understood() {
-        let lines = include_str!("../../../docs/fuzzing.md").lines();
+        let lines = include_str!("../../../docs/development/testing.md").lines();
         let lines: Vec<&str> = lines.filter(|line| line.starts_with("cargo run -p simulation --bin fuzz")).collect();
         assert!(!lines.is_empty());
         for line in lines {

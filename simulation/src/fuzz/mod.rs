@@ -1,7 +1,7 @@
 //! Every decoder of foreign bytes as one function with a name, so that the gate and the fuzzer try the same.
 //!
 //! What each must keep, whatever the bytes: it does not panic, it never holds more memory than [`Target::most`] at a
-//! time, and what it wrote itself it reads back the same. `docs/fuzzing.md` tells how they are run.
+//! time, and what it wrote itself it reads back the same. `docs/development/testing.md` tells how they are run.
 
 mod cassandra;
 mod gossip;

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 
-const PAGES: [&str; 2] = [include_str!("../../../docs/sandbox.md"), include_str!("../../../README.md")];
+const PAGES: [&str; 1] = [include_str!("../../../docs/development/sandbox.md")];
 /// Finds a kubectl, and fetches one where there is none.
 const FINDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/kubectl");
 

@@ -183,9 +183,9 @@ mod tests {
             ("cassandra_client_connections", vec![("", 2.0)]),
         ];
         assert_eq!(told, expected);
-        let page = include_str!("../../../../docs/metrics.md");
+        let page = include_str!("../../../../docs/reference/metrics.md");
         for (name, _) in told {
-            assert!(page.contains(&format!("\n| `{name}")), "docs/metrics.md does not tell {name}");
+            assert!(page.contains(&format!("\n| `{name}")), "docs/reference/metrics.md does not tell {name}");
         }
     }
 }

@@ -9,7 +9,7 @@
 //! | `CONFORMANCE_IMAGE` | an image with a shell, `sleep` and `true`, as the cluster pulls it or has it, such as `busybox:1.36` |
 //! | `CONFORMANCE_OTHER_IMAGE` | another one, such as `busybox:1.37` |
 //!
-//! `docs/conformance.md` tells what is compared, and how to add a script.
+//! `docs/development/testing.md` tells what is compared, and how to add a script.
 
 mod apply;
 mod containers;
@@ -80,7 +80,7 @@ fn every_script_has_a_name_of_its_own_and_each_recorded_one_is_there() {
     assert_eq!(own.len(), names.len(), "two scripts share a name");
     let recording = Recording::read();
     let gone: Vec<&String> = recording.scripts.keys().filter(|name| !names.contains(&name.as_str())).collect();
-    assert!(gone.is_empty(), "recorded, and no script any more: {gone:?}. Record again: see docs/conformance.md");
+    assert!(gone.is_empty(), "recorded, and no script any more: {gone:?}. Record again: see docs/development/testing.md");
 }
 
 #[test]

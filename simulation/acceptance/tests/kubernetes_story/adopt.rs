@@ -1,4 +1,4 @@
-//! A Cassandra that ran without pilots: taken over by `pilot inject`, as docs/install.md tells it, and given back.
+//! A Cassandra that ran without pilots: taken over by `pilot inject`, as docs/cassandra/adopt.md tells it, and given back.
 
 use crate::story::{Outcome, PATIENCE, Story, Told, answered, must};
 use crate::typed::IMAGE;

@@ -58,8 +58,8 @@ pub(crate) fn kubectl(arguments: &[&str], input: Option<&str>) -> Result<String,
 impl Cluster {
     /// Makes the namespace, with the restricted Pod Security level enforced, and opens the proxy.
     pub(crate) fn open(namespace: &str) -> Result<Self, String> {
-        for begin in ["kubectl create namespace orders", "kubectl label namespace orders "] {
-            let line = told(begin)?.replace("orders", namespace);
+        for begin in ["kubectl create namespace shop", "kubectl label namespace shop "] {
+            let line = told(begin)?.replace("shop", namespace);
             kubectl(&line.split(' ').skip(1).collect::<Vec<_>>(), None)?;
         }
         let mut proxy = Command::new("kubectl")

@@ -1,5 +1,5 @@
 //! What pilots cost on a real Kubernetes, as the kubelets and the pilots themselves count it. Nothing is judged by it but that it
-//! could be measured: the figures are compared in docs/benchmarks.md.
+//! could be measured: the figures are compared in docs/reference/benchmarks.md.
 
 use crate::cluster::hook;
 use crate::story::{KILL, Outcome, PATIENCE, Story, Told, must};

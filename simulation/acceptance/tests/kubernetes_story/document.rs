@@ -90,10 +90,10 @@ impl Story {
 
     /// The document and all that is made of it.
     fn render_document(&self, at: At<'_>, members: usize) -> Result<(), String> {
-        self.desk.put("orders.yaml", &self.document(at.name, members))?;
+        self.desk.put("docs/examples/orders-cluster.yaml", &self.document(at.name, members))?;
         let begin = match at.kept {
-            Kept::Object => "pilot render --document -f orders.yaml ",
-            Kept::ConfigMap => "pilot render --document=config-map -f orders.yaml ",
+            Kept::Object => "pilot render --document -f docs/examples/orders-cluster.yaml ",
+            Kept::ConfigMap => "pilot render --document=config-map -f docs/examples/orders-cluster.yaml ",
         };
         let (own, there) = (format!("-n {} ", self.cluster.namespace), format!("-n {} ", at.namespace));
         self.types(begin, &[(&own, &there)]).map(drop)
@@ -113,7 +113,7 @@ impl Story {
 
     /// `pilot crd` into `kubectl apply`.
     pub(crate) fn bring_kinds(&self) -> Result<(), String> {
-        self.types("pilot crd ", &[])?;
+        self.types("pilot crd | kubectl apply ", &[])?;
         let kinds = ["crd/cassandraclusters.pilotmesh.io", "crd/pilots.pilotmesh.io"];
         kubectl(&["wait", "--for=condition=Established", kinds[0], kinds[1], "--timeout=60s"], None).map(drop)
     }

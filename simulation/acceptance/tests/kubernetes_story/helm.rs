@@ -91,7 +91,7 @@ impl Story {
         self.put_certificates()?;
         self.bring_kinds()?;
         self.desk.put(VALUES, &self.values())?;
-        self.types("helm install orders ", &[])?;
+        self.types("helm install orders bootstrap/chart -n shop -f ", &[])?;
         let formed = self.formed("helm install, with passwords and TLS", begun).await?;
         must(!self.types("kubectl -n shop get pods -w ", &[])?.is_empty(), "the pods have not the release's label")?;
         self.objects_tell().await?;
@@ -112,7 +112,9 @@ impl Story {
         let piped = format!("printf '{PASSWORD}\\nLIST ROLES;\\n' | kubectl");
         let typed = [("kubectl", &*piped), (" -it ", " -i ")];
         // While the roles are copied a login may be refused.
-        let roles = answered(async || Ok(self.types("kubectl -n shop exec -it ", &typed))).await?;
+        let roles =
+            answered(async || Ok(self.types("kubectl -n shop exec -it orders-0 -c database -- cqlsh -u ", &typed)))
+                .await?;
         must(roles.contains("pilot"), format!("the roles are {roles}"))?;
         Ok(Told::Shown)
     }
@@ -308,11 +310,11 @@ impl Story {
     pub(crate) async fn larger_volumes(&mut self) -> Outcome {
         let before = self.policy("one policy", |_| true).await?;
         let begun = Instant::now();
-        self.types("kubectl -n shop get statefulset ", &[("100Gi", "10Gi"), ("200Gi", "20Gi")])?;
+        self.types("kubectl -n shop get statefulset orders -o yaml ", &[("100Gi", "10Gi"), ("200Gi", "20Gi")])?;
         self.types("kubectl -n shop get statefulset orders -o jsonpath=", &[])?;
-        self.types("kubectl -n shop delete statefulset ", &[])?;
+        self.types("kubectl -n shop delete statefulset orders ", &[])?;
         self.types("kubectl -n shop create -f ", &[])?;
-        self.types("kubectl -n shop patch statefulset ", &[])?;
+        self.types("kubectl -n shop patch statefulset orders --type=merge ", &[])?;
         // Helm 3 would not mind, and Helm 4 of some fields only when they are changed.
         let managers = "jsonpath={.metadata.managedFields[*].manager}";
         let managers = self.cluster.kubectl(&["get", "statefulset", SET, "-o", managers])?;
@@ -402,7 +404,7 @@ impl Story {
         let path = format!("/api/v1/namespaces/{ns}/configmaps/{SET}-pilots");
         let before = members(&self.object(&path).await?)?;
         let begun = Instant::now();
-        self.types("helm install orders ", &[])?;
+        self.types("helm install orders bootstrap/chart -n shop -f ", &[])?;
         self.watcher.until("the four members back", PATIENCE, |seen| seen.mesh.is_settled(4)).await?;
         let took = begun.elapsed();
         let after = members(&self.object(&path).await?)?;
@@ -431,9 +433,11 @@ impl Story {
         self.writer = None;
         self.types("helm uninstall orders ", &[])?;
         self.watcher.until("all pods gone", PATIENCE, |seen| seen.mesh.api && seen.pods.is_empty()).await?;
-        for begin in
-            ["kubectl -n shop delete pvc ", "kubectl -n shop delete configmap,lease ", "kubectl -n shop delete secret "]
-        {
+        for begin in [
+            "kubectl -n shop delete pvc -l ",
+            "kubectl -n shop delete configmap,lease ",
+            "kubectl -n shop delete secret ",
+        ] {
             self.types(begin, &[])?;
         }
         let left = self.cluster.kubectl(&["get", "pods,pvc,lease", "-o", "name"])?;

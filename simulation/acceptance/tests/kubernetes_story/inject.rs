@@ -31,7 +31,7 @@ impl Story {
     /// The size is left to others, and stays as it is.
     pub(crate) async fn leave_size_to_others(&mut self) -> Outcome {
         let editor = [("kubectl", "KUBE_EDITOR='sed -i /replicas:/d' kubectl")];
-        self.types("kubectl -n orders apply edit-last-applied ", &editor)?;
+        self.types("kubectl -n shop apply edit-last-applied ", &editor)?;
         self.shell("sed -i /replicas:/d orders-with-pilots.yaml")?;
         self.types(APPLY, &[])?;
         let size = self.cluster.kubectl(&["get", "statefulset", SET, "-o", "jsonpath={.spec.replicas}"])?;
@@ -54,7 +54,7 @@ impl Story {
             return Ok(Told::NotShown("needs a second image of the pilot: set PILOT_E2E_NEXT_PILOT_IMAGE".to_owned()));
         };
         let (before, pod) = (self.watcher.now(), format!("{SET}-0"));
-        self.types("kubectl -n orders set image pod/", &[("registry.example/pilot@sha256:…", &next)])?;
+        self.types("kubectl -n shop set image pod/", &[("registry.example/pilot@sha256:…", &next)])?;
         let life = |seen: &Seen| seen.mesh.states.get(&pod).map(|state| state.me.generation);
         let back = |seen: &Seen| life(seen) > life(&before) && seen.mesh.is_settled(3);
         let seen = self.watcher.until("the pilot in a new life", PATIENCE, back).await?;

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 /// The two ways in which the page approves a replacement.
-pub(crate) const BY_PILOT: &str = "pilot approve -n orders 7-repair-and-replace-cassandra-2";
-const BY_KUBECTL: &str = "kubectl -n orders annotate --overwrite pvc data-cassandra-2 pilotmesh.io/approve=7-";
+pub(crate) const BY_PILOT: &str = "pilot approve -n shop 7-repair-and-replace-orders-2";
+const BY_KUBECTL: &str = "kubectl -n shop annotate --overwrite pvc data-orders-2 pilotmesh.io/approve=7-";
 
 /// What waits for a person's word, and why.
 fn awaited(seen: &Seen) -> Option<(String, OperationId)> {
@@ -93,7 +93,7 @@ impl Story {
         must(held(&seen) && seen.mesh.record.is_none(), format!("nobody was asked: {}", seen.mesh.describe()))?;
         let claim = self.claim(&format!("{SET}-0")).await?;
         let uid = claim["metadata"]["uid"].as_str().ok_or("a claim without uid")?;
-        self.types("kubectl -n orders annotate --overwrite pvc data-cassandra-0 ", &[("UID", uid)])?;
+        self.types("kubectl -n shop annotate --overwrite pvc data-orders-0 ", &[("UID", uid)])?;
         let after = self.watcher.until("all of them back", PATIENCE, |seen| seen.mesh.is_settled(3)).await?;
         let is = after.mesh.record.as_ref().ok_or("there is no record")?;
         must((&is.cluster, &is.members) == (&was.cluster, &was.members), format!("it was {was:?} and is {is:?}"))?;
@@ -139,7 +139,7 @@ impl Story {
         let word = message.split([' ', '=', '`']).find(|word| word.ends_with(&format!("-start-{pod}")));
         let word = word.ok_or(format!("it is not said how it is started: {message}"))?;
         let begun = Instant::now();
-        let start = "kubectl -n orders annotate --overwrite pvc data-cassandra-2 pilotmesh.io/approve=9-";
+        let start = "kubectl -n shop annotate --overwrite pvc data-orders-2 pilotmesh.io/approve=9-";
         self.types(start, &[("9-start-cassandra-2", word)])?;
         let back = |seen: &Seen| seen.mesh.is_settled(3) && awaited(seen).is_none();
         let seen = self.watcher.until("all three back", PATIENCE, back).await?;
@@ -176,7 +176,7 @@ impl Story {
         let events = self.cluster.kubectl(&["get", "events", "-o", "jsonpath={.items[*].note}{.items[*].message}"])?;
         must(events.contains(&word), format!("no event says {word}: {events}"))?;
         let begun = Instant::now();
-        let waiting = self.types("pilot approve -n orders  ", &[])?;
+        let waiting = self.types("pilot approve -n shop  ", &[])?;
         must(waiting.contains(operation.as_str()), format!("`pilot approve` lists {waiting}"))?;
         let typed = [("7-repair-and-replace-cassandra-2", operation.as_str())];
         self.types(approve, &typed)?;

@@ -13,7 +13,7 @@
 //! | `PILOT_E2E_HELM` | a Helm; default `helm` |
 //! | `PILOT_E2E_KEEP` | the namespaces are left behind |
 //!
-//! Each line of stories ([`LINES`]; docs/kubernetes.md tells what each shows) has a namespace of its own. Its stories build on each other,
+//! Each line of stories ([`LINES`]) has a namespace of its own. Its stories build on each other,
 //! so this program runs them itself, in order, and prints what the test runner prints. Without a word after `--` it runs the first line,
 //! with `all` every one, and with another word those whose name has it. What cannot be shown here says `NOT SHOWN`.
 
@@ -333,8 +333,9 @@ fn needs() -> Result<Images, String> {
         return Err("needs a Kubernetes: set KUBECONFIG".to_owned());
     }
     // No cluster that merely happens to be configured is touched.
-    let pilot = named("PILOT_E2E_PILOT_IMAGE")
-        .ok_or("needs an image of the pilot: set PILOT_E2E_PILOT_IMAGE (docs/kubernetes.md tells how to make one)")?;
+    let pilot = named("PILOT_E2E_PILOT_IMAGE").ok_or(
+        "needs an image of the pilot: set PILOT_E2E_PILOT_IMAGE (docs/getting-started.md tells how to make one)",
+    )?;
     kubectl(&["version", "--request-timeout=10s"], None)
         .map_err(|error| format!("needs kubectl and a cluster that answers: {error}"))?;
     Ok(Images {

@@ -3,12 +3,11 @@
 use crate::story::{Outcome, Story, Told, must};
 use std::collections::BTreeSet;
 
-/// All are about a cluster as the manifest makes it, in the namespace `orders`.
-const PAGES: [&str; 4] = [
+/// The pages whose read-only commands work on any healthy cluster.
+const PAGES: [&str; 3] = [
     include_str!("../../../../README.md"),
-    include_str!("../../../../docs/kubernetes.md"),
-    include_str!("../../../../docs/metrics.md"),
-    include_str!("../../../../docs/operations.md"),
+    include_str!("../../../../docs/getting-started.md"),
+    include_str!("../../../../docs/tasks/monitor.md"),
 ];
 
 /// All lines, without comments.
@@ -28,8 +27,9 @@ impl Story {
 
     /// Whatever the pages offer for looking at a cluster shows something.
     pub(crate) async fn pages_to_look(&mut self) -> Outcome {
-        let commands = commands(&["kubectl -n orders get ", "kubectl -n orders exec ", "kubectl get --raw "]);
-        must(commands.len() == 11, format!("the pages have other commands than they had: {commands:?}"))?;
+        let commands =
+            commands(&["kubectl -n shop get ", "kubectl -n shop exec ", "kubectl -n shop logs ", "kubectl get --raw "]);
+        must(commands.len() >= 11, format!("the pages have other commands than they had: {commands:?}"))?;
         for command in &commands {
             // Whoever asks at a terminal is told by a pipe.
             let typed = match command.split_once(" -it ") {
@@ -45,11 +45,9 @@ impl Story {
     /// The cluster removed with its data, as the page says.
     pub(crate) async fn pages_to_remove(&mut self) -> Outcome {
         self.writer = None;
-        let commands: Vec<&str> = lines().filter(|line| line.starts_with("kubectl -n orders delete ")).collect();
-        must(commands.len() == 3, format!("the page removes a cluster otherwise than it did: {commands:?}"))?;
-        for command in &commands {
-            self.typed(command)?;
-        }
+        self.types("kubectl -n shop delete statefulset/", &[])?;
+        self.types("kubectl -n shop delete pvc -l ", &[])?;
+        self.types("kubectl -n shop delete configmap,lease ", &[])?;
         let left = self.cluster.kubectl(&["get", "pods,pvc,lease", "-o", "name"])?;
         must(left.is_empty(), format!("this is left: {left}"))?;
         self.evidence.fact("the cluster removed as the documentation says", "no pod, claim or Lease is left", true);

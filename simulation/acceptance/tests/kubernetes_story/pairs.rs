@@ -186,11 +186,11 @@ impl Story {
             must(phase != Some(Serving), format!("{pod} serves on an empty volume"))?;
         }
         let out = before.mesh.identity(&lost[1]).ok_or_else(|| format!("{} had no identity", lost[1]))?;
-        let remove = "kubectl -n orders exec cassandra-0 -c database -- nodetool removenode ";
+        let remove = "kubectl -n shop exec orders-0 -c database -- nodetool removenode ";
         self.types(remove, &[("062f57f6-…", &out)])?;
         let approved = Instant::now();
         let both = "7-repair-and-replace-cassandra-1+cassandra-2";
-        self.types("pilot approve -n orders 7-repair-and-replace-cassandra-1+", &[(both, operation.as_str())])?;
+        self.types("pilot approve -n shop 7-repair-and-replace-orders-1+", &[(both, operation.as_str())])?;
         let new = |seen: &Seen, pod: &String| {
             seen.mesh.identity(pod).is_some_and(|new| Some(new) != before.mesh.identity(pod))
         };

@@ -62,8 +62,8 @@ impl Story {
     async fn give_up(&self, before: &Seen, pod: &str) -> Result<(), String> {
         let old = uid(before, pod);
         self.watcher.until("another pod", PATIENCE, |seen| uid(seen, pod).is_some_and(|new| Some(new) != old)).await?;
-        self.types("kubectl -n orders delete pvc data-cassandra-2 ", &[("cassandra-2", pod)])?;
-        self.types("kubectl -n orders delete pod cassandra-2", &[("cassandra-2", pod)])?;
+        self.types("kubectl -n shop delete pvc data-orders-2 ", &[("cassandra-2", pod)])?;
+        self.types("kubectl -n shop delete pod orders-2", &[("cassandra-2", pod)])?;
         Ok(())
     }
 
@@ -142,7 +142,7 @@ impl Story {
         power("off", &node)?;
         self.watcher.until("its pod told to end", PATIENCE, |seen| is_let_go(seen, &pod)).await?;
         self.nobody_is_given_up(&before, &pod).await?;
-        self.types("kubectl -n orders delete --force pod ", &[("cassandra-2", &pod)])?;
+        self.types("kubectl -n shop delete --force pod ", &[("cassandra-2", &pod)])?;
         self.give_up(&before, &pod).await?;
         let done =
             format!("power cut of {node} for good, no taint, its pod deleted by force, kubectl delete pvc data-{pod}");
@@ -158,7 +158,7 @@ impl Story {
             Ok(found) => found,
             Err(why) => return Ok(Told::NotShown(why)),
         };
-        self.types("pilot rbac cassandra -n orders --nodes", &[])?;
+        self.types("pilot rbac orders -n shop --nodes", &[])?;
         let known = |seen: &Seen| seen.mesh.record.as_ref().is_some_and(|record| record.only_on.len() == 3);
         self.watcher.until("in the record on which nodes the volumes are", PATIENCE, known).await?;
         let lost = before.mesh.identity(&pod).ok_or_else(|| format!("{pod} has no identity"))?;
@@ -176,7 +176,7 @@ impl Story {
         self.unchanged_but(&before, &seen, &pod)?;
         self.nodetool_shows(3)?;
         // What belongs to no namespace does not go with it.
-        self.types("pilot rbac cassandra -n orders --nodes", &[("apply", "delete")])?;
+        self.types("pilot rbac orders -n shop --nodes", &[("apply", "delete")])?;
         self.evidence.step(
             &format!("power cut of {node} for good, its taint out-of-service, kubectl delete pvc data-{pod}, and no other word"),
             given_up.elapsed(),

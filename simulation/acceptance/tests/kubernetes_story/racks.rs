@@ -65,12 +65,15 @@ impl Story {
         values["authentication"] = helm::authentication();
         self.put_passwords()?;
         let document = json!({ "apiVersion": "pilotmesh.io/v1alpha1", "kind": "CassandraCluster", "metadata": { "name": SET }, "spec": values });
-        self.desk.put("orders.yaml", &document.to_string())?;
-        self.types("pilot render --document -f orders.yaml ", &[(" apply", " apply --dry-run=server")])?;
+        self.desk.put("docs/examples/orders-cluster.yaml", &document.to_string())?;
+        self.types(
+            "pilot render --document -f docs/examples/orders-cluster.yaml ",
+            &[(" apply", " apply --dry-run=server")],
+        )?;
         values["document"] = json!(true);
         self.desk.put(VALUES, &values.to_string())?;
         let begun = Instant::now();
-        self.types("helm install orders ", &[])?;
+        self.types("helm install orders bootstrap/chart -n shop -f ", &[])?;
         self.formed("helm install with two racks", begun).await?;
         self.placed(&["0", "1", "b-0"]).await?;
         self.objects_tell().await?;
@@ -199,7 +202,7 @@ impl Story {
         })
         .await?;
         let begun = Instant::now();
-        self.types("helm install orders ", &[])?;
+        self.types("helm install orders bootstrap/chart -n shop -f ", &[])?;
         self.placed(&["0", "1", "b-0", "b-1"]).await?;
         let took = begun.elapsed();
         let now = self.watcher.look_on(|_| {}).await?;

@@ -22,7 +22,10 @@ impl Story {
         });
         self.desk.put(VALUES, &values.to_string())?;
         let begun = Instant::now();
-        self.types("helm install cassandra ", &[(IMAGE, &format!("{pilot},image={cassandra}"))])?;
+        self.types(
+            "helm install orders bootstrap/chart -n shop --create-namespace ",
+            &[(IMAGE, &format!("{pilot},image={cassandra}"))],
+        )?;
         self.formed("helm install, as the front page has it", begun).await
     }
 
@@ -44,7 +47,7 @@ impl Story {
     /// By the front page, and once more in the words of the chart's.
     pub(crate) async fn scale_release(&mut self) -> Outcome {
         self.scale(4).await?;
-        self.types("kubectl -n shop scale statefulset orders ", &[])?;
+        self.types("kubectl -n shop scale statefulset orders --replicas=4", &[])?;
         Ok(Told::Shown)
     }
 }

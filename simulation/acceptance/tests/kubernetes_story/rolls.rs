@@ -44,7 +44,7 @@ impl Story {
         self.cluster.kubectl(&["scale", "statefulset", SET, "--replicas=3"])?;
         self.watcher.until("the fourth leaves", PATIENCE, leaves).await?;
         let begun = Instant::now();
-        self.types("kubectl -n orders set image statefulset/cassandra pilot=", &[(TOLD, &next)])?;
+        self.types("kubectl -n shop set image statefulset/orders pilot=", &[(TOLD, &next)])?;
         let given = |seen: &Seen| seen.pods.values().filter(|pod| image(pod) == next).count();
         let (mut at_once, mut both) = (0usize, false);
         let seen = self
@@ -86,7 +86,7 @@ impl Story {
         let before = self.watcher.until("a coordinator", PATIENCE, |seen| seen.mesh.coordinator().is_some()).await?;
         let (led, epoch) = before.mesh.coordinator().ok_or("nobody coordinates")?;
         let (first, mut out_of_turn) = (self.images.pilot.clone(), false);
-        self.types("kubectl -n orders set image statefulset/cassandra pilot=", &[(TOLD, &first)])?;
+        self.types("kubectl -n shop set image statefulset/orders pilot=", &[(TOLD, &first)])?;
         let seen = self
             .watcher
             .until("all pilots with the first image again", PATIENCE, |seen| {
@@ -115,7 +115,7 @@ impl Story {
     /// Templates with which no database can run: each costs one member, and is put right without a pod being deleted by hand.
     pub(crate) async fn bad_templates(&mut self) -> Outcome {
         let set = format!("statefulset/{SET}");
-        let image = self.words_told("kubectl -n orders set image statefulset/cassandra database=")?;
+        let image = self.words_told("kubectl -n shop set image statefulset/orders database=")?;
         let image = image.join(" ").replace("cassandra:5.0.9", &self.images.cassandra);
         let image: Vec<&str> = image.split(' ').collect();
         let selector = |value: &str| {

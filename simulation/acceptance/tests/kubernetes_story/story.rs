@@ -131,10 +131,10 @@ impl Story {
     pub(crate) async fn form(&mut self) -> Outcome {
         // As it is offered it wants more memory than a test has: that the cluster would take it is shown all the same.
         let only_asked = [(" apply", " apply --dry-run=server")];
-        self.types("pilot render -f docs/examples/cassandra.yaml | ", &only_asked)?;
-        self.types("kubectl -n orders create secret generic cassandra-mesh-keys ", &[])?;
-        self.desk.put("cassandra-statefulset.yaml", &objects(&self.images)?.to_string())?;
-        self.types("kubectl -n orders apply -f cassandra-statefulset.yaml", &[])?;
+        self.types("pilot render -f docs/examples/orders-cluster.yaml | ", &only_asked)?;
+        self.types("kubectl -n shop create secret generic orders-mesh-keys ", &[])?;
+        self.desk.put("orders-manifest.yaml", &objects(&self.images)?.to_string())?;
+        self.types("kubectl -n shop apply -f orders-manifest.yaml", &[])?;
         self.formed("apply the manifest", Instant::now()).await
     }
 
@@ -273,7 +273,8 @@ impl Story {
     /// The same of another kind of object with the set's name.
     pub(crate) async fn scale_by(&mut self, kind: &str, members: usize) -> Outcome {
         let told = match (kind, members) {
-            ("statefulset", 4) => self.words_told("kubectl -n orders scale statefulset ")?,
+            ("statefulset", 4) => self.words_told("kubectl -n shop scale statefulset orders --replicas=4")?,
+            ("statefulset", 3) => self.words_told("kubectl -n shop scale statefulset orders --replicas=3")?,
             ("cassandracluster", 4) => self.words_told("kubectl -n shop scale cassandracluster ")?,
             _ => ["scale", kind, SET, &format!("--replicas={members}")].map(str::to_owned).to_vec(),
         };
@@ -384,7 +385,7 @@ impl Story {
         let pod = format!("{SET}-1");
         let before = self.watcher.now();
         let begun = Instant::now();
-        self.types("kubectl -n orders delete pod cassandra-1", &[])?;
+        self.types("kubectl -n shop delete pod orders-1", &[])?;
         let gone = begun.elapsed();
         let old = uid(&before, &pod);
         let seen = self

@@ -11,18 +11,23 @@ use tempfile::TempDir;
 /// The pilot's image, as the pages name it.
 pub(crate) const IMAGE: &str = "registry.example/pilot:0.1.0";
 
-const PAGES: [&str; 11] = [
+const PAGES: [&str; 16] = [
     include_str!("../../../../README.md"),
-    include_str!("../../../../docs/document.md"),
-    include_str!("../../../../docs/formation.md"),
-    include_str!("../../../../docs/install.md"),
-    include_str!("../../../../docs/kubernetes.md"),
-    include_str!("../../../../docs/operations.md"),
-    include_str!("../../../../docs/racks.md"),
-    include_str!("../../../../docs/replacement.md"),
-    include_str!("../../../../docs/rollout.md"),
-    include_str!("../../../../docs/security.md"),
-    include_str!("../../../../docs/versions.md"),
+    include_str!("../../../../SECURITY.md"),
+    include_str!("../../../../docs/getting-started.md"),
+    include_str!("../../../../docs/troubleshooting.md"),
+    include_str!("../../../../docs/cassandra/adopt.md"),
+    include_str!("../../../../docs/cassandra/maintenance.md"),
+    include_str!("../../../../docs/cassandra/racks.md"),
+    include_str!("../../../../docs/cassandra/replace-member.md"),
+    include_str!("../../../../docs/cassandra/security.md"),
+    include_str!("../../../../docs/cassandra/upgrade.md"),
+    include_str!("../../../../docs/tasks/expand-volumes.md"),
+    include_str!("../../../../docs/tasks/install.md"),
+    include_str!("../../../../docs/tasks/monitor.md"),
+    include_str!("../../../../docs/tasks/restart.md"),
+    include_str!("../../../../docs/tasks/scale.md"),
+    include_str!("../../../../docs/tasks/uninstall.md"),
 ];
 /// The repository.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
@@ -40,7 +45,7 @@ impl Desk {
             symlink(Path::new(ROOT).join(linked), at(linked)).map_err(failed)?;
         }
         // Not linked: a story may put its own in their place.
-        for copied in ["docs/examples/cassandra.yaml", "docs/examples/orders.yaml"] {
+        for copied in ["docs/examples/orders-cluster.yaml", "docs/examples/orders.yaml"] {
             copy(Path::new(ROOT).join(copied), at(copied)).map_err(failed)?;
         }
         let own = std::env::current_exe().map_err(failed)?;
@@ -71,7 +76,7 @@ impl Desk {
 
 /// The first command of the pages that begins so, without its comment: on a line of its own, or else within a sentence.
 pub(crate) fn told(begin: &str) -> Result<&'static str, String> {
-    let lines = PAGES.iter().flat_map(|page| page.lines());
+    let lines = PAGES.iter().flat_map(|page| page.lines()).map(str::trim_start);
     let within = lines.clone().flat_map(|line| line.split('`').skip(1).step_by(2));
     let line = lines.chain(within).find(|line| line.starts_with(begin));
     let line = line.ok_or(format!("no page tells to type `{begin}` any more"))?;
@@ -79,14 +84,12 @@ pub(crate) fn told(begin: &str) -> Result<&'static str, String> {
 }
 
 impl Story {
-    /// It with this story's own names. The pages tell of a set `cassandra` in the namespace `orders`, or of `orders` in `shop`.
+    /// The words of a command, with this test's names in place of the manual's cluster `orders` and namespace `shop`.
     pub(crate) fn own_words(&self, line: &str) -> Vec<String> {
-        let (namespace, renamed) = if line.contains("-n shop") { ("shop", true) } else { ("orders", false) };
         let own = |word: &str| match word {
-            _ if word == namespace => self.cluster.namespace.clone(),
+            "shop" => self.cluster.namespace.clone(),
             _ if word.ends_with(".yaml") => word.to_owned(),
-            _ if renamed => word.replace("orders", SET),
-            _ => word.replace("/namespaces/orders/", &format!("/namespaces/{}/", self.cluster.namespace)),
+            _ => word.replace("orders", SET).replace("/shop/", &format!("/{}/", self.cluster.namespace)),
         };
         line.split(' ').map(own).collect()
     }

@@ -163,7 +163,7 @@ async fn a_set_gets_larger_volumes_as_the_page_says_and_its_pods_run_on() {
 }
 
 fn larger_volumes(server: &ServerHandle, kubectl: &Kubectl) {
-    const PAGE: &str = include_str!("../../../../docs/install.md");
+    const PAGE: &str = include_str!("../../../../docs/tasks/expand-volumes.md");
     let label = "app.kubernetes.io/instance";
     let set = stateful_set("orders", 3, |set| {
         set["spec"]["selector"]["matchLabels"][label] = json!("orders");
@@ -181,16 +181,15 @@ fn larger_volumes(server: &ServerHandle, kubectl: &Kubectl) {
     let pods = each("pods", ".metadata.uid");
     assert_eq!(pods.split_whitespace().count(), 3, "{pods}");
 
-    let (_, section) = PAGE.split_once("\n### Larger volumes\n").expect("the section");
     std::thread::scope(|scope| {
         let typing = scope.spawn(|| {
             for begin in [
                 "kubectl -n shop get pvc -l ",
-                "kubectl -n shop get statefulset ",
-                "kubectl -n shop delete statefulset ",
+                "kubectl -n shop get statefulset orders -o yaml ",
+                "kubectl -n shop delete statefulset orders ",
                 "kubectl -n shop create -f ",
             ] {
-                kubectl.types(section.lines().find(|line| line.starts_with(begin)).expect(begin));
+                kubectl.types(PAGE.lines().map(str::trim).find(|line| line.starts_with(begin)).expect(begin));
             }
         });
         // `kubectl delete` waits for the controllers.

@@ -97,7 +97,7 @@ fn a_pod_of_a_deleted_set_that_serves_on_keeps_the_one_above_it_away_for_ten_min
     pass(&mut world, 1_500);
     world.act(&Action::ToRack(1, Meddling::Delete));
     pass(&mut world, 500_000);
-    assert_eq!(world.pilots(), 5, "the limit that docs/reliability.md tells of is gone");
+    assert_eq!(world.pilots(), 5, "the limit that docs/reference/limits.md tells of is gone");
     at_rest(&mut world, 300_000);
     assert_eq!(world.identities(), before);
 }

@@ -94,18 +94,13 @@ const UNREAD: &[&str] = &[
 /// Likewise with the pages whose commands are typed there.
 const REAL_AND_PAGES: &[&[&str]] = &[&["."], UNTYPED, JUDGES, UNREAD];
 const UNTYPED: &[&str] = &[
+    ":(exclude)CHANGELOG.md",
     ":(exclude)CONTRIBUTING.md",
     ":(exclude)docs/ARCHITECTURE.md",
-    ":(exclude)docs/benchmarks.md",
-    ":(exclude)docs/compatibility.md",
-    ":(exclude)docs/conformance.md",
-    ":(exclude)docs/election.md",
-    ":(exclude)docs/formation.md",
-    ":(exclude)docs/fuzzing.md",
-    ":(exclude)docs/gossip.md",
+    ":(exclude)docs/concepts",
+    ":(exclude)docs/development",
+    ":(exclude)docs/production-checklist.md",
     ":(exclude)docs/reference",
-    ":(exclude)docs/reliability.md",
-    ":(exclude)docs/sandbox.md",
     THIS,
 ];
 
@@ -118,7 +113,7 @@ const ACCEPTANCE: &[(&str, &str)] = &[
     ("in_process", "in_process"),
     ("kubernetes_story", "kubernetes_story"),
     ("model_kubernetes", "model_kubernetes"),
-    ("pages", "pages.rs"),
+    ("pages", "pages*"),
     ("stories", "stories.rs"),
 ];
 

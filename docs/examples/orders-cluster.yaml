@@ -1,0 +1,16 @@
+# The manual's example cluster, as input for `pilot render`. All fields: docs/reference/cassandracluster.md.
+apiVersion: pilotmesh.io/v1alpha1
+kind: CassandraCluster
+metadata:
+  name: orders
+spec:
+  members: 3
+  pilot:
+    image: registry.example/pilot:0.1.0
+  storage:
+    size: 100Gi
+  resources:
+    requests: { cpu: 2, memory: 8Gi }
+    limits: { memory: 8Gi }
+  policy:
+    scale: { bounds: { min: 3, max: 12 } }

@@ -1,0 +1,64 @@
+//! Checks that links and names in the manual, and page paths in the source, point at something that exists.
+
+use super::{ROOT, pages, read};
+use std::path::Path;
+
+/// The lines of a page that are outside its code blocks.
+fn prose(page: &str) -> Vec<&str> {
+    let parts = page.split("```").step_by(2);
+    parts.flat_map(str::lines).collect()
+}
+
+/// The anchor that GitHub gives a heading.
+fn anchor(heading: &str) -> String {
+    let kept = heading.trim().chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
+    kept.collect::<String>().to_lowercase().replace(' ', "-")
+}
+
+/// Whether `target`, a path with an optional `#anchor`, exists relative to `folder`.
+fn resolves(folder: &Path, target: &str) -> bool {
+    let (file, wanted) = target.split_once('#').map_or((target, None), |(file, wanted)| (file, Some(wanted)));
+    let path = Path::new(ROOT).join(folder).join(file);
+    let Some(wanted) = wanted else { return path.exists() };
+    let text = std::fs::read_to_string(path).unwrap_or_default();
+    prose(&text).iter().any(|line| line.starts_with('#') && anchor(line.trim_start_matches('#')) == wanted)
+}
+
+/// The targets of a page's relative links. A bare anchor gets the page's own file name.
+fn links(page: &str) -> Vec<String> {
+    let (text, own) = (read(page), page.rsplit('/').next().unwrap_or(page));
+    let after_text = prose(&text).into_iter().flat_map(|line| line.split("](").skip(1));
+    let targets = after_text.filter_map(|rest| rest.split(')').next()).filter(|target| !target.contains("://"));
+    targets.map(|target| if target.starts_with('#') { format!("{own}{target}") } else { target.to_owned() }).collect()
+}
+
+#[test]
+fn every_relative_link_and_anchor_resolves() {
+    let mut broken = Vec::new();
+    for page in pages() {
+        let folder = Path::new(&page).parent().expect("a folder");
+        let targets = links(&page).into_iter().filter(|target| !resolves(folder, target));
+        broken.extend(targets.map(|target| format!("{page}: {target}")));
+    }
+    assert!(broken.is_empty(), "broken links:\n{}", broken.join("\n"));
+}
+
+#[test]
+fn readme_links_to_every_page() {
+    let linked = links("README.md");
+    let missing: Vec<String> =
+        pages().into_iter().filter(|page| page != "README.md" && !linked.contains(page)).collect();
+    assert!(missing.is_empty(), "add these pages to the table in README.md: {missing:?}");
+}
+
+#[test]
+fn every_metric_in_the_alert_rules_is_in_the_reference() {
+    let (page, reference) = (read("docs/tasks/monitor.md"), read("docs/reference/metrics.md"));
+    let words = page.split(|c: char| !(c.is_ascii_alphanumeric() || c == '_'));
+    let metrics: Vec<&str> =
+        words.filter(|word| word.starts_with("pilot_") || word.starts_with("cassandra_")).collect();
+    assert!(!metrics.is_empty());
+    for metric in metrics {
+        assert!(reference.contains(&format!("\n| `{metric}` |")), "{metric} is not in the metrics reference");
+    }
+}
