@@ -1,4 +1,4 @@
-# Helm values. They are the same fields as the `spec` of a CassandraCluster.
+# Helm values for the manual's example cluster. They are the `spec` of a CassandraCluster.
 members: 3
 pilot: { image: registry.example/pilot:0.1.0 }
 storage: { size: 100Gi, class: fast }
