@@ -128,6 +128,7 @@ mod tests {
                 next_operation: 1,
                 behind: None,
                 conditions: Vec::new(),
+                jobs: Default::default(),
                 later: Default::default(),
             },
         }

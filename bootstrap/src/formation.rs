@@ -74,6 +74,7 @@ pub fn found(world: &World, mint: &ClusterId) -> Plan {
         next_operation: 2,
         behind: None,
         conditions: Vec::new(),
+        jobs: Default::default(),
         later: BTreeMap::new(),
     })));
     plan

@@ -7,7 +7,7 @@ use crate::plan::{Act, Decision, Plan, Rule};
 use crate::policy::Policy;
 use crate::world::{RecordFacts, World};
 use crate::{
-    absence, document, drift, fence, join, leave, marks, pilots, racks, replace, restart, sidecar, size, stranger,
+    absence, document, drift, fence, job, join, leave, marks, pilots, racks, replace, restart, sidecar, size, stranger,
     upgrade,
 };
 use humantime::format_duration;
@@ -62,7 +62,7 @@ pub const SIZE_REFUSED: &str = "SizeRefused";
 /// # Errors
 /// When an object carries a higher epoch: the decider is not the coordinator any more.
 pub fn decide(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
-    tell(step(limits, world, facts)?, world)
+    tell(job::advance(step(limits, world, facts)?, limits, world, facts)?, world)
 }
 
 /// Whoever has nothing else to do counts for how long members are away, corrects drift, and tells people how the cluster stands, and each of its pilots.

@@ -1,6 +1,7 @@
 //! Members that go: for good only by grant under an intent, else to return.
 
 use crate::decide::{Limits, open, settling, write};
+use crate::job::cleanup;
 use crate::marks::{mark, without_voter};
 use crate::peers::{
     PeersSay, all_see, line_of, not_all_serving, peers_say, phase_word, replication, schema_unsettled,
@@ -156,6 +157,19 @@ fn needed(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule
 /// Why nobody may begin to leave; `None` where somebody may. Somebody who waited until all members run one version would
 /// keep them from it: with him away, nobody else is restarted.
 pub(crate) fn not_now(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
+    blocked_apart_from_cleanup(limits, world, record).or_else(|| {
+        let leaver = beyond(world, record, &size::wanted(limits, world, record)).map(|(name, _)| name);
+        Some((Rule::CleanupFirst, cleanup::blocks_decommission(world, record, leaver)?))
+    })
+}
+
+/// Whether a member is to be decommissioned as soon as the others are cleaned up.
+pub(crate) fn waits_for_cleanup(limits: Limits, world: &World, record: &ClusterRecord) -> bool {
+    beyond(world, record, &size::wanted(limits, world, record)).is_some()
+        && not_now(limits, world, record).is_some_and(|(rule, _)| rule == Rule::CleanupFirst)
+}
+
+fn blocked_apart_from_cleanup(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
     // This first: until those have joined too few may stay, and that is nothing for a person to mend.
     racks::joins_come_first(limits, world, record)
         .filter(|_| !racks::joins_wait_for_a_leave(limits, world, record) || too_few(limits, world, record).is_some())
@@ -333,14 +347,13 @@ pub(crate) fn carry_on(plan: Plan, limits: Limits, world: &World, facts: &Record
         }
         // The facts changed before the grant, or before a new pod of the leaver was told: nothing irreversible is under way, so the
         // intent is withdrawn. Who is needed to serve would else wait for ever to be let start.
-        return write(
-            plan,
-            world,
-            facts,
-            |r| r.intent = None,
-            rule,
-            format!("decommission of {name} postponed: {why}"),
-        );
+        let withdraw = |r: &mut ClusterRecord| {
+            r.intent = None;
+            if *granted {
+                cleanup::invalidate(r);
+            }
+        };
+        return write(plan, world, facts, withdraw, rule, format!("decommission of {name} postponed: {why}"));
     }
     if !granted && !size::wanted(limits, world, record).exclude(world, name) {
         let fact = format!("decommission of {name} cancelled: the replica count was raised before it started");

@@ -207,11 +207,13 @@ pub enum Rule {
     RacksBalanced,
     /// Services and the PodDisruptionBudget are kept as rendered. Fields added by others are left alone.
     DriftCorrected,
+    /// Members are cleaned up after a join, and before any decommission or replacement.
+    CleanupFirst,
 }
 
 impl Rule {
     /// All of them.
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 31] = [
         Self::FoundOnce,
         Self::AdoptWhole,
         Self::OneAtATime,
@@ -242,6 +244,7 @@ impl Rule {
         Self::OneSetPerRack,
         Self::RacksBalanced,
         Self::DriftCorrected,
+        Self::CleanupFirst,
     ];
 
     /// The reason word of conditions and events, in PascalCase.
@@ -277,6 +280,7 @@ impl Rule {
             Self::OneSetPerRack => "OneSetPerRack",
             Self::RacksBalanced => "RacksBalanced",
             Self::DriftCorrected => "DriftCorrected",
+            Self::CleanupFirst => "CleanupFirst",
         }
     }
 }

@@ -4,10 +4,11 @@
 //! reaches it may still run, and a replaced member that comes back takes its part from its replacement. Nothing in the mesh
 //! can prove that it will not, so a person says so, on the very claim that the new member gets.
 //!
-//! The others are repaired before ([`crate::repair`]).
+//! The others are repaired before (`job/repair.rs`).
 
 use crate::absence::for_people;
 use crate::decide::{open, write};
+use crate::job::{self, cleanup};
 use crate::marks::without_voter;
 use crate::peers::{
     line_of, not_all_serving, replication, schema_unsettled, tells_what_depends_on_it, without_pod_beyond_the_size,
@@ -26,8 +27,10 @@ use std::collections::BTreeSet;
 mod approval;
 
 use approval::{
-    Repairs, approval, is_approved, is_fenced, may_be_given_up, next_repair, operation, repairing_operation, repairs,
+    Repairs, approval, cleanup_first, is_approved, is_fenced, may_be_given_up, next_repair, operation,
+    repairing_operation, repairs,
 };
+pub(crate) use approval::{repair_assignment, waiting_for_cleanup};
 pub use approval::{repair_wanted, with_repairs_done};
 
 /// The type of the condition that says that a member's data is lost, and how its replacement is approved.
@@ -132,7 +135,7 @@ fn leaver<'a>(world: &World, record: &'a ClusterRecord) -> Option<&'a PilotName>
 /// no majority and never will be, and a person has vouched that no process of theirs runs any more, the others alone.
 ///
 /// Whoever coordinated before cannot act beside them: it would need promises of those that are gone. (The person's word is what
-/// `docs/election.md` builds on here, as a replacement does.)
+/// `docs/concepts/coordination.md` builds on here, as a replacement does.)
 pub fn electorate(world: &World, record: &ClusterRecord) -> Vec<Voter> {
     let lost: Vec<Lost<'_>> = all_lost(world, record).collect();
     if can_decide(record, &lost) || left_to_decide(record, &lost).next().is_none() || !is_approved(world, record, &lost)
@@ -242,12 +245,27 @@ fn ask(plan: Plan, world: &World, facts: &RecordFacts, lost: &[Lost<'_>]) -> Dec
              approve {operation}`, or annotate PVC {claim} with {APPROVE}={operation} yourself.{by_pilots}"
         )
     };
+    message += &clean_before_removenode(world, record, lost);
     message += &stays(world, record);
     if !can_decide(record, lost) {
         message += " The mesh has lost its voting majority with these volumes, so all other operations wait for this \
              approval.";
     }
     tell(plan, world, facts, first.name, message, Some(Approval { operation, claim: claim.clone() }))
+}
+
+/// `nodetool removenode` hands token ranges to the remaining members, as a decommission does, and no pilot can hold it back.
+fn clean_before_removenode(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> String {
+    let survives = |name: &&PilotName| !lost.iter().any(|lost| lost.name == *name);
+    let stale: Vec<&str> =
+        cleanup::pending(world, record).into_iter().filter(survives).map(PilotName::as_str).collect();
+    if stale.is_empty() || in_the_way(world, record, lost).is_empty() {
+        return String::new();
+    }
+    let members = stale.join(", ");
+    format!(
+        " Before `nodetool removenode`, run `nodetool flush` and `nodetool cleanup` on {members}, or deleted rows may reappear."
+    )
 }
 
 /// What is to be done with who leaves: it hands its part over to all others.
@@ -289,7 +307,7 @@ fn ask_of_outlived(
              stream from the replicas; data without another replica remains only in the old files. If you never \
              delete data, annotate the PVC with {APPROVE}={start} instead to start it on its old data."
         );
-        (replace, message)
+        (replace, message + &clean_before_removenode(world, &facts.record, lost))
     } else {
         let message = format!(
             "{why} Other members are down too, so it may hold the last replica of some data. To start it on its old \
@@ -388,7 +406,11 @@ fn replace(plan: Plan, world: &World, facts: &RecordFacts, lost: &[Lost<'_>]) ->
     if let Some(why) = lost.iter().find_map(|lost| upgrade::goes_too_far(world, lost.name)) {
         return Ok(plan.wait(name, Rule::VersionFits, why));
     }
-    if let Some((_, why)) = next_repair(world, record, lost) {
+    if let Some(why) = cleanup_first(world, record, lost) {
+        return Ok(plan.wait(name, Rule::CleanupFirst, why));
+    }
+    if let Some((_, repair)) = next_repair(world, record, lost) {
+        let why = format!("replacement waits for repair: {}", job::progress(&repair));
         return Ok(plan.wait(name, Rule::ReplaceByApproval, why));
     }
     if world.patience {

@@ -14,6 +14,8 @@ pub const MESH: &str = "mesh";
 pub const OPERATION: &str = "operation";
 /// Its last decisions in brief: a list of [`crate::report::Brief`] as JSON.
 pub const WHY: &str = "why";
+/// Its jobs: [`crate::job::JobsReport`] as JSON. Absent if the pilot runs none.
+pub const JOBS: &str = "jobs";
 
 /// Longest key and value together, in bytes. A value that fits no datagram is never sent, and everything after it waits behind it.
 pub const LONGEST_VALUE: usize = 1024;

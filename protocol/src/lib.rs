@@ -7,6 +7,7 @@ pub mod codec;
 pub mod database;
 pub mod epoch;
 pub mod id;
+pub mod job;
 pub mod keys;
 pub mod launcher;
 pub mod message;

@@ -2,6 +2,7 @@
 
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotName, Uid, Voter};
+use crate::job::JobsRecord;
 use crate::order::OldData;
 use crate::time::Millis;
 use serde::{Deserialize, Serialize};
@@ -49,6 +50,9 @@ pub struct ClusterRecord {
     /// What holds now, for people and tools.
     #[serde(default)]
     pub conditions: Vec<Condition>,
+    /// The progress of jobs, which run beside the operation in `intent`.
+    #[serde(default, skip_serializing_if = "JobsRecord::is_empty")]
+    pub jobs: JobsRecord,
     /// What later pilots have written here. The whole record is written anew each time: where the pilots' image goes back for a while,
     /// nothing of that is lost.
     #[serde(flatten)]
@@ -243,6 +247,7 @@ impl ClusterRecord {
             next_operation: 1,
             behind: None,
             conditions: Vec::new(),
+            jobs: JobsRecord::default(),
             later: BTreeMap::new(),
         }
     }

@@ -8,6 +8,7 @@ pub use among::{Identities, RingSet};
 use crate::database::{DatabasePhase, Disk, Progress, RingMember, Versions, VolumeState};
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, Uid};
+use crate::job::JobsReport;
 use crate::keys;
 use crate::order::OrderName;
 use crate::promise::Promise;
@@ -35,6 +36,9 @@ pub struct Report {
     pub operation: Option<OperationReport>,
     /// Summaries of its latest decisions, newest last, if it is the coordinator.
     pub why: Vec<Brief>,
+    /// The jobs it supports, works on and coordinates.
+    #[serde(default, skip_serializing_if = "JobsReport::is_empty")]
+    pub jobs: JobsReport,
 }
 
 /// A one-line summary of a decision, shared by gossip so that every pilot can show it.
@@ -245,6 +249,9 @@ impl Report {
         budget::put_shortened(&mut values, keys::MESH, self.mesh.clone(), budget::shorten_mesh)?;
         budget::put_shortened(&mut values, keys::OPERATION, self.operation.clone(), budget::shorten_operation)?;
         budget::put_shortened(&mut values, keys::WHY, self.why.clone(), budget::shorten_list)?;
+        if !self.jobs.is_empty() {
+            budget::put_shortened(&mut values, keys::JOBS, self.jobs.clone(), budget::shorten_jobs)?;
+        }
         budget::put_ring(&mut values, self.ring.as_deref())?;
         Ok(values)
     }
@@ -280,6 +287,7 @@ impl Report {
             mesh: get(values, keys::MESH)?,
             operation: get(values, keys::OPERATION)?,
             why: get(values, keys::WHY)?,
+            jobs: values.get(keys::JOBS).map(|text| parse(keys::JOBS, text)).transpose()?.unwrap_or_default(),
         })
     }
 }
@@ -307,6 +315,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::database::RingStatus;
     use crate::id::{Generation, PilotName};
+    use crate::job::{JobAssignment, JobKind, JobState, JobStatus};
 
     pub(crate) fn sample(members: usize) -> Report {
         Report {
@@ -368,6 +377,7 @@ pub(crate) mod tests {
             },
             operation: None,
             why: vec![],
+            jobs: JobsReport { supported: vec![JobKind::Cleanup, JobKind::Repair], ..JobsReport::default() },
         }
     }
 
@@ -479,6 +489,22 @@ pub(crate) mod tests {
         assert!(values.iter().all(|(key, value)| key.len() + value.len() <= keys::LONGEST_VALUE));
         let read = Report::from_values(&values).expect("reads");
         assert_eq!(read.why.last(), report.why.last(), "the newest stays");
+    }
+
+    #[test]
+    fn long_job_texts_are_cut_but_progress_is_kept() {
+        let (job, kind, long) = (OperationId::new("cleanup-9"), JobKind::Cleanup, "\u{fffd}".repeat(400));
+        let mut report = sample(3);
+        let (state, piece, error) = (JobState::Running, Some(long.clone()), Some(long.clone()));
+        let own =
+            JobStatus { job: job.clone(), kind, state, pieces_done: 1, pieces_total: 3, piece, failures: 2, error };
+        report.jobs.own = Some(own);
+        let member = Some(life(1).name);
+        report.jobs.coordinated =
+            Some(JobAssignment { job, kind, member, members_done: 1, members_total: 3, step: long });
+        let read = Report::from_values(&report.to_values().expect("fits")).expect("reads").jobs;
+        assert_eq!(read.own.map(|own| (own.pieces_done, own.failures)), Some((1, 2)));
+        assert_eq!(read.coordinated.and_then(|job| job.member), Some(life(1).name));
     }
 
     #[test]

@@ -80,6 +80,9 @@ fn header(state: &StateDocument, paint: Paint, wide: bool) -> String {
         None => line("operation", Tone::Plain, "none".to_owned()),
         Some(o) => line("operation", Tone::Busy, format!("{} {}: {} ({})", o.kind, o.subject, o.step, o.operation)),
     }
+    for job in &state.jobs {
+        line("job", Tone::Busy, format!("{}; {} of {} members done", job.step, job.members_done, job.members_total));
+    }
     let differing = names(&state.policy.differing);
     if differing.is_empty() {
         line("policy", Tone::Plain, state.policy.hash.clone());

@@ -170,5 +170,6 @@ fn meaning(rule: Rule) -> &'static str {
         Rule::DriftCorrected => "Services and the PodDisruptionBudget are kept as rendered",
         Rule::PodReplaced => "the database in a pod is stopped if a newer pod has taken the pod's name",
         Rule::PilotsInPlace => "a new pilot image is rolled out in place, one pod at a time",
+        Rule::CleanupFirst => "members are cleaned up after a join, and before a decommission or replacement",
     }
 }

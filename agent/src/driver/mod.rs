@@ -6,9 +6,11 @@
 
 pub mod cassandra;
 mod figure;
+mod job;
 pub mod model;
 
 pub use figure::{Figure, FigureKind};
+pub use job::{JobContext, JobDriver};
 
 use policies::version::VersionRules;
 use protocol::database::{DatabaseState, Versions, VolumeState};
@@ -130,6 +132,11 @@ pub trait Driver: Send + Sync {
     /// When the file system refuses.
     fn note_version(&self, _version: &str) -> Result<(), VolumeError> {
         Ok(())
+    }
+
+    /// The jobs that this database needs, such as a cleanup after each join. None by default.
+    fn jobs(&self) -> Option<&dyn JobDriver> {
+        None
     }
 
     /// The program that carries out one local step beside the running database.

@@ -8,6 +8,7 @@ use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::{DatabasePhase, Disk, Progress, RingMember, RingStatus, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotId, PilotName, Uid, Voter};
+use protocol::job::{JobAssignment, JobKind};
 use protocol::order::OrderName;
 use protocol::promise::Promise;
 use protocol::report::{About, ApiReach, Brief, DatabaseReport, MeshReport, OperationReport, Report, Role};
@@ -90,6 +91,7 @@ pub(crate) fn report(ordinal: usize) -> Report {
         },
         operation: leads.then(operation),
         why: vec![],
+        jobs: Default::default(),
     }
 }
 
@@ -147,6 +149,14 @@ pub(crate) fn state() -> StateDocument {
         }),
         members,
         operation: Some(operation()),
+        jobs: vec![JobAssignment {
+            job: OperationId::new("cleanup-3-5e0b7c19a2d4"),
+            kind: JobKind::Cleanup,
+            member: None,
+            members_done: 1,
+            members_total: 3,
+            step: format!("cleanup is paused: operation {} is running", operation().operation),
+        }],
         policy: PolicyState { hash: "a1b2c3d4e5f6".into(), differing: vec![name(2)] },
         roster: (0..4)
             .map(|n| Voter { name: name(n), claim: Uid::new(format!("{n}c000000-0000-4000-8000-000000000000")) })

@@ -2,6 +2,7 @@
 
 pub mod api;
 mod applied;
+mod jobs;
 pub mod keeper;
 mod log_text;
 pub mod member;
@@ -202,6 +203,7 @@ pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), A
         adopts: settings.adopts,
         document: settings.document,
         versions: settings.driver.version_rules(),
+        jobs: settings.driver.jobs().map(|jobs| jobs.kinds()).unwrap_or_default(),
     };
     let (keep, mut kept) = machine.keep(memory.disk);
     let (events, mut inbox) = mpsc::channel::<Event>(256);
@@ -544,6 +546,10 @@ impl<M: Machine> Shell<M> {
                         }
                         let _ = events.send(Event::Repaired { operation, result }).await;
                     });
+                }
+                Effect::Job(call) => {
+                    let (driver, launcher, events) = (self.driver.clone(), self.launcher.clone(), self.events.clone());
+                    tokio::spawn(jobs::call(call, driver, self.place.address, launcher, events));
                 }
                 Effect::Decided(entry) => {
                     self.board.count_decision(&entry);

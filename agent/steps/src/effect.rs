@@ -1,6 +1,7 @@
 //! All that a pilot may want done. The runtime does it and decides nothing.
 
 use crate::event::CallId;
+use crate::job::JobCall;
 use crate::kubernetes::call::Call;
 use crate::pilot::decisions::Entry;
 use crate::pilot::durable::Durable;
@@ -35,7 +36,11 @@ pub enum Effect {
     Local(u64, LocalAct),
     /// Have the own database and all that hold copies of its data agree about them, for this operation; then say
     /// [`crate::event::Event::Repaired`]. It may take days, and nothing waits for it.
+    ///
+    /// Only for drivers that do not run repairs as a job.
     Repair(OperationId),
+    /// Plan, run or cancel a piece of a job. The reply comes back as [`crate::event::Event::Job`].
+    Job(JobCall),
     /// A decision for the log and the story.
     Decided(Box<Entry>),
     /// End this process.

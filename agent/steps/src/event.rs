@@ -1,5 +1,6 @@
 //! All that can wake a pilot. A closed list: what is not here cannot move it.
 
+use crate::job::JobReply;
 use crate::kubernetes::call::{Answer, Failure};
 use protocol::database::{DatabaseState, Versions, VolumeState};
 use protocol::id::{OperationId, PilotId};
@@ -67,6 +68,8 @@ pub enum Event {
         /// What it came to.
         result: Result<(), String>,
     },
+    /// The driver has answered a [`crate::job::JobCall`].
+    Job(JobReply),
     /// The policy was replaced by a checked one.
     Policy(Box<crate::pilot::Rules>),
     /// This process was told to end.

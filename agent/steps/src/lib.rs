@@ -4,6 +4,7 @@
 
 pub mod effect;
 pub mod event;
+pub mod job;
 pub mod kubernetes;
 pub mod launch;
 pub mod pilot;

@@ -86,6 +86,7 @@ pub(crate) fn report(ordinal: u32) -> Report {
         },
         operation: None,
         why: vec![],
+        jobs: Default::default(),
     }
 }
 

@@ -1,12 +1,15 @@
 //! By whose word a lost member is given up, and who repairs the others before.
 
 use super::{Lost, all_lost, names};
+use crate::fence;
+use crate::job::{cleanup, repair};
 use crate::peers::tells_what_depends_on_it;
 use crate::world::World;
-use crate::{fence, repair};
-use protocol::id::OperationId;
+use protocol::id::{OperationId, PilotName};
+use protocol::job::JobAssignment;
 use protocol::record::ClusterRecord;
 use protocol::repair::RepairWish;
+use std::collections::BTreeSet;
 
 /// What a person approves who has repaired the others, or need not: of the loss of several at once, that of just these.
 pub(super) fn operation(record: &ClusterRecord, lost: &[Lost<'_>]) -> OperationId {
@@ -66,12 +69,34 @@ pub(super) fn repairs(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) 
     }
 }
 
+/// Whether the approval leaves cleanup and repair to the pilots.
+fn pilots_prepare(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
+    approval(world, record, lost).is_some_and(|approved| approved == repairing_operation(record, lost))
+        && repairs(world, record, lost) != Repairs::NotNeeded
+}
+
+/// Why the approved replacement waits for cleanup, if it does.
+pub(super) fn cleanup_first(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> Option<String> {
+    let names = pilots_prepare(world, record, lost).then(|| lost.iter().map(|lost| lost.name).collect())?;
+    cleanup::blocks_replacement(world, record, &names)
+}
+
+/// The lost members whose approved replacement waits for cleanup.
+pub(crate) fn waiting_for_cleanup<'a>(world: &'a World, record: &'a ClusterRecord) -> Option<BTreeSet<&'a PilotName>> {
+    let lost = perhaps_approved(world, record)?;
+    cleanup_first(world, record, &lost).map(|_| lost.iter().map(|lost| lost.name).collect())
+}
+
 /// The next repair that is wanted before what is approved may begin, and how far they are.
-pub(super) fn next_repair(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> Option<(RepairWish, String)> {
-    let operation = repairing_operation(record, lost);
-    if approval(world, record, lost)? != operation || repairs(world, record, lost) == Repairs::NotNeeded {
+pub(super) fn next_repair(
+    world: &World,
+    record: &ClusterRecord,
+    lost: &[Lost<'_>],
+) -> Option<(RepairWish, JobAssignment)> {
+    if !pilots_prepare(world, record, lost) || cleanup_first(world, record, lost).is_some() {
         return None;
     }
+    let operation = repairing_operation(record, lost);
     let others = record.members.keys().filter(|name| !lost.iter().any(|lost| lost.name == *name));
     // Those that were given up before may be in the ring until somebody has taken their part over.
     let replaced = record.intent.as_ref().and_then(|intent| intent.kind.replaces());
@@ -81,11 +106,18 @@ pub(super) fn next_repair(world: &World, record: &ClusterRecord, lost: &[Lost<'_
 
 /// The repair that a coordinator asks for now: what it does otherwise does not depend on it.
 pub fn repair_wanted(world: &World, record: &ClusterRecord) -> Option<RepairWish> {
-    if world.claims.values().all(|claim| claim.approved.is_none()) && record.only_on.is_empty() {
-        return None;
-    }
-    let lost: Vec<Lost<'_>> = all_lost(world, record).collect();
-    next_repair(world, record, &lost).map(|(wish, _)| wish)
+    next_repair(world, record, &perhaps_approved(world, record)?).map(|(wish, _)| wish)
+}
+
+/// The progress of that repair.
+pub(crate) fn repair_assignment(world: &World, record: &ClusterRecord) -> Option<JobAssignment> {
+    next_repair(world, record, &perhaps_approved(world, record)?).map(|(_, job)| job)
+}
+
+/// The lost members, unless no replacement can have been approved. That is the usual case, and quicker to find out.
+fn perhaps_approved<'a>(world: &'a World, record: &'a ClusterRecord) -> Option<Vec<Lost<'a>>> {
+    let possible = world.claims.values().any(|claim| claim.approved.is_some()) || !record.only_on.is_empty();
+    possible.then(|| all_lost(world, record).collect())
 }
 
 /// Several are given up at once only where nobody tells whether it can be spared: a database that has masters and moves its copies by

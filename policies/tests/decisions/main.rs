@@ -2,6 +2,7 @@
 
 mod absences;
 mod candidates;
+mod cleanups;
 mod documents;
 mod joins;
 mod leaves;

@@ -108,6 +108,7 @@ pub(crate) fn report(ordinal: u32, ring: Vec<RingMember>) -> Report {
         },
         operation: None,
         why: vec![],
+        jobs: Default::default(),
     }
 }
 
@@ -146,6 +147,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         next_operation: 9,
         behind: None,
         conditions: vec![],
+        jobs: Default::default(),
         later: BTreeMap::new(),
     };
     let mut world = World {

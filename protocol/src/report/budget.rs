@@ -4,6 +4,7 @@
 use super::{MeshReport, OperationReport, ReportError, Role, put};
 use crate::database::{RingMember, RingStatus};
 use crate::id::DatabaseIdentity;
+use crate::job::JobsReport;
 use crate::keys;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -55,6 +56,12 @@ pub(super) fn shorten_mesh(mesh: &mut MeshReport) -> bool {
 /// Halves what the operation waits for.
 pub(super) fn shorten_operation(operation: &mut Option<OperationReport>) -> bool {
     operation.as_mut().is_some_and(|o| halve(&mut o.step))
+}
+
+/// Halves the longest of the texts that only people read.
+pub(super) fn shorten_jobs(jobs: &mut JobsReport) -> bool {
+    let own = jobs.own.iter_mut().flat_map(|own| own.piece.iter_mut().chain(&mut own.error));
+    own.chain(jobs.coordinated.iter_mut().map(|job| &mut job.step)).max_by_key(|text| text.len()).is_some_and(halve)
 }
 
 /// Takes the oldest out.

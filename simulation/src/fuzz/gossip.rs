@@ -278,6 +278,7 @@ pub(super) fn sample(number: u32) -> Report {
         },
         operation: None,
         why: vec![],
+        jobs: Default::default(),
     }
 }
 

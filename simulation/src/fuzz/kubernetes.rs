@@ -190,6 +190,7 @@ fn record() -> ClusterRecord {
         next_operation: 2,
         behind: None,
         conditions: vec![],
+        jobs: Default::default(),
         later: Default::default(),
     }
 }

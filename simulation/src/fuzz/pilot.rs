@@ -100,6 +100,7 @@ impl Story {
             mint: ClusterId::new("minted"),
             nonce: 1,
             adopts: false,
+            jobs: Vec::new(),
             document: Some(Kept::Object),
             versions: None,
         };
@@ -158,6 +159,7 @@ impl Story {
                     }
                     Effect::Local(id, _) => events.push_back(Event::Local { id, result: Ok(()) }),
                     Effect::Repair(operation) => events.push_back(Event::Repaired { operation, result: Ok(()) }),
+                    Effect::Job(call) => panic!("{call:?} of a pilot that runs no jobs"),
                     Effect::Send(to, message) => {
                         let bytes = encode(&message).expect("what a pilot says is not too long");
                         assert_eq!(decode::<Message>(&bytes).as_ref(), Ok(&message));

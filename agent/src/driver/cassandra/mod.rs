@@ -15,6 +15,7 @@ mod figures;
 mod heap;
 mod image;
 mod java;
+mod job;
 mod layout;
 mod leftovers;
 mod modes;
@@ -39,8 +40,8 @@ pub use settings::{Ports, Run, Settings, Timing};
 pub use tls::{ClientTls, InternodeTls, PlainText, Tls};
 
 use crate::driver::{
-    BoxFuture, Driver, Figure, LocalStep, Look, MovedAside, RenderError, StartContext, ToolError, ToolRunner,
-    VolumeError,
+    BoxFuture, Driver, Figure, JobDriver, LocalStep, Look, MovedAside, RenderError, StartContext, ToolError,
+    ToolRunner, VolumeError,
 };
 use certificates::Certificates;
 use cql::Node;
@@ -435,6 +436,10 @@ impl Driver for Cassandra {
 
     fn note_version(&self, version: &str) -> Result<(), VolumeError> {
         notes::write(&self.settings.volume, notes::VERSION, version)
+    }
+
+    fn jobs(&self) -> Option<&dyn JobDriver> {
+        Some(self)
     }
 
     fn step(&self, step: &LocalStep) -> Result<Program, RenderError> {

@@ -11,7 +11,7 @@ use bootstrap::formation;
 use policies::fence::Question;
 use policies::plan::{Plan, Reason, Rule, Verdict};
 use policies::world::{PilotFacts, Told, World};
-use policies::{decide, fence, replace};
+use policies::{decide, fence, job, replace};
 use protocol::epoch::Epoch;
 use protocol::id::{PilotName, Uid, Voter};
 use protocol::message::Message;
@@ -227,6 +227,7 @@ impl Pilot {
             leading.told.clear();
         }
         leading.repair = world.record.as_ref().and_then(|facts| replace::repair_wanted(&world, &facts.record));
+        leading.job = world.record.as_ref().and_then(|facts| job::assignment(limits, &world, &facts.record));
         let alone = leading.hears_nobody(&self.view);
         let plan = decide::without_majority(&world).and_then(|harmless| {
             leading.harmless = harmless;

@@ -2,6 +2,7 @@
 
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, Uid, Voter};
+use protocol::job::Checkpoint;
 use protocol::order::OrderName;
 use protocol::promise::Promise;
 use serde::{Deserialize, Serialize};
@@ -41,6 +42,9 @@ pub struct Durable {
     /// after a rollback.
     #[serde(skip_serializing_if = "is_zero")]
     pub programs_revision: u32,
+    /// How far this member has come in its last job.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub job: Option<Checkpoint>,
 }
 
 /// Raise this if a release corrects the drain or leave program: running launchers are then given the new programs, without a restart

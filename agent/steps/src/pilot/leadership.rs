@@ -14,6 +14,7 @@ use policies::racks::RackFacts;
 use policies::world::{ClaimFacts, DocumentFacts, PodFacts, RecordFacts, SetFacts, Template};
 use protocol::epoch::Epoch;
 use protocol::id::{PilotName, Uid, Voter};
+use protocol::job::JobAssignment;
 use protocol::order::Outcome;
 use protocol::record::ClusterRecord;
 use protocol::repair::RepairWish;
@@ -99,6 +100,8 @@ pub(crate) struct Leadership {
     pub(crate) degraded: Option<String>,
     /// What it asks for before a member's part is taken over.
     pub(crate) repair: Option<RepairWish>,
+    /// The unfinished job, and which member it is assigned to.
+    pub(crate) job: Option<JobAssignment>,
     /// What the last look found that may be done without a majority, until it is done.
     pub(super) harmless: Plan,
     /// Whom it told to drain and return, and when.
@@ -244,6 +247,7 @@ impl Leadership {
             operation: None,
             degraded: None,
             repair: None,
+            job: None,
             harmless: Plan::default(),
             told_to_return: BTreeMap::new(),
             told_to_join: BTreeMap::new(),

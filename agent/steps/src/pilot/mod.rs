@@ -12,6 +12,7 @@ pub mod decisions;
 mod drift;
 pub mod durable;
 mod election;
+mod jobs;
 mod leadership;
 mod local;
 mod looking;
@@ -46,6 +47,7 @@ use policies::version::VersionRules;
 use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, PilotId, PilotName, Uid};
+use protocol::job::JobKind;
 use protocol::launcher::LauncherStatus;
 use protocol::report::{ApiReach, Brief, Report};
 use protocol::time::Timestamp;
@@ -103,6 +105,8 @@ pub struct Setup {
     pub document: Option<Kept>,
     /// How the database's versions follow each other on the same data; none where it has no such rules.
     pub versions: Option<VersionRules>,
+    /// The kinds of job that its driver runs.
+    pub jobs: Vec<JobKind>,
 }
 
 /// A longer silence of the own clock than this between two events is a sleep: leadership is cleared.
@@ -242,6 +246,7 @@ pub struct Pilot {
     leadership: Option<Leadership>,
     absences: absences::Absences,
     repairing: repairing::Repairing,
+    jobs: jobs::Jobs,
     mesh: mesh::Mesh,
     orders: orders::Orders,
 
@@ -289,6 +294,7 @@ impl Pilot {
             leadership: None,
             absences: absences::Absences::default(),
             repairing: repairing::Repairing::default(),
+            jobs: jobs::Jobs::default(),
             mesh: mesh::Mesh::default(),
             orders: orders::Orders::new(nonce),
             pending: BTreeMap::new(),
@@ -324,6 +330,7 @@ impl Pilot {
             Event::Versions(versions) => self.versions = versions,
             Event::Local { id, result } => self.take_local(now, id, result),
             Event::Repaired { operation, result } => self.take_repaired(now, operation, result),
+            Event::Job(reply) => self.take_job_reply(now, reply),
             Event::Policy(rules) => self.setup.rules = *rules,
             Event::Terminate => self.terminate(now),
         }
@@ -340,6 +347,7 @@ impl Pilot {
         self.care(now);
         self.elect(now);
         self.coordinate(now);
+        self.run_jobs(now);
         self.keep_streams();
         self.publish(now);
         self.end_in_time(now);
@@ -499,7 +507,9 @@ impl Pilot {
         let floor = self.durable.floor.max(self.on_disk.floor);
         let (claim, roster) = (self.durable.claim.take(), std::mem::take(&mut self.durable.roster));
         let shown = self.durable.shown.take();
-        self.durable = Durable { floor, claim, roster, shown, ..self.on_disk.clone() };
+        // Finished pieces stay finished, and a cleanup may be what frees the disk.
+        let job = self.durable.job.take();
+        self.durable = Durable { floor, claim, roster, shown, job, ..self.on_disk.clone() };
     }
 
     fn own(&self) -> &PilotName {
@@ -539,6 +549,7 @@ fn same_facts(a: &View, b: &View) -> bool {
                             || (telling(&a.database) == telling(&b.database)
                                 && a.about == b.about
                                 && a.mesh.obeyed == b.mesh.obeyed
+                                && a.jobs.own == b.jobs.own
                                 && a.ring == b.ring)
                     }
                     (None, None) => true,

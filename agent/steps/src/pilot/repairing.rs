@@ -1,10 +1,13 @@
 //! Repairs of the own database, for which a coordinator asks before somebody's part is taken over.
+//!
+//! This repairs everything in one run, for drivers that cannot split a repair into pieces. The others use `jobs.rs`.
 
 use super::Pilot;
 use super::pause::Chore;
 use crate::effect::Effect;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, OperationId};
+use protocol::job::JobKind;
 use protocol::repair::{RepairState, RepairWish};
 use protocol::time::Timestamp;
 
@@ -21,6 +24,9 @@ pub(crate) struct Repairing {
 impl Pilot {
     /// Begins the repair that is asked for, and follows the one that runs.
     pub(crate) fn care_repair(&mut self, now: Timestamp) {
+        if self.setup.jobs.contains(&JobKind::Repair) {
+            return;
+        }
         if let Some(RepairState::Running(_)) = self.repairing.state {
             self.repairing.incomplete |= self.database.ring.is_some() && !self.all_are_up_but(&self.repairing.without);
             return;
@@ -51,20 +57,16 @@ impl Pilot {
     }
 
     /// What the coordinator that this pilot follows asks of it.
-    fn asked_to_repair(&self, now: Timestamp) -> Option<RepairWish> {
+    pub(super) fn asked_to_repair(&self, now: Timestamp) -> Option<RepairWish> {
         let wish = match &self.leadership {
             Some(leading) => leading.repair.as_ref(),
-            None => {
-                let (coordinator, _) = self.coordinator(now)?;
-                let peer = self.view.peers.get(&coordinator.name).filter(|p| p.generation == coordinator.generation)?;
-                peer.report.as_ref()?.mesh.repair.as_ref()
-            }
+            None => self.coordinator_report(now)?.mesh.repair.as_ref(),
         };
         wish.filter(|wish| wish.by == *self.own()).cloned()
     }
 
     /// Whether the own database sees all others up that own a part.
-    fn all_are_up_but(&self, without: &[DatabaseIdentity]) -> bool {
+    pub(super) fn all_are_up_but(&self, without: &[DatabaseIdentity]) -> bool {
         let is_well = |line: &RingMember| {
             let owns = !matches!(line.status, RingStatus::Joining | RingStatus::Left);
             !owns || line.up == Some(true) || without.contains(&line.identity)

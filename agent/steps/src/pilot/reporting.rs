@@ -76,7 +76,7 @@ impl Pilot {
                 terminating: launcher.is_some_and(|s| s.terminating),
                 leave: launcher.and_then(|s| s.leave.as_ref()).map(|l| (l.operation.clone(), l.done)),
                 wants_start: self.wants_start(now),
-                repair: self.repairing.state.clone(),
+                repair: self.repair_state().or_else(|| self.repairing.state.clone()),
                 versions: self.versions.clone(),
             },
             ring: self.database.ring.clone(),
@@ -95,6 +95,7 @@ impl Pilot {
             },
             operation: coordinating.and_then(|l| l.operation.clone()),
             why: coordinating.map_or_else(Vec::new, |_| self.log.briefs()),
+            jobs: self.jobs_report(coordinating.and_then(|l| l.job.clone())),
         }
     }
 

@@ -6,6 +6,7 @@ use super::Pilot;
 use super::decisions::Entry;
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, Generation, PilotName, Voter};
+use protocol::job::JobAssignment;
 use protocol::promise::Promise;
 use protocol::report::{ApiReach, Brief, DatabaseReport, OperationReport, Report, Role};
 use protocol::time::{Millis, Timestamp};
@@ -29,6 +30,9 @@ pub struct StateDocument {
     pub members: Vec<MemberState>,
     /// The operation in progress, if any.
     pub operation: Option<OperationReport>,
+    /// Unfinished jobs, such as the cleanup after a join. Each member's own progress is in its `report.jobs.own`.
+    #[serde(default)]
+    pub jobs: Vec<JobAssignment>,
     /// The policy in effect on this pilot.
     pub policy: PolicyState,
     /// The voting members, as last announced by the coordinator.
@@ -205,6 +209,7 @@ impl Pilot {
             },
             coordinator,
             operation,
+            jobs: self.current_job(now).into_iter().cloned().collect(),
             policy: PolicyState {
                 differing: members
                     .iter()

@@ -11,6 +11,7 @@ use crate::story::{claim, identity, life, name, voters};
 use protocol::database::{DatabasePhase, Disk, Progress, RingMember, RingStatus, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, Uid, Voter};
+use protocol::job::{Checkpoint, CleanupRecord, JobAssignment, JobKind, JobState, JobStatus, JobsRecord, JobsReport};
 use protocol::launcher::{Care, DatabaseProgram, Program, StartPermission};
 use protocol::order::{OldData, OrderName};
 use protocol::promise::Promise;
@@ -89,6 +90,10 @@ fn operation() -> OperationId {
     OperationId::new("7-leave-c-2")
 }
 
+fn job() -> OperationId {
+    OperationId::new("cleanup-8")
+}
+
 fn voter(ordinal: u32) -> Voter {
     Voter { name: name(ordinal), claim: claim(ordinal) }
 }
@@ -141,6 +146,10 @@ fn builds_that_follow_each_other_read_each_others_records() {
             next_operation: 8,
             behind: Some("5.0".to_owned()),
             conditions: vec![condition],
+            jobs: JobsRecord {
+                cleanup: Some(CleanupRecord { job: job(), members: BTreeMap::from([(identity(), true)]) }),
+                later: BTreeMap::new(),
+            },
             later: BTreeMap::new(),
         },
     );
@@ -214,6 +223,27 @@ fn builds_that_follow_each_other_read_each_others_reports() {
                 step: "waits".to_owned(),
             }),
             why: vec![Brief { epoch: Epoch(3), number: 1, text: "c-2 leaves".to_owned() }],
+            jobs: JobsReport {
+                supported: vec![JobKind::Cleanup, JobKind::Repair],
+                own: Some(JobStatus {
+                    job: job(),
+                    kind: JobKind::Cleanup,
+                    state: JobState::Running,
+                    pieces_done: 1,
+                    pieces_total: 2,
+                    piece: Some("flush".to_owned()),
+                    failures: 1,
+                    error: Some("timed out".to_owned()),
+                }),
+                coordinated: Some(JobAssignment {
+                    job: job(),
+                    kind: JobKind::Cleanup,
+                    member: Some(name(0)),
+                    members_done: 1,
+                    members_total: 3,
+                    step: "runs".to_owned(),
+                }),
+            },
         },
     );
 }
@@ -237,6 +267,14 @@ fn builds_that_follow_each_other_read_each_others_memory() {
             begun_under: Some(operation()),
             replaces: Some(DatabaseIdentity::new("host-1")),
             obeyed: vec![obeyed],
+            job: Some(Checkpoint {
+                job: job(),
+                kind: JobKind::Cleanup,
+                ring: "0123".to_owned(),
+                last: Some("1".to_owned()),
+                done: 1,
+                total: 2,
+            }),
             roster: voters(0..1),
             programs_revision: 1,
         },

@@ -6,6 +6,7 @@ mod database;
 mod earlier_builds;
 mod election;
 mod ending;
+mod jobs;
 mod memory;
 mod mesh;
 mod namesake;

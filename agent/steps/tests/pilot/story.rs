@@ -187,6 +187,8 @@ pub(crate) struct Story {
     pub(crate) acts: Vec<(u64, LocalAct)>,
     /// Repairs wanted.
     pub(crate) repairs: Vec<OperationId>,
+    /// Calls to the driver for jobs.
+    pub(crate) jobs: Vec<steps::job::JobCall>,
     pub(crate) sent: Vec<(PilotName, Message)>,
     /// When it told the mesh something new.
     pub(crate) published: Vec<u64>,
@@ -235,6 +237,7 @@ impl Story {
             adopts: false,
             document: None,
             versions: Some(VersionRules { line: 2, step: 0 }),
+            jobs: vec![],
         }
     }
 
@@ -265,6 +268,7 @@ impl Story {
             followers: vec![],
             acts: vec![],
             repairs: vec![],
+            jobs: vec![],
             sent: vec![],
             published: vec![],
             streams: BTreeSet::new(),
@@ -309,6 +313,7 @@ impl Story {
             next_operation: 2,
             behind: self.behind.clone(),
             conditions: vec![],
+            jobs: Default::default(),
             later: BTreeMap::new(),
         }
     }
@@ -433,6 +438,7 @@ impl Story {
                     }
                     Effect::Local(id, act) => self.acts.push((id, act)),
                     Effect::Repair(operation) => self.repairs.push(operation),
+                    Effect::Job(call) => self.jobs.push(call),
                     Effect::Send(to, message) => {
                         events.extend(self.promised(&to, &message));
                         self.sent.push((to, message));

@@ -111,6 +111,7 @@ impl World {
             adopts: self.options.adopts,
             document: self.options.document,
             versions: self.options.versions.then_some(versions::RULES),
+            jobs: if self.older.contains(&ordinal) { Vec::new() } else { self.options.job_kinds() },
         };
         self.tell(format!("{id} starts"));
         self.oracle.lives.insert(life, id.clone());
@@ -274,6 +275,7 @@ impl World {
                 self.tell(format!("{id} has its member repaired, for {operation}"));
                 self.after(repairs::TAKES, Happening::Repaired(life, operation));
             }
+            Effect::Job(call) => self.call_job(life, call),
             Effect::Decided(entry) => {
                 let id = agent.id.clone();
                 for reason in &entry.reasons {

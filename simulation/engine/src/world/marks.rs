@@ -75,6 +75,8 @@ pub(crate) const APPROVED: &str = "a person approves a replacement";
 pub(crate) const FENCED: &str = "a person marks the node of a lost member as out of service";
 /// A pilot has its member repaired.
 pub(crate) const REPAIRED: &str = "a pilot has its member repaired before another one is replaced";
+/// A cleanup removes rows.
+pub(crate) const CLEANED: &str = "a cleanup removes stale rows";
 /// A lost member has been replaced.
 pub(crate) const REPLACED: &str = "a lost member is replaced";
 /// A cluster that ran without pilots is recorded.
@@ -121,7 +123,7 @@ impl Marks {
     }
 }
 
-const OTHERS: [&str; 16] = [
+const OTHERS: [&str; 17] = [
     ADOPTED,
     VERSION_MENDED,
     CORE,
@@ -135,6 +137,7 @@ const OTHERS: [&str; 16] = [
     TO_A_PERSON,
     APPROVED,
     REPAIRED,
+    CLEANED,
     FENCED,
     REPLACED,
     NO_QUORUM,

@@ -18,6 +18,7 @@ mod elasticsearch;
 mod etcd;
 pub mod front;
 mod gossip;
+mod jobs;
 mod launchers;
 mod liveness;
 pub mod marks;
@@ -41,6 +42,7 @@ pub mod rule;
 pub mod run;
 mod running;
 pub mod schedule;
+mod stale;
 pub mod story;
 mod strays;
 pub mod swarm;
@@ -128,6 +130,8 @@ pub(crate) enum Happening {
     MoveAside(Life, u64),
     /// The repair that a pilot had begun comes to its end.
     Repaired(Life, OperationId),
+    /// The piece of a job on this pod ends.
+    PieceEnds(PilotName),
     /// One round of the databases' own gossip, and their turns.
     Ring,
     /// The controllers and kubelets work.
@@ -266,6 +270,8 @@ pub struct World {
     held_answers: Vec<u16>,
     steps: plan::Steps,
     rows: rows::Rows,
+    deletes: stale::Deletes,
+    pieces: jobs::RunningPieces,
     watch: members::Watch,
     /// Who owned data on a disk that is lost.
     lost_identities: BTreeSet<DatabaseIdentity>,
@@ -337,6 +343,8 @@ impl World {
             held_answers: Vec::new(),
             steps: plan::Steps::default(),
             rows: rows::Rows::default(),
+            deletes: stale::Deletes::default(),
+            pieces: BTreeMap::new(),
             watch: members::Watch::default(),
             lost_identities: BTreeSet::new(),
             out_of_service: BTreeSet::new(),
@@ -421,6 +429,7 @@ impl World {
             Happening::Ask(life, local, ask) => self.ask_launcher(life, local, *ask),
             Happening::MoveAside(life, local) => self.move_aside(life, local),
             Happening::Repaired(life, operation) => self.repaired(life, operation),
+            Happening::PieceEnds(pod) => self.end_piece(&pod),
             Happening::Ring => {
                 self.turn_databases();
                 self.after(500, Happening::Ring);

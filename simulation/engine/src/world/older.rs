@@ -74,5 +74,6 @@ impl World {
 pub(crate) fn as_said(mut report: Report) -> Report {
     report.mesh.repair = None;
     report.database.repair = None;
+    report.jobs = protocol::job::JobsReport::default();
     report
 }

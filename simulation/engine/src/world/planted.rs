@@ -169,11 +169,13 @@ pub enum Planted {
     LeaverFromList,
     /// A leave that goes on is forgotten when the size is raised again.
     LeaveForgotten,
+    /// The driver does not ask for cleanup.
+    CleanupOff,
 }
 
 impl Planted {
     /// All of them.
-    pub const ALL: [Self; 71] = [
+    pub const ALL: [Self; 72] = [
         Self::WallClock,
         Self::BlindRenewal,
         Self::NoFloor,
@@ -245,6 +247,7 @@ impl Planted {
         Self::LeftToldOnce,
         Self::LeaverFromList,
         Self::LeaveForgotten,
+        Self::CleanupOff,
     ];
 
     /// Its writes lack uid and resourceVersion by construction.

@@ -51,7 +51,13 @@ impl World {
             self.volumes.insert(member.claim.clone(), Volume::prepared(durable, data));
         }
         self.mark_claims(&names, &cluster, &members);
-        let record = ClusterRecord { roster, ..ClusterRecord::of_members(cluster, Epoch(1), members) };
+        let mut record = ClusterRecord { roster, ..ClusterRecord::of_members(cluster, Epoch(1), members) };
+        // One in four has the record of a release that ran no cleanup.
+        if self.options.seed % 4 != 3 && !self.options.job_kinds().is_empty() {
+            let mut cleanup = policies::job::cleanup::new_record(&record);
+            cleanup.members.values_mut().for_each(|done| *done = true);
+            record.jobs.cleanup = Some(cleanup);
+        }
         let outcome = match self.ask_as_user(&names, &Call::CreateRecord(Box::new(record))) {
             Ok(_) => "and are recorded".to_owned(),
             Err(failure) => format!("and cannot be recorded: {failure:?}"),

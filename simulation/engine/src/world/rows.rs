@@ -63,6 +63,11 @@ impl Rows {
         self.acknowledged.retain(|row| !lost(*row));
     }
 
+    /// The client has deleted this row: it is no longer expected to be read.
+    pub(crate) fn delete(&mut self, row: u32) {
+        self.acknowledged.remove(&row);
+    }
+
     pub(crate) fn all_acknowledged(&self) -> impl Iterator<Item = u32> {
         self.acknowledged.iter().copied()
     }
@@ -166,6 +171,7 @@ impl World {
     fn write_row_to_ring(&mut self) {
         let racks = self.options.placement();
         let members = self.full_members();
+        self.delete_old_row(&members);
         let row = self.rows.next;
         self.rows.next += 1;
         let serving: Vec<&PilotName> = members.iter().filter_map(|m| m.serves_in.as_ref()).collect();
@@ -253,6 +259,7 @@ impl World {
                 data.rows.extend(rows);
             }
         }
+        self.judge_stale_rows(&members, &own.identity);
         self.has_handed_over(&claim, true);
         true
     }
@@ -313,7 +320,7 @@ impl World {
     pub(crate) fn rows_are_safe_again(&mut self, claim: &Uid) {
         let endangered = self.rows.endangered.remove(claim).unwrap_or_default();
         let held: BTreeSet<u32> = self.rows_held().into_values().flatten().copied().collect();
-        self.rows.acknowledged.extend(endangered.intersection(&held));
+        self.rows.acknowledged.extend(endangered.intersection(&held).filter(|row| !self.deletes.done.contains(row)));
     }
 
     /// The set was made again: its rows are another cluster's.

@@ -51,6 +51,8 @@ pub enum Rule {
     Quorum,
     /// C-DATA: every acknowledged row is read back.
     Data,
+    /// C-STALE: no decommission makes a member a replica of a deleted row that it still holds.
+    Stale,
     /// C-DRAIN: a leave is over only when others hold what the leaver held.
     Left,
     /// S-LOCAL: no pilot stops a database whose pod is not told to end, and none starts in a pod without its pilot's word.
@@ -125,6 +127,7 @@ impl fmt::Display for Rule {
             Self::Budget => "S-BUDGET",
             Self::Quorum => "C-QUORUM",
             Self::Data => "C-DATA",
+            Self::Stale => "C-STALE",
             Self::Left => "C-DRAIN",
             Self::Local => "S-LOCAL",
             Self::Quiet => "S-QUIET",

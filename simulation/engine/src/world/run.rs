@@ -11,8 +11,10 @@ use super::schedule::{Action, FAMILIES, OF_ELASTICSEARCH, OF_ETCD, Schedule, Who
 use super::{World, cluster};
 use policies::decide::{Limits, SIZE_REFUSED};
 use policies::document::Kept;
+use policies::job::cleanup;
 use policies::policy::Policy;
 use protocol::id::PilotName;
+use protocol::job::JobKind;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use steps::pilot::Rules;
@@ -567,6 +569,11 @@ impl World {
         }
         if self.cluster.pods().iter().any(|p| p.ending.is_some()) {
             return rest("a pod is ending".to_owned());
+        }
+        if self.options.job_kinds().contains(&JobKind::Cleanup)
+            && let Some(name) = cleanup::outstanding(&record).next()
+        {
+            return rest(format!("{name} has not been cleaned up"));
         }
         if let Some(why) = self.etcd_unrest(&record) {
             return rest(why);

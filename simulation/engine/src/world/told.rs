@@ -3,6 +3,7 @@
 use super::World;
 use super::database::Stage;
 use super::oracle::Rule;
+use policies::job::JOB_FAILING;
 use policies::replace::DATA_LOST;
 use protocol::id::PilotName;
 
@@ -15,6 +16,9 @@ impl World {
         if serving == members && record.condition(DATA_LOST).is_some() {
             let why = format!("{DATA_LOST} is told, and all {members} members serve");
             self.oracle.broken(Rule::Told, why);
+        }
+        if record.condition(JOB_FAILING).is_some() {
+            self.oracle.broken(Rule::Told, format!("{JOB_FAILING} is reported, and no job is left"));
         }
         let marked = |name: &PilotName| self.cluster.marked_with(name);
         let unmarked = record.members.iter().find(|(name, m)| marked(name).as_deref() != Some(m.identity.as_str()));

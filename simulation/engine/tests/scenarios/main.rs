@@ -7,6 +7,7 @@ mod documents;
 mod elasticsearch;
 mod etcd;
 mod fronts;
+mod jobs;
 mod large;
 mod leading;
 mod membership;

@@ -40,6 +40,8 @@ impl Planted {
             }
             // A member leaves, and its claim is used again.
             Self::NotMovedAside => Options::grown_again(seed),
+            // Rows are deleted between a join and a decommission.
+            Self::CleanupOff => Options::grown_again(seed),
             // A declared member must be away while the cluster is founded.
             Self::FoundingByMajority => {
                 let mut options = Options::swarm(seed);

@@ -2,10 +2,14 @@
 //!
 //! A row acknowledged by a quorum may lie on the lost member and on one other alone, while a third was away and the hint for it was
 //! lost with the disk; the replacement takes each part from *one* of the others, and where that is the third, a quorum misses the
-//! row. (Seen on a real Kubernetes: 114 of 18,917 rows.)
+//! row.
+//!
+//! This job has no entry in the record. The approval is its durable request, and each member keeps its own progress.
 
+use super::{count, describe};
 use crate::world::World;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
+use protocol::job::{JobAssignment, JobKind};
 use protocol::repair::{RepairState, RepairWish};
 
 /// So many lost members are named to those who repair, at most: reports have room for no more.
@@ -17,23 +21,30 @@ pub(crate) fn next<'a>(
     others: impl Iterator<Item = &'a PilotName>,
     before: &OperationId,
     without: Vec<DatabaseIdentity>,
-) -> Option<(RepairWish, String)> {
+) -> Option<(RepairWish, JobAssignment)> {
     let state = |name: &PilotName| world.live_report(name).and_then(|report| report.database.repair.as_ref());
     let is_done = |name: &&PilotName| state(name) == Some(&RepairState::Done(before.clone()));
     let (done, left): (Vec<&PilotName>, Vec<&PilotName>) = others.partition(is_done);
     // Who is left alone has nobody to agree with.
     let by = (*left.first().filter(|_| done.len() + left.len() > 1)?).clone();
-    let how = match state(&by) {
+    let in_pieces = world.live_report(&by).is_some_and(|report| report.jobs.supports(JobKind::Repair));
+    let step = match state(&by) {
+        _ if in_pieces => describe(world, JobKind::Repair, before, &by),
         Some(RepairState::Failed(of)) if of == before => {
-            "failed or missed a member that was down; see its pilot's log. Retrying"
+            format!("repair failed on {by} or missed a member that was down, and is being retried; see its pilot's log")
         }
-        Some(RepairState::Running(of)) if of == before => "is running",
-        Some(RepairState::Failed(_) | RepairState::Running(_) | RepairState::Done(_)) | None => "is pending",
+        Some(RepairState::Running(of)) if of == before => format!("repair is running on {by}"),
+        Some(RepairState::Failed(_) | RepairState::Running(_) | RepairState::Done(_)) | None => {
+            format!("repair is starting on {by}")
+        }
     };
-    let why = format!(
-        "pre-replacement repair on {by} {how} ({} of {} members complete)",
-        done.len(),
-        done.len() + left.len()
-    );
-    Some((RepairWish { before: before.clone(), by, without }, why))
+    let job = JobAssignment {
+        job: before.clone(),
+        kind: JobKind::Repair,
+        member: Some(by.clone()),
+        members_done: count(done.len()),
+        members_total: count(done.len() + left.len()),
+        step,
+    };
+    Some((RepairWish { before: before.clone(), by, without }, job))
 }

@@ -1,0 +1,66 @@
+//! Passes the step machine's job calls to the driver.
+
+use crate::caught::caught;
+use crate::driver::{Driver, JobContext, JobDriver};
+use crate::event::Event;
+use crate::launch_client::LauncherClient;
+use crate::runtime::member::ThroughLauncher;
+use std::net::IpAddr;
+use std::sync::Arc;
+use steps::job::{JobCall, JobReply};
+use tokio::sync::mpsc;
+
+/// Carries out one call and sends its reply, if it has one.
+pub(super) async fn call(
+    call: JobCall,
+    driver: Arc<dyn Driver>,
+    address: IpAddr,
+    launcher: LauncherClient,
+    events: mpsc::Sender<Event>,
+) {
+    let tools = ThroughLauncher(launcher);
+    let answered = async {
+        let jobs = driver.jobs().ok_or_else(|| format!("the {} driver runs no jobs", driver.name()))?;
+        answer(jobs, &call, JobContext { address, tools: &tools }).await
+    };
+    let result = caught(answered).await.unwrap_or_else(|panicked| Err(panicked.to_string()));
+    let reply = match (&call, result) {
+        (_, Ok(reply)) => reply,
+        (JobCall::Cancel(job), Err(error)) => {
+            tracing::warn!(job = %job.id, %error, "could not stop the running {}", job.kind);
+            None
+        }
+        (JobCall::Plan(job) | JobCall::Run(job, _), Err(error)) => {
+            tracing::warn!(job = %job.id, %error, "{} did not finish and will be retried", job.kind);
+            Some(JobReply::Failed(error))
+        }
+    };
+    if let Some(reply) = reply {
+        // The send fails only if the agent is shutting down.
+        let _ = events.send(Event::Job(reply)).await;
+    }
+}
+
+async fn answer(jobs: &dyn JobDriver, call: &JobCall, context: JobContext<'_>) -> Result<Option<JobReply>, String> {
+    match call {
+        JobCall::Plan(job) => {
+            let pieces = jobs.plan(job, context).await?;
+            tracing::info!(job = %job.id, pieces = pieces.len(), "{} planned", job.kind);
+            Ok(Some(JobReply::Planned(pieces)))
+        }
+        JobCall::Run(job, piece) => {
+            if jobs.is_busy(job, context).await? {
+                tracing::debug!(job = %job.id, "waiting for an earlier {} that is still running", job.kind);
+                return Ok(Some(JobReply::Busy));
+            }
+            tracing::info!(job = %job.id, piece = %piece.description, "{} piece started", job.kind);
+            jobs.run(job, piece, context).await?;
+            tracing::info!(job = %job.id, piece = %piece.description, "{} piece finished", job.kind);
+            Ok(Some(JobReply::Finished))
+        }
+        JobCall::Cancel(job) => {
+            tracing::info!(job = %job.id, "stopping {} for an operation; it resumes afterwards", job.kind);
+            jobs.cancel(job, context).await.map(|()| None)
+        }
+    }
+}

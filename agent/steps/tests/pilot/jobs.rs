@@ -1,0 +1,195 @@
+//! A member works through its share of a job.
+
+use crate::story::*;
+use protocol::database::{DatabasePhase, DatabaseState, RingMember, RingStatus};
+use protocol::epoch::Epoch;
+use protocol::id::{DatabaseIdentity, OperationId};
+use protocol::job::{JobAssignment, JobKind, JobState, JobStatus, Piece};
+use protocol::repair::{RepairState, RepairWish};
+use protocol::report::{OperationReport, Report, Role};
+use steps::event::Event;
+use steps::job::{JobCall, JobReply};
+use steps::pilot::Setup;
+use steps::pilot::durable::Durable;
+
+const REPAIR: &str = "7-repair-and-replace-c-2";
+
+fn host(ordinal: u32) -> DatabaseIdentity {
+    DatabaseIdentity::new(format!("host-{ordinal}"))
+}
+
+/// The database serves in a ring of `members`, of which `down` are down.
+fn sees(story: &mut Story, members: u32, down: &[u32]) {
+    let line = |n| RingMember { identity: host(n), status: RingStatus::Normal, up: Some(!down.contains(&n)) };
+    let ring = Some((0..members).map(line).collect());
+    let state = DatabaseState { identity: Some(identity()), ring, ..DatabaseState::bare(DatabasePhase::Serving) };
+    story.tell(Event::Database(Box::new(state)));
+}
+
+fn started_with(durable: Durable) -> Story {
+    let mut story =
+        Story::of(Setup { jobs: vec![JobKind::Cleanup, JobKind::Repair], ..Story::setup(rules(), durable) });
+    story.launcher(running());
+    sees(&mut story, 3, &[]);
+    story
+}
+
+fn coordinator_says(story: &mut Story, change: impl FnOnce(&mut Report)) {
+    let coordinator = story.peer(1, |report| {
+        report.mesh.role = Role::Coordinator { epoch: Epoch(3), degraded: None };
+        change(report);
+    });
+    story.sees_peers([coordinator]);
+}
+
+fn assigns_cleanup(story: &mut Story, job: &str, to: u32) {
+    let (job, member) = (OperationId::new(job), Some(name(to)));
+    let assignment =
+        JobAssignment { job, kind: JobKind::Cleanup, member, members_done: 0, members_total: 3, step: String::new() };
+    coordinator_says(story, |report| report.jobs.coordinated = Some(assignment));
+}
+
+fn asks_for_repair(story: &mut Story) {
+    let wish = RepairWish { before: OperationId::new(REPAIR), by: name(0), without: vec![host(2)] };
+    coordinator_says(story, |report| report.mesh.repair = Some(wish));
+}
+
+fn plans(story: &mut Story, keys: &[&str]) {
+    let piece = |key: &&str| Piece { key: (*key).to_owned(), description: format!("table {key}"), arguments: vec![] };
+    story.tell(Event::Job(JobReply::Planned(keys.iter().map(piece).collect())));
+}
+
+fn finishes(story: &mut Story) {
+    story.tell(Event::Job(JobReply::Finished));
+}
+
+/// The calls since the last time this was asked.
+fn calls(story: &mut Story) -> Vec<String> {
+    let word = |call: JobCall| match call {
+        JobCall::Plan(_) => "plan".to_owned(),
+        JobCall::Run(_, piece) => piece.key,
+        JobCall::Cancel(_) => "cancel".to_owned(),
+    };
+    story.jobs.drain(..).map(word).collect()
+}
+
+fn status(story: &Story) -> JobStatus {
+    story.report().jobs.own.expect("it has had a job")
+}
+
+/// Has finished piece `a` of three and runs `b`.
+fn cleaning() -> Story {
+    let mut story = started_with(member());
+    assigns_cleanup(&mut story, "cleanup-1", 0);
+    plans(&mut story, &["c", "a", "b"]);
+    finishes(&mut story);
+    assert_eq!(calls(&mut story), ["plan", "a", "b"]);
+    story
+}
+
+#[test]
+fn pieces_run_in_order_once_and_progress_is_reported() {
+    let mut story = cleaning();
+    let JobStatus { state, pieces_done, pieces_total, piece, .. } = status(&story);
+    assert_eq!((state, pieces_done, pieces_total, piece.as_deref()), (JobState::Running, 1, 3, Some("table b")));
+    finishes(&mut story);
+    finishes(&mut story);
+    story.pass(SECOND);
+    assert_eq!(calls(&mut story), ["c"]);
+    assert_eq!(status(&story).state, JobState::Done);
+    assigns_cleanup(&mut story, "cleanup-2", 0);
+    plans(&mut story, &["a"]);
+    assert_eq!(calls(&mut story), ["plan", "a"]);
+}
+
+#[test]
+fn job_of_another_member_is_left_alone() {
+    let mut story = started_with(member());
+    assigns_cleanup(&mut story, "cleanup-1", 2);
+    assert_eq!(calls(&mut story), [""; 0]);
+}
+
+#[test]
+fn restarted_agent_waits_for_the_running_piece_and_repeats_only_that() {
+    let mut story = started_with(cleaning().pilot.durable().clone());
+    assigns_cleanup(&mut story, "cleanup-1", 0);
+    plans(&mut story, &["a", "b", "c"]);
+    story.tell(Event::Job(JobReply::Busy));
+    assert_eq!(calls(&mut story), ["plan", "b"]);
+    story.pass(2 * SECOND);
+    assert_eq!(calls(&mut story), ["b"]);
+    assert_eq!((status(&story).pieces_done, status(&story).failures), (1, 0));
+}
+
+#[test]
+fn failed_piece_is_retried_after_a_pause_without_losing_progress() {
+    let mut story = cleaning();
+    story.tell(Event::Job(JobReply::Failed("no space left".to_owned())));
+    assert_eq!((status(&story).failures, status(&story).error.as_deref()), (1, Some("no space left")));
+    assert_eq!(calls(&mut story), [""; 0]);
+    story.pass(2 * SECOND);
+    plans(&mut story, &["a", "b", "c"]);
+    finishes(&mut story);
+    assert_eq!(calls(&mut story), ["plan", "b", "c"]);
+    assert_eq!((status(&story).failures, status(&story).error), (0, None));
+}
+
+#[test]
+fn operation_stops_the_piece_but_a_pause_lets_it_finish() {
+    let mut story = cleaning();
+    coordinator_says(&mut story, |_| {});
+    assert_eq!(calls(&mut story), [""; 0]);
+    let (kind, subject, step) = ("join".to_owned(), "c-3".to_owned(), String::new());
+    let join = OperationReport { operation: OperationId::new("8-join-c-3"), kind, subject, step };
+    coordinator_says(&mut story, |report| report.operation = Some(join));
+    story.tell(Event::Job(JobReply::Failed("interrupted".to_owned())));
+    assert_eq!(calls(&mut story), ["cancel"]);
+    assert_eq!((status(&story).state, status(&story).failures), (JobState::Waiting, 0));
+    assigns_cleanup(&mut story, "cleanup-1", 0);
+    plans(&mut story, &["a", "b", "c"]);
+    assert_eq!(calls(&mut story), ["plan", "b"]);
+}
+
+#[test]
+fn repair_keeps_its_progress_when_a_peer_is_down_for_a_moment() {
+    let mut story = started_with(member());
+    sees(&mut story, 3, &[2]);
+    asks_for_repair(&mut story);
+    plans(&mut story, &["a", "b"]);
+    sees(&mut story, 3, &[1, 2]);
+    finishes(&mut story);
+    assert_eq!(calls(&mut story), ["plan", "a"], "no piece starts while a survivor is down");
+    assert_eq!(story.report().database.repair, Some(RepairState::Running(OperationId::new(REPAIR))));
+    sees(&mut story, 3, &[2]);
+    finishes(&mut story);
+    assert_eq!(calls(&mut story), ["b"]);
+    assert_eq!(story.report().database.repair, Some(RepairState::Done(OperationId::new(REPAIR))));
+    assert_eq!(story.repairs, [], "the repair of everything is not used");
+}
+
+#[test]
+fn finished_repair_survives_a_restart_but_not_a_change_of_the_ring() {
+    let mut story = started_with(member());
+    asks_for_repair(&mut story);
+    plans(&mut story, &["a"]);
+    finishes(&mut story);
+    let mut story = started_with(story.pilot.durable().clone());
+    asks_for_repair(&mut story);
+    assert_eq!((status(&story).state, calls(&mut story).len()), (JobState::Done, 0));
+    sees(&mut story, 2, &[]);
+    assert_eq!(story.report().database.repair, Some(RepairState::Running(OperationId::new(REPAIR))));
+    plans(&mut story, &["a"]);
+    assert_eq!(calls(&mut story), ["plan", "a"]);
+}
+
+#[test]
+fn job_finishes_although_the_state_file_cannot_be_written() {
+    let mut story = started_with(member());
+    story.disk = false;
+    assigns_cleanup(&mut story, "cleanup-1", 0);
+    plans(&mut story, &["a", "b"]);
+    finishes(&mut story);
+    finishes(&mut story);
+    assert_eq!(calls(&mut story), ["plan", "a", "b"]);
+    assert_eq!(status(&story).state, JobState::Done);
+}

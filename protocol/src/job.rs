@@ -1,0 +1,214 @@
+//! Jobs: long maintenance work that changes neither membership nor availability, and so runs beside operations.
+//!
+//! The coordinator assigns a job to one member at a time. That member's driver splits it into [`Piece`]s, and its pilot persists
+//! each finished piece, so a restart repeats at most one. Assignments and progress travel by gossip: a piece is safe to repeat,
+//! and safe to run for a coordinator that has been replaced.
+
+use crate::id::{DatabaseIdentity, OperationId, PilotName};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The kinds of job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum JobKind {
+    /// Removes the data of token ranges that a member no longer owns.
+    Cleanup,
+    /// Makes the surviving replicas of a lost member's token ranges consistent before it is replaced.
+    Repair,
+    /// A kind that a newer pilot reports and this one does not know.
+    #[serde(other)]
+    Unknown,
+}
+
+impl fmt::Display for JobKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Cleanup => "cleanup",
+            Self::Repair => "repair",
+            Self::Unknown => "unknown job",
+        })
+    }
+}
+
+/// One member's share of a job, as its driver needs to know it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Job {
+    /// Names this run. Progress made under another name does not count.
+    pub id: OperationId,
+    /// What to do.
+    pub kind: JobKind,
+    /// For a repair: the members whose data is lost.
+    pub lost: Vec<DatabaseIdentity>,
+}
+
+/// The unit of work whose completion is persisted: a table, a token range.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Piece {
+    /// Pieces run in the order of their keys. The same work must get the same key every time it is planned.
+    pub key: String,
+    /// What the piece covers, for status output and logs.
+    pub description: String,
+    /// What the driver needs to run it. Nothing else reads these.
+    pub arguments: Vec<String>,
+}
+
+/// How far a member has come, as kept in its state file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checkpoint {
+    /// The job.
+    pub job: OperationId,
+    /// Its kind.
+    pub kind: JobKind,
+    /// A digest of the ring that the pieces were planned for. With another ring the work starts over.
+    pub ring: String,
+    /// The key of the last finished piece.
+    pub last: Option<String>,
+    /// Finished pieces.
+    pub done: u32,
+    /// All pieces.
+    pub total: u32,
+}
+
+/// What a pilot gossips about jobs. Empty for pilots that predate jobs.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct JobsReport {
+    /// The kinds of job that this pilot runs on its database.
+    pub supported: Vec<JobKind>,
+    /// This member's share of the last job it was assigned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub own: Option<JobStatus>,
+    /// The unfinished job, if this pilot is the coordinator.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub coordinated: Option<JobAssignment>,
+}
+
+impl JobsReport {
+    /// Whether there is nothing to report.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether this pilot runs jobs of this kind.
+    pub fn supports(&self, kind: JobKind) -> bool {
+        self.supported.contains(&kind)
+    }
+
+    /// This member's progress in the given job.
+    pub fn status_of(&self, job: &OperationId) -> Option<&JobStatus> {
+        self.own.as_ref().filter(|status| status.job == *job)
+    }
+}
+
+/// One member's progress in a job.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct JobStatus {
+    /// The job's name.
+    pub job: OperationId,
+    /// Its kind.
+    pub kind: JobKind,
+    /// Whether the member is working on it.
+    pub state: JobState,
+    /// Finished pieces (tables or token ranges).
+    pub pieces_done: u32,
+    /// All pieces; 0 until they have been planned.
+    pub pieces_total: u32,
+    /// The current piece.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub piece: Option<String>,
+    /// Failed attempts since the last finished piece.
+    #[serde(default)]
+    pub failures: u32,
+    /// Why the last attempt failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
+/// Whether a member is working on its share of a job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum JobState {
+    /// A piece is running.
+    Running,
+    /// All pieces are finished.
+    Done,
+    /// No piece is running: the job is paused, or waits to retry.
+    #[serde(other)]
+    Waiting,
+}
+
+/// An unfinished job, as the coordinator reports it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct JobAssignment {
+    /// The job's name.
+    pub job: OperationId,
+    /// Its kind.
+    pub kind: JobKind,
+    /// The member that works on it now; absent while the job is paused.
+    pub member: Option<PilotName>,
+    /// Members that have finished their share.
+    pub members_done: u32,
+    /// Members that have a share.
+    pub members_total: u32,
+    /// What the job is doing or waiting for.
+    pub step: String,
+}
+
+/// The `jobs` field of the cluster record.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobsRecord {
+    /// The last cleanup that was started. Without one, no member counts as cleaned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cleanup: Option<CleanupRecord>,
+    /// Jobs that newer pilots have recorded, kept across a rollback.
+    #[serde(flatten)]
+    pub later: BTreeMap<String, serde_json::Value>,
+}
+
+impl JobsRecord {
+    /// Whether no job was ever recorded.
+    pub fn is_empty(&self) -> bool {
+        self.cleanup.is_none() && self.later.is_empty()
+    }
+}
+
+/// A cleanup, running or finished.
+///
+/// It lists the ring it was started for instead of being reset by joins. A coordinator of an earlier release keeps this field
+/// but does not update it, and its joins must invalidate the cleanup all the same.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CleanupRecord {
+    /// The job's name.
+    pub job: OperationId,
+    /// Every member at the start, and whether it has finished.
+    pub members: BTreeMap<DatabaseIdentity, bool>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn report_with_a_newer_kind_and_state_is_still_readable() {
+        let own =
+            json!({ "job": "9-backup", "kind": "backup", "state": "uploading", "piecesDone": 1, "piecesTotal": 2 });
+        let report: JobsReport =
+            serde_json::from_value(json!({ "supported": ["cleanup", "backup"], "own": own })).expect("readable");
+        assert_eq!(report.supported, [JobKind::Cleanup, JobKind::Unknown]);
+        assert_eq!(report.own.map(|own| (own.kind, own.state)), Some((JobKind::Unknown, JobState::Waiting)));
+    }
+
+    #[test]
+    fn record_keeps_jobs_of_newer_pilots() {
+        let written = json!({ "backup": { "last": "nightly" } });
+        let record: JobsRecord = serde_json::from_value(written.clone()).expect("readable");
+        assert!(!record.is_empty());
+        assert_eq!(serde_json::to_value(record).expect("JSON"), written);
+    }
+}
