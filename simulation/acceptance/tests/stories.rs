@@ -1,15 +1,15 @@
 //! What must be shown on real Cassandra: one mesh, story after story, a client writing at QUORUM all the while.
 //!
 //! The stories build on each other, so this program runs them itself, in order, and prints what the test runner prints.
-//! Without a word the gate's part of the first mesh is told; `PILOT_STORIES=first` tells all of it, `=slow` and `=upgrade` the
+//! Without a word the gate's part of the first mesh is told; `PILOT_STORIES=first` tells all of it, `=slow`, `=jobs` and `=upgrade` the
 //! other meshes, `=all` everything. What is left out is printed as `NOT SHOWN`, with a count.
 
 use simulation::sandbox::distribution::{Progress, ensure_cassandra, ensure_cassandra_before};
 use simulation::sandbox::engine::{Database, Options, Sandbox};
 use simulation::sandbox::layout::Layout;
 use simulation::story::{
-    Stage, StoryError, coordinators, deaths, founding, membership, outages, replacement, returns, roll, rows, steps,
-    upgrade,
+    Stage, StoryError, cleanup, coordinators, deaths, founding, membership, outages, repair, replacement, returns,
+    roll, rows, steps, upgrade,
 };
 use std::future::Future;
 use std::pin::Pin;
@@ -120,6 +120,18 @@ const UPGRADE: &[Story] = &[
     (Always, "every_acknowledged_row_is_read_back", |s| Box::pin(rows::all_rows(s))),
 ];
 
+/// Cleanup and repair, each with the failure that it prevents and with interruptions.
+const JOBS: &[Story] = &[
+    (Always, "three_members_form_one_after_the_other", |s| Box::pin(steps::form(s, 3))),
+    (Always, "deleted_rows_stay_deleted_after_scaling_out_and_in", |s| Box::pin(cleanup::deleted_rows_stay_deleted(s))),
+    (Always, "scale_in_waits_for_a_cleanup_that_is_interrupted", |s| {
+        Box::pin(cleanup::scale_in_waits_for_interrupted_cleanup(s))
+    }),
+    (Always, "repair_covers_the_lost_ranges_once_despite_interruptions", |s| {
+        Box::pin(repair::interrupted_repair_resumes(s))
+    }),
+];
+
 fn main() -> ExitCode {
     if let Some(code) = simulation::sandbox::multicall::run_as_pilot() {
         return code;
@@ -153,9 +165,12 @@ async fn run() -> ExitCode {
     let mut passed = 0u32;
     let mut failed = 0u32;
     let mut left_out = 0u32;
-    for (stage_name, stories, octet, grace, streaming) in
-        [("first", FIRST, 51u8, AMPLE, None), ("slow", SLOW, 52, 20, Some(1u32)), ("upgrade", UPGRADE, 53, 90, None)]
-    {
+    for (stage_name, stories, octet, grace, streaming) in [
+        ("first", FIRST, 51u8, AMPLE, None),
+        ("slow", SLOW, 52, 20, Some(1u32)),
+        ("upgrade", UPGRADE, 53, 90, None),
+        ("jobs", JOBS, 54, AMPLE, None),
+    ] {
         if stage_name != only && only != "all" {
             println!(
                 "NOT SHOWN: {} stories on the {stage_name} mesh (PILOT_STORIES={stage_name} shows them)",

@@ -1,6 +1,8 @@
 //! Stories: what is done to a running mesh, and what must come of it. The tour tells them, the tests demand them.
 
 pub mod audit;
+mod cassandra;
+pub mod cleanup;
 pub mod coordinators;
 pub mod deaths;
 pub mod evidence;
@@ -8,6 +10,7 @@ pub mod founding;
 pub mod membership;
 pub mod observer;
 pub mod outages;
+pub mod repair;
 pub mod replacement;
 pub mod returns;
 pub mod roll;

@@ -5,8 +5,10 @@ use crate::kubernetes::ModelApi;
 use crate::sandbox::engine::{PodView, PodsReader, get};
 use crate::sandbox::process::runs;
 use agent::pilot::state::StateDocument;
+use policies::job::cleanup;
 use protocol::database::{DatabasePhase, RingStatus};
 use protocol::epoch::Epoch;
+use protocol::job::{JobKind, JobsReport};
 use protocol::record::ClusterRecord;
 use protocol::report::Brief;
 use protocol::report::Role;
@@ -109,9 +111,26 @@ impl Snapshot {
         })
     }
 
+    /// What a pod's own pilot reports about jobs.
+    pub fn jobs(&self, pod: &str) -> Option<&JobsReport> {
+        let state = self.states.get(pod)?;
+        Some(&state.members.iter().find(|m| m.name == state.me.name)?.report.as_ref()?.jobs)
+    }
+
+    /// Whether the database is one that needs cleanups, and some member has not had its own.
+    pub fn needs_cleanup(&self) -> bool {
+        self.states.keys().any(|pod| self.jobs(pod).is_some_and(|jobs| jobs.supports(JobKind::Cleanup)))
+            && self.record.as_ref().is_some_and(|record| cleanup::outstanding(record).next().is_some())
+    }
+
+    /// As [`Self::has_members`], and no cleanup is outstanding, so a decommission could start at once.
+    pub fn is_settled(&self, members: usize) -> bool {
+        self.has_members(members) && !self.needs_cleanup()
+    }
+
     /// Exactly so many pods, each serving in a process that runs, each seen normal and up by every other, and no
     /// operation under way. (A pilot that stood still may tell of a process that has ended.)
-    pub fn is_settled(&self, members: usize) -> bool {
+    pub fn has_members(&self, members: usize) -> bool {
         let Some(record) = &self.record else {
             return false;
         };

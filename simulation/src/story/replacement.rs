@@ -9,6 +9,7 @@ use crate::sandbox::process::{self, Signal};
 use policies::replace::{APPROVE, DATA_LOST};
 use protocol::database::DatabasePhase;
 use serde_json::json;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// So long nothing may be started on the empty volume before it is approved.
@@ -25,23 +26,7 @@ pub async fn lost_volume(stage: &mut Stage) -> Result<(), StoryError> {
     let pids = before.pids_but(pod);
     let since = audit::next(stage);
     let at = stage.writer.as_ref().map(RowWriter::elapsed).unwrap_or_default();
-    let path = format!("/api/v1/namespaces/{NAMESPACE}/persistentvolumeclaims/data-{pod}");
-    let volume = stage.sandbox.options().layout.volume(&format!("data-{pod}"));
-    let view = stage.pod(pod)?;
-    let database = before.database_pid(pod);
-    stage.sandbox.hold_pods(&[pod.to_owned()]);
-    for pid in view.processes.values().copied().chain(database) {
-        process::signal(pid, Signal::Kill);
-    }
-    stage.sandbox.ask(Request::delete("admin", &path, json!(null)))?;
-    stage.sandbox.delete_pod(pod, Some(0))?;
-    stage
-        .until("the pod's processes gone", PATIENCE, |s| {
-            s.pods.iter().all(|p| p.name != pod || (p.uid != view.uid && p.processes.is_empty()))
-        })
-        .await?;
-    std::fs::remove_dir_all(&volume).map_err(|e| StoryError::Wrong(format!("{} stays: {e}", volume.display())))?;
-    stage.sandbox.hold_pods(&[]);
+    let volume = lose_volume(stage, pod).await?;
     let begun = Instant::now();
     let told = |s: &super::Snapshot| {
         let record = s.record.as_ref()?;
@@ -58,8 +43,7 @@ pub async fn lost_volume(stage: &mut Stage) -> Result<(), StoryError> {
         })
         .await?;
     let approved = Instant::now();
-    let body = json!({ "metadata": { "annotations": { APPROVE: operation } } });
-    stage.sandbox.ask(Request::patch("admin", &path, PatchKind::Merge, body))?;
+    approve(stage, pod, &operation)?;
     let seen = stage
         .until("three members again, one of them new", PATIENCE, |s| {
             s.is_settled(3) && s.identity(pod).is_some_and(|new| new != lost)
@@ -89,4 +73,36 @@ pub async fn lost_volume(stage: &mut Stage) -> Result<(), StoryError> {
         ),
     );
     Ok(())
+}
+
+/// Kills a pod, deletes its PVC and its data, and lets the StatefulSet recreate both. Returns the folder of the volume.
+pub(super) async fn lose_volume(stage: &Stage, pod: &str) -> Result<PathBuf, StoryError> {
+    let volume = stage.sandbox.options().layout.volume(&format!("data-{pod}"));
+    let view = stage.pod(pod)?;
+    let database = stage.seen().database_pid(pod);
+    stage.sandbox.hold_pods(&[pod.to_owned()]);
+    for pid in view.processes.values().copied().chain(database) {
+        process::signal(pid, Signal::Kill);
+    }
+    stage.sandbox.ask(Request::delete("admin", &claim_path(pod), json!(null)))?;
+    stage.sandbox.delete_pod(pod, Some(0))?;
+    stage
+        .until("the pod's processes gone", PATIENCE, |s| {
+            s.pods.iter().all(|p| p.name != pod || (p.uid != view.uid && p.processes.is_empty()))
+        })
+        .await?;
+    std::fs::remove_dir_all(&volume).map_err(|e| StoryError::Wrong(format!("{} stays: {e}", volume.display())))?;
+    stage.sandbox.hold_pods(&[]);
+    Ok(volume)
+}
+
+/// Approves an operation by annotating the pod's PVC.
+pub(super) fn approve(stage: &Stage, pod: &str, operation: &str) -> Result<(), StoryError> {
+    let body = json!({ "metadata": { "annotations": { APPROVE: operation } } });
+    stage.sandbox.ask(Request::patch("admin", &claim_path(pod), PatchKind::Merge, body))?;
+    Ok(())
+}
+
+fn claim_path(pod: &str) -> String {
+    format!("/api/v1/namespaces/{NAMESPACE}/persistentvolumeclaims/data-{pod}")
 }

@@ -1,6 +1,6 @@
 //! The steps stories are made of: do something, wait for what must come, note what was seen.
 
-use super::{PATIENCE, Stage, StoryError, audit, must};
+use super::{PATIENCE, Stage, StoryError, audit, cleanup, must};
 use crate::kubernetes::ModelTime;
 use crate::sandbox::client::Gap;
 use crate::sandbox::process::Signal;
@@ -26,7 +26,7 @@ pub async fn form(stage: &mut Stage, members: usize) -> Result<(), StoryError> {
                 .count();
             joining_at_once = joining_at_once.max(now_moving);
             moving.look(now_moving > 0);
-            seen.is_settled(members)
+            seen.has_members(members)
         })
         .await?;
     must(joining_at_once <= 1, format!("{joining_at_once} members were starting or joining at once"))?;
@@ -86,7 +86,7 @@ pub async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
                 )
             });
             moving.look(now);
-            seen.is_settled(usize::try_from(members).unwrap_or(0))
+            seen.has_members(usize::try_from(members).unwrap_or(0))
         })
         .await?;
     let stayed = before.pods.iter().filter(|p| after.pods.iter().any(|now| now.name == p.name));
@@ -132,7 +132,7 @@ pub async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
         Some(moving.total()),
         format!("all members see each other up and normal; {}; no other database restarted", order.join("; ")),
     );
-    Ok(())
+    cleanup::follow(stage).await
 }
 
 /// Adds up the time in which a database itself was at work: starting, streaming, stopping.

@@ -373,6 +373,13 @@ const SHARDS: &[Shard] = &[
         argv: &["cargo", "test", "-p", "acceptance", "--test", "stories"],
     },
     Shard {
+        name: "stories-jobs",
+        shows: "cleanup and repair on real Cassandra: deleted rows stay deleted, and interrupted jobs resume",
+        reads: REAL,
+        env: &[("PILOT_STORIES", "jobs")],
+        argv: &["cargo", "test", "-p", "acceptance", "--test", "stories"],
+    },
+    Shard {
         name: "stories-upgrade",
         shows: "a major upgrade and rollback of real Cassandra; an unsafe downgrade is blocked",
         reads: REAL,
