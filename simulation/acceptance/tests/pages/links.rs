@@ -1,6 +1,6 @@
 //! Checks that links and names in the manual, and page paths in the source, point at something that exists.
 
-use super::{ROOT, pages, read};
+use super::{ROOT, files, pages, read};
 use std::path::Path;
 
 /// The lines of a page that are outside its code blocks.
@@ -49,6 +49,27 @@ fn readme_links_to_every_page() {
     let missing: Vec<String> =
         pages().into_iter().filter(|page| page != "README.md" && !linked.contains(page)).collect();
     assert!(missing.is_empty(), "add these pages to the table in README.md: {missing:?}");
+}
+
+#[test]
+fn every_page_named_in_the_source_exists() {
+    let folders = ["agent", "bootstrap", "docs", "policies", "protocol", "simulation"];
+    let sources = folders.iter().flat_map(|folder| files(folder, &["rs", "yaml", "json", "txt", "tpl", "html", "md"]));
+    let (mut named, mut broken) = (0, Vec::new());
+    for source in sources {
+        let text = read(&source);
+        for word in text.split(|c: char| !(c.is_ascii_alphanumeric() || "/.-_#".contains(c))) {
+            let path = word.trim_start_matches(['.', '/']).trim_end_matches('.');
+            if path.starts_with("docs/") && path.contains(".md") {
+                named += 1;
+                if !resolves(Path::new(""), path) {
+                    broken.push(format!("{source}: {path}"));
+                }
+            }
+        }
+    }
+    assert!(named > 20, "only {named} page paths were found");
+    assert!(broken.is_empty(), "these pages do not exist:\n{}", broken.join("\n"));
 }
 
 #[test]
