@@ -25,7 +25,7 @@ const CONNECT: Duration = Duration::from_secs(15);
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// The kubeconfig is of no use.
-    #[error("the kubeconfig {path} cannot be used ({reason}): give one that `kubectl --kubeconfig` accepts")]
+    #[error("cannot use kubeconfig {path} ({reason}): pass one that `kubectl --kubeconfig` accepts")]
     Kubeconfig {
         /// Which.
         path: String,
@@ -34,20 +34,19 @@ pub enum ApiError {
     },
     /// The pod's own account is not there.
     #[error(
-        "the pod's service account cannot be used ({0}): mount its token (automountServiceAccountToken), or give --kubeconfig"
+        "cannot use the pod's ServiceAccount ({0}): set automountServiceAccountToken to true, or pass --kubeconfig"
     )]
     InCluster(String),
     /// A person's own kubeconfig is of no use.
-    #[error("no Kubernetes was found as kubectl finds it ({0}): set KUBECONFIG, or give --kubeconfig")]
+    #[error("no usable kubeconfig found ({0}): set KUBECONFIG, or pass --kubeconfig")]
     Person(String),
     /// The way leads through a proxy.
     #[error(
-        "the Kubernetes API is to be reached through a proxy (HTTPS_PROXY, or proxy-url of the kubeconfig), and pilot speaks to it \
-         directly only: where that is possible, unset HTTPS_PROXY"
+        "pilot cannot reach the Kubernetes API through a proxy: unset HTTPS_PROXY, and remove proxy-url from the kubeconfig"
     )]
     Proxy,
     /// The client cannot be built.
-    #[error("the client of the Kubernetes API cannot be built: {0}")]
+    #[error("cannot create the Kubernetes API client: {0}")]
     Client(String),
 }
 
@@ -166,15 +165,16 @@ impl Api {
     pub async fn send_with_retry_after(&self, call: &Call, within: Duration) -> Result<Answer, Failed> {
         match tokio::time::timeout(within, self.exchange(call)).await {
             Ok(result) => result,
-            Err(_) => Err(Failure::Ambiguous(format!("no answer within {within:?}")).into()),
+            Err(_) => Err(Failure::Ambiguous(format!("timed out after {within:?}")).into()),
         }
     }
 
     async fn exchange(&self, call: &Call) -> Result<Answer, Failed> {
         if matches!(call, Call::GetOutside(_)) && !may_read(&self.client, call.access()).await {
-            return Err(
-                Failure::Unreadable("the pilot's account may not read it (`pilot rbac --nodes`)".to_owned()).into()
-            );
+            return Err(Failure::Unreadable(
+                "no permission to read nodes and PVs (`pilot rbac --nodes` prints it)".to_owned(),
+            )
+            .into());
         }
         let wall = humantime::format_rfc3339_micros(self.clock.wall()).to_string();
         let http = encode(&self.names, call, &wall)?;
@@ -192,7 +192,7 @@ impl Api {
     async fn request(&self, http: &HttpCall) -> Result<Response, Failure> {
         let unreadable = |what: &str, e: &dyn std::fmt::Display| Failure::Unreadable(format!("{what}: {e}"));
         let bytes = match &http.body {
-            Some(body) => serde_json::to_vec(body).map_err(|e| unreadable("the request", &e))?,
+            Some(body) => serde_json::to_vec(body).map_err(|e| unreadable("cannot build the request", &e))?,
             None => Vec::new(),
         };
         let request = http::Request::builder()
@@ -201,7 +201,7 @@ impl Api {
             .header("content-type", http.content_type)
             .header("accept", "application/json")
             .body(Body::from(bytes))
-            .map_err(|e| unreadable("the request", &e))?;
+            .map_err(|e| unreadable("cannot build the request", &e))?;
         let response = self.client.send(request).await.map_err(|e| Failure::Ambiguous(e.to_string()))?;
         let status = response.status().as_u16();
         // Kubernetes sends whole seconds, never the header's other form, a date.
@@ -210,7 +210,7 @@ impl Api {
         let body = http_body_util::Limited::new(response.into_body(), LONGEST)
             .collect()
             .await
-            .map_err(|e| Failure::Ambiguous(format!("the answer broke off: {e}")))?
+            .map_err(|e| Failure::Ambiguous(format!("incomplete response: {e}")))?
             .to_bytes();
         Ok(Response { status, retry_after, body })
     }

@@ -26,13 +26,13 @@ impl Account {
     pub(super) async fn check(self) {
         loop {
             match self.missing().await {
-                Ok(None) => return tracing::debug!("the pilot's account has all rights that it needs"),
+                Ok(None) => return tracing::debug!("the pilot's ServiceAccount has all required RBAC permissions"),
                 Ok(Some(missing)) => return tracing::warn!("{missing}"),
                 // One that does not know such questions never will.
                 Err(kube::Error::Api(status)) if status.code < 500 && status.code != 429 => {
-                    return tracing::debug!(%status, "the API does not tell what the pilot's account may do");
+                    return tracing::debug!(%status, "cannot check RBAC permissions: SelfSubjectAccessReview was refused");
                 }
-                Err(error) => tracing::debug!(%error, "whether the pilot has all its rights is not known yet"),
+                Err(error) => tracing::debug!(%error, "cannot check RBAC permissions yet, retrying"),
             }
             tokio::time::sleep(AGAIN).await;
         }
@@ -66,8 +66,8 @@ impl Account {
         let rbac = format!("pilot rbac {} -n {}{document}{racks} --service-account ACCOUNT", self.set, self.namespace);
         Ok((!told.is_empty()).then(|| {
             format!(
-                "the pilot's account lacks rights. `{rbac}`, with the account of the pods, prints all of them for `kubectl apply`. It \
-                 may not{told}"
+                "the pilot's ServiceAccount lacks RBAC permissions. To grant them, pipe `{rbac}` to `kubectl apply -f -`, \
+                 with the pods' ServiceAccount for ACCOUNT. Missing:{told}"
             )
         }))
     }
@@ -131,7 +131,7 @@ mod tests {
     #[tokio::test]
     async fn a_right_that_is_missing_is_named_with_what_needs_it_and_the_remedy() {
         let told = account(|asked| asked["subresource"] != "eviction").missing().await.unwrap().unwrap();
-        assert!(told.contains("\n  create pods/eviction: Restarting members"), "{told}");
+        assert!(told.contains("\n  create pods/eviction: Evict pods"), "{told}");
         assert!(told.contains("`pilot rbac orders -n shop --service-account ACCOUNT`"), "{told}");
         assert_eq!(told.lines().count(), 2, "{told}");
         let writes = |asked: &Value| asked["verb"] != "patch" || asked["name"] != "orders";

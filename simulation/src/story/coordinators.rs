@@ -148,11 +148,8 @@ async fn cut_off_with_a_size_pending(
     let begun = Instant::now();
     let why = loop {
         let decided = stage.decided_after(last).await?;
-        let names_it = |fact: &str| {
-            fact.contains("voted for the coordinator")
-                || fact.contains("promised")
-                || fact.contains("no other pilot is heard")
-        };
+        let names_it =
+            |fact: &str| fact.contains("voted for the coordinator") || fact.contains("no other pilot is reachable");
         let said = decided
             .iter()
             .filter(|(who, entry)| who == old && entry.epoch == epoch)

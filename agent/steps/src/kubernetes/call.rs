@@ -308,10 +308,10 @@ pub struct OwnPod {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Failure {
     /// The object is not as it was read (409, or 422 of a failed test): nothing was changed.
-    #[error("the object has changed since it was read: {0}")]
+    #[error("the object changed after it was read: {0}")]
     Conflict(String),
     /// The API said no: nothing was changed.
-    #[error("the API refused with {status}: {message}")]
+    #[error("the Kubernetes API refused with {status}: {message}")]
     Refused {
         /// The HTTP status.
         status: u16,
@@ -319,9 +319,9 @@ pub enum Failure {
         message: String,
     },
     /// Nobody knows whether it was done: never sent again, but read and compared.
-    #[error("no answer that says whether it was done: {0}")]
+    #[error("Kubernetes API request failed, outcome unknown: {0}")]
     Ambiguous(String),
     /// The answer cannot be understood.
-    #[error("the answer cannot be read: {0}")]
+    #[error("unusable response from the Kubernetes API: {0}")]
     Unreadable(String),
 }

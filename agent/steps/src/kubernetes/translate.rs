@@ -100,7 +100,7 @@ pub fn read(names: &Names, call: &Call, status: u16, body: &[u8]) -> Result<Answ
     if matches!(call, Call::ListSets | Call::ListPods | Call::ListClaims | Call::ListPilots)
         && (200..300).contains(&status)
     {
-        let list: List = serde_json::from_slice(body).map_err(|error| unreadable(format!("the answer: {error}")))?;
+        let list: List = serde_json::from_slice(body).map_err(|error| unreadable(format!("invalid JSON: {error}")))?;
         return decode_items(names, call, &list.version(), list.items);
     }
     let value = match serde_json::from_slice(body) {
@@ -108,7 +108,7 @@ pub fn read(names: &Names, call: &Call, status: u16, body: &[u8]) -> Result<Answ
         Err(_) if body.is_empty() => Value::Null,
         // A proxy's page instead of the API's answer: the status alone has to do.
         Err(_) if !(200..300).contains(&status) => Value::Null,
-        Err(error) => return Err(unreadable(format!("the answer: {error}"))),
+        Err(error) => return Err(unreadable(format!("invalid JSON: {error}"))),
     };
     decode(names, call, status, &value)
 }
@@ -187,7 +187,7 @@ pub fn decode(names: &Names, call: &Call, status: u16, body: &Value) -> Result<A
             return Err(Failure::Refused { status, message: message() });
         }
         408 | 429 | 500..=599 => {
-            return Err(Failure::Ambiguous(format!("{status}: {}", message())));
+            return Err(Failure::Ambiguous(format!("HTTP {status}: {}", message())));
         }
         _ => {
             return Err(Failure::Refused { status, message: message() });
@@ -200,12 +200,12 @@ pub fn decode(names: &Names, call: &Call, status: u16, body: &Value) -> Result<A
         Call::GetOwned(_) => Ok(Answer::Owned(Some((object(body)?, body.clone())))),
         Call::GetRevision(_) => {
             let made = Some(&body["data"]["spec"]["template"]).filter(|template| template.is_object());
-            let made = made.ok_or_else(|| unreadable("a revision without a template"))?;
+            let made = made.ok_or_else(|| unreadable("the ControllerRevision has no pod template"))?;
             Ok(Answer::Revision(Some(template(made))))
         }
         Call::ListSets | Call::ListPods | Call::ListClaims | Call::ListPilots => {
             let version = body["metadata"]["resourceVersion"].as_str().unwrap_or_default();
-            let items = body["items"].as_array().ok_or_else(|| unreadable("a list without items"))?;
+            let items = body["items"].as_array().ok_or_else(|| unreadable("the list has no `items` field"))?;
             decode_items(names, call, &ResourceVersion(version.to_owned()), items)
         }
         Call::GetOwnPod => {
@@ -300,7 +300,7 @@ pub fn decode_items(
         | Call::StampPod(_)
         | Call::EvictPod(_)
         | Call::GiveImage { .. }
-        | Call::PostEvent(_) => Err(unreadable("a list where none was asked for")),
+        | Call::PostEvent(_) => Err(unreadable("got a list instead of one object")),
     }
 }
 
@@ -344,8 +344,9 @@ fn stamp(value: &Value) -> Result<Epoch, Failure> {
         Some(text) => match text.parse() {
             Ok(epoch) if epoch <= LAST_COUNT => Ok(Epoch(epoch)),
             Ok(_) | Err(_) => {
-                let most = format!("not a number up to {LAST_COUNT}");
-                Err(unreadable(format!("annotation {EPOCH} is `{text}`, {most}: restore or remove it")))
+                let name = value["metadata"]["name"].as_str().unwrap_or("an object");
+                let rule = format!("must be a number up to {LAST_COUNT}");
+                Err(unreadable(format!("annotation {EPOCH} on {name} is `{text}` but {rule}: restore or remove it")))
             }
         },
     }
@@ -368,7 +369,8 @@ fn lease(body: &Value) -> Result<LeaseFacts, Failure> {
         "" => None,
         text => Some(PilotId::parse(text).ok_or_else(|| {
             unreadable(format!(
-                "the Lease is held by `{text}`, which is no pilot: delete the Lease if that is a mistake"
+                "Lease {} is held by `{text}`, which is not a pilot: if that is a mistake, delete the Lease",
+                read.name
             ))
         })?),
     };
@@ -388,8 +390,8 @@ fn lease(body: &Value) -> Result<LeaseFacts, Failure> {
 fn record(body: &Value) -> Result<RecordFacts, Failure> {
     let object = object(body)?;
     let text = text(&body["data"]["record"], "data.record")?;
-    let record: ClusterRecord =
-        serde_json::from_str(text).map_err(|e| unreadable(format!("the record in ConfigMap {}: {e}", object.name)))?;
+    let record: ClusterRecord = serde_json::from_str(text)
+        .map_err(|e| unreadable(format!("invalid cluster state in ConfigMap {}: {e}", object.name)))?;
     for (what, count) in [
         ("epoch", record.epoch.0),
         ("next_operation", record.next_operation),
@@ -397,7 +399,7 @@ fn record(body: &Value) -> Result<RecordFacts, Failure> {
     ] {
         if count > LAST_COUNT {
             return Err(unreadable(format!(
-                "the record in ConfigMap {}: {what} is {count} but must be at most {LAST_COUNT}: restore it",
+                "invalid cluster state in ConfigMap {}: {what} is {count} but must be at most {LAST_COUNT}: restore the ConfigMap",
                 object.name
             )));
         }
@@ -410,7 +412,7 @@ fn count(body: &Value, at: &str) -> Result<Option<u32>, Failure> {
     let Some(value) = body.pointer(at).filter(|value| !value.is_null()) else { return Ok(None) };
     match value.as_u64().and_then(|number| u32::try_from(number).ok()) {
         Some(number) => Ok(Some(number)),
-        None => Err(unreadable(format!("{at} is {value}: write a whole number"))),
+        None => Err(unreadable(format!("{at} is {value} but must be a whole number"))),
     }
 }
 
@@ -433,7 +435,7 @@ fn document(body: &Value) -> Result<DocumentFacts, Failure> {
 /// A document whose faults no API server has refused.
 fn document_map(names: &Names, body: &Value) -> Result<DocumentFacts, Failure> {
     let text = body["data"][cluster::TEXT].as_str().unwrap_or_default();
-    let source = format!("{} of the ConfigMap {}", cluster::TEXT, names.document());
+    let source = format!("{} in ConfigMap {}", cluster::TEXT, names.document());
     let read = CassandraCluster::parse(text, &source);
     let written: Value = serde_saphyr::from_str(text).unwrap_or_default();
     let status = body["data"][cluster::STATUS].as_str();

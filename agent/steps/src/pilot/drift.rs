@@ -44,7 +44,7 @@ impl Corrections {
     /// One was written, or was not.
     pub(super) fn tried(&mut self, now: Timestamp, owned: &Owned, result: &Result<Answer, Failure>) {
         self.drift.remove(owned);
-        let why = result.as_ref().map_or_else(ToString::to_string, |_| "it was written a moment ago".to_owned());
+        let why = result.as_ref().map_or_else(ToString::to_string, |_| "it was just corrected".to_owned());
         let (first, longest) = match owned {
             Owned::Rack(_) => RACK_PAUSES,
             // Nobody has refused it or set it back: a budget's status changes with each pod. It is read anew in its time.
@@ -86,7 +86,7 @@ impl Pilot {
             }
             Err(failure @ (Failure::Refused { .. } | Failure::Unreadable(_))) => {
                 known.read_at = now.plus(REFUSED_FOR);
-                let (epoch, fact) = (leading.epoch, format!("whether it has drifted is not known: {failure}"));
+                let (epoch, fact) = (leading.epoch, format!("cannot check it for drift: {failure}"));
                 let reason =
                     Reason { verdict: Verdict::Wait, subject: owned.to_string(), rule: Rule::DriftCorrected, fact };
                 self.tell(now, epoch, vec![reason]);

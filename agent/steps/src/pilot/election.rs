@@ -390,7 +390,7 @@ impl Pilot {
                 verdict: Verdict::Done,
                 subject: name,
                 rule: Rule::StampFirst,
-                fact: format!("holds the Lease at epoch {epoch}"),
+                fact: format!("became the coordinator at epoch {epoch}"),
             }],
         );
     }
@@ -496,7 +496,7 @@ impl Pilot {
                 verdict: Verdict::Done,
                 subject: name,
                 rule: Rule::StampFirst,
-                fact: format!("steps down from epoch {}: {why}", leading.epoch),
+                fact: format!("steps down as coordinator of epoch {}: {why}", leading.epoch),
             }],
         );
     }
@@ -586,7 +586,7 @@ impl Pilot {
     pub(crate) fn terminate(&mut self, now: Timestamp) {
         self.leaving = true;
         if self.leadership.is_some() {
-            self.hand_over(now, "this process was told to end");
+            self.hand_over(now, "the pilot is shutting down");
         }
         self.local.told_to_end(now);
     }

@@ -93,9 +93,9 @@ impl Pilot {
                 look.document = Some(None);
                 leading.unread = Some(Reason {
                     verdict: Verdict::Refuse,
-                    subject: "document".to_owned(),
+                    subject: "CassandraCluster".to_owned(),
                     rule: Rule::DocumentSize,
-                    fact: format!("the cluster's document cannot be followed: {failure}"),
+                    fact: format!("cannot read the CassandraCluster resource, so its spec is not applied: {failure}"),
                 });
             }
             Ok(Answer::Sets(sets, _)) => look.sets = Some(Ok(sets)),
@@ -117,12 +117,12 @@ impl Pilot {
                         verdict: Verdict::Wait,
                         subject: "api".to_owned(),
                         rule: Rule::UnknownHolds,
-                        fact: format!("the world could not be read: {failure}"),
+                        fact: format!("cannot read the cluster's Kubernetes objects: {failure}"),
                     }],
                 );
                 let lease = self.setup.rules.lease;
                 if blind > lease.saturating_mul(2) {
-                    self.hand_over(now, "the world could not be read for two Leases");
+                    self.hand_over(now, "it could not read the cluster's Kubernetes objects for two Lease durations");
                     self.election.give_others_time(now.plus(lease));
                 }
                 return;
@@ -180,11 +180,11 @@ impl Pilot {
         let Some(leading) = &mut self.leadership else { return };
         leading.step = Step::Idle;
         leading.hurry = false;
-        let (epoch, fact) = (leading.epoch, "the StatefulSet does not exist: nothing is decided".to_owned());
+        let (epoch, fact) = (leading.epoch, "the StatefulSet does not exist: all operations wait".to_owned());
         self.tell(
             now,
             epoch,
-            vec![Reason { verdict: Verdict::Wait, subject: "set".to_owned(), rule: Rule::UnknownHolds, fact }],
+            vec![Reason { verdict: Verdict::Wait, subject: "StatefulSet".to_owned(), rule: Rule::UnknownHolds, fact }],
         );
     }
 
@@ -225,6 +225,6 @@ pub(crate) fn lost(own: &PilotId, epoch: Epoch, lease: Option<&LeaseFacts>) -> O
     match lease {
         None => Some("the Lease was deleted"),
         Some(lease) if lease.content.holder.as_ref() == Some(own) && lease.content.epoch == epoch => None,
-        Some(_) => Some("another holds the Lease"),
+        Some(_) => Some("another pilot holds the Lease"),
     }
 }

@@ -106,7 +106,7 @@ impl Pilot {
         if let Some(higher) = higher
             && higher >= leading.epoch
         {
-            let why = format!("{who} refused its promise: {why}");
+            let why = format!("{who} refused to vote for it: {why}");
             self.raise_floor(higher);
             self.hand_over(now, &why);
         }
@@ -131,11 +131,9 @@ impl Pilot {
         }
         let (have, of) = leading.promises();
         let why = if alone {
-            "no other pilot is heard: nothing is decided".to_owned()
+            "no other pilot is reachable: all operations wait".to_owned()
         } else {
-            format!(
-                "{have} of {of} pilots of the roster promised lately, more than half are needed: nothing is decided"
-            )
+            format!("no quorum: {have} of {of} voting members voted for the coordinator, and a majority is required")
         };
         let news = leading.degraded.is_none();
         leading.degraded = Some(why.clone());
@@ -154,8 +152,8 @@ impl Pilot {
             );
         }
         if over {
-            let whom = if alone { "nobody" } else { "no majority" };
-            self.hand_over(now, &format!("{whom} has been heard for two Leases"));
+            let cause = if alone { "no other pilot was reachable" } else { "it had no quorum" };
+            self.hand_over(now, &format!("{cause} for two Lease durations"));
             // Whom nothing reaches may still be heard: others believe for two Leases that it coordinates, and then have to see its Lease
             // run out.
             let theirs = if alone { lease.saturating_mul(4) } else { lease };

@@ -36,10 +36,10 @@ impl Newest {
             Answer::Sets(_, version) => {
                 // The first set is taken from it, too.
                 self.sets = self.sets.max(self.set);
-                rise(&mut self.sets, "the list of sets", version)?;
+                rise(&mut self.sets, "the StatefulSet list", version)?;
             }
-            Answer::Pods(_, version) => rise(&mut self.pods, "the list of pods", version)?,
-            Answer::Claims(_, version) => rise(&mut self.claims, "the list of claims", version)?,
+            Answer::Pods(_, version) => rise(&mut self.pods, "the pod list", version)?,
+            Answer::Claims(_, version) => rise(&mut self.claims, "the PVC list", version)?,
             Answer::OwnClaim(Some(claim)) => rise(&mut self.own_claim, &claim.object.name, &claim.object.version)?,
             Answer::Lease(None)
             | Answer::Record(None)
@@ -64,7 +64,7 @@ fn number(version: &ResourceVersion) -> Option<u64> {
 
 fn lags(name: &str, shown: u64, seen: u64) -> Failure {
     Failure::Unreadable(format!(
-        "{name} is shown at version {shown} and was seen at {seen}: the server that answers lags behind"
+        "{name} has resourceVersion {shown}, but {seen} was seen earlier: the API server is serving stale data"
     ))
 }
 
@@ -105,7 +105,7 @@ mod tests {
         assert!(shown("9").is_ok());
         assert!(shown("10").is_ok());
         let failure = shown("9").expect_err("older");
-        assert!(matches!(&failure, Failure::Unreadable(why) if why.contains("at version 9 and was seen at 10")));
+        assert!(matches!(&failure, Failure::Unreadable(why) if why.contains("resourceVersion 9, but 10 was seen")));
         assert!(shown("11").is_ok(), "a refusal forgets nothing");
     }
 

@@ -32,9 +32,8 @@ impl Seen {
 
     /// Without them, since the API has said this.
     pub(super) fn without_sets(mut self, said: &str) -> Self {
-        let remedy =
-            "apply what `pilot render` or the chart makes of a document with racks: the right to is in its Role";
-        self.racks.refused = Some(format!("the sets of racks may not be read ({said}): {remedy}"));
+        let remedy = "apply the Role that `pilot render` or the Helm chart generates for a cluster with racks";
+        self.racks.refused = Some(format!("the pilots may not list the racks' StatefulSets ({said}): {remedy}"));
         self
     }
 

@@ -81,7 +81,7 @@ fn a_coordinator_that_hears_nobody_says_so_and_acts_on_nothing() {
         assert_eq!(writes == 0, lonely, "{writes} writes, lonely: {lonely}");
         assert_eq!(story.says("epoch in the cluster state ConfigMap"), !lonely, "nor is anything decided");
         let coordinator = story.pilot.state(at(story.now)).coordinator.expect("it holds the Lease");
-        assert_eq!(coordinator.degraded.is_some_and(|why| why.contains("no other pilot is heard")), lonely);
+        assert_eq!(coordinator.degraded.is_some_and(|why| why.contains("no other pilot is reachable")), lonely);
     }
 }
 
@@ -207,7 +207,7 @@ fn a_coordinator_without_a_majority_says_so_and_gives_the_lease_back_after_two_l
     assert!((3 * SECOND..=4 * SECOND).contains(&took), "{took}");
     let seen = coordinator(&story);
     assert_eq!(seen.promises, Some((1, 3)));
-    assert!(seen.degraded.is_some_and(|why| why.starts_with("1 of 3 pilots")));
+    assert!(seen.degraded.is_some_and(|why| why.starts_with("no quorum: 1 of 3")));
 
     story.followers = vec![2];
     story.until("a majority again", |story| coordinator(story).degraded.is_none());
@@ -224,7 +224,7 @@ fn a_coordinator_without_a_majority_says_so_and_gives_the_lease_back_after_two_l
 fn a_coordinator_that_cannot_read_the_world_says_so_and_gives_the_lease_back_after_two_leases() {
     let mut story = Story::coordinating_three();
     story.fails = |call| (*call == Call::ListPods).then(unanswered);
-    story.until("said", |story| story.says("the world could not be read"));
+    story.until("said", |story| story.says("cannot read the cluster's Kubernetes objects"));
     let took = story.until("given back", |story| !story.coordinates());
     // It looks every two seconds, and waits for more than twenty.
     assert_eq!(took, 22 * SECOND);
@@ -244,8 +244,8 @@ fn a_coordinator_that_cannot_read_the_world_says_so_and_gives_the_lease_back_aft
 fn a_coordinator_whose_lease_is_not_its_own_any_more_steps_down_at_the_next_look() {
     let others = [
         (None, "the Lease was deleted"),
-        (Some(lease(1_000, Some(life(1)), 2)), "another holds the Lease"),
-        (Some(lease(1_000, Some(life(0)), 3)), "another holds the Lease"),
+        (Some(lease(1_000, Some(life(1)), 2)), "another pilot holds the Lease"),
+        (Some(lease(1_000, Some(life(0)), 3)), "another pilot holds the Lease"),
     ];
     for (now, why) in others {
         let mut story = Story::coordinating_three();
@@ -309,7 +309,7 @@ fn what_comes_to_nothing_is_told_by_what_it_was_about() {
         story.pods.insert(name(1), PodFacts { untouched: true, ..pod(1) });
         story.claims.insert(name(1), unmarked(1));
         story.pass(10 * SECOND);
-        assert!(story.says(&format!("{word}: the object has changed")), "{word}: {:?}", story.decisions());
+        assert!(story.says(&format!("{word}: the object changed")), "{word}: {:?}", story.decisions());
     }
 }
 
@@ -403,7 +403,7 @@ fn a_coordinator_whose_set_is_gone_waits_and_says_so() {
     let mut story = Story::coordinating_three();
     story.set = false;
     story.pass(15 * SECOND);
-    assert!(story.coordinates() && story.says("set: the StatefulSet does not exist"));
+    assert!(story.coordinates() && story.says("StatefulSet: the StatefulSet does not exist"));
     let before = looks(&story);
     story.pass(60 * SECOND);
     assert_eq!(looks(&story) - before, 6);
@@ -424,7 +424,7 @@ fn a_document_that_the_api_does_not_let_it_read_holds_a_coordinator_back_from_no
         story.pass(10 * SECOND);
         assert_eq!(story.count(|call| matches!(call, Call::StampSet(_))) > 0, goes_on);
         assert_eq!(
-            story.says("the cluster's document cannot be followed"),
+            story.says("cannot read the CassandraCluster resource"),
             fails(&Call::GetDocument(Kept::Object)) == Some(forbidden())
         );
         let events = |story: &Story| story.count(|call| matches!(call, Call::PostEvent(_)));
@@ -636,7 +636,7 @@ fn objects_shown_as_they_were_before_what_was_seen_are_not_decided_on() {
     for (version, lags) in [(9, false), (10, false), (10, false), (9, true)] {
         story.listed = version;
         story.pass(15 * SECOND);
-        assert_eq!(story.says("the list of pods is shown at version 9 and was seen at 10"), lags);
+        assert_eq!(story.says("the pod list has resourceVersion 9, but 10 was seen"), lags);
     }
 }
 

@@ -549,7 +549,7 @@ fn a_coordinator_that_is_promised_everything_and_hears_nobody_leaves_it_to_anoth
     assert!(story.coordinates(), "they may be heard again");
     story.pass(10 * SECOND);
     assert!(!story.coordinates());
-    assert!(story.says("nobody has been heard for two Leases"), "{:?}", story.decisions());
+    assert!(story.says("no other pilot was reachable for two Lease durations"), "{:?}", story.decisions());
 }
 
 #[test]

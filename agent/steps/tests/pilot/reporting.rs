@@ -72,7 +72,7 @@ fn a_coordinator_tells_its_last_four_decisions_each_cut_to_what_gossip_carries()
     let starts: Vec<&str> = why.iter().map(|brief| brief.text.split(']').next().expect("some")).collect();
     assert_eq!(
         starts,
-        ["c acts [StampFirst", "c acts [StampFirst", "api waits [UnknownHolds", "set waits [UnknownHolds"]
+        ["c acts [StampFirst", "c acts [StampFirst", "api waits [UnknownHolds", "StatefulSet waits [UnknownHolds"]
     );
     assert_eq!(why[2].text.len(), Brief::LONGEST);
     story.tell(Event::Terminate);

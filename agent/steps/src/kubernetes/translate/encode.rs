@@ -143,7 +143,7 @@ pub fn encode(names: &Names, call: &Call, wall: &str) -> Result<HttpCall, Failur
                 }
                 Kept::ConfigMap => {
                     let text = serde_saphyr::to_string(&status);
-                    let text = text.map_err(|error| unreadable(format!("the status to be written: {error}")))?;
+                    let text = text.map_err(|error| unreadable(format!("cannot serialize the status: {error}")))?;
                     let body = json!({ "metadata": read, "data": { cluster::STATUS: text } });
                     send("PATCH", format!("{}/{}", core("configmaps"), names.document()), MERGE, body)
                 }
@@ -189,7 +189,7 @@ fn document_path(names: &Names) -> String {
 
 /// A status with what is the same all the time, and with this moment where a condition has changed.
 fn status_body(names: &Names, status: &DocumentStatus, wall: &str) -> Result<Value, Failure> {
-    let mut body = serde_json::to_value(status).map_err(|e| unreadable(format!("the status to be written: {e}")))?;
+    let mut body = serde_json::to_value(status).map_err(|e| unreadable(format!("cannot serialize the status: {e}")))?;
     body["selector"] = json!(Labels::cassandra(&names.set).selector_text());
     for condition in body["conditions"].as_array_mut().into_iter().flatten() {
         if condition["lastTransitionTime"].is_null() {
@@ -245,8 +245,8 @@ fn labels(names: &Names) -> Value {
 }
 
 fn record_body(names: &Names, record: &ClusterRecord, target: Option<&Target>) -> Result<Value, Failure> {
-    let text =
-        serde_json::to_string_pretty(record).map_err(|e| unreadable(format!("the record cannot be written: {e}")))?;
+    let text = serde_json::to_string_pretty(record)
+        .map_err(|e| unreadable(format!("cannot serialize the cluster state: {e}")))?;
     let mut metadata = json!({
         "name": names.record(),
         "namespace": names.namespace,

@@ -38,7 +38,7 @@ impl Item for &RawValue {
 
     fn whole(&self) -> Result<Cow<'_, Value>, Failure> {
         let value = serde_json::from_str(self.get());
-        value.map(Cow::Owned).map_err(|error| unreadable(format!("{} in the answer: {error}", self.name())))
+        value.map(Cow::Owned).map_err(|error| unreadable(format!("invalid list item {}: {error}", self.name())))
     }
 }
 

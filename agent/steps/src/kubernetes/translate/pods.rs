@@ -47,19 +47,19 @@ pub(super) fn stuck(status: &Value) -> Option<String> {
     let unscheduled =
         |c: &&Value| c["type"] == "PodScheduled" && c["status"] == "False" && c["reason"] == "Unschedulable";
     if let Some(condition) = items("conditions").find(unscheduled) {
-        return Some(format!("no node takes it: {}", short(&condition["message"])));
+        return Some(format!("the pod is unschedulable: {}", short(&condition["message"])));
     }
     let mut containers = items("initContainerStatuses").chain(items("containerStatuses"));
     containers.find_map(|container| {
         let (name, waiting) = (container["name"].as_str()?, &container["state"]["waiting"]);
         match waiting["reason"].as_str()? {
             "ErrImagePull" | "ImagePullBackOff" | "InvalidImageName" | "ErrImageNeverPull" | "ErrImageInspect" => {
-                Some(format!("the image {} of its container {name} cannot be had", short(&container["image"])))
+                Some(format!("cannot pull image {} for container {name}", short(&container["image"])))
             }
             "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => {
-                Some(format!("its container {name} cannot be made: {}", short(&waiting["message"])))
+                Some(format!("cannot create container {name}: {}", short(&waiting["message"])))
             }
-            "CrashLoopBackOff" => Some(format!("its container {name} ends again and again")),
+            "CrashLoopBackOff" => Some(format!("container {name} is in CrashLoopBackOff")),
             _ => None,
         }
     })
@@ -143,7 +143,7 @@ pub(super) fn sidecar(pod: &Value) -> Option<SidecarFacts> {
     let status = statuses.into_iter().flatten().find(|status| called_pilot(status)).unwrap_or(&Value::Null);
     // Whose containers are being made waits for nothing of its own.
     let waits = status["state"]["waiting"]["reason"].as_str().filter(|why| !BEGINS.contains(why));
-    let ended = status["state"]["terminated"].is_object().then(|| "it has ended".to_owned());
+    let ended = status["state"]["terminated"].is_object().then(|| "Terminated".to_owned());
     let given = annotation(pod, PILOT_IMAGE).and_then(|text| text.split_once(' '));
     Some(SidecarFacts {
         image: container["image"].as_str()?.to_owned(),

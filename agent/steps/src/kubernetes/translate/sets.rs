@@ -19,7 +19,9 @@ pub fn noted(body: &Value) -> Result<Option<Size>, Failure> {
     let numbers = text.split_once(OF).and_then(|(wanted, now)| Some((wanted.parse().ok()?, now.parse().ok()?)));
     match numbers {
         Some((wanted, now)) => Ok(Some(Size { now, wanted })),
-        None => Err(unreadable(format!("annotation {WANTED_SIZE} is `{text}`, not `3{OF}6`: remove it"))),
+        None => Err(unreadable(format!(
+            "annotation {WANTED_SIZE} on the StatefulSet is `{text}` but must look like `3{OF}6`: remove it"
+        ))),
     }
 }
 

@@ -490,14 +490,15 @@ fn why_a_pod_does_not_come_up_is_told_in_words_that_do_not_change_with_each_try(
         let state = json!({ "waiting": { "reason": reason, "message": "back-off 40s" } });
         json!({ "containerStatuses": [{ "name": "database", "image": "a:b", "state": state }] })
     };
-    let image = Some("the image a:b of its container database cannot be had".to_owned());
+    let image = Some("cannot pull image a:b for container database".to_owned());
     assert_eq!([stuck(&waits("ErrImagePull")), stuck(&waits("ImagePullBackOff"))], [image.clone(), image]);
     assert_eq!(stuck(&waits("ContainerCreating")), None, "it has only begun");
     assert!(
-        stuck(&waits("CreateContainerConfigError")).is_some_and(|why| why.ends_with("cannot be made: back-off 40s"))
+        stuck(&waits("CreateContainerConfigError"))
+            .is_some_and(|why| why.ends_with("cannot create container database: back-off 40s"))
     );
     let scheduled = |status: &str| json!({ "conditions": [{ "type": "PodScheduled", "status": status, "reason": "Unschedulable", "message": "0/2" }] });
-    assert_eq!(stuck(&scheduled("False")).as_deref(), Some("no node takes it: 0/2"));
+    assert_eq!(stuck(&scheduled("False")).as_deref(), Some("the pod is unschedulable: 0/2"));
     assert_eq!([stuck(&scheduled("True")), stuck(&json!({}))], [None, None]);
 }
 
@@ -530,7 +531,7 @@ fn a_pilot_waits_for_something_only_when_its_start_was_tried_or_it_has_ended() {
         (json!({ "waiting": { "reason": "PodInitializing" } }), None),
         (json!({ "waiting": { "reason": "ContainerCreating" } }), None),
         (json!({ "waiting": { "reason": "ErrImagePull" } }), Some("ErrImagePull")),
-        (json!({ "terminated": {} }), Some("it has ended")),
+        (json!({ "terminated": {} }), Some("Terminated")),
         (json!({ "running": {} }), None),
     ] {
         let mut pod = pod();
