@@ -1,5 +1,7 @@
 //! What a coordinator asks, decides and says.
 
+mod slow_api;
+
 use crate::story::*;
 use policies::document::Kept;
 use policies::world::{ClaimFacts, GivenImage, PodFacts, ResourceVersion, SidecarFacts, Template};
