@@ -125,13 +125,13 @@ impl Story {
         let faults: [(&str, &str, &[&str], &[&str]); 3] = [
             (
                 "an image that is not there",
-                "is-not-there of its container database cannot be had",
+                "is-not-there for container database",
                 &["set", "image", &set, "database=lab.local/cassandra:is-not-there"],
                 &image,
             ),
             (
                 "a node selector that no node has",
-                "no node takes it",
+                "the pod is unschedulable",
                 &["patch", &set, "--type=merge", "-p", &nowhere],
                 &["patch", &set, "--type=merge", "-p", &anywhere],
             ),

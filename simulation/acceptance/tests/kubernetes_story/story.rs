@@ -368,7 +368,7 @@ impl Story {
         let pod = format!("{SET}-1");
         let named = answered(async || {
             let log = self.cluster.kubectl(&["logs", &pod, "-c", "pilot"])?;
-            let at = log.find("the pilot's account lacks rights");
+            let at = log.find("lacks RBAC permissions");
             Ok(at
                 .map(|at| log[at..].lines().take(2).collect::<Vec<_>>().join(" "))
                 .ok_or_else(|| format!("{pod} does not say that a right is missing")))
