@@ -148,7 +148,7 @@ fn what_is_refused_ends_with_one_and_what_is_misspelt_with_two() {
     };
     let wrong = Path::new(env!("CARGO_MANIFEST_DIR")).join("../bootstrap/tests/golden/faults.yaml");
     let (code, said, silent) = run(&["render", "-f", wrong.to_str().unwrap()]);
-    assert!(code == Some(1) && silent && said.contains("faults in"), "{said}");
+    assert!(code == Some(1) && silent && said.contains("errors in"), "{said}");
     let (code, said, silent) = run(&["rbac", "Orders", "-n", "-x"]);
     assert!(code == Some(2) || (code == Some(1) && silent), "{said}");
     let (code, said, silent) = run(&["rbac", "Orders", "--service-account", "A"]);

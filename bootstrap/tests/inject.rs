@@ -226,7 +226,7 @@ fn refusal(from: &str, to: &str, told: &str) {
     let text = BEFORE.replace(from, to);
     assert_ne!(text, BEFORE, "{from} is not in the file");
     let now = refused(&text, &options());
-    assert!(now.starts_with("1 fault in orders.yaml\n") && now.contains(told), "{now}\n is not\n{told}");
+    assert!(now.starts_with("1 error in orders.yaml\n") && now.contains(told), "{now}\n is not\n{told}");
 }
 
 #[test]
@@ -318,7 +318,7 @@ fn all_reasons_are_told_together() {
         .replace("  serviceName: orders\n", "")
         .replace("  name: orders\n  labels", "  name: orders\n  uid: 1b9c\n  labels");
     let told = refused(&text, &options());
-    assert!(told.starts_with("5 faults in orders.yaml\n"), "{told}");
+    assert!(told.starts_with("5 errors in orders.yaml\n"), "{told}");
     for part in ["hostNetwork", "containers[pilot]", "serviceName", "metadata.uid", "--cascade=orphan"] {
         assert!(told.contains(part), "{part}: {told}");
     }

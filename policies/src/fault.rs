@@ -116,7 +116,7 @@ impl Faults {
 
 impl fmt::Display for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let noun = if self.count() == 1 { "fault" } else { "faults" };
+        let noun = if self.count() == 1 { "error" } else { "errors" };
         write!(f, "{} {noun} in {}", self.count(), self.source)?;
         for fault in &self.faults {
             write!(f, "\n{}:{}: {fault}", self.source, fault.at)?;

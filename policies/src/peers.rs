@@ -98,7 +98,7 @@ pub(crate) fn peers_say(
             heard.insert(format!("{normal} see it normal and up"));
         }
         if gone > 0 {
-            heard.insert(format!("{gone} see it gone"));
+            heard.insert(format!("{gone} of the members do not see it"));
         }
         PeersSay::Unsettled(heard.into_iter().collect::<Vec<_>>().join(", "))
     }
@@ -246,7 +246,7 @@ fn word(status: RingStatus) -> &'static str {
         RingStatus::Normal => "normal",
         RingStatus::Leaving => "leaving",
         RingStatus::Left => "left",
-        RingStatus::Shutdown => "shut down",
+        RingStatus::Shutdown => "stopped",
         RingStatus::Unknown => "in an unknown state",
     }
 }

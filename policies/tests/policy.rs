@@ -83,7 +83,7 @@ spec:
     assert_eq!(
         faults(text).to_string(),
         "\
-6 faults in policy.yaml
+6 errors in policy.yaml
 policy.yaml:6:13: spec.gossip.intervall is not known but must be one of interval, phi, priorInterval, window, maxInterval, deadGrace: did you mean interval?
 policy.yaml:6:36: spec.gossip.phi is 99 but must be between 5 and 30: lower it; the default is 10
 policy.yaml:8:12: spec.election.lease is 10 but must be a duration with its unit: write its unit, for example 10s

@@ -412,7 +412,7 @@ fn six_faults_written_into_the_policy_of_a_running_mesh_are_all_told_and_the_old
         };
         wait_until("six faults in the log of a pilot", || told().is_some_and(|t| t.contains("spec.backup")));
         let told = told().expect("told");
-        assert!(told.contains("6 faults in"), "{told}");
+        assert!(told.contains("6 errors in"), "{told}");
         for name in names {
             assert!(told.contains(&format!("spec.{name} is ")), "{name} is not named: {told}");
         }

@@ -49,7 +49,7 @@ fn a_leave_is_believed_by_just_a_majority_of_the_others_where_all_who_are_asked_
 fn who_sees_a_member_and_who_does_not_is_told_in_numbers() {
     let plan = plan(&left(&[0, 1, 2, 3], 3, &[0]));
     let said = &plan.reasons.last().expect("a reason").fact;
-    assert!(said.contains("2 see it normal and up") && said.contains("1 see it gone"), "{said}");
+    assert!(said.contains("2 see it normal and up") && said.contains("1 of the members do not see it"), "{said}");
     let mut nobody_sure = left(&[0, 1, 2], 2, &[]);
     for peer in [0, 1] {
         sees(&mut nobody_sure, peer, 2, |line| line.status = RingStatus::Leaving);
