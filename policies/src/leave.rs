@@ -158,14 +158,18 @@ fn needed(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule
 /// keep them from it: with him away, nobody else is restarted.
 pub(crate) fn not_now(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
     blocked_apart_from_cleanup(limits, world, record).or_else(|| {
-        let leaver = beyond(world, record, &size::wanted(limits, world, record)).map(|(name, _)| name);
-        Some((Rule::CleanupFirst, cleanup::blocks_decommission(world, record, leaver)?))
+        Some((Rule::CleanupFirst, cleanup::blocks_decommission(world, record, next_leaver(limits, world, record))?))
     })
+}
+
+/// The member to be decommissioned next, if the cluster is being scaled in.
+pub(crate) fn next_leaver<'a>(limits: Limits, world: &World, record: &'a ClusterRecord) -> Option<&'a PilotName> {
+    beyond(world, record, &size::wanted(limits, world, record)).map(|(name, _)| name)
 }
 
 /// Whether a member is to be decommissioned as soon as the others are cleaned up.
 pub(crate) fn waits_for_cleanup(limits: Limits, world: &World, record: &ClusterRecord) -> bool {
-    beyond(world, record, &size::wanted(limits, world, record)).is_some()
+    next_leaver(limits, world, record).is_some()
         && not_now(limits, world, record).is_some_and(|(rule, _)| rule == Rule::CleanupFirst)
 }
 

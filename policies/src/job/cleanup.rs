@@ -58,7 +58,7 @@ pub(crate) fn pending<'a>(world: &World, record: &'a ClusterRecord) -> Vec<&'a P
 /// Why this member cannot be decommissioned yet. Its own stale data does not matter: it streams only what it owns.
 pub(crate) fn blocks_decommission(world: &World, record: &ClusterRecord, leaver: Option<&PilotName>) -> Option<String> {
     pending(world, record).into_iter().find(|name| Some(*name) != leaver)?;
-    let job = describe_job(world, record, next_member(world, record, &BTreeSet::new()));
+    let job = describe_job(world, record, next_member(world, record, &BTreeSet::new(), leaver));
     Some(format!("decommission waits for cleanup, or deleted rows could reappear: {}", progress(&job)))
 }
 
@@ -71,7 +71,7 @@ pub(crate) fn blocks_replacement(world: &World, record: &ClusterRecord, lost: &B
     if survivors.is_empty() || record.intent.is_some() || survivors.iter().any(|name| predates_jobs(world, name)) {
         return None;
     }
-    let job = describe_job(world, record, next_member(world, record, lost));
+    let job = describe_job(world, record, next_member(world, record, lost, None));
     Some(format!("replacement waits for cleanup: {}", progress(&job)))
 }
 
@@ -119,9 +119,9 @@ pub(super) fn advance(plan: Plan, limits: Limits, world: &World, facts: &RecordF
 /// The member whose turn it is, or why the cleanup is paused.
 fn turn<'a>(limits: Limits, world: &World, record: &'a ClusterRecord) -> Result<&'a PilotName, String> {
     if let Some(lost) = replace::waiting_for_cleanup(world, record) {
-        return next_member(world, record, &lost);
+        return next_member(world, record, &lost, None);
     }
-    let next = next_member(world, record, &BTreeSet::new())?;
+    let next = next_member(world, record, &BTreeSet::new(), leave::next_leaver(limits, world, record))?;
     match upcoming_operation(limits, world, record) {
         Some(why) if !leave::waits_for_cleanup(limits, world, record) => Err(why),
         Some(_) | None => Ok(next),
@@ -141,11 +141,12 @@ fn upcoming_operation(limits: Limits, world: &World, record: &ClusterRecord) -> 
 }
 
 /// The first member that needs a cleanup, if the ring is steady enough to run one. `lost` members are neither cleaned nor
-/// waited for.
+/// waited for, and cleaning the `leaver` would be wasted.
 fn next_member<'a>(
     world: &World,
     record: &'a ClusterRecord,
     lost: &BTreeSet<&PilotName>,
+    leaver: Option<&PilotName>,
 ) -> Result<&'a PilotName, String> {
     if let Some(intent) = &record.intent {
         return Err(format!("operation {} is running", intent.operation));
@@ -159,7 +160,8 @@ fn next_member<'a>(
     if let Some((identity, _)) = strangers(world, record).into_iter().next() {
         return Err(format!("the ring contains the unknown member {identity}"));
     }
-    let next = outstanding(record).find(|name| !lost.contains(name)).ok_or("only lost members are left to clean")?;
+    let stays = |name: &&PilotName| !lost.contains(name) && Some(*name) != leaver;
+    let next = outstanding(record).find(stays).ok_or("the remaining member is about to leave the cluster")?;
     if predates_jobs(world, next) {
         return Err(format!("the pilot of {next} is too old to run it: upgrade the pilot image"));
     }

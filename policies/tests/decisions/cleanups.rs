@@ -137,6 +137,7 @@ fn decommission_waits_until_every_other_member_is_cleaned() {
     let progress = "cleanup is running on c-2: table shop.items (1 of 3 pieces done); 2 of 4 members done";
     assert!(waiting.reasons.iter().any(|reason| reason.fact.ends_with(progress)), "{waiting:?}");
     cleaned(&mut world, &[0, 1, 2]);
+    assert_eq!(assigned(&world), None, "the leaving member is not cleaned");
     assert!(matches!(intent_of(&plan(&world)), Some(IntentKind::Leave { .. })));
 }
 

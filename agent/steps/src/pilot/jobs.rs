@@ -21,7 +21,7 @@ const RETRY_TO: Duration = Duration::from_secs(300);
 /// Between two checks whether a piece from before is still running in the database.
 const POLL_EVERY: Duration = Duration::from_secs(2);
 /// Between two requests to stop a piece: one that arrives between two of its steps stops nothing.
-const CANCEL_EVERY: Duration = Duration::from_secs(10);
+const CANCEL_EVERY: Duration = Duration::from_secs(30);
 /// The longest description or error in a report, in characters. Gossip values are limited to 1 kB.
 const LONGEST_TEXT: usize = 160;
 
