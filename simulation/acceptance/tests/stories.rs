@@ -3,6 +3,8 @@
 //! The stories build on each other, so this program runs them itself, in order, and prints what the test runner prints.
 //! Without a word the gate's part of the first mesh is told; `PILOT_STORIES=first` tells all of it, `=slow`, `=jobs` and `=upgrade` the
 //! other meshes, `=all` everything. What is left out is printed as `NOT SHOWN`, with a count.
+//!
+//! `PILOT_STORIES_BINARY` names another build of `pilot` to run, for example to see a test fail before its fix.
 
 use simulation::sandbox::distribution::{Progress, ensure_cassandra, ensure_cassandra_before};
 use simulation::sandbox::engine::{Database, Options, Sandbox};
@@ -200,7 +202,7 @@ async fn run() -> ExitCode {
             database: Database::Cassandra(before.clone().filter(|_| stage_name == "upgrade").unwrap_or(home.clone())),
             images: before.iter().chain([&home]).cloned().collect(),
             policy: POLICY.to_owned(),
-            pilot: None,
+            pilot: std::env::var_os("PILOT_STORIES_BINARY").map(Into::into),
             stock_timing: std::env::var_os("PILOT_STOCK_TIMING").is_some(),
             grace,
             octet,

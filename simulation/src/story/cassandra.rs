@@ -5,8 +5,10 @@ use agent::driver::cassandra::{Cassandra, Settings};
 use agent::driver::{Driver, LocalStep};
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
+use scylla::response::PagingState;
 use scylla::statement::{Consistency, Statement};
 use std::fmt::Display;
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 /// Turns any error into a failed scenario.
@@ -72,8 +74,17 @@ impl Table {
     /// The number of rows that a read at this consistency finds.
     pub(super) async fn count(&self, consistency: Consistency) -> Result<usize, StoryError> {
         let cql = format!("SELECT id FROM {}.rows", self.keyspace);
-        let result = self.session.query_unpaged(statement(cql, consistency), &[]).await.map_err(failed)?;
-        Ok(result.into_rows_result().map_err(failed)?.rows_num())
+        // Replicas load a page with all its columns, and the sandbox's heap is small.
+        let statement = statement(cql, consistency).with_page_size(50);
+        let (mut rows, mut paging) = (0, PagingState::start());
+        loop {
+            let (page, next) = self.session.query_single_page(statement.clone(), &[], paging).await.map_err(failed)?;
+            rows += page.into_rows_result().map_err(failed)?.rows_num();
+            match next.into_paging_control_flow() {
+                ControlFlow::Continue(state) => paging = state,
+                ControlFlow::Break(()) => return Ok(rows),
+            }
+        }
     }
 }
 
