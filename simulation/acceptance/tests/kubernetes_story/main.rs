@@ -10,6 +10,7 @@
 //! | `PILOT_E2E_KILL_CONTAINER` | a command that kills a container; gets node and container id |
 //! | `PILOT_E2E_NODE_POWER` | a command that takes a node's power away and brings it back; gets `off` or `on`, and the node |
 //! | `PILOT_E2E_CONTROL_PLANE` | a command that takes a part of the control plane away and brings it back; gets `kill`, `pause` or `back`, and `kube-apiserver` or `etcd`; or `lag` or `back`, and `second-kube-apiserver`, which is one more that hears late from the store |
+//! | `PILOT_E2E_WEBHOOK_ADDRESS` | an IP address of this machine that the API server can connect to |
 //! | `PILOT_E2E_HELM` | a Helm; default `helm` |
 //! | `PILOT_E2E_KEEP` | the namespaces are left behind |
 //!
@@ -38,6 +39,7 @@ mod rolls;
 mod story;
 mod typed;
 mod watch;
+mod webhook;
 
 use cluster::{Cluster, kubectl};
 use manifest::Images;
@@ -66,6 +68,7 @@ const LINES: &[Line] = &[
     Line { name: "document", parts: DOCUMENT, needs: || Ok(()) },
     Line { name: "outage", parts: OUTAGE, needs: outage::needs },
     Line { name: "lag", parts: LAG, needs: outage::needs },
+    Line { name: "webhook", parts: WEBHOOK, needs: webhook::needs },
     Line { name: "helm", parts: HELM, needs: helm::needs },
     Line { name: "pairs", parts: PAIRS, needs: || Ok(()) },
     Line { name: "racks", parts: RACKS, needs: racks::needs },
@@ -163,6 +166,12 @@ const LAG: &[Part] = &[
     }),
     ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
     ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+];
+
+const WEBHOOK: &[Part] = &[
+    ("the_namespace_gets_more_pvcs_than_fit_on_a_page", |s| Box::pin(s.crowd_namespace())),
+    ("members_join_behind_a_3s_webhook_on_pvc_updates", |s| Box::pin(s.form_behind_slow_webhook())),
+    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
 ];
 
 const PAIRS: &[Part] = &[

@@ -132,6 +132,7 @@ const OF_LINES: &[(&str, &[&str])] = &[
     ("racks", &["racks"]),
     ("readme", &["readme"]),
     ("rolls", &["adopt", "inject", "manifest", "pairs", "racks"]),
+    ("webhook", &["webhook"]),
 ];
 
 /// A part of `.ci/kubernetes`: each is a namespace of its own, and half of them take longer than ten minutes.
@@ -426,6 +427,7 @@ const SHARDS: &[Shard] = &[
     on_kubernetes!("document", "a CassandraCluster resource, with two more clusters beside it"),
     on_kubernetes!("outage", "a five-minute API server outage and a one-minute etcd outage"),
     on_kubernetes!("lag", "an API server that serves stale data"),
+    on_kubernetes!("webhook", "joins behind a slow admission webhook, in a namespace with many PVCs"),
     on_kubernetes!("helm", "the Helm chart"),
     on_kubernetes!("pairs", "two concurrent operations, and two members lost at once"),
     on_kubernetes!("racks", "one StatefulSet per rack, and drift correction"),
