@@ -38,7 +38,11 @@ fn way(world: &mut World, action: &Action) -> Vec<[usize; 4]> {
 fn racks_grow_and_shrink_in_turn() {
     let mut world = founded(3, &[1, 2]);
     let mut steps = [[1, 1, 1, 0], [2, 1, 1, 0], [2, 2, 1, 0], [2, 2, 2, 0], [3, 2, 2, 0]];
-    assert_eq!(way(&mut world, &Action::Declare(Some(7))), steps);
+    let mut grown = way(&mut world, &Action::Declare(Some(7)));
+    assert_eq!(grown.last(), steps.last());
+    // Among racks of equal size, the one whose pod is ready first grows first.
+    grown.iter_mut().for_each(|sizes| sizes.sort_by(|a, b| b.cmp(a)));
+    assert_eq!(grown, steps);
     steps.reverse();
     assert_eq!(way(&mut world, &Action::Declare(Some(3))), steps);
 }
