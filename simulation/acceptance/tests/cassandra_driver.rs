@@ -1,5 +1,7 @@
 //! The driver and the real Cassandra, without pilots.
 
+#[path = "cassandra_driver/interrupted.rs"]
+mod interrupted;
 #[path = "cassandra_driver/tls.rs"]
 mod tls;
 

@@ -18,9 +18,17 @@ pub(super) fn nodetool(settings: &Settings, arguments: &[&str]) -> Program {
 
 /// Prints the operation mode, also while clients are locked out.
 ///
-/// Only that line of `netstats`: it comes before one for each file that is taken over, and of a long output the end alone is kept.
+/// The mode is the first line of `netstats`. The rest lists every streamed file and can take longer than [`LOOK_TIMEOUT`], so
+/// `nodetool` is ended as soon as the mode is known.
 pub(super) fn mode(settings: &Settings) -> Program {
-    const SCRIPT: &str = r#""$@" netstats | sed -n '/^Mode: /p'"#;
+    const SCRIPT: &str = r#"
+sh -c 'echo $$; exec "$@" netstats' netstats "$@" | {
+  read -r pid
+  while read -r line; do
+    case $line in "Mode: "*) echo "$line"; kill "$pid" 2>/dev/null; exit 0 ;; esac
+  done
+}
+"#;
     let mut argv = ["sh", "-c", SCRIPT, "mode"].map(str::to_owned).to_vec();
     argv.extend(command(settings));
     program(argv)
@@ -36,23 +44,49 @@ pub(super) fn reload_certificates(settings: &Settings) -> Program {
     nodetool(settings, &["reloadssl"])
 }
 
-/// Hands all data over and leaves the ring.
+/// Decommissions the member. Exits with 0 only if Cassandra then reports `DECOMMISSIONED`.
 ///
-/// Ends with 0 only where the database itself then says `DECOMMISSIONED`. Cut off and run again it waits for the leave
-/// that is under way inside of the database (which refuses to be asked twice), and where it has been done before it
-/// succeeds at once. Never forced: where the database refuses, a replica would be lost.
+/// It can be repeated: it waits for a decommission that is still running, and succeeds at once after a finished one. It never
+/// passes `--force`, because Cassandra refuses a decommission only if a replica would be lost.
+///
+/// Cassandra skips the ranges that an earlier attempt recorded in `system.transferred_ranges_v2`, which loses whatever was written to
+/// them since (CASSANDRA-16290). So that table is truncated first. This goes through JMX: the launcher runs the program without its
+/// agent, and the pilot's role may not modify system tables. A truncation needs every member up, so it is skipped if the table is empty.
 pub(super) fn leave(settings: &Settings) -> Program {
     const SCRIPT: &str = r#"
 mode() { "$@" netstats 2>/dev/null | sed -n 's/^Mode: //p'; }
-rc=0
+read_table() { table=$("$@" tablestats system.transferred_ranges_v2); }
+is_zero() { printf '%s\n' "$table" | grep -q "^[[:space:]]*$1: 0\$"; }
+forget_earlier_attempts() {
+  # Rows that are being flushed are in neither the memtable nor an SSTable, but they count as writes.
+  read_table "$@" && is_zero 'SSTable count' && is_zero 'Local write count' && return
+  "$@" sjk mx -mc -b org.apache.cassandra.db:type=StorageService -op truncate -a system transferred_ranges_v2 >&2
+  # sjk exits with 0 even if the call failed.
+  read_table "$@" && is_zero 'SSTable count' && is_zero 'Memtable cell count'
+}
 now=$(mode "$@")
 case "$now" in
-  LEAVING|DECOMMISSIONED) ;;
-  *) "$@" decommission; rc=$?; now=$(mode "$@") ;;
+  DECOMMISSIONED) exit 0 ;;
+  LEAVING) ;;
+  NORMAL|DECOMMISSION_FAILED)
+    if ! forget_earlier_attempts "$@"; then
+      echo "decommission not started: cannot truncate system.transferred_ranges_v2, which an earlier attempt filled." \
+        "Every member must be up: check nodetool status" >&2
+      exit 1
+    fi ;;
+  *) echo "decommission not started: Cassandra's mode is ${now:-unknown}, not NORMAL" >&2; exit 1 ;;
 esac
-while [ "$now" = LEAVING ]; do sleep 1; now=$(mode "$@"); done
+pause=2
+while :; do
+  # This does nothing while a decommission runs. Cassandra 4 stays in LEAVING after a failure, and then this resumes it.
+  "$@" decommission; rc=$?
+  now=$(mode "$@")
+  [ "$now" = LEAVING ] || break
+  sleep "$pause"
+  pause=$((pause < 15 ? pause * 2 : 30))
+done
 if [ "$now" = DECOMMISSIONED ]; then exit 0; fi
-echo "the database did not leave: decommission ended with $rc, mode is ${now:-unknown}" >&2
+echo "decommission failed: nodetool exited with $rc and Cassandra's mode is ${now:-unknown}" >&2
 if [ "$rc" = 0 ]; then exit 1; fi
 exit "$rc"
 "#;
@@ -137,17 +171,20 @@ mod tests {
     /// What this program prints where this script is `nodetool`.
     fn printed(program: impl Fn(&Settings) -> Program, nodetool: &str) -> String {
         let folder = tempfile::tempdir().expect("folder");
-        let file = folder.path().join("nodetool");
+        String::from_utf8(run(program, nodetool, folder.path()).stdout).expect("text")
+    }
+
+    fn run(program: impl Fn(&Settings) -> Program, nodetool: &str, folder: &std::path::Path) -> std::process::Output {
+        let file = folder.join("nodetool");
         std::fs::write(&file, format!("#!/bin/sh\n{nodetool}\n")).expect("file");
         std::fs::set_permissions(&file, PermissionsExt::from_mode(0o755)).expect("mode");
         let program = program(&Settings::new(Run::EntryPoint, "/v".into(), "/r".into()));
-        let output = Command::new(&program.argv[0])
+        Command::new(&program.argv[0])
             .args(&program.argv[1..])
             .env("JVM_OPTS", "-javaagent:/metrics.jar=9500")
-            .env("PATH", format!("{}:{}", folder.path().display(), std::env::var("PATH").expect("PATH")))
+            .env("PATH", format!("{}:{}", folder.display(), std::env::var("PATH").expect("PATH")))
             .output()
-            .expect("runs");
-        String::from_utf8(output.stdout).expect("text")
+            .expect("runs")
     }
 
     #[test]
@@ -159,5 +196,82 @@ mod tests {
     fn the_mode_is_printed_without_the_files_that_are_taken_over() {
         let taking_over = "echo 'Mode: JOINING'; echo '    data/a-Data.db 0/9 bytes (0%) received'";
         assert_eq!(printed(mode, taking_over), "Mode: JOINING\n");
+    }
+
+    #[test]
+    fn mode_does_not_wait_for_the_rest_of_netstats() {
+        let slow = r#"echo 'Mode: JOINING'; for _ in $(seq 100); do sleep 0.1; done; touch "$0.finished""#;
+        let folder = tempfile::tempdir().expect("folder");
+        assert_eq!(run(mode, slow, folder.path()).stdout, b"Mode: JOINING\n");
+        assert!(!folder.path().join("nodetool.finished").exists());
+    }
+
+    /// A `nodetool` that logs its commands. Each `netstats` prints the next line of the file `modes`.
+    const SCRIPTED_NODETOOL: &str = r#"
+cd "${0%/*}"
+echo "$3" >> calls
+case $3 in
+  netstats) echo "Mode: $(sed -n "$(grep -c netstats calls)p" modes)" ;;
+  tablestats) printf '\t\tOld SSTable count: 0\n'; cat table ;;
+  sjk) [ -e member-down ] || printf '\t\tSSTable count: 0\n\t\tMemtable cell count: 0\n' > table ;;
+esac
+"#;
+
+    /// Runs the leave program. Returns its exit code, and its calls other than status queries.
+    fn leave_with(modes: &str, [sstables, writes]: [u32; 2], all_up: bool) -> (Option<i32>, String) {
+        let folder = tempfile::tempdir().expect("folder");
+        let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).expect("file");
+        write("modes", &modes.replace(' ', "\n"));
+        write(
+            "table",
+            &format!("\tSSTable count: {sstables}\n\tMemtable cell count: 0\n\tLocal write count: {writes}\n"),
+        );
+        write("sleep", "#!/bin/sh\necho \"sleep-$1\" >> \"${0%/*}/calls\"\n");
+        std::fs::set_permissions(folder.path().join("sleep"), PermissionsExt::from_mode(0o755)).expect("mode");
+        if !all_up {
+            write("member-down", "");
+        }
+        let code = run(leave, SCRIPTED_NODETOOL, folder.path()).status.code();
+        let calls = std::fs::read_to_string(folder.path().join("calls")).expect("calls");
+        (code, calls.lines().filter(|call| !call.ends_with("stats")).collect::<Vec<_>>().join(" "))
+    }
+
+    #[test]
+    fn first_decommission_truncates_nothing() {
+        assert_eq!(leave_with("NORMAL DECOMMISSIONED", [0, 0], false), (Some(0), "decommission".to_owned()));
+        assert_eq!(leave_with("DECOMMISSIONED", [1, 1], true), (Some(0), String::new()));
+    }
+
+    #[test]
+    fn repeated_decommission_truncates_transferred_ranges_first() {
+        for modes in ["NORMAL DECOMMISSIONED", "DECOMMISSION_FAILED DECOMMISSIONED"] {
+            for table in [[1, 0], [0, 3], [10, 10]] {
+                assert_eq!(leave_with(modes, table, true), (Some(0), "sjk decommission".to_owned()));
+            }
+        }
+    }
+
+    #[test]
+    fn decommission_does_not_start_if_the_truncation_failed() {
+        assert_eq!(leave_with("NORMAL", [1, 0], false), (Some(1), "sjk".to_owned()));
+    }
+
+    #[test]
+    fn decommission_does_not_start_before_the_mode_is_normal() {
+        for modes in ["", "STARTING", "JOINING", "DRAINED"] {
+            assert_eq!(leave_with(modes, [1, 0], true), (Some(1), String::new()), "{modes}");
+        }
+    }
+
+    #[test]
+    fn running_decommission_is_polled_less_and_less_often() {
+        let (code, calls) = leave_with(&format!("{}DECOMMISSIONED", "LEAVING ".repeat(7)), [1, 1], true);
+        let pauses = calls.replace("decommission", "").replace(" sleep-", "");
+        assert_eq!((code, pauses.trim()), (Some(0), "2 4 8 16 30 30"));
+    }
+
+    #[test]
+    fn failed_decommission_exits_with_an_error() {
+        assert_eq!(leave_with("NORMAL DECOMMISSION_FAILED", [0, 0], true), (Some(1), "decommission".to_owned()));
     }
 }
