@@ -31,19 +31,19 @@ pub(crate) fn carry_on_forming(
         return Ok(plan.wait(
             &founder.name,
             Rule::FoundOnce,
-            "the founder's pilot has not been heard; nobody else may found",
+            "the first member's pilot has not reported, and no other member may initialize the cluster",
         ));
     };
     if report.about.claim.as_ref() != Some(&founder.claim) {
         return Ok(plan.wait(
             &founder.name,
             Rule::FoundOnce,
-            "the founder's volume is another one than the founding named: an approval would have to name it",
+            "the first member's PVC was replaced after initialization began, so the cluster is not initialized on it",
         ));
     }
     if let (DatabasePhase::Serving, Some(identity)) = (report.database.phase, &report.database.identity) {
         let member = MemberRecord { claim: founder.claim.clone(), identity: identity.clone() };
-        let fact = format!("{} serves as {identity}: the cluster is founded", founder.name);
+        let fact = format!("{} is serving with host ID {identity}: the cluster is initialized", founder.name);
         return write(
             plan,
             world,
@@ -101,7 +101,7 @@ pub(crate) fn carry_on(
     if let Some(identity) = &candidate {
         match peers_say(world, record, &joiner.name, identity) {
             PeersSay::Normal => {
-                let fact = format!("{} is seen normal and up as {identity}", joiner.name);
+                let fact = format!("{} has joined: its peers see host ID {identity} as up and normal", joiner.name);
                 let member = MemberRecord { claim: joiner.claim.clone(), identity: identity.clone() };
                 let ends = world.pods.get(&joiner.name).is_none_or(|pod| pod.terminating);
                 return write(
@@ -139,7 +139,7 @@ pub(crate) fn carry_on(
                     r.intent = None;
                 },
                 Rule::JoinByGrant,
-                format!("{} is not wanted any more and no member sees it", joiner.name),
+                format!("the join of {} is cancelled: it was scaled in and is not in the ring", joiner.name),
             );
         }
         if pod.is_none()
@@ -150,8 +150,10 @@ pub(crate) fn carry_on(
             // It came to own data as its pod ended: it is a member with no pod, and has to leave like one. Its pilot
             // counts for nothing until it has been heard.
             let member = MemberRecord { claim: joiner.claim.clone(), identity: identity.clone() };
-            let fact =
-                format!("{} is not wanted any more, and members see {identity} own data: it has to leave", joiner.name);
+            let fact = format!(
+                "{} was scaled in, but its host ID {identity} already owns data: it must be decommissioned",
+                joiner.name
+            );
             return write(
                 plan,
                 world,
@@ -167,7 +169,7 @@ pub(crate) fn carry_on(
         let claim = world.claims.get(&joiner.name).map(|c| &c.object.uid).filter(|uid| **uid != joiner.claim);
         if let (Some(claim), Some(identity), true) = (claim, replaces, unseen) {
             let joiner = Voter { name: joiner.name.clone(), claim: claim.clone() };
-            let fact = format!("the claim of {} is another one now: {identity} is replaced there", joiner.name);
+            let fact = format!("{} has a new PVC: the replacement of host ID {identity} continues on it", joiner.name);
             let change = |r: &mut ClusterRecord| {
                 without_voter(r, &joiner.name);
                 if let Some(intent) = &mut r.intent {
@@ -183,18 +185,21 @@ pub(crate) fn carry_on(
                 facts,
                 |r| r.intent = None,
                 Rule::JoinByGrant,
-                format!("the claim of {} is another one now and no member sees the old", joiner.name),
+                format!(
+                    "the join of {} is cancelled: it has a new PVC, and its earlier attempt is not in the ring",
+                    joiner.name
+                ),
             );
         }
-        return Ok(plan.wait(&joiner.name, Rule::JoinByGrant, "the joining pilot has not been heard"));
+        return Ok(plan.wait(&joiner.name, Rule::JoinByGrant, "the joining member's pilot has not reported"));
     };
     if let Some(identity) = owned_before_it_ended(world, record, intent, joiner, report) {
         let member = MemberRecord { claim: joiner.claim.clone(), identity: identity.clone() };
         let volume = match report.database.volume {
             Some(VolumeState::Empty) => "is empty: its data is lost",
-            Some(_) | None => "has it: it is one of them",
+            Some(_) | None => "holds that data: it is recorded as a member",
         };
-        let fact = format!("members see {identity} own data, and the volume of {} {volume}", joiner.name);
+        let fact = format!("host ID {identity} owns data in the ring, and the volume of {} {volume}", joiner.name);
         let change = |r: &mut ClusterRecord| {
             r.members.insert(joiner.name.clone(), member);
             r.intent = None;
@@ -242,20 +247,20 @@ pub(crate) fn carry_on(
         && let Some(why) = upgrade::mixed(world, record).or_else(|| upgrade::keeps_out(world, record, report))
     {
         // The roll that makes them one waits for this operation to end.
-        let fact = format!("{} joins later: {why}", joiner.name);
+        let fact = format!("the join of {} is postponed: {why}", joiner.name);
         return give_up(plan, Rule::OneVersion, fact);
     }
     if begun_by_nobody && !wanted {
-        let fact = format!("{} is not wanted any more, and has not begun to join", joiner.name);
+        let fact = format!("the join of {} is cancelled: it was scaled in before it began to bootstrap", joiner.name);
         return give_up(plan, Rule::JoinByGrant, fact);
     }
     if begun_by_nobody && let Some(lost) = record.given_up.keys().next() {
-        let fact = format!("{} joins later: {lost} has to be replaced first", joiner.name);
+        let fact = format!("the join of {} is postponed: {lost} must be replaced first", joiner.name);
         return give_up(plan, Rule::JoinByGrant, fact);
     }
     if let Some(why) = not_all_serving(world, record, None) {
         if begun_by_nobody && let Some(why) = replace::undecided(world, record) {
-            let fact = format!("{} joins later: {why}", joiner.name);
+            let fact = format!("the join of {} is postponed: {why}", joiner.name);
             return give_up(plan, Rule::JoinByGrant, fact);
         }
         return Ok(plan.wait(&joiner.name, Rule::AllServing, why));
@@ -312,9 +317,9 @@ fn order_start(plan: Plan, intent: &Intent, name: &PilotName, report: &Report, k
         return plan.wait(name, rule, format!("{name} is {}", phase_word(report.database.phase)));
     }
     let fact = match word {
-        OrderName::Found => "every declared volume is empty: it starts as the first member",
+        OrderName::Found => "every volume is empty: starting the first member of a new cluster",
         OrderName::Join | OrderName::Leave | OrderName::EndAfterLeave | OrderName::EndAndReturn => {
-            "all members serve and agree: it may start as a new member"
+            "all members are serving and agree on the ring: starting the new member"
         }
     };
     plan.act(

@@ -166,7 +166,7 @@ async fn an_agent_that_says_nothing_is_waited_for_until_drain_and_stop_need_the_
     launcher.signal("TERM");
     let began = Instant::now();
     agent.accepted(Ask::Deadline { left: Millis(3_000) }).await;
-    assert!(agent.refused(start(bench.database(), "pod-1")).await.contains("told to end"));
+    assert!(agent.refused(start(bench.database(), "pod-1")).await.contains("terminating"));
     agent.until("draining", |status| !matches!(status.process, ProcessState::Running { .. })).await;
     assert!(began.elapsed() >= Duration::from_millis(1_500), "{:?}", began.elapsed());
     assert_eq!(launcher.wait().code(), Some(0));

@@ -23,7 +23,7 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
         !record.members.contains_key(&v.name) && !declared.contains(&v.name) && !world.pods.contains_key(&v.name)
     }) {
         let name = stale.name.clone();
-        let fact = format!("{name} never joined and is not wanted any more");
+        let fact = format!("{name} was scaled in before it joined: it is no longer a voting member");
         return write(plan, world, facts, |r| without_voter(r, &name), Rule::OneAtATime, fact);
     }
     for name in &declared {
@@ -40,7 +40,7 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
             continue;
         }
         let Some(report) = world.live_report(name) else {
-            plan.note(Verdict::Wait, name, Rule::JoinByGrant, "its pilot has not been heard");
+            plan.note(Verdict::Wait, name, Rule::JoinByGrant, "its pilot has not reported");
             continue;
         };
         let Some(claim) = report
@@ -49,22 +49,19 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
             .clone()
             .filter(|c| world.claims.get(name).is_some_and(|facts| &facts.object.uid == c && !facts.terminating))
         else {
-            plan.note(
-                Verdict::Wait,
-                name,
-                Rule::UnknownHolds,
-                "its pilot and the API do not agree about its claim yet",
-            );
+            plan.note(Verdict::Wait, name, Rule::UnknownHolds, "its pilot has not reported the pod's current PVC yet");
             continue;
         };
         if world.pods.get(name).is_some_and(|p| p.terminating) {
-            plan.note(Verdict::Wait, name, Rule::JoinByGrant, "its pod is ending");
+            plan.note(Verdict::Wait, name, Rule::JoinByGrant, "its pod is terminating");
             continue;
         }
         if let Some(identity) = owns_data_already(world, record, name, report) {
             let member = MemberRecord { claim: claim.clone(), identity: identity.clone() };
             let voter = Voter { name: name.clone(), claim };
-            let fact = format!("{name} serves as {identity}, and members see it own data: it is one of them");
+            let fact = format!(
+                "{name} is serving with host ID {identity} and owns data in the ring: it is recorded as a member"
+            );
             return write(
                 plan,
                 world,
@@ -80,14 +77,19 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
         if let Some(operation) = stays_after_its_leave(record, report) {
             let (to, pod) = (name.clone(), report.about.pod.clone());
             let act = Act::Order { to, pod, operation, kind: OrderKind::EndAfterLeave };
-            return Ok(plan.act(act, name, Rule::PeersDecide, "it has left and is wanted again: its process may end"));
+            return Ok(plan.act(
+                act,
+                name,
+                Rule::PeersDecide,
+                "it was decommissioned and is needed again: stopping its old process",
+            ));
         }
         if !report.database.wants_start {
             plan.note(
                 Verdict::Wait,
                 name,
                 Rule::JoinByGrant,
-                format!("it is {} and has not asked to start", phase_word(report.database.phase)),
+                format!("it is {} and has not requested to join", phase_word(report.database.phase)),
             );
             continue;
         }
@@ -104,7 +106,7 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
         };
         let size = u32::try_from(record.members.len()).unwrap_or(u32::MAX);
         if size >= limits.max {
-            let why = format!("the policy allows {} members: it stays held", limits.max);
+            let why = format!("it is blocked from starting: the policy allows at most {} members", limits.max);
             plan.note(Verdict::Refuse, name, Rule::Bounds, why);
             continue;
         }
@@ -147,11 +149,15 @@ pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &Recor
         }
         if let Some((identity, _)) = strangers(world, record).into_iter().next() {
             // It may be one of the next, and a member by the word of its peers.
-            plan = plan.wait(name, Rule::OneAtATime, format!("{identity} is in the ring and in no record"));
+            plan = plan.wait(
+                name,
+                Rule::OneAtATime,
+                format!("the ring contains host ID {identity}, which is not a recorded member"),
+            );
             continue;
         }
         let joiner = Voter { name: name.clone(), claim };
-        let fact = format!("{name} asks to start and {} members are wanted: it joins", wanted.sum());
+        let fact = format!("{name} begins to join: the cluster should have {} members", wanted.sum());
         return write(
             plan,
             world,
@@ -173,7 +179,7 @@ fn cannot_return(world: &World, name: &PilotName, member: &MemberRecord) -> Opti
     match database.volume.as_ref()? {
         VolumeState::Holds(found) if *found != member.identity => Some((
             Rule::UnknownDataStays,
-            format!("its volume holds {found} although it is a member as {}", member.identity),
+            format!("its volume holds the data of host ID {found}, but its recorded host ID is {}", member.identity),
         )),
         VolumeState::Empty
         | VolumeState::Holds(_)
@@ -215,13 +221,15 @@ fn give_way_to_the_roll(
     if !comes_after_all || world.evictions_refused.is_empty() || world.sizes_refused.contains_key(&set.object.uid) {
         return Ok(None);
     }
-    let message = format!("{name} does not join yet, and a disruption budget counts it as away: {why}; ask again then");
+    let message = format!(
+        "{name} cannot join yet and would block the rollout through a PodDisruptionBudget: {why}; scale out again after the rollout"
+    );
     if !refusal_is_recorded(&facts.record, &message) {
         let change = |r: &mut ClusterRecord| record_refusal(r, Rule::OneVersion, &message);
         return write(plan.clone(), world, facts, change, Rule::OneVersion, message.clone()).map(Some);
     }
     let target = set.object.target(world.epoch)?;
-    let fact = format!("{message}; the size is set back to {size}");
+    let fact = format!("{message}; the replica count is reset to {size}");
     Ok(Some(plan.clone().act(Act::Scale(target, Size { now: size, wanted: size }), name, Rule::OneVersion, fact)))
 }
 
@@ -255,7 +263,7 @@ fn follow_to_another_claim(
     {
         return Ok(None);
     }
-    let fact = format!("{name} serves as {} on another claim than it had: that one is its own now", member.identity);
+    let fact = format!("{name} is serving with host ID {} on a different PVC: recording the new PVC", member.identity);
     let change = |r: &mut ClusterRecord| {
         if let Some(member) = r.members.get_mut(name) {
             member.claim = claim.clone();

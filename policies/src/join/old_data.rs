@@ -39,14 +39,14 @@ pub(super) fn of_who_asks(
         }
         // The join itself moves aside what its pilot cannot name, see `of_a_joiner`.
         Some(VolumeState::HoldsUnknown) if is_of_no_member(record, report, claim) => Ok(None),
-        Some(VolumeState::Holds(identity)) => {
-            refused(&format!("its volume holds {identity}, which is neither a member under this name nor retired"))
-        }
+        Some(VolumeState::Holds(identity)) => refused(&format!(
+            "its volume holds the data of host ID {identity}, which is neither this member's nor decommissioned: the data is left untouched"
+        )),
         Some(VolumeState::HoldsUnknown | VolumeState::Begun(_)) => {
-            refused("its volume holds data whose identity is not known")
+            refused("its volume holds data with an unknown host ID: the data is left untouched")
         }
         Some(VolumeState::Unreadable) | None => {
-            Err((Verdict::Wait, Rule::UnknownHolds, "its volume has not been looked at".to_owned()))
+            Err((Verdict::Wait, Rule::UnknownHolds, "its pilot has not read its volume yet".to_owned()))
         }
     }
 }
@@ -83,12 +83,13 @@ pub(super) fn of_a_joiner(
         {
             Ok(Some(OldData::Of(identity.clone())))
         }
-        Some(VolumeState::Holds(found)) if may_be_anothers => {
-            Err(format!("its volume is said to hold {found}, and another unknown identity owns data"))
-        }
+        Some(VolumeState::Holds(found)) if may_be_anothers => Err(format!(
+            "its pilot reports data of host ID {found}, but a different unrecorded host ID owns data in the ring"
+        )),
         // It may have been that one until it lost its disk, and is still seen up: once it is seen down it is a member that is replaced.
         Some(VolumeState::Empty) if may_be_anothers => {
-            Err("its volume is empty, and an unknown identity owns data: it may have been that one".to_owned())
+            Err("its volume is empty, and an unrecorded host ID that may have been this member owns data in the ring"
+                .to_owned())
         }
         // What it began is nothing that its present version can go on with.
         Some(VolumeState::Begun(operation))
@@ -96,11 +97,11 @@ pub(super) fn of_a_joiner(
         {
             Ok(Some(OldData::BegunUnder(operation.clone())))
         }
-        Some(VolumeState::Begun(operation)) if *operation != intent.operation && may_be_anothers => {
-            Err(format!("its volume is said to hold what {operation} began, and an unknown identity owns data"))
-        }
+        Some(VolumeState::Begun(operation)) if *operation != intent.operation && may_be_anothers => Err(format!(
+            "its pilot reports data from operation {operation}, and an unrecorded host ID owns data in the ring"
+        )),
         Some(VolumeState::HoldsUnknown) => {
-            Err("its volume holds data of an unknown identity, and an unknown identity is in the ring".to_owned())
+            Err("its volume holds data with an unknown host ID, and the ring contains an unrecorded host ID".to_owned())
         }
         Some(VolumeState::Empty | VolumeState::Holds(_) | VolumeState::Begun(_) | VolumeState::Unreadable) | None => {
             Ok(joining.move_aside.cloned())

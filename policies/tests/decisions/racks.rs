@@ -157,7 +157,7 @@ fn the_larger_rack_shrinks_first_and_pods_stay_until_their_members_have_left() {
 #[test]
 fn who_joins_or_leaves_is_told_how_many_are_wanted_in_all_racks() {
     for (mut world, told) in [
-        (two([2, 1], [3, 2], 5), "c-b-1 asks to start and 5 members are wanted: it joins"),
+        (two([2, 1], [3, 2], 5), "c-b-1 begins to join: the cluster should have 5 members"),
         (two([3, 2], [3, 2], 4), "scaling in to 4 members: c-2 will be decommissioned"),
     ] {
         let plan = sized(&mut world).1;

@@ -556,7 +556,7 @@ impl Pilot {
     /// The pod, or the database's container, is ending: the coordinator says whether for good.
     fn care_ending(&mut self, now: Timestamp) {
         if self.leadership.is_some() {
-            self.hand_over(now, "its pod is ending");
+            self.hand_over(now, "its pod is terminating");
         }
         if !self.local.grace_asked && self.local.pauses.over(Chore::Deadline, now) {
             self.local.grace_asked = true;
@@ -757,13 +757,13 @@ impl Pilot {
 fn act_word(act: &LocalAct) -> &'static str {
     match act {
         LocalAct::Start { .. } => "starting the database",
-        LocalAct::Leave { .. } => "leaving",
-        LocalAct::EndAfterLeave { .. } => "ending after the leave",
+        LocalAct::Leave { .. } => "decommissioning",
+        LocalAct::EndAfterLeave { .. } => "stopping after the decommission",
         LocalAct::DrainAndStop => "draining",
         LocalAct::Stop => "stopping the database",
         LocalAct::Restart => "restarting the database",
-        LocalAct::TellSeeds { .. } => "telling the database where the others are",
-        LocalAct::Deadline(_) => "telling the deadline",
+        LocalAct::TellSeeds { .. } => "reloading seeds",
+        LocalAct::Deadline(_) => "setting the shutdown deadline",
         LocalAct::MoveAside { .. } => "moving old data aside",
     }
 }

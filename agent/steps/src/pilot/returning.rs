@@ -138,7 +138,9 @@ impl Pilot {
         let unheard = self.others_of_the_roster().find(|name| !self.view.hears(name))?;
         match &self.learning.record {
             Some(facts) => rules.refuse_behind(&self.versions, facts.as_ref()?.record.behind.as_ref()?),
-            None => Some(format!("what {unheard} runs is neither heard nor read: no major version is skipped")),
+            None => Some(format!(
+                "the major upgrade waits because the version of {unheard} is unknown: its pilot is unreachable and the cluster state ConfigMap has not been read"
+            )),
         }
     }
 }

@@ -567,5 +567,5 @@ fn trouble_with_a_start_is_over_when_the_launcher_shows_it_and_no_other_trouble_
     story.is_ordered(1, "2-leave-c-0", OrderKind::Leave { identity: identity() });
     story.acts_are(Err("busy".to_owned()));
     story.tell(serving());
-    assert_eq!(story.pilot.state(at(story.now)).me.trouble.as_deref(), Some("leaving: busy"));
+    assert_eq!(story.pilot.state(at(story.now)).me.trouble.as_deref(), Some("decommissioning: busy"));
 }

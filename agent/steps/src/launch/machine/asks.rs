@@ -50,7 +50,7 @@ impl Machine {
             Ask::Care(care) => {
                 if care.backoff_from > care.backoff_to || care.crash_exits == 0 {
                     return Err(format!(
-                        "back-off from {} ms to {} ms with {} exits cannot be: from must not exceed to, and exits be at least 1",
+                        "invalid restart backoff from {} ms to {} ms with {} exits: the first pause must not exceed the longest, and exits must be at least 1",
                         care.backoff_from.0, care.backoff_to.0, care.crash_exits
                     ));
                 }
@@ -88,7 +88,7 @@ impl Machine {
             }
             Ask::EndAfterLeave { operation } => match self.our_leave() {
                 Some(leave) if leave.operation != operation => Err(format!(
-                    "the end after leave {operation} was asked for, but the leave granted here is {}: nothing was changed",
+                    "cannot stop after decommission {operation}: this member's decommission is {}",
                     leave.operation
                 )),
                 Some(_) | None => Ok(Answer::After(Edit::Left(LeaveMemory {
@@ -111,10 +111,10 @@ impl Machine {
             }
             Ask::Tool { program, timeout } => {
                 if program.argv.is_empty() {
-                    return Err("the tool has an empty command, but needs at least a program: name one".to_owned());
+                    return Err("cannot run a tool with an empty command".to_owned());
                 }
                 if self.tools.len() >= TOOLS {
-                    return Err(format!("{TOOLS} tools run already, which is the most: ask again when one has ended"));
+                    return Err(format!("the limit of {TOOLS} running tools is reached: retry when one has exited"));
                 }
                 let job = self.job();
                 self.tools.insert(job, Tool { client, id, kill_at: now.plus(timeout.into()), killed: false });
@@ -141,22 +141,22 @@ impl Machine {
     fn consider_start(&self, program: DatabaseProgram, permission: StartPermission) -> Result<Edit, String> {
         if permission.pod != self.settings.pod {
             return Err(format!(
-                "the permission is for pod {}, but this is pod {}: ask for one for this pod",
+                "the start permission is for pod UID {}, but this pod's UID is {}",
                 permission.pod, self.settings.pod
             ));
         }
         if self.terminating.is_some() {
-            return Err("this launcher was told to end, and starts nothing any more: wait for the next pod".to_owned());
+            return Err("the container is terminating: the database starts again in the next pod".to_owned());
         }
         if let Some(identity) = &permission.identity
             && self.memory.left.contains(identity)
         {
             return Err(format!(
-                "{identity} has left its cluster for good, as its peers confirmed: move its data aside and start a new member"
+                "host ID {identity} was decommissioned and cannot start again: its data must be moved aside for a new member"
             ));
         }
         if program.run.argv.is_empty() && self.settings.command.is_empty() {
-            return Err("no command is given for the database, neither here nor to the launcher: name one".to_owned());
+            return Err("no command is configured for the database: pass one to `pilot launch` after `--`".to_owned());
         }
         for path in program.files.keys() {
             self.check_file(Path::new(path))?;
@@ -173,7 +173,7 @@ impl Machine {
         }
         let roots: Vec<String> = self.settings.roots.iter().map(|root| root.display().to_string()).collect();
         Err(format!(
-            "{} is not a plain path under one of [{}]: the launcher writes nowhere else; name the folder at its start",
+            "cannot write {}: it must be an absolute path without `..` under one of [{}]; add its directory with `pilot launch --files-under`",
             path.display(),
             roots.join(", ")
         ))
@@ -181,21 +181,18 @@ impl Machine {
 
     fn check_leave(&self) -> Result<(), String> {
         if !self.permitted() {
-            return Err(
-                "the database has no permission to run in this pod, and only a running one can leave: start it first"
-                    .to_owned(),
-            );
+            return Err("cannot decommission: the database has no permission to run in this pod yet".to_owned());
         }
         match &self.memory.program {
             Some(program) if !program.leave.argv.is_empty() => {}
             Some(_) | None => {
-                return Err("no program is known that makes this database leave: start it with one first".to_owned());
+                return Err("cannot decommission: the database was started without a decommission command".to_owned());
             }
         }
         match self.wish {
             Wish::Run => Ok(()),
             Wish::Stop { .. } => {
-                Err("the database drains or stops already: the leave comes too late, grant it to the next pod"
+                Err("cannot decommission: the database is already draining or stopping, so the next pod has to do it"
                     .to_owned())
             }
         }
@@ -203,13 +200,13 @@ impl Machine {
 
     fn check_restart(&self) -> Result<(), String> {
         if self.terminating.is_some() {
-            return Err("this launcher was told to end, and starts nothing any more".to_owned());
+            return Err("cannot restart the database: the container is terminating".to_owned());
         }
         if !self.permitted() || self.wish != Wish::Run {
-            return Err("the database has no permission to run: start it instead".to_owned());
+            return Err("cannot restart the database: it has no permission to run".to_owned());
         }
         if self.leave_job.is_some() || self.left() {
-            return Err("the database leaves its cluster or has left it: a restart would undo that".to_owned());
+            return Err("cannot restart the database during or after its decommission".to_owned());
         }
         Ok(())
     }

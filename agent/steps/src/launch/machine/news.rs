@@ -33,7 +33,7 @@ impl Machine {
                     self.reply(waiting.client, waiting.id, Reply::Accepted);
                 }
                 Err(why) => {
-                    let text = format!("the launcher's volume did not keep it ({why}): nothing was changed, try again");
+                    let text = format!("cannot write the launcher's state file ({why}): the request was not applied");
                     self.note(text.clone());
                     // What is on disk now is not known: the state in force is written again.
                     self.unsaved = Some(now.plus(SAVE_AGAIN));
@@ -43,9 +43,7 @@ impl Machine {
         } else if self.saving == Some(sequence) {
             self.saving = None;
             if let Err(why) = result {
-                self.note(format!(
-                    "the launcher's volume does not keep its memory ({why}): it goes on and tries again"
-                ));
+                self.note(format!("cannot write the launcher's state file ({why}): retrying"));
                 self.unsaved = Some(now.plus(SAVE_AGAIN));
             }
         }
@@ -80,10 +78,7 @@ impl Machine {
             match self.process.clone() {
                 Process::Draining { alive, drain, .. } if drain == job => {
                     if end.code != Some(0) {
-                        self.note(format!(
-                            "drain did not succeed ({}): the database is stopped without it",
-                            describe(&end)
-                        ));
+                        self.note(format!("the drain failed ({}): stopping the database anyway", describe(&end)));
                     }
                     self.begin_stop(now, alive);
                 }

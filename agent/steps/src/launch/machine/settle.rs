@@ -61,7 +61,7 @@ impl Machine {
                 if skip || self.due(now, give_up) {
                     self.signal(drain, Signal::Kill);
                     if !skip {
-                        self.note("drain has not ended in its time: the database is stopped without it".to_owned());
+                        self.note("the drain timed out: stopping the database anyway".to_owned());
                     }
                     self.begin_stop(now, alive);
                     return true;
@@ -71,7 +71,7 @@ impl Machine {
             Process::Stopping { alive, kill_at, killed: false } => {
                 if self.due(now, kill_at) {
                     self.signal(alive.job, Signal::Kill);
-                    self.note("the database has not ended after the stop signal: it was killed".to_owned());
+                    self.note("the database did not exit in time after SIGTERM and was killed".to_owned());
                     self.process = Process::Stopping { alive, kill_at, killed: true };
                     return true;
                 }

@@ -51,7 +51,7 @@ fn a_short_grace_period_still_leaves_half_of_it_for_a_word() {
     assert!(matches!(world.process(), ProcessState::Running { .. }));
     world.accepted(leave("op"));
     assert!(world.programs.values().any(|purpose| *purpose == Purpose::Leave));
-    assert!(world.refused(start("pod", None)).contains("told to end"));
+    assert!(world.refused(start("pod", None)).contains("terminating"));
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn a_drain_leaves_half_of_its_time_to_the_stop_and_who_wants_no_drain_waits_for_
     assert!(matches!(world.process(), ProcessState::Draining { .. }));
     world.pass(1, false);
     assert!(matches!(world.process(), ProcessState::Stopping { .. }));
-    assert!(world.notices().iter().any(|notice| notice.contains("drain has not ended in its time")));
+    assert!(world.notices().iter().any(|notice| notice.contains("the drain timed out")));
 
     let mut world = draining();
     world.accepted(Ask::Stop);

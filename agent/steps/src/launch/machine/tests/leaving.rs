@@ -182,20 +182,20 @@ fn a_leave_that_is_done_is_run_again_only_where_another_pod_is_told_so() {
 #[test]
 fn a_leave_is_granted_only_to_a_database_that_can_carry_it_out_and_saying_it_again_is_no_grant() {
     let mut world = World::new();
-    assert!(world.refused(leave("op")).contains("start it first"));
+    assert!(world.refused(leave("op")).contains("no permission to run"));
     let mut program = database("run");
     program.leave.argv.clear();
     world.accepted(Ask::Start {
         program,
         permission: StartPermission { pod: Uid::new("pod"), identity: None, begun_under: None },
     });
-    assert!(world.refused(leave("op")).contains("no program is known"));
+    assert!(world.refused(leave("op")).contains("without a decommission command"));
     world.accepted(start("pod", None));
     world.accepted(leave("op"));
     world.program_ends(Purpose::Leave, 1);
     world.terminate();
     world.accepted(Ask::DrainAndStop);
-    assert!(world.refused(leave("another")).contains("too late"));
+    assert!(world.refused(leave("another")).contains("already draining or stopping"));
     world.accepted(leave("op"));
 }
 
@@ -218,7 +218,7 @@ fn whoever_has_left_for_good_is_never_started_again_and_a_new_member_is() {
     world.program_ends(Purpose::Leave, 0);
     world.accepted(Ask::EndAfterLeave { operation: OperationId::new("op") });
     world.pass(1_000, true);
-    assert!(world.refused(start("pod", Some("me"))).contains("has left its cluster for good"));
+    assert!(world.refused(start("pod", Some("me"))).contains("was decommissioned"));
     world.accepted(start("pod", None));
     assert!(world.database.is_some());
 }

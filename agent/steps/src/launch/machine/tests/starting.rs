@@ -154,18 +154,18 @@ fn nothing_is_restarted_that_may_not_run_or_that_leaves() {
         world.accepted(start("pod", None));
         world.accepted(leave("op"));
     };
-    refused(leaves, "leaves its cluster");
+    refused(leaves, "decommission");
     let has_left = |world: &mut World| {
         world.accepted(start("pod", None));
         world.accepted(leave("op"));
         world.program_ends(Purpose::Leave, 0);
     };
-    refused(has_left, "has left");
+    refused(has_left, "decommission");
     let ends = |world: &mut World| {
         world.accepted(start("pod", None));
         world.terminate();
     };
-    refused(ends, "told to end");
+    refused(ends, "terminating");
 }
 
 #[test]

@@ -12,7 +12,7 @@ fn more_tools_than_may_run_are_refused() {
     for _ in 0..TOOLS {
         assert_eq!(world.ask(tool()), None);
     }
-    assert!(world.refused(tool()).contains("8 tools"));
+    assert!(world.refused(tool()).contains("8 running tools"));
     world.pass(1_000, true);
     let timed_out = |reply: &Reply| matches!(reply, Reply::Tool(tool) if tool.timed_out);
     assert_eq!(world.replies.iter().filter(|(_, reply)| timed_out(reply)).count(), TOOLS);
