@@ -57,6 +57,9 @@ impl From<&Policy> for Limits {
 /// The type of the condition that says a size was asked for and is not carried out.
 pub const SIZE_REFUSED: &str = "SizeRefused";
 
+/// The type of the condition that reports a join or replacement that has failed repeatedly.
+pub const JOIN_FAILING: &str = "JoinFailing";
+
 /// Decides the next step of a cluster that has a record. (Founding is decided elsewhere, once.)
 ///
 /// # Errors
@@ -122,6 +125,9 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
         ));
     }
     if let Some(plan) = upgrade::tell(&mut plan, world, facts)? {
+        return Ok(plan);
+    }
+    if let Some(plan) = join::failures::report(&plan, world, facts)? {
         return Ok(plan);
     }
     if let Some(plan) = sidecar::upgrade(&mut plan, world)? {

@@ -14,6 +14,7 @@ use protocol::record::{ClusterRecord, Intent, IntentKind, MemberRecord};
 use protocol::report::Report;
 
 mod beginning;
+pub(crate) mod failures;
 mod old_data;
 
 pub(crate) use beginning::begin;

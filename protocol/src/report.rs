@@ -130,6 +130,9 @@ pub struct DatabaseReport {
     pub leave: Option<(OperationId, bool)>,
     /// True if the database is waiting for the coordinator's permission to start.
     pub wants_start: bool,
+    /// The join or replacement that this member is retrying, and how many of its attempts have failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_joins: Option<(OperationId, u32)>,
     /// The state of the last repair that a coordinator requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<RepairState>,
@@ -350,6 +353,7 @@ pub(crate) mod tests {
                 terminating: false,
                 leave: None,
                 wants_start: false,
+                failed_joins: None,
                 repair: None,
                 versions: Versions::default(),
             },

@@ -80,6 +80,21 @@ pub trait Driver: Send + Sync {
     /// When the file system refuses; what was moved stays moved and the volume does not look empty.
     fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError>;
 
+    /// Whether the volume holds data that a join received, and proves that the join did not finish. If in doubt, `false`.
+    /// Blocks on the file system.
+    fn holds_unfinished_join(&self) -> bool {
+        false
+    }
+
+    /// Deletes the received data if [`Self::holds_unfinished_join`], and returns whether it did. The member keeps its host ID.
+    /// Must not be called while a process runs on the data. Blocks on the file system.
+    ///
+    /// # Errors
+    /// If the file system refuses. The call can be repeated.
+    fn discard_unfinished_join(&self) -> Result<bool, VolumeError> {
+        Ok(false)
+    }
+
     /// One look at the database. Returns within `look.deadline`, also where the process answers nothing.
     ///
     /// Never an error: what could not be seen is unknown. Calls do not overlap: one owner asks again and again, and

@@ -60,6 +60,7 @@ fn database(ordinal: usize) -> DatabaseReport {
         leave: None,
         versions: Versions::default(),
         wants_start: false,
+        failed_joins: None,
     }
 }
 

@@ -1,6 +1,6 @@
 //! Plain text for log fields, so that no Rust debug output reaches a log.
 
-use crate::effect::{LocalAct, StartAs};
+use crate::effect::{JoinCleanup, LocalAct, StartAs};
 use crate::gossip::Cut;
 use protocol::id::PilotName;
 use protocol::launcher::ToolOutcome;
@@ -32,6 +32,9 @@ pub(super) fn action(act: &LocalAct) -> String {
         LocalAct::DrainAndStop => "drain and stop".to_owned(),
         LocalAct::Stop => "stop".to_owned(),
         LocalAct::Restart => "restart".to_owned(),
+        LocalAct::CleanUpJoin(JoinCleanup::Check) => "look for data of an unfinished bootstrap".to_owned(),
+        LocalAct::CleanUpJoin(JoinCleanup::Stop) => "stop before retrying the bootstrap".to_owned(),
+        LocalAct::CleanUpJoin(JoinCleanup::Discard) => "delete the data of an unfinished bootstrap, if any".to_owned(),
         LocalAct::TellSeeds { .. } => "reload seeds".to_owned(),
         LocalAct::Deadline(left) => {
             format!("set the shutdown deadline: {} s of the grace period remain", Duration::from(*left).as_secs())

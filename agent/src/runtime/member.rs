@@ -2,7 +2,7 @@
 
 use crate::caught::caught;
 use crate::driver::{Driver, LocalStep, Look, MovedAside, StartContext, StartKind, ToolError, ToolRunner};
-use crate::effect::{LocalAct, StartAs};
+use crate::effect::{JoinCleanup, LocalAct, StartAs};
 use crate::event::Event;
 use crate::http::{Board, Task};
 use crate::launch_client::LauncherClient;
@@ -251,7 +251,17 @@ pub async fn act(
         LocalAct::Leave { operation } => Ask::Leave { operation },
         LocalAct::EndAfterLeave { operation } => Ask::EndAfterLeave { operation },
         LocalAct::DrainAndStop => Ask::DrainAndStop,
-        LocalAct::Stop => Ask::Stop,
+        LocalAct::Stop | LocalAct::CleanUpJoin(JoinCleanup::Stop) => Ask::Stop,
+        LocalAct::CleanUpJoin(JoinCleanup::Check) => {
+            let found = machine.beside(move || driver.holds_unfinished_join()).await?;
+            return if found { Ok(()) } else { Err("found none that is safe to delete".to_owned()) };
+        }
+        LocalAct::CleanUpJoin(JoinCleanup::Discard) => {
+            if machine.beside(move || driver.discard_unfinished_join()).await?.map_err(|error| error.to_string())? {
+                tracing::info!("deleted the data of an unfinished bootstrap");
+            }
+            return Ok(());
+        }
         LocalAct::Restart => Ask::Restart,
         LocalAct::Deadline(left) => Ask::Deadline { left },
         LocalAct::TellSeeds { cluster } => {

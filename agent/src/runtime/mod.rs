@@ -586,6 +586,7 @@ impl<M: Machine> Shell<M> {
             | LocalAct::DrainAndStop
             | LocalAct::Stop
             | LocalAct::Restart
+            | LocalAct::CleanUpJoin(_)
             | LocalAct::Deadline(_)
             | LocalAct::MoveAside { .. } => Vec::new(),
         }

@@ -92,6 +92,8 @@ pub enum LocalAct {
     Stop,
     /// Stop the database and start it again where it stands.
     Restart,
+    /// One step of cleaning up after a join that did not finish.
+    CleanUpJoin(JoinCleanup),
     /// Tell the running database where the others are now.
     TellSeeds {
         /// The cluster it belongs to.
@@ -106,4 +108,15 @@ pub enum LocalAct {
         /// Under which operation.
         operation: OperationId,
     },
+}
+
+/// The steps that delete the data of an unfinished join, in order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JoinCleanup {
+    /// Succeeds only if the volume holds received data and proves that the join did not finish. Changes nothing.
+    Check,
+    /// Stops the database and withdraws its start permission.
+    Stop,
+    /// Repeats the check on the stopped database's volume, and deletes the received data if it holds.
+    Discard,
 }

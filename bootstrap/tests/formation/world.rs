@@ -71,6 +71,7 @@ pub(crate) fn report(ordinal: u32) -> Report {
             terminating: false,
             leave: None,
             wants_start: true,
+            failed_joins: None,
             versions: Versions::default(),
         },
         ring: None,

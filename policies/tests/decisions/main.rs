@@ -4,6 +4,7 @@ mod absences;
 mod candidates;
 mod cleanups;
 mod documents;
+mod failing_joins;
 mod joins;
 mod leaves;
 mod losses;

@@ -93,6 +93,7 @@ pub(crate) fn report(ordinal: u32, ring: Vec<RingMember>) -> Report {
             terminating: false,
             leave: None,
             wants_start: false,
+            failed_joins: None,
             versions: Versions::default(),
         },
         ring: Some(ring.into()),

@@ -264,6 +264,7 @@ pub(super) fn sample(number: u32) -> Report {
             leave: None,
             versions: Versions::default(),
             wants_start: false,
+            failed_joins: None,
         },
         ring: Some((0..3).map(member).collect()),
         mesh: MeshReport {

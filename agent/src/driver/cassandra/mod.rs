@@ -29,6 +29,7 @@ pub mod rows;
 mod settings;
 mod tls;
 mod tools;
+mod unfinished_join;
 mod versions;
 mod volume;
 mod wire;
@@ -378,6 +379,14 @@ impl Driver for Cassandra {
 
     fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError> {
         volume::move_aside(&self.settings.volume, label)
+    }
+
+    fn holds_unfinished_join(&self) -> bool {
+        unfinished_join::is_on(&self.settings)
+    }
+
+    fn discard_unfinished_join(&self) -> Result<bool, VolumeError> {
+        unfinished_join::discard(&self.settings)
     }
 
     fn probe<'a>(&'a self, look: Look<'a>) -> BoxFuture<'a, DatabaseState> {

@@ -99,7 +99,7 @@ fn any_unfinished_move(volume: &Path) -> io::Result<bool> {
 }
 
 /// Whether anything but folders lies below; a folder that is not there holds nothing.
-fn any_file(folder: &Path) -> io::Result<bool> {
+pub(super) fn any_file(folder: &Path) -> io::Result<bool> {
     let entries = match fs::read_dir(folder) {
         Ok(entries) => entries,
         Err(e) if e.kind() == ErrorKind::NotFound => return Ok(false),

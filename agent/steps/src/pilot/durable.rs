@@ -42,6 +42,9 @@ pub struct Durable {
     /// after a rollback.
     #[serde(skip_serializing_if = "is_zero")]
     pub programs_revision: u32,
+    /// The failed attempts of the last join that had any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_joins: Option<FailedJoins>,
     /// How far this member has come in its last job.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub job: Option<Checkpoint>,
@@ -53,6 +56,17 @@ pub const PROGRAMS_REVISION: u32 = 1;
 
 fn is_zero(number: &u32) -> bool {
     *number == 0
+}
+
+/// How often one join has failed on this volume.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedJoins {
+    /// The join or replacement.
+    pub operation: OperationId,
+    /// The number of failed attempts.
+    pub count: u32,
+    /// The launcher's start count at the last failure, so that a restarted pilot does not count it again.
+    pub last_start: u64,
 }
 
 /// One obeyed order.

@@ -1,9 +1,10 @@
 //! Care for the own member: what needs nobody, and the gate before its start.
 
 use super::durable::{Obeyed, PROGRAMS_REVISION};
+use super::join_retry::JoinRetry;
 use super::pause::{Chore, Pauses};
 use super::{CALL, Pilot, Purpose};
-use crate::effect::{Effect, LocalAct, StartAs};
+use crate::effect::{Effect, JoinCleanup, LocalAct, StartAs};
 use crate::kubernetes::call::{Answer, Call, Failure};
 use policies::plan::{Reason, Rule, Verdict};
 use policies::world::SetFacts;
@@ -61,6 +62,7 @@ pub(crate) struct Local {
     started: Option<(StartAs, Option<DatabaseIdentity>)>,
     /// The join that begins when the old data has been moved aside.
     pub(crate) then_join: Option<OperationId>,
+    pub(crate) join_retry: JoinRetry,
     told_coordinator: Option<Timestamp>,
     /// When it was asked last whether the set of the ending pod is still there.
     asked_for_set: Option<Timestamp>,
@@ -89,6 +91,11 @@ impl Local {
         self.started_by_record = false;
         (self.grace_asked, self.drained) = (false, false);
         (self.asked_for_set, self.set_says) = (None, None);
+    }
+
+    /// Whether no action on the database is in progress.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.acts.is_empty()
     }
 
     pub(crate) fn began_to_end(&mut self, at: Timestamp) {
@@ -238,8 +245,8 @@ impl Pilot {
             self.care_repair(now);
             self.care_outlived(now);
             self.care_held(now);
+            self.retry_join(now);
             self.care_crashed(now);
-            self.care_broken_join(now);
             self.care_unseen(now);
             self.renew_stored_programs(now);
         }
@@ -314,6 +321,7 @@ impl Pilot {
     /// Whether a start that was ordered before may be tried again: nothing is under way, and no pause runs.
     pub(crate) fn may_try_to_start(&self, now: Timestamp) -> bool {
         self.local.acts.is_empty()
+            && !self.local.join_retry.is_active()
             && self.local.pauses.over(Chore::Start, now)
             && self.local.pauses.over(Chore::MoveAside, now)
     }
@@ -500,21 +508,6 @@ impl Pilot {
         }
     }
 
-    /// A join whose streams broke off stands still for ever: the database says so and waits for somebody to start it again.
-    /// It owns nothing yet, so nothing is lost by that, and it begins anew under the same grant.
-    fn care_broken_join(&mut self, now: Timestamp) {
-        if !self.runs()
-            || self.database.phase != DatabasePhase::JoinFailed
-            || self.leaving
-            || !self.local.acts.is_empty()
-            || !self.local.pauses.over(Chore::Restart, now)
-        {
-            return;
-        }
-        let effect = self.local_effect(LocalAct::Restart);
-        self.out.push(effect);
-    }
-
     /// Members whose addresses have all changed while none of them ran find nobody at those that they remember, and go on alone for ever. So
     /// a database that does not see another one which serves is told where that is.
     fn care_unseen(&mut self, now: Timestamp) {
@@ -684,6 +677,14 @@ impl Pilot {
             self.durable.programs_revision = PROGRAMS_REVISION;
         }
         match (result, act) {
+            (result, LocalAct::CleanUpJoin(step)) => {
+                self.join_cleanup_ended(now, step, result.is_ok());
+                // A check that finds nothing to delete is no fault.
+                if let (Err(why), JoinCleanup::Stop | JoinCleanup::Discard) = (result, step) {
+                    self.local.trouble =
+                        Some((Chore::Restart, format!("{}: {why}", act_word(&LocalAct::CleanUpJoin(step)))));
+                }
+            }
             (Err(why), act) => {
                 self.local.trouble = Some((Chore::from(&act), format!("{}: {why}", act_word(&act))));
                 self.local.pauses.failed(Chore::from(&act), now);
@@ -696,6 +697,7 @@ impl Pilot {
                     | LocalAct::EndAfterLeave { .. }
                     | LocalAct::Stop
                     | LocalAct::Restart
+                    | LocalAct::CleanUpJoin(_)
                     | LocalAct::TellSeeds { .. } => {}
                 }
             }
@@ -762,6 +764,7 @@ fn act_word(act: &LocalAct) -> &'static str {
         LocalAct::DrainAndStop => "draining",
         LocalAct::Stop => "stopping the database",
         LocalAct::Restart => "restarting the database",
+        LocalAct::CleanUpJoin(_) => "deleting the data of an unfinished bootstrap",
         LocalAct::TellSeeds { .. } => "reloading seeds",
         LocalAct::Deadline(_) => "setting the shutdown deadline",
         LocalAct::MoveAside { .. } => "moving old data aside",

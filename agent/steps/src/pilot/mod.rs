@@ -13,6 +13,7 @@ mod drift;
 pub mod durable;
 mod election;
 mod jobs;
+mod join_retry;
 mod leadership;
 mod local;
 mod looking;

@@ -236,6 +236,7 @@ impl Pilot {
                 self.local.then_join = Some(operation.clone());
                 vec![self.local_effect(LocalAct::MoveAside { data, operation })]
             }
+            None if begun && self.volume != Some(VolumeState::Empty) => self.clean_up_then_join(),
             None => {
                 if !begun {
                     // Nothing lies here: whoever is remembered is not who will.

@@ -54,7 +54,7 @@ impl From<&LocalAct> for Chore {
             LocalAct::Leave { .. } => Self::Leave,
             LocalAct::EndAfterLeave { .. } => Self::EndAfterLeave,
             LocalAct::DrainAndStop | LocalAct::Stop => Self::Drain,
-            LocalAct::Restart => Self::Restart,
+            LocalAct::Restart | LocalAct::CleanUpJoin(_) => Self::Restart,
             LocalAct::TellSeeds { .. } => Self::TellSeeds,
             LocalAct::Deadline(_) => Self::Deadline,
             LocalAct::MoveAside { .. } => Self::MoveAside,

@@ -15,6 +15,9 @@ const PUBLISH_AT_MOST: Duration = Duration::from_millis(100);
 impl Pilot {
     /// Where the database stands, by the launcher and by itself.
     pub(crate) fn phase(&self) -> DatabasePhase {
+        if self.local.join_retry.is_paused() && self.is_held() && !self.is_ending() {
+            return DatabasePhase::JoinFailed;
+        }
         let launcher = self.launcher.as_ref();
         let leaves = launcher.is_some_and(|s| s.leave.as_ref().is_some_and(|l| l.running));
         phase(launcher.map(|s| &s.process), self.database.phase, leaves)
@@ -75,6 +78,7 @@ impl Pilot {
                 unintended_ends: launcher.map_or(0, |s| s.unintended_ends),
                 terminating: launcher.is_some_and(|s| s.terminating),
                 leave: launcher.and_then(|s| s.leave.as_ref()).map(|l| (l.operation.clone(), l.done)),
+                failed_joins: self.failed_joins(),
                 wants_start: self.wants_start(now),
                 repair: self.repair_state().or_else(|| self.repairing.state.clone()),
                 versions: self.versions.clone(),

@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::path::Path;
 use steps::launch::memory::{LeaveMemory, Memory};
-use steps::pilot::durable::{Durable, Obeyed};
+use steps::pilot::durable::{Durable, FailedJoins, Obeyed};
 
 /// All that is in it, each with the way to it.
 fn parts(value: &Value) -> BTreeSet<String> {
@@ -190,6 +190,7 @@ fn builds_that_follow_each_other_read_each_others_reports() {
         terminating: true,
         leave: Some((operation(), true)),
         wants_start: true,
+        failed_joins: Some((operation(), 2)),
         repair: Some(RepairState::Done(operation())),
         versions: Versions {
             program: Some("5.0.9".to_owned()),
@@ -277,6 +278,7 @@ fn builds_that_follow_each_other_read_each_others_memory() {
             }),
             roster: voters(0..1),
             programs_revision: 1,
+            failed_joins: Some(FailedJoins { operation: operation(), count: 2, last_start: 3 }),
         },
     );
     let program = |word: &str| Program {

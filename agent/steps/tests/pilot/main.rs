@@ -7,6 +7,7 @@ mod earlier_builds;
 mod election;
 mod ending;
 mod jobs;
+mod join_retry;
 mod memory;
 mod mesh;
 mod namesake;

@@ -10,10 +10,13 @@ use rustix::process::Signal;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
 use scylla::policies::host_filter::AllowListHostFilter;
+use scylla::statement::{Consistency, Statement};
+use simulation::conformance::driver::Rig;
 use simulation::sandbox::client::{RowWriter, WriterSettings};
 use simulation::sandbox::direct::Member;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -57,6 +60,8 @@ async fn write_large_partition(session: &Session, table: &str, rows: i32) {
     for number in 0..rows {
         random.fill_bytes(&mut payload);
         let insert = format!("INSERT INTO {table} (key, number, payload) VALUES (1, ?, ?)");
+        let mut insert = Statement::new(insert);
+        insert.set_consistency(Consistency::One);
         session.query_unpaged(insert, (number, &payload)).await.expect("written");
     }
 }
@@ -210,4 +215,79 @@ async fn resumed_decommission_keeps_acknowledged_writes() {
     let read = writer.read_back().await.expect("reads");
     println!("{} of {} acknowledged rows are missing", read.missing.len(), read.acknowledged);
     assert_eq!(read.missing, Vec::<u64>::new());
+}
+
+/// The SSTables of the keyspace `shop` on this volume.
+fn sstables(volume: &Path) -> usize {
+    let entries =
+        |directory: &Path| std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
+    let files = entries(&volume.join("data/shop")).flat_map(|table| entries(&table));
+    files.filter(|file| file.to_string_lossy().ends_with("-TOC.txt")).count()
+}
+
+async fn wait_for_sstables(joiner: &mut Member, volume: &Path) {
+    joiner.wait("received SSTables", BOOT, |_| sstables(volume) >= 3).await.expect("streams");
+}
+
+/// A joiner is killed, and then its source is. Each time the driver proves that the bootstrap did not finish and deletes what
+/// was received. Once the joiner has become a member it deletes nothing, even if no pilot has seen the member serve.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "minutes: `cargo e2e --shard cassandra-interrupted`"]
+async fn interrupted_bootstrap_is_retried_without_its_partial_data() {
+    const TABLES: usize = 12;
+    const ROWS: i32 = 20;
+    let _alone = ONE_CLUSTER.lock().await;
+    let folder = folder();
+    let mut rig = rig(&folder, 13).await;
+    rig.overrides = Some(THROTTLED.to_owned());
+    let mut members: Vec<Member> = Vec::new();
+    grow(&mut rig, &mut members).await;
+    let mut source = members.pop().expect("one");
+    let session = connect(&source).await;
+    create_keyspace(&session, "shop", 2).await;
+    let tables: Vec<String> = (0..TABLES).map(|number| format!("shop.table_{number}")).collect();
+    for table in &tables {
+        create_table(&session, table).await;
+        write_large_partition(&session, table, ROWS).await;
+    }
+    let mut joiner = rig.member(1, StartKind::Join, &[source.context()]);
+    let volume = folder.path().join("c-1/volume");
+    let discard = |joiner: &Member| {
+        assert!(sstables(&volume) > 0 && joiner.driver().holds_unfinished_join());
+        assert!(joiner.driver().discard_unfinished_join().expect("deleted"));
+        assert_eq!((sstables(&volume), joiner.driver().holds_unfinished_join()), (0, false));
+    };
+
+    joiner.start().expect("starts");
+    wait_for_sstables(&mut joiner, &volume).await;
+    joiner.end(Signal::KILL).await.expect("killed");
+    discard(&joiner);
+
+    joiner.start().expect("starts");
+    wait_for_sstables(&mut joiner, &volume).await;
+    source.end(Signal::KILL).await.expect("killed");
+    joiner.wait_for(DatabasePhase::JoinFailed, BOOT).await.expect("reports the failure");
+    assert!(joiner.driver().holds_unfinished_join(), "the check also works while the process runs");
+    joiner.end(Signal::TERM).await.expect("stops");
+    discard(&joiner);
+
+    restart(&mut source).await;
+    nodetool(&source, &["setstreamthroughput", "0"]).await;
+    joiner.start().expect("starts");
+    joiner.wait_for(DatabasePhase::Serving, BOOT).await.expect("joins");
+    joiner.end(Signal::KILL).await.expect("killed");
+    assert!(sstables(&volume) >= TABLES);
+    assert!(!joiner.driver().holds_unfinished_join());
+    assert!(!joiner.driver().discard_unfinished_join().expect("no error"));
+
+    // Read with the source down, so that only the joiner can answer.
+    restart(&mut joiner).await;
+    source.end(Signal::TERM).await.expect("stops");
+    let session = connect(&joiner).await;
+    for table in &tables {
+        let mut count = Statement::new(format!("SELECT count(*) FROM {table} WHERE key = 1"));
+        count.set_consistency(Consistency::One);
+        let rows = session.query_unpaged(count, &[]).await.expect("read").into_rows_result().expect("rows");
+        assert_eq!(rows.single_row::<(i64,)>().expect("a count"), (ROWS.into(),), "{table}");
+    }
 }

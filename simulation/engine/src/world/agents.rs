@@ -14,7 +14,7 @@ use protocol::launcher::{Ask, DatabaseProgram, Program, StartPermission};
 use protocol::message::Message;
 use protocol::promise::Promise;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use steps::effect::{Effect, LocalAct, StartAs};
+use steps::effect::{Effect, JoinCleanup, LocalAct, StartAs};
 use steps::event::{CallId, Event};
 use steps::kubernetes::call::{Answer, Call, Failure};
 use steps::pilot::durable::Durable;
@@ -364,6 +364,11 @@ impl World {
             LocalAct::Stop => {
                 self.judge_stop(&place);
                 Ask::Stop
+            }
+            LocalAct::CleanUpJoin(JoinCleanup::Stop) => Ask::Stop,
+            LocalAct::CleanUpJoin(step @ (JoinCleanup::Check | JoinCleanup::Discard)) => {
+                let result = self.clean_up_join(life, step);
+                return self.after(5, Happening::Hear(life, Box::new(Event::Local { id: number, result })));
             }
             LocalAct::Restart => Ask::Restart,
             LocalAct::TellSeeds { .. } => {

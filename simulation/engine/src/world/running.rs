@@ -216,6 +216,9 @@ impl World {
             match turn {
                 Turn::Exit(code) => self.kill_database(&name, Some(code)),
                 Turn::Joining => {
+                    if let Some(volume) = self.pods.get(&name).and_then(|pod| self.volumes.get_mut(&pod.claim)) {
+                        volume.join_attempts += 1;
+                    }
                     self.oracle.changes += 1;
                     self.judge_moving();
                 }

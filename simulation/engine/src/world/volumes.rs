@@ -13,6 +13,7 @@ use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
 use protocol::record::{Approval, ClusterRecord, IntentKind};
 use std::collections::VecDeque;
+use steps::effect::JoinCleanup;
 use steps::event::Event;
 use steps::launch::accounts::Accounts;
 use steps::launch::memory::Memory;
@@ -31,6 +32,8 @@ pub(crate) struct Volume {
     pub(super) launcher: Memory,
     pub(super) accounts: Accounts,
     pub(crate) data: Option<Data>,
+    /// Attempts of a join whose received data is still here.
+    pub(super) join_attempts: u32,
     aside: Vec<Data>,
 }
 
@@ -339,6 +342,31 @@ impl World {
         known.peek().is_some() && known.all(|c| c.voters().filter(is_there).count() < quorum(c.votes()))
     }
 
+    /// What a driver answers to a check or a discard. Only the ring's driver can prove that a join did not finish.
+    pub(super) fn clean_up_join(&mut self, agent: Life, step: JoinCleanup) -> Result<(), String> {
+        let (name, claim) = self.agents.get(&agent).map(|a| (a.place().clone(), a.claim.clone())).ok_or("no pilot")?;
+        let volume = self.volumes.get_mut(&claim).ok_or("there is no volume")?;
+        let unfinished = self.options.database == Kind::Ring
+            && volume.join_attempts > 0
+            && volume.data.as_ref().is_some_and(|data| !data.bootstrapped && !data.handed_over);
+        if step == JoinCleanup::Check {
+            return if unfinished { Ok(()) } else { Err("no unfinished join".to_owned()) };
+        }
+        if unfinished {
+            volume.join_attempts = 0;
+            if self.databases.processes.values().any(|process| process.claim == claim) {
+                self.oracle.broken(super::rule::Rule::Local, format!("{name} deletes data while its database runs"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The number of join attempts whose received data is on this member's volume.
+    pub fn join_attempts_on_disk(&self, name: &str) -> u32 {
+        let pod = self.pods.iter().find(|(pod, _)| pod.as_str() == name);
+        pod.and_then(|(_, pod)| self.volumes.get(&pod.claim)).map_or(0, |volume| volume.join_attempts)
+    }
+
     pub(crate) fn move_aside(&mut self, agent: Life, local: u64) {
         let Some((name, claim)) = self.agents.get(&agent).map(|a| (a.place().clone(), a.claim.clone())) else { return };
         let runs = self.databases.processes.contains_key(&name);
@@ -352,6 +380,7 @@ impl World {
             Some(volume) => {
                 if self.options.planted != Some(Planted::NotMovedAside) {
                     volume.aside.extend(volume.data.take());
+                    volume.join_attempts = 0;
                 }
                 self.marks.mark(marks::MOVED_ASIDE);
                 Ok(())

@@ -8,6 +8,7 @@ mod elasticsearch;
 mod etcd;
 mod fronts;
 mod jobs;
+mod join_retries;
 mod large;
 mod leading;
 mod membership;
