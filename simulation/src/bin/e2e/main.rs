@@ -343,7 +343,16 @@ const SHARDS: &[Shard] = &[
             "--include-ignored",
             "--skip",
             "tls::",
+            "--skip",
+            "interrupted::",
         ],
+    },
+    Shard {
+        name: "cassandra-interrupted",
+        shows: "decommissions and bootstraps of real Cassandra that are interrupted and retried",
+        reads: REAL,
+        env: &[],
+        argv: &["cargo", "test", "-p", "acceptance", "--test", "cassandra_driver", "--", "--ignored", "interrupted::"],
     },
     Shard {
         name: "cassandra-config",
