@@ -36,7 +36,8 @@ fn native(member: &Member) -> SocketAddr {
 async fn connect(member: &Member) -> Session {
     let only = AllowListHostFilter::new([native(member)]).expect("an address");
     let builder = SessionBuilder::new().known_node_addr(native(member)).host_filter(Arc::new(only));
-    builder.user(SUPERUSER, SUPERUSER).build().await.expect("connects")
+    // Schemas are changed only on a single member, and the driver's check fails while `system_auth` has no quorum.
+    builder.auto_await_schema_agreement(false).user(SUPERUSER, SUPERUSER).build().await.expect("connects")
 }
 
 async fn execute(session: &Session, statement: &str) {
@@ -166,7 +167,7 @@ async fn resumed_decommission_keeps_acknowledged_writes() {
     let settings = WriterSettings { replication: 1, rows_per_second: 20, role, ..WriterSettings::default() };
     let mut writer = RowWriter::start(contacts, settings);
     wait_for_more_rows(&writer, 50).await;
-    write_large_partition(&session, "shop.large", 300).await;
+    write_large_partition(&connect(&members[0]).await, "shop.large", 300).await;
     let owner = nodetool(&members[0], &["getendpoints", "shop", "large", "1"]).await;
     let owner: IpAddr = owner.trim().parse().expect("one replica");
     let mut leaver = members.remove(members.iter().position(|m| m.context().address == owner).expect("a member"));
