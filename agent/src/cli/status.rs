@@ -306,5 +306,7 @@ fn names(names: &[PilotName]) -> String {
 }
 
 fn ids(ids: &[protocol::id::PilotId]) -> String {
-    ids.iter().map(|id| id.name.as_str()).collect::<Vec<_>>().join(", ")
+    // Several processes of one pod may be listed.
+    let pods: std::collections::BTreeSet<&str> = ids.iter().map(|id| id.name.as_str()).collect();
+    pods.into_iter().collect::<Vec<_>>().join(", ")
 }

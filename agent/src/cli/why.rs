@@ -144,18 +144,18 @@ fn meaning(rule: Rule) -> &'static str {
         Rule::Bounds => "the replica count must stay within the policy's bounds",
         Rule::LeaveByGrant => "a member decommissions only if it is being scaled in and the coordinator permits it",
         Rule::ReturnOnClaim => "a terminating pod that is not being scaled in drains, then restarts on its PVC",
-        Rule::UnfinishedLeave => "an interrupted decommission resumes when its pod is back",
+        Rule::UnfinishedLeave => "a member keeps its pod until its decommission has finished",
         Rule::JoinByGrant => "new members bootstrap one at a time, with the coordinator's permission",
         Rule::RetiredStaysOut => "the data of a retired host ID is moved aside, never started",
-        Rule::UnknownDataStays => "data of unknown origin is never overwritten",
+        Rule::UnknownDataStays => "data that may still be needed is never overwritten or discarded",
         Rule::PeersDecide => "a member's ring status is taken from its peers, not from the member itself",
         Rule::OneOldLease => {
             "a new coordinator waits one Lease duration, as its predecessor's commands may still be running"
         }
         Rule::StampFirst => "a coordinator first writes its epoch to the objects it manages, to fence its predecessors",
-        Rule::UnknownHolds => "a member in an unknown state counts as neither healthy nor gone",
+        Rule::UnknownHolds => "nothing is changed while the state of a member or Kubernetes object is uncertain",
         Rule::ReplaceByApproval => {
-            "replacing a member needs a manual approval or proof that its node is out of service, and healthy peers"
+            "a member is replaced after an approval (or an out-of-service node taint) and a repair of its peers"
         }
         Rule::TombstonesGone => {
             "a member that was down for longer than tombstones are kept stays stopped, or deleted rows would reappear"
@@ -164,7 +164,9 @@ fn meaning(rule: Rule) -> &'static str {
             "a database starts only on data that its version can read, and never skips a major version"
         }
         Rule::OneVersion => "joins and decommissions wait while members run different release lines",
-        Rule::DocumentSize => "the CassandraCluster resource sets the replica count",
+        Rule::DocumentSize => {
+            "the StatefulSet follows the desired size, which a CassandraCluster resource sets if there is one"
+        }
         Rule::OneSetPerRack => "each rack has its own StatefulSet, kept in sync with the first",
         Rule::RacksBalanced => "members are spread evenly over racks, and joins come before decommissions",
         Rule::DriftCorrected => "Services and the PodDisruptionBudget are kept as rendered",
