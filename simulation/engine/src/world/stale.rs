@@ -78,6 +78,10 @@ impl World {
             let before = homes(*row, all(), placement);
             let after = homes(*row, all().filter(|identity| *identity != leaver), placement);
             let holds = |identity: &&DatabaseIdentity| held.get(*identity).is_some_and(|rows| rows.contains(row));
+            // A manual `removenode` without cleanup may have brought it back already. The decommission then only streams it on.
+            if before.iter().any(holds) {
+                return None;
+            }
             let receiver = after.into_iter().filter(|identity| !before.contains(identity)).find(holds)?;
             Some(format!("{leaver} hands the range of the deleted row {row} to {receiver}, which still holds that row"))
         });
