@@ -4,6 +4,10 @@
 //! `manifest.json` beside it for those that read only that. Equal programs and names give equal bytes. Pure.
 
 use crate::names::is_label;
+use elf::abi::{EM_AARCH64, EM_X86_64, PT_INTERP};
+use elf::endian::LittleEndian;
+use elf::file::Class;
+use elf::{ElfBytes, ParseError};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::fmt;
@@ -14,7 +18,6 @@ pub const ENTRY: &str = "/pilot";
 const USER: &str = "65532:65532";
 /// Nothing in an image is of any time.
 const MADE: &str = "1970-01-01T00:00:00Z";
-const BLOCK: usize = 512;
 
 /// Why there is no image.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -86,9 +89,7 @@ impl fmt::Display for Name {
 /// When the program could not run in it.
 pub fn archive(program: &[u8], name: &Name) -> Result<Vec<u8>, ImageFault> {
     let architecture = architecture(program)?;
-    let mut layer = Vec::with_capacity(program.len() + 4 * BLOCK);
-    entry(&mut layer, ENTRY.trim_start_matches('/'), program, 0o755);
-    end(&mut layer);
+    let layer = tar_archive(&[(ENTRY.trim_start_matches('/'), program)], 0o755);
     let layer = Blob::new("application/vnd.oci.image.layer.v1.tar", layer);
     let config = Blob::json(
         "application/vnd.oci.image.config.v1+json",
@@ -132,15 +133,17 @@ pub fn archive(program: &[u8], name: &Name) -> Result<Vec<u8>, ImageFault> {
     });
     let older = json!([{ "Config": config.path(), "RepoTags": [name.to_string()], "Layers": [layer.path()] }]);
 
-    let mut out = Vec::with_capacity(program.len() + 32 * BLOCK);
-    entry(&mut out, "oci-layout", json!({ "imageLayoutVersion": "1.0.0" }).to_string().as_bytes(), 0o644);
-    entry(&mut out, "index.json", index.to_string().as_bytes(), 0o644);
-    entry(&mut out, "manifest.json", older.to_string().as_bytes(), 0o644);
-    for blob in [&manifest, &config, &layer] {
-        entry(&mut out, &blob.path(), &blob.bytes, 0o644);
-    }
-    end(&mut out);
-    Ok(out)
+    let layout = json!({ "imageLayoutVersion": "1.0.0" }).to_string();
+    let (index, older) = (index.to_string(), older.to_string());
+    let files = [
+        ("oci-layout", layout.as_bytes()),
+        ("index.json", index.as_bytes()),
+        ("manifest.json", older.as_bytes()),
+        (&manifest.path(), &manifest.bytes),
+        (&config.path(), &config.bytes),
+        (&layer.path(), &layer.bytes),
+    ];
+    Ok(tar_archive(&files, 0o644))
 }
 
 /// Bytes that are named by their digest.
@@ -173,63 +176,40 @@ impl Blob {
     }
 }
 
-/// One file of a tar archive (POSIX ustar), of nobody and of no time.
-fn entry(out: &mut Vec<u8>, path: &str, bytes: &[u8], mode: u32) {
-    let mut header = [0_u8; BLOCK];
-    let mut put = |at: usize, text: &[u8]| header[at..at + text.len()].copy_from_slice(text);
-    put(0, path.as_bytes());
-    put(100, format!("{mode:07o}").as_bytes());
-    put(108, b"0000000");
-    put(116, b"0000000");
-    put(124, format!("{:011o}", bytes.len()).as_bytes());
-    put(136, b"00000000000");
-    // The sum counts its own field as blanks.
-    put(148, b"        ");
-    put(156, b"0");
-    put(257, b"ustar\x0000");
-    let sum: u32 = header.iter().map(|byte| u32::from(*byte)).sum();
-    header[148..156].copy_from_slice(format!("{sum:06o}\0 ").as_bytes());
-    out.extend_from_slice(&header);
-    out.extend_from_slice(bytes);
-    out.resize(out.len().next_multiple_of(BLOCK), 0);
-}
-
-/// Two empty blocks end an archive.
-fn end(out: &mut Vec<u8>) {
-    out.resize(out.len() + 2 * BLOCK, 0);
-}
-
-/// For which machine a program is, if it is one that needs nothing else.
-fn architecture(program: &[u8]) -> Result<&'static str, ImageFault> {
-    let half = |at: usize| Some(u16::from_le_bytes(program.get(at..at + 2)?.try_into().ok()?));
-    let word = |at: usize| Some(u64::from_le_bytes(program.get(at..at + 8)?.try_into().ok()?));
-    let place = |at: usize| word(at).and_then(|n| usize::try_from(n).ok());
-    // ELF, 64 bits, least byte first.
-    if program.get(..6) != Some(b"\x7fELF\x02\x01") {
-        return Err(ImageFault::NoProgram("not a 64-bit ELF file"));
+/// A ustar archive of these files. Owner and modification time are zero, so equal files give equal bytes.
+fn tar_archive(files: &[(&str, &[u8])], mode: u32) -> Vec<u8> {
+    let mut archive = tar::Builder::new(Vec::new());
+    for (path, bytes) in files {
+        let mut header = tar::Header::new_ustar();
+        header.set_mode(mode);
+        header.set_uid(0);
+        header.set_gid(0);
+        header.set_mtime(0);
+        header.set_size(bytes.len() as u64);
+        header.set_entry_type(tar::EntryType::Regular);
+        archive.append_data(&mut header, path, *bytes).expect("the paths are short and relative");
     }
-    let architecture = match half(18) {
-        Some(62) => "amd64",
-        Some(183) => "arm64",
-        Some(_) => return Err(ImageFault::NoProgram("for another architecture")),
-        None => return Err(ImageFault::NoProgram("truncated")),
-    };
-    let cut_off = ImageFault::NoProgram("truncated");
-    let (Some(table), Some(size), Some(count)) = (place(32), half(54), half(56)) else { return Err(cut_off) };
-    for number in 0..usize::from(count) {
-        let at = number.checked_mul(usize::from(size)).and_then(|offset| offset.checked_add(table));
-        let segment = at.and_then(|at| program.get(at..)?.get(..56));
-        let Some(segment) = segment else { return Err(cut_off) };
-        // PT_INTERP: who loads it.
-        if segment[..4] == 3_u32.to_le_bytes() {
-            let field = |at: usize| segment[at..at + 8].try_into().ok().map(u64::from_le_bytes).map(usize::try_from);
-            let path = match (field(8), field(32)) {
-                (Some(Ok(from)), Some(Ok(size))) => program.get(from..).and_then(|rest| rest.get(..size)),
-                _ => None,
-            };
-            let path = String::from_utf8_lossy(path.unwrap_or_default());
-            return Err(ImageFault::Dynamic(path.trim_end_matches('\0').to_owned()));
+    archive.into_inner().expect("writing to memory cannot fail")
+}
+
+/// The OCI architecture of a static executable.
+fn architecture(program: &[u8]) -> Result<&'static str, ImageFault> {
+    let unsupported = ImageFault::NoProgram("not a 64-bit ELF file");
+    let file = match ElfBytes::<LittleEndian>::minimal_parse(program) {
+        Ok(file) if file.ehdr.class == Class::ELF64 => file,
+        Err(ParseError::SliceReadError(_)) if program.starts_with(&elf::abi::ELFMAGIC) => {
+            return Err(ImageFault::NoProgram("truncated"));
         }
+        Ok(_) | Err(_) => return Err(unsupported),
+    };
+    let architecture = match file.ehdr.e_machine {
+        EM_X86_64 => "amd64",
+        EM_AARCH64 => "arm64",
+        _ => return Err(ImageFault::NoProgram("for another architecture")),
+    };
+    if let Some(interpreter) = file.segments().into_iter().flatten().find(|segment| segment.p_type == PT_INTERP) {
+        let path = String::from_utf8_lossy(file.segment_data(&interpreter).unwrap_or_default());
+        return Err(ImageFault::Dynamic(path.trim_end_matches('\0').to_owned()));
     }
     Ok(architecture)
 }

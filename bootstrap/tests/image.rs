@@ -11,7 +11,7 @@ use std::process::Command;
 /// A program of 64 bits with these program headers: (type, what it names).
 fn program(machine: u16, segments: &[(u32, &str)]) -> Vec<u8> {
     let mut elf = vec![0_u8; 64];
-    elf[..6].copy_from_slice(b"\x7fELF\x02\x01");
+    elf[..7].copy_from_slice(b"\x7fELF\x02\x01\x01");
     elf[18..20].copy_from_slice(&machine.to_le_bytes());
     elf[32..40].copy_from_slice(&64_u64.to_le_bytes());
     elf[54..56].copy_from_slice(&56_u16.to_le_bytes());

@@ -1,5 +1,6 @@
 //! Colour, only where a person looks.
 
+use anstyle::{AnsiColor, Style};
 use std::io::IsTerminal;
 
 /// Whether words are coloured.
@@ -50,13 +51,13 @@ impl Paint {
 
     /// The text in its tone.
     pub(super) fn tone(self, tone: Tone, text: &str) -> String {
-        let code = match tone {
-            Tone::Plain => return text.to_owned(),
-            Tone::Good => "32",
-            Tone::Busy => "33",
-            Tone::Bad => "1;31",
-            Tone::Dim => "2",
+        let style = match tone {
+            Tone::Plain => Style::new(),
+            Tone::Good => AnsiColor::Green.on_default(),
+            Tone::Busy => AnsiColor::Yellow.on_default(),
+            Tone::Bad => AnsiColor::Red.on_default().bold(),
+            Tone::Dim => Style::new().dimmed(),
         };
-        if self.colours() && !text.is_empty() { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
+        if self.colours() && !text.is_empty() { format!("{style}{text}{style:#}") } else { text.to_owned() }
     }
 }

@@ -1,92 +1,37 @@
 //! Private keys as Java reads them.
 
+use pkcs8::der::asn1::{AnyRef, OctetStringRef};
+use pkcs8::der::{Decode, Encode};
+use pkcs8::{AlgorithmIdentifierRef, ObjectIdentifier, PrivateKeyInfoRef};
 use rustls::pki_types::PrivateKeyDer;
+use sec1::EcPrivateKey;
 
-const SEQUENCE: u8 = 0x30;
-const INTEGER: u8 = 0x02;
-const OCTETS: u8 = 0x04;
-const OBJECT: u8 = 0x06;
-/// The parameters of an elliptic-curve key: the name of its curve.
-const CURVE: u8 = 0xa0;
+const RSA_ENCRYPTION: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1");
+const ED25519: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.101.112");
 
-/// `AlgorithmIdentifier` of `rsaEncryption`.
-const RSA: [u8; 15] = [0x30, 0x0d, 0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01, 0x05, 0x00];
-/// `id-ecPublicKey`.
-const ELLIPTIC: [u8; 9] = [0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01];
-
-/// `id-Ed25519`.
-const EDWARDS: [u8; 5] = [0x06, 0x03, 0x2b, 0x65, 0x70];
-
-/// The key in PKCS#8 (RFC 5208), the one form that Java takes: an older form is wrapped into it. `None` where Cassandra could not read
-/// it: an Ed25519 key, or one of an elliptic curve that it does not name.
+/// Converts a key to PKCS#8 (RFC 5208), the only format that Java accepts. Returns `None` if Cassandra could not read
+/// the result: an Ed25519 key, or an elliptic-curve key that does not name its curve.
 pub(super) fn pkcs8(key: &PrivateKeyDer<'_>) -> Option<Vec<u8>> {
     match key {
         PrivateKeyDer::Pkcs8(key) => {
             let key = key.secret_pkcs8_der();
-            let (_, fields, _) = next(key)?;
-            let (_, _, algorithm) = next(fields)?;
-            let (_, algorithm, _) = next(algorithm)?;
-            (!algorithm.starts_with(&EDWARDS)).then(|| key.to_vec())
+            let algorithm = PrivateKeyInfoRef::from_der(key).ok()?.algorithm.oid;
+            (algorithm != ED25519).then(|| key.to_vec())
         }
-        PrivateKeyDer::Pkcs1(key) => Some(wrap(&RSA, key.secret_pkcs1_der())),
+        PrivateKeyDer::Pkcs1(key) => wrap(RSA_ENCRYPTION, AnyRef::NULL, key.secret_pkcs1_der()),
         PrivateKeyDer::Sec1(key) => {
-            let curve = curve(key.secret_sec1_der())?;
-            Some(wrap(&value(SEQUENCE, &[&ELLIPTIC, curve]), key.secret_sec1_der()))
+            let key = key.secret_sec1_der();
+            let curve = EcPrivateKey::from_der(key).ok()?.parameters?.named_curve()?;
+            wrap(sec1::ALGORITHM_OID, AnyRef::from(&curve), key)
         }
         // The library may learn further forms; Cassandra knows none.
         _ => None,
     }
 }
 
-fn wrap(algorithm: &[u8], key: &[u8]) -> Vec<u8> {
-    value(SEQUENCE, &[&value(INTEGER, &[&[0]]), algorithm, &value(OCTETS, &[key])])
-}
-
-/// One DER value.
-fn value(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
-    let content = parts.concat();
-    let length = content.len().to_be_bytes();
-    let zeros = length.iter().take_while(|digit| **digit == 0).count();
-    let mut all = vec![tag];
-    match length.get(zeros..).unwrap_or_default() {
-        [] => all.push(0),
-        [short] if *short < 0x80 => all.push(*short),
-        // Eight digits at most.
-        long => {
-            all.push((0x80..).nth(long.len()).unwrap_or(u8::MAX));
-            all.extend(long);
-        }
-    }
-    all.extend(content);
-    all
-}
-
-/// The curve's name in an `ECPrivateKey` (RFC 5915), as a whole DER value.
-fn curve(key: &[u8]) -> Option<&[u8]> {
-    let (SEQUENCE, mut rest, _) = next(key)? else { return None };
-    while !rest.is_empty() {
-        let (tag, content, after) = next(rest)?;
-        if tag == CURVE {
-            return matches!(next(content)?, (OBJECT, _, [])).then_some(content);
-        }
-        rest = after;
-    }
-    None
-}
-
-/// Tag and content of the first value, and what follows it.
-fn next(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
-    let (tag, rest) = bytes.split_first()?;
-    let (first, rest) = rest.split_first()?;
-    let (length, rest) = if *first < 0x80 {
-        (usize::from(*first), rest)
-    } else {
-        let (digits, rest) =
-            rest.split_at_checked(usize::from(first & 0x7f)).filter(|(digits, _)| digits.len() <= 4)?;
-        (digits.iter().fold(0, |length, digit| (length << 8) | usize::from(*digit)), rest)
-    };
-    let (content, after) = rest.split_at_checked(length)?;
-    Some((*tag, content, after))
+fn wrap(oid: ObjectIdentifier, parameters: AnyRef<'_>, key: &[u8]) -> Option<Vec<u8>> {
+    let algorithm = AlgorithmIdentifierRef { oid, parameters: Some(parameters) };
+    PrivateKeyInfoRef::new(algorithm, OctetStringRef::new(key).ok()?).to_der().ok()
 }
 
 #[cfg(test)]
@@ -96,32 +41,16 @@ mod tests {
     use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ED25519};
     use rustls::pki_types::{PrivatePkcs1KeyDer, PrivatePkcs8KeyDer, PrivateSec1KeyDer};
 
-    /// `prime256v1`.
-    const P256: [u8; 10] = [0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07];
-
-    /// The values inside of one, whole.
-    fn parts(bytes: &[u8]) -> Vec<Vec<u8>> {
-        let (_, mut rest, _) = next(bytes).unwrap();
-        let mut parts = Vec::new();
-        while !rest.is_empty() {
-            let (_, _, after) = next(rest).unwrap();
-            parts.push(rest[..rest.len() - after.len()].to_vec());
-            rest = after;
-        }
-        parts
-    }
+    const P256: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.10045.3.1.7");
 
     #[test]
     fn an_elliptic_curve_key_of_the_old_form_is_the_same_key_afterwards() {
         let made = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
-        let inner = parts(made.serialized_der()).remove(2);
-        let (OCTETS, inner, _) = next(&inner).unwrap() else { panic!("no key inside") };
-        let mut fields = parts(inner);
+        let inner = PrivateKeyInfoRef::from_der(made.serialized_der()).unwrap().private_key.as_bytes();
         let unnamed = PrivateKeyDer::Sec1(PrivateSec1KeyDer::from(inner.to_vec()));
         assert_eq!(pkcs8(&unnamed), None, "nobody could tell its curve");
-        fields.insert(2, value(CURVE, &[&P256]));
-        let old = value(SEQUENCE, &fields.iter().map(Vec::as_slice).collect::<Vec<_>>());
-        let new = pkcs8(&PrivateKeyDer::Sec1(PrivateSec1KeyDer::from(old))).unwrap();
+        let named = EcPrivateKey { parameters: Some(P256.into()), ..EcPrivateKey::from_der(inner).unwrap() };
+        let new = pkcs8(&PrivateKeyDer::Sec1(PrivateSec1KeyDer::from(named.to_der().unwrap()))).unwrap();
         let public = |key: Vec<u8>| {
             let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key));
             provider().key_provider.load_private_key(key).unwrap().public_key().unwrap().to_vec()
@@ -141,9 +70,12 @@ mod tests {
         for length in [0, 1, 127, 128, 255, 256, 1190, 70_000] {
             let old = vec![7; length];
             let new = pkcs8(&PrivateKeyDer::Pkcs1(PrivatePkcs1KeyDer::from(old.clone()))).unwrap();
-            let parts = parts(&new);
-            assert_eq!(parts[..2], [vec![2, 1, 0], RSA.to_vec()]);
-            assert_eq!(next(&parts[2]), Some((OCTETS, old.as_slice(), &[][..])), "{length}");
+            let info = PrivateKeyInfoRef::from_der(&new).unwrap();
+            assert_eq!(
+                info.algorithm.to_der().unwrap(),
+                b"\x30\x0d\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00"
+            );
+            assert_eq!(info.private_key.as_bytes(), old, "{length}");
         }
     }
 }
