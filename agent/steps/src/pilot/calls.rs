@@ -7,7 +7,7 @@
 //! This does not weaken fencing, which never depended on a timeout. A write is sent only under a valid Lease and a fresh
 //! majority, and it names the resourceVersion it was decided on, so it is rejected once a successor has stamped the object.
 
-use super::leadership::Step;
+use super::coordinator::leadership::Step;
 use super::pause::doubled;
 use super::{CALL, Pending, Pilot, Purpose};
 use crate::effect::Effect;

@@ -3,44 +3,27 @@
 //! Every event changes what is known; afterwards everything is derived again from it (`run`). The same machine runs in
 //! production, in the sandbox and in the simulator.
 
-mod absences;
-mod acting;
-mod adoption;
 mod calls;
 mod coordinator;
-pub mod decisions;
-mod drift;
 pub mod durable;
 mod election;
-mod jobs;
-mod join_retry;
-mod leadership;
-mod local;
-mod looking;
-mod majority;
-mod memory;
-mod mesh;
-pub mod mute;
+mod member;
 mod namesake;
 mod newest;
 mod orders;
 mod pause;
-mod promises;
-mod racks;
-mod repairing;
-mod reporting;
-mod returning;
-mod slow_reads;
-pub mod state;
-#[cfg(test)]
-mod tests;
+mod report;
+
+pub use member::mute;
+pub use report::{decisions, state};
+
 
 use crate::effect::Effect;
 use crate::event::{CallId, Event};
 use crate::kubernetes::call::{Answer, Call, Failure};
+use coordinator::leadership::Leadership;
 use decisions::Log;
 use durable::Durable;
-use leadership::Leadership;
 use pause::Chore;
 use policies::decide::Limits;
 use policies::document::Kept;
@@ -242,13 +225,13 @@ pub struct Pilot {
 
     learning: Learning,
     newest: newest::Newest,
-    local: local::Local,
+    local: member::local::Local,
     election: election::Election,
     leadership: Option<Leadership>,
-    absences: absences::Absences,
-    repairing: repairing::Repairing,
-    jobs: jobs::Jobs,
-    mesh: mesh::Mesh,
+    absences: coordinator::absences::Absences,
+    repairing: member::repairing::Repairing,
+    jobs: member::jobs::Jobs,
+    mesh: election::mesh::Mesh,
     orders: orders::Orders,
 
     pending: BTreeMap<CallId, Pending>,
@@ -290,13 +273,13 @@ impl Pilot {
             api: ApiReach::Untried,
             learning: Learning::default(),
             newest: newest::Newest::default(),
-            local: local::Local::default(),
+            local: member::local::Local::default(),
             election: election::Election::default(),
             leadership: None,
-            absences: absences::Absences::default(),
-            repairing: repairing::Repairing::default(),
-            jobs: jobs::Jobs::default(),
-            mesh: mesh::Mesh::default(),
+            absences: coordinator::absences::Absences::default(),
+            repairing: member::repairing::Repairing::default(),
+            jobs: member::jobs::Jobs::default(),
+            mesh: election::mesh::Mesh::default(),
             orders: orders::Orders::new(nonce),
             pending: BTreeMap::new(),
             pacing: calls::Pacing::default(),

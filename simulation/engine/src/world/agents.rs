@@ -1,13 +1,16 @@
 //! The processes of pilots: what reaches them, and what they want done.
 
 use super::database::{Data, Kind, Process};
+use super::database::{consensus, repairs, versions};
+use super::fault::plan::Step;
+use super::fault::planted::Planted;
+use super::fault::{older, planted};
+use super::invariant::oracle::Rule;
+use super::invariant::written;
 use super::launchers::LISTENS_AT;
-use super::oracle::Rule;
-use super::plan::Step;
-use super::planted::Planted;
 use super::pods::Pod;
 use super::racks::{OnMachine, Sizes};
-use super::{Happening, Request, World, consensus, gossip, older, planted, repairs, versions, written};
+use super::{Happening, Request, World, gossip};
 use protocol::database::{DatabasePhase, DatabaseState, RingMember, Versions};
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, PilotId, PilotName, Uid};
 use protocol::launcher::{Ask, DatabaseProgram, Program, StartPermission};

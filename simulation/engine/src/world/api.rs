@@ -2,11 +2,12 @@
 
 use super::agents::Life;
 use super::cluster::{NAMESPACE, SET, TEMPLATE, pod_name};
-use super::oracle::Commit;
-use super::planted::Planted;
+use super::fault::planted::Planted;
+use super::fault::{plan, planted};
+use super::invariant::oracle::Commit;
+use super::invariant::written::Done;
 use super::racks::{OnMachine, Sizes};
-use super::written::Done;
-use super::{Happening, Request, World, plan, planted};
+use super::{Happening, Request, World};
 use crate::kubernetes::{Body, Response};
 use policies::world::{ResourceVersion, Size};
 use protocol::id::{PilotId, PilotName};
@@ -140,7 +141,7 @@ impl World {
         let unasked: Option<PilotName> = declared.into_iter().find(|name| !is_empty(name));
         if let Some(name) = unasked {
             let why = format!("{by} founds while {name} is not known to be empty");
-            self.oracle.broken(super::oracle::Rule::Boot, why);
+            self.oracle.broken(super::invariant::oracle::Rule::Boot, why);
         }
     }
 

@@ -1,9 +1,10 @@
 //! The launchers: the production's own machine, its jobs, and what its clients ask of it.
 
 use super::agents::Life;
-use super::planted::Planted;
-use super::running::ended;
-use super::{Happening, World, planted};
+use super::database::running::ended;
+use super::fault::planted;
+use super::fault::planted::Planted;
+use super::{Happening, World};
 use protocol::id::PilotName;
 use protocol::launcher::{Ask, Reply};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Rare paths, marked when they are taken: a simulator shows something of those only that it takes.
 
-use super::plan::Step;
-use super::schedule::FAMILIES;
+use super::fault::plan::Step;
+use super::fault::schedule::FAMILIES;
 use policies::plan::Rule;
 use std::collections::BTreeMap;
 

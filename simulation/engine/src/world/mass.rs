@@ -1,8 +1,8 @@
 //! Many pilots restarted at once, as when a zone comes back: what that costs the API, and how soon all know all again.
 
 use super::World;
+use super::fault::schedule::{Action, Whom};
 use super::run::Options;
-use super::schedule::{Action, Whom};
 
 /// What came of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,8 +1,9 @@
 //! Rounds of gossip and streams between pilots, as models of the real ones.
 
 use super::agents::{Agent, Life, ROUND};
+use super::fault::planted;
 use super::gossip::{Gossip, Teller};
-use super::{Happening, World, planted};
+use super::{Happening, World};
 use protocol::id::PilotName;
 use protocol::message::Message;
 use protocol::view::View;
@@ -263,14 +264,17 @@ impl World {
                 protocol::codec::encode(sent.as_ref()).and_then(|bytes| protocol::codec::decode::<Message>(&bytes));
             match heard {
                 Ok(heard) if heard != message => {
-                    self.oracle.broken(super::oracle::Rule::Codec, format!("{message:?} arrived as {heard:?}"));
+                    self.oracle
+                        .broken(super::invariant::oracle::Rule::Codec, format!("{message:?} arrived as {heard:?}"));
                 }
                 Ok(message) => {
                     let record = self.options.planted.and_then(|_| self.cluster.record());
                     let message = planted::counted(self.options.planted, &sender, record.as_deref(), message);
                     self.hear(to, Event::Message(sender, message));
                 }
-                Err(error) => self.oracle.broken(super::oracle::Rule::Codec, format!("{message:?}: {error}")),
+                Err(error) => {
+                    self.oracle.broken(super::invariant::oracle::Rule::Codec, format!("{message:?}: {error}"))
+                }
             }
         }
     }

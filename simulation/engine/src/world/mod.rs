@@ -3,53 +3,34 @@
 //! One heap of (time, order, happening), ordered containers only, one generator per purpose, a clock per machine, faults
 //! as a schedule. The oracle knows the true time and all state; pilots know what a pilot would.
 
-mod absence;
-mod acts;
 mod agents;
 mod api;
 mod asked;
-mod bounds;
 pub mod chance;
 pub mod clock;
 pub mod cluster;
-pub mod consensus;
 pub mod database;
-mod elasticsearch;
-mod etcd;
-pub mod front;
+mod fault;
 mod gossip;
-mod jobs;
+mod invariant;
 mod launchers;
-mod liveness;
 pub mod marks;
 pub mod mass;
-mod members;
 mod mesh;
-mod nodes;
 pub mod noticed;
-mod older;
-pub mod oracle;
 pub mod outcome;
-mod plain;
-pub mod plan;
-pub mod planted;
 mod pods;
 mod prepared;
 pub mod racks;
-mod repairs;
-mod rows;
-pub mod rule;
 pub mod run;
-mod running;
-pub mod schedule;
-mod stale;
 pub mod story;
-mod strays;
 pub mod swarm;
-mod told;
-pub mod versions;
 mod volumes;
-mod written;
+
+pub use database::{consensus, versions};
+pub use fault::{front, plan, planted, schedule};
+pub use invariant::{oracle, rule};
+
 
 use agents::{Agent, Life};
 use chance::Chance;
@@ -90,7 +71,7 @@ pub(crate) struct Request {
     answer_after: Option<u64>,
     /// It was held on purpose.
     held: bool,
-    sent: members::Sent,
+    sent: invariant::members::Sent,
 }
 
 /// Something that happens at some time.
@@ -249,11 +230,11 @@ pub struct World {
     links: BTreeMap<(Life, Life), mesh::Link>,
     databases: Databases,
     consensus: consensus::Consensus,
-    etcd: etcd::Etcd,
-    elasticsearch: elasticsearch::Elasticsearch,
+    etcd: database::etcd::Etcd,
+    elasticsearch: database::elasticsearch::Elasticsearch,
     broken: Broken,
-    nodes: nodes::Nodes,
-    strays: strays::Strays,
+    nodes: fault::nodes::Nodes,
+    strays: fault::strays::Strays,
     /// Pods whose sidecar has the image of the build before.
     older: BTreeSet<u32>,
     /// When the pilot of this pod last held that life silent: only the oracle asks.
@@ -269,15 +250,15 @@ pub struct World {
     last_write_arrives: u64,
     held_answers: Vec<u16>,
     steps: plan::Steps,
-    rows: rows::Rows,
-    deletes: stale::Deletes,
-    pieces: jobs::RunningPieces,
-    watch: members::Watch,
+    rows: database::rows::Rows,
+    deletes: database::stale::Deletes,
+    pieces: database::jobs::RunningPieces,
+    watch: invariant::members::Watch,
     /// Who owned data on a disk that is lost.
     lost_identities: BTreeSet<DatabaseIdentity>,
     /// Nodes that a person has marked so.
     out_of_service: BTreeSet<String>,
-    served: absence::Served,
+    served: invariant::absence::Served,
     /// Pods whose pilot has given its word that the database may start there.
     permitted: BTreeSet<Uid>,
     /// Joiners whose streams have broken off.
@@ -327,11 +308,11 @@ impl World {
             held_silent: BTreeMap::new(),
             databases: Databases::new(seed),
             consensus: consensus::Consensus::new(seed),
-            etcd: etcd::Etcd::default(),
-            elasticsearch: elasticsearch::Elasticsearch::default(),
+            etcd: database::etcd::Etcd::default(),
+            elasticsearch: database::elasticsearch::Elasticsearch::default(),
             broken: Broken::default(),
-            nodes: nodes::Nodes::default(),
-            strays: strays::Strays::default(),
+            nodes: fault::nodes::Nodes::default(),
+            strays: fault::strays::Strays::default(),
             older: BTreeSet::new(),
             next: 0,
             rescued: false,
@@ -342,13 +323,13 @@ impl World {
             last_write_arrives: 0,
             held_answers: Vec::new(),
             steps: plan::Steps::default(),
-            rows: rows::Rows::default(),
-            deletes: stale::Deletes::default(),
+            rows: database::rows::Rows::default(),
+            deletes: database::stale::Deletes::default(),
             pieces: BTreeMap::new(),
-            watch: members::Watch::default(),
+            watch: invariant::members::Watch::default(),
             lost_identities: BTreeSet::new(),
             out_of_service: BTreeSet::new(),
-            served: absence::Served::default(),
+            served: invariant::absence::Served::default(),
             permitted: BTreeSet::new(),
             broken_joins: BTreeSet::new(),
             marks: Marks::default(),

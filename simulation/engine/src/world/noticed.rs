@@ -2,9 +2,9 @@
 
 use super::World;
 use super::cluster::pod_name;
+use super::fault::schedule::{Action, Whom};
 use super::racks::OnMachine;
 use super::run::Options;
-use super::schedule::{Action, Whom};
 use protocol::id::PilotName;
 use protocol::view::Liveness;
 

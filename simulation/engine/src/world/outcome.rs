@@ -1,8 +1,8 @@
 //! What a run has come to, and how a person reads it.
 
 use super::World;
+use super::invariant::oracle::Rule;
 use super::marks::{self, Marks};
-use super::oracle::Rule;
 use super::run::Options;
 use protocol::database::RingStatus;
 use protocol::id::PilotName;

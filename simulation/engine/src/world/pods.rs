@@ -3,9 +3,9 @@
 use super::agents::Life;
 use super::cluster::{NO_IMAGE, PodSeen};
 use super::database::Stage;
+use super::fault::planted::Planted;
+use super::fault::strays::Stray;
 use super::launchers::Launcher;
-use super::planted::Planted;
-use super::strays::Stray;
 use super::{Happening, World};
 use protocol::id::{PilotName, Uid};
 use std::collections::BTreeMap;

@@ -5,8 +5,8 @@
 use super::chance::Chance;
 use super::cluster::SET;
 use super::database::Kind;
+use super::fault::schedule::Action;
 use super::run::Options;
-use super::schedule::Action;
 use bootstrap::pod::DEFAULT_RACK;
 use policies::document::Kept;
 use protocol::id::{DatabaseIdentity, PilotName};

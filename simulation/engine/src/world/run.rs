@@ -1,13 +1,15 @@
 //! One run from its options to its outcome, and a failing one made small.
 
 use super::database::Kind;
-use super::oracle::Rule;
+use super::fault::planted::Planted;
+use super::fault::schedule::{
+    Action, FAMILIES, OF_ELASTICSEARCH, OF_ETCD, Schedule, Whom, draw, draw_rarer, draw_schemas,
+};
+use super::invariant::oracle::Rule;
 use super::outcome::Outcome;
-use super::planted::Planted;
 use super::pods::Pod;
 use super::racks::OnMachine;
 use super::racks::Sizes;
-use super::schedule::{Action, FAMILIES, OF_ELASTICSEARCH, OF_ETCD, Schedule, Whom, draw, draw_rarer, draw_schemas};
 use super::{World, cluster};
 use policies::decide::{Limits, SIZE_REFUSED};
 use policies::document::Kept;
@@ -245,7 +247,7 @@ impl Options {
         let mut at = chance.between(20_000, 120_000);
         while at < options.faults_end {
             let release = u32::try_from(chance.below(4)).unwrap_or(1);
-            options.schedule.push((at, Action::Template(super::versions::holding(release))));
+            options.schedule.push((at, Action::Template(super::database::versions::holding(release))));
             at += chance.between(10_000, 200_000);
         }
         options.schedule.sort_by_key(|(at, _)| *at);
@@ -659,7 +661,7 @@ impl World {
             if self.options.further_racks.is_some() {
                 return self.cluster.scale_racks(self.now, enough);
             }
-            self.act(&super::schedule::Action::Scale(needed));
+            self.act(&super::fault::schedule::Action::Scale(needed));
             if self.options.document.is_some() {
                 // Nobody can follow the document either.
                 self.cluster.scale(self.now, needed);
@@ -679,7 +681,7 @@ impl World {
         }
         for ordinal in stuck.iter().filter_map(|pod| pod.name.machine()) {
             self.rescued = true;
-            self.act(&super::schedule::Action::DeletePod(ordinal));
+            self.act(&super::fault::schedule::Action::DeletePod(ordinal));
         }
     }
 }

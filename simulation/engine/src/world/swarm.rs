@@ -1,6 +1,6 @@
 //! Many seeds on all cores: each run is alone, so that their order and number change nothing of any of them.
 
-use super::oracle::Rule;
+use super::invariant::oracle::Rule;
 use super::outcome::Outcome;
 use super::run::{Options, run};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

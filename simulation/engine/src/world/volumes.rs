@@ -2,11 +2,11 @@
 
 use super::agents::Life;
 use super::cluster::claim_name;
-use super::consensus::quorum;
+use super::database::consensus::quorum;
+use super::database::versions::holding;
 use super::database::{Data, Kind, Stage};
-use super::planted::Planted;
+use super::fault::planted::Planted;
 use super::racks::OnMachine;
-use super::versions::holding;
 use super::{World, marks};
 use policies::replace::{APPROVE, DATA_LOST, with_repairs_done};
 use protocol::database::VolumeState;
@@ -355,7 +355,10 @@ impl World {
         if unfinished {
             volume.join_attempts = 0;
             if self.databases.processes.values().any(|process| process.claim == claim) {
-                self.oracle.broken(super::rule::Rule::Local, format!("{name} deletes data while its database runs"));
+                self.oracle.broken(
+                    super::invariant::rule::Rule::Local,
+                    format!("{name} deletes data while its database runs"),
+                );
             }
         }
         Ok(())

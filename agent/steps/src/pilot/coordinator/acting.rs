@@ -1,0 +1,206 @@
+//! A coordinator does one thing at a time, once, and reads from the world what came of it.
+
+use super::leadership::{LOOK_AT_MOST, Leadership, Step};
+use crate::kubernetes::call::{Answer, Call, Failure};
+use crate::pilot::{Pilot, Purpose};
+use policies::plan::{Act, Plan, Reason, Rule, Verdict};
+use protocol::order::OrderKind;
+use protocol::time::Timestamp;
+use std::time::Duration;
+
+/// The first pause after an eviction, or another image for a pilot, that was refused; doubled with each refusal in a row.
+const EVICT_AGAIN: Duration = Duration::from_secs(30);
+/// The longest pause between two tries of that.
+const EVICT_AT_LEAST_EVERY: Duration = Duration::from_secs(600);
+/// The first pause after a size that was refused; doubled with each refusal in a row.
+const SCALE_AGAIN: Duration = Duration::from_secs(10);
+/// The longest pause between two tries of that.
+const SCALE_AT_LEAST_EVERY: Duration = Duration::from_secs(60);
+
+impl Pilot {
+    /// What needs no majority, by the last look at the world, and once: tells whether anything was done.
+    pub(crate) fn act_alone(&mut self, now: Timestamp) -> bool {
+        let Some(leading) = self.leadership.as_mut().filter(|l| l.is_valid(now)) else {
+            return false;
+        };
+        let Plan { act: Some(act), reasons, .. } = std::mem::take(&mut leading.harmless) else {
+            return false;
+        };
+        let epoch = leading.epoch;
+        if self.carry_out(now, act) {
+            self.tell(now, epoch, reasons);
+        }
+        true
+    }
+
+    /// The gate: Lease valid, promises of a majority younger than the inputs. Then one write, sent once. Tells whether it
+    /// was passed.
+    pub(crate) fn act(&mut self, now: Timestamp, act: Act) -> bool {
+        let may = |leading: &Leadership| leading.is_valid(now) && !leading.hears_nobody(&self.view);
+        if !self.leadership.as_ref().is_some_and(may) {
+            return false;
+        }
+        self.carry_out(now, act)
+    }
+
+    /// One write, sent once, or an order announced. Returns false if the write has to wait for the API server.
+    fn carry_out(&mut self, now: Timestamp, act: Act) -> bool {
+        let subject = act_word(&act);
+        let Some(leading) = &mut self.leadership else {
+            return false;
+        };
+        let call = match act {
+            Act::CreateRecord(record) => Call::CreateRecord(record),
+            Act::WriteRecord(target, record) => Call::ReplaceRecord(target, record),
+            Act::StampSet(target) => Call::StampSet(target),
+            Act::Scale(target, size) => Call::Scale(target, size),
+            Act::Make(owned, object) => Call::Make(owned, object),
+            Act::Correct(owned, target, patch) => Call::Correct(owned, target, patch),
+            Act::MarkClaim(target, marks) => Call::MarkClaim(target, marks),
+            Act::StampPod(target) => Call::StampPod(target),
+            Act::Evict(target) => Call::EvictPod(target),
+            Act::GiveImage { pod, image, native } => Call::GiveImage { pod, image, native },
+            Act::Tell(kept, target, status) => Call::TellDocument(kept, target, status),
+            Act::TellPilot { read, name, pod, status } => Call::TellPilot { read, name, pod, status },
+            Act::Order { to, pod, operation, kind } => {
+                let told = match kind {
+                    OrderKind::EndAndReturn => Some(&mut leading.told_to_return),
+                    OrderKind::Leave { .. } => Some(&mut leading.told_to_leave),
+                    OrderKind::Join { .. } | OrderKind::Replace { .. } => Some(&mut leading.told_to_join),
+                    OrderKind::Found { .. } | OrderKind::EndAfterLeave => None,
+                };
+                if let Some(told) = told {
+                    told.insert(to.clone(), now);
+                }
+                leading.step = Step::Idle;
+                leading.looked_at = now;
+                leading.poked = false;
+                leading.hurry = true;
+                self.announce(now, to, pod, operation, kind);
+                self.forget_overdue(&Purpose::Act);
+                return true;
+            }
+        };
+        self.write(now, subject, call)
+    }
+
+    /// Sends a write, unless it has to wait. A write is never queued: it is decided again, on fresh reads.
+    fn write(&mut self, now: Timestamp, subject: String, call: Call) -> bool {
+        let obstacle = match self.write_in_progress(now, &call) {
+            Some(running) => Some(format!(
+                "the Kubernetes API has not answered this write after {}s; an admission webhook may be slow",
+                running.as_secs()
+            )),
+            None => self.is_throttled(now).then(|| "the Kubernetes API asked for a pause (Retry-After)".to_owned()),
+        };
+        let Some(leading) = &mut self.leadership else {
+            return false;
+        };
+        let Some(fact) = obstacle else {
+            leading.step = Step::Acting;
+            self.call(now, Purpose::Act, call);
+            return true;
+        };
+        (leading.step, leading.looked_at, leading.hurry) = (Step::Idle, now, true);
+        let epoch = leading.epoch;
+        self.tell(now, epoch, vec![Reason { verdict: Verdict::Wait, subject, rule: Rule::UnknownHolds, fact }]);
+        false
+    }
+
+    pub(crate) fn acted(&mut self, now: Timestamp, call: &Call, result: Result<Answer, Failure>) {
+        let Some(leading) = &mut self.leadership else {
+            return;
+        };
+        // Whatever came of it is read from the world: nothing is sent again because an answer was lost.
+        leading.step = Step::Idle;
+        leading.poked = true;
+        leading.hurry = true;
+        let epoch = leading.epoch;
+        if let (Call::CreateRecord(record) | Call::ReplaceRecord(_, record), Ok(_)) = (call, &result) {
+            leading.record = Some((**record).clone());
+        }
+        match &result {
+            Ok(_) | Err(Failure::Refused { .. }) => leading.has_told(now, call),
+            Err(Failure::Ambiguous(_) | Failure::Conflict(_) | Failure::Unreadable(_)) => leading.may_have_told(call),
+        }
+        match (call, &result) {
+            (Call::Make(owned, _) | Call::Correct(owned, ..), _) => leading.corrections.tried(now, owned, &result),
+            (_, Ok(_)) => leading.rest = LOOK_AT_MOST,
+            // Nothing else waits for it.
+            (Call::TellDocument(..) | Call::TellPilot { .. }, Err(Failure::Refused { .. })) => {}
+            // These have a pause of their own, which holds nothing else back.
+            // (A pod that may not be stamped is not evicted either.)
+            (Call::EvictPod(target) | Call::StampPod(target), Err(Failure::Refused { message, .. })) => {
+                let refused = leading.evictions_refused.entry(target.uid().clone()).or_default();
+                refused.once_more(now, message, EVICT_AGAIN, EVICT_AT_LEAST_EVERY);
+            }
+            (Call::Scale(target, _), Err(Failure::Refused { message, .. })) => {
+                let refused = leading.sizes_refused.entry(target.uid().clone()).or_default();
+                refused.once_more(now, message, SCALE_AGAIN, SCALE_AT_LEAST_EVERY);
+            }
+            // A webhook whose service is gone is the server's own fault.
+            (
+                Call::GiveImage { pod: target, image, .. },
+                Err(Failure::Refused { message, .. } | Failure::Ambiguous(message)),
+            ) => {
+                let what = (target.uid().clone(), image.image.clone());
+                let refused = leading.images_refused.entry(what).or_default();
+                refused.once_more(now, message, EVICT_AGAIN, EVICT_AT_LEAST_EVERY);
+            }
+            (_, Err(failure)) => leading.rest_longer(failure),
+        }
+        if let Err(failure) = result {
+            leading.looked_at = now;
+            self.tell(
+                now,
+                epoch,
+                vec![Reason {
+                    verdict: Verdict::Wait,
+                    subject: call_word(call).to_owned(),
+                    rule: Rule::UnknownHolds,
+                    fact: format!("{failure}; retrying"),
+                }],
+            );
+        }
+    }
+}
+
+pub(crate) fn act_word(act: &Act) -> String {
+    match act {
+        Act::CreateRecord(_) => "initialization".to_owned(),
+        Act::WriteRecord(target, _) => format!("configmap/{}", target.name()),
+        Act::StampSet(target) | Act::Scale(target, _) => target.name().to_owned(),
+        Act::StampPod(target) | Act::Evict(target) | Act::GiveImage { pod: target, .. } => target.name().to_owned(),
+        Act::MarkClaim(target, _) => target.name().to_owned(),
+        Act::Make(owned, _) | Act::Correct(owned, ..) => owned.to_string(),
+        Act::Tell(_, target, _) => target.name().to_owned(),
+        Act::TellPilot { name, .. } => name.to_string(),
+        Act::Order { to, .. } => to.to_string(),
+    }
+}
+
+fn call_word(call: &Call) -> &str {
+    match call {
+        Call::CreateRecord(_) | Call::ReplaceRecord(..) => "cluster state ConfigMap",
+        Call::StampSet(target) | Call::Scale(target, _) => target.name(),
+        Call::Make(owned, _) | Call::Correct(owned, ..) => owned.name(),
+        Call::MarkClaim(target, _) => target.name(),
+        Call::StampPod(target) | Call::EvictPod(target) | Call::GiveImage { pod: target, .. } => target.name(),
+        Call::TellDocument(..) => "cluster status",
+        Call::TellPilot { .. } => "Pilot status",
+        Call::PostEvent(_) => "Event",
+        Call::CreateLease(_) | Call::ReplaceLease { .. } | Call::GetLease => "Lease",
+        Call::GetRecord
+        | Call::GetSet
+        | Call::ListSets
+        | Call::GetOwned(_)
+        | Call::GetRevision(_)
+        | Call::ListPods
+        | Call::ListClaims
+        | Call::GetOwnPod
+        | Call::GetOwnClaim
+        | Call::GetDocument(_)
+        | Call::GetOutside(_)
+        | Call::ListPilots => "Kubernetes API",
+    }
+}

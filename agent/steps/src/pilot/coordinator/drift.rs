@@ -1,0 +1,116 @@
+//! A coordinator reads the Services and the budget now and then, beside its looks: no decision waits for them.
+
+use super::leadership::Refused;
+use super::looking::REFUSED_FOR;
+use crate::kubernetes::call::{Answer, Call, Failure};
+use crate::pilot::{Pilot, Purpose};
+use bootstrap::owned::rendered;
+use policies::drift::{Drift, Owned};
+use policies::plan::{Reason, Rule, Verdict};
+use policies::racks::RackFacts;
+use policies::world::{ObjectRead, World};
+use protocol::time::Timestamp;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Between two readings.
+const READ_EVERY: Duration = Duration::from_secs(30);
+/// The first and the longest pause after the set of a rack was written; doubled each time that it has not helped.
+const RACK_PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
+/// The same for the others. Whoever sets a field back each time has it his way most of the time, and few Events tell of that.
+const PAUSES: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(3_600));
+
+/// What a coordinator knows of owned objects.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Corrections {
+    /// The first set, when they were asked for last.
+    first: Option<ObjectRead>,
+    read_at: Timestamp,
+    /// How they were found, until that is acted on.
+    pub(crate) drift: BTreeMap<Owned, Drift>,
+    tried: BTreeMap<Owned, Refused>,
+}
+
+impl Corrections {
+    /// Those that are left alone for now, and why.
+    pub(crate) fn paused(&mut self, now: Timestamp, racks: &RackFacts) -> BTreeMap<Owned, String> {
+        self.tried.retain(|owned, tried| match owned {
+            Owned::Rack(set) => racks.drift.contains_key(set) || tried.holds(now),
+            Owned::Service(_) | Owned::Budget(_) => true,
+        });
+        Refused::lately(now, &self.tried)
+    }
+
+    /// One was written, or was not.
+    pub(crate) fn tried(&mut self, now: Timestamp, owned: &Owned, result: &Result<Answer, Failure>) {
+        self.drift.remove(owned);
+        let why = result.as_ref().map_or_else(ToString::to_string, |_| "it was just corrected".to_owned());
+        let (first, longest) = match owned {
+            Owned::Rack(_) => RACK_PAUSES,
+            // Nobody has refused it or set it back: a budget's status changes with each pod. It is read anew in its time.
+            Owned::Service(_) | Owned::Budget(_) if matches!(result, Err(Failure::Conflict(_))) => return,
+            Owned::Service(_) | Owned::Budget(_) => PAUSES,
+        };
+        self.tried.entry(owned.clone()).or_default().once_more(now, &why, first, longest);
+    }
+}
+
+impl Pilot {
+    /// Reads them when it is time, where they were rendered from a document that is there: of others nobody knows how they are meant.
+    pub(crate) fn look_for_drift(&mut self, now: Timestamp, world: &World) {
+        let Some(known) = self.leadership.as_mut().map(|leading| &mut leading.corrections) else { return };
+        if world.document.is_none() || world.set.document.is_none() {
+            known.drift.clear();
+        } else if now >= known.read_at {
+            known.read_at = now.plus(READ_EVERY);
+            known.first = Some(world.set.object.clone());
+            for (owned, _) in rendered::objects(&world.set.object.name, None) {
+                self.call(now, Purpose::Drift, Call::GetOwned(owned));
+            }
+        }
+    }
+
+    pub(crate) fn owned_read(&mut self, now: Timestamp, call: &Call, result: Result<Answer, Failure>) {
+        let (Some(leading), Call::GetOwned(owned)) = (&mut self.leadership, call) else { return };
+        let known = &mut leading.corrections;
+        known.drift.remove(owned);
+        match result {
+            Ok(Answer::Owned(found)) => {
+                match known.first.as_ref().and_then(|first| rendered::drift(first, owned, found.as_ref())) {
+                    Some(drift) => {
+                        known.drift.insert(owned.clone(), drift);
+                        leading.poked = true;
+                    }
+                    None => drop(known.tried.remove(owned)),
+                }
+            }
+            Err(failure @ (Failure::Refused { .. } | Failure::Unreadable(_))) => {
+                known.read_at = now.plus(REFUSED_FOR);
+                let (epoch, fact) = (leading.epoch, format!("cannot check it for drift: {failure}"));
+                let reason =
+                    Reason { verdict: Verdict::Wait, subject: owned.to_string(), rule: Rule::DriftCorrected, fact };
+                self.tell(now, epoch, vec![reason]);
+            }
+            // That the API is away is told by each look.
+            Ok(_) | Err(Failure::Ambiguous(_) | Failure::Conflict(_)) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_correction_that_meets_a_conflict_is_not_paused_but_for_a_rack_which_is_read_with_each_look() {
+        let is_paused = |owned: Owned, result: Result<Answer, Failure>| {
+            let (mut known, now) = (Corrections::default(), Timestamp::default());
+            known.tried(now, &owned, &result);
+            known.paused(now, &RackFacts::default()).contains_key(&owned)
+        };
+        let (name, conflict) = (|| "db".to_owned(), || Err(Failure::Conflict("modified".to_owned())));
+        assert!(!is_paused(Owned::Budget(name()), conflict()));
+        assert!(is_paused(Owned::Budget(name()), Ok(Answer::Written)));
+        assert!(is_paused(Owned::Rack(name()), conflict()));
+    }
+}

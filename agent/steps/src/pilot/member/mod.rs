@@ -1,0 +1,10 @@
+//! What a pilot does for its own member: the start gate, supervision, termination and jobs.
+
+pub(super) mod adoption;
+pub(super) mod jobs;
+pub(super) mod join_retry;
+pub(super) mod local;
+pub(super) mod memory;
+pub mod mute;
+pub(super) mod repairing;
+pub(super) mod returning;

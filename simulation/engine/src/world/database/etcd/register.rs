@@ -1,0 +1,40 @@
+//! The register that a client sets: what was acknowledged stays.
+
+use super::process::UNSYNCED;
+use crate::world::World;
+use crate::world::fault::planted::Planted;
+use crate::world::invariant::oracle::Rule;
+use protocol::id::PilotName;
+
+impl World {
+    /// The client sets the register to the next number through some member.
+    pub(crate) fn write_register(&mut self) {
+        let led: Vec<PilotName> = self.consensus.led.iter().cloned().collect();
+        let through = self.chances.rows.pick(&led).cloned();
+        let reached = through.is_some_and(|pod| self.leader_of(&pod).is_some());
+        let done = reached && self.commit(None);
+        self.rows.registers(done);
+    }
+
+    /// D-REG: who leads has all that was acknowledged, and there is one who leads.
+    pub(crate) fn judge_register(&mut self) {
+        let leader = self.leader(&self.peers());
+        let entries = leader.map_or(0, |leader| leader.entries);
+        if entries < self.consensus.committed {
+            let why =
+                format!("{} entries were acknowledged, and whoever leads has {entries}", self.consensus.committed);
+            self.oracle.broken(Rule::Register, why);
+        }
+    }
+
+    /// A process is killed with everything that it had not written to its disk.
+    pub(crate) fn etcd_is_killed(&mut self, pod: &PilotName) {
+        if self.options.planted != Some(Planted::NoSync) {
+            return;
+        }
+        let Some(claim) = self.databases.processes.get(pod).map(|p| p.claim.clone()) else { return };
+        if let Some(directory) = self.directory_mut(&claim) {
+            directory.entries = directory.entries.saturating_sub(UNSYNCED).max(1);
+        }
+    }
+}

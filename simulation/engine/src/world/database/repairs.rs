@@ -1,0 +1,104 @@
+//! Repairs: whatever one member holds, all that are to have a copy of it get.
+
+use super::rows::{Member, homes};
+use super::{Kind, Stage};
+use crate::world::agents::Life;
+use crate::world::fault::planted::Planted;
+use crate::world::{World, marks};
+use protocol::database::{RingMember, RingStatus};
+use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
+use std::collections::BTreeSet;
+use steps::event::Event;
+
+/// So long it takes.
+pub(crate) const TAKES: u64 = 3_000;
+
+impl World {
+    /// A person repairs all full members but this one: whatever one of them holds, all of its homes have. False where one of
+    /// them is away.
+    pub(crate) fn repair_all_but(&mut self, lost: &Uid) -> bool {
+        if self.options.database == Kind::Elasticsearch {
+            // Each copy that is read has all of it: there is nothing to repair.
+            return true;
+        }
+        let mut members = self.full_members();
+        members.retain(|member| member.claim != *lost);
+        if members.iter().any(|member| member.serves_in.is_none()) {
+            return false;
+        }
+        self.make_agree(&members, None, |_| true);
+        true
+    }
+
+    /// The repair that a pilot had begun has come to its end.
+    pub(crate) fn repaired(&mut self, life: Life, operation: OperationId) {
+        let Some(name) = self.agents.get(&life).map(|agent| agent.place().clone()) else { return };
+        let undone = self.options.planted == Some(Planted::ApprovedUnrepaired);
+        let result = if undone { Ok(()) } else { self.repair_through(&name) };
+        self.tell(format!("the repair through {name} for {operation}: {result:?}"));
+        self.marks.mark(marks::REPAIRED);
+        self.hear(life, Event::Repaired { operation, result });
+    }
+
+    /// `nodetool repair --force`: whoever this member takes to be down is left out, and nothing is said of it; whoever is down and not
+    /// known to be makes it fail.
+    fn repair_through(&mut self, pod: &PilotName) -> Result<(), String> {
+        let process = self.databases.processes.get(pod).filter(|process| process.stage == Stage::Serving);
+        let seen = process.filter(|process| !process.hangs(self.now)).and_then(|process| process.look(self.now).ring);
+        let ring = seen.ok_or("it does not serve")?;
+        let owns = |line: &&RingMember| !matches!(line.status, RingStatus::Joining | RingStatus::Left);
+        let up: Vec<&DatabaseIdentity> =
+            ring.iter().filter(owns).filter(|line| line.up == Some(true)).map(|line| &line.identity).collect();
+        let mut members = self.full_members();
+        members.retain(|member| member.serves_in.as_ref() == Some(pod) || up.contains(&&member.identity));
+        let own = members.iter().find(|member| member.serves_in.as_ref() == Some(pod)).map(|own| own.identity.clone());
+        let own = own.ok_or("it owns no part")?;
+        let answers = |member: &Member| member.serves_in.as_ref().is_some_and(|other| self.reaches(pod, other));
+        let silent =
+            up.iter().find(|identity| !members.iter().any(|member| member.identity == ***identity && answers(member)));
+        if let Some(identity) = silent {
+            return Err(format!("{identity} does not answer"));
+        }
+        self.make_agree(&members, Some(&own), |_| true);
+        Ok(())
+    }
+
+    /// `nodetool repair -hosts`: every member of the ring that is not lost takes part, or the repair fails.
+    pub(crate) fn repair_among_survivors(
+        &mut self,
+        pod: &PilotName,
+        lost: &[DatabaseIdentity],
+        covers: impl Fn(u32) -> bool,
+    ) -> Result<(), String> {
+        let process = self.serving_process(pod).ok_or("it does not serve")?;
+        let (own, ring) = (process.identity.clone(), process.look(self.now).ring.ok_or("it has no ring")?);
+        let members = self.full_members();
+        let mut survivors = Vec::new();
+        for line in ring.iter().filter(|line| line.status.is_of_a_member() && !lost.contains(&line.identity)) {
+            let answers = |member: &&Member| member.serves_in.as_ref().is_some_and(|other| self.reaches(pod, other));
+            let member = members.iter().find(|member| member.identity == line.identity).filter(answers);
+            survivors.push(member.ok_or_else(|| format!("{} does not answer", line.identity))?.clone());
+        }
+        self.make_agree(&survivors, Some(&own), covers);
+        Ok(())
+    }
+
+    /// Whatever one of these holds all of its homes among them have; or only what has one of them for a home.
+    fn make_agree(&mut self, members: &[Member], of: Option<&DatabaseIdentity>, covers: impl Fn(u32) -> bool) {
+        let racks = self.options.placement();
+        let holds = self.rows_held();
+        let held = members.iter().filter_map(|member| holds.get(&member.identity));
+        let held: BTreeSet<u32> = held.flat_map(|rows| rows.iter().copied()).collect();
+        for row in held.difference(&self.deletes.done).copied().filter(|row| covers(*row)) {
+            let homes = homes(row, members.iter().map(|m| &m.identity), racks);
+            if of.is_some_and(|own| !homes.contains(&own)) {
+                continue;
+            }
+            for member in members.iter().filter(|m| homes.contains(&&m.identity)) {
+                if let Some(data) = self.volumes.get_mut(&member.claim).and_then(|v| v.data.as_mut()) {
+                    data.rows.insert(row);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! Fault injection: random schedules, enumerated plans, planted bugs, and what each fault does to the simulated cluster.
+
+pub(super) mod acts;
+pub mod front;
+pub(super) mod nodes;
+pub(super) mod older;
+pub mod plan;
+pub mod planted;
+pub mod schedule;
+pub(super) mod strays;
