@@ -1,0 +1,299 @@
+//! The agent's main loop: wait for an event, pass it to the state machine, perform the effects, publish the result.
+
+use super::applied::{gossip_settings, rules};
+use super::cuts::CutFile;
+use super::executor::Executor;
+use super::health::health;
+use super::keeper::Written;
+use super::member::Watched;
+use super::mesh_view::Reports;
+use super::policy_file::PolicyFile;
+use super::{AgentError, log_text};
+use crate::event::Event;
+use crate::gossip::{ChitchatMembership, Membership, MembershipView};
+use crate::keyring::KeyRingWatch;
+use crate::launch_client::LauncherEvent;
+use crate::machine::{Machine, SharedClock, Signals};
+use crate::pilot::Pilot;
+use crate::stream::{Evidence, StreamEvent};
+use policies::policy::Policy;
+use protocol::codec;
+use protocol::database::DatabasePhase;
+use protocol::id::PilotId;
+use protocol::launcher::LauncherStatus;
+use protocol::message::Message;
+use protocol::report::Report;
+use protocol::time::Timestamp;
+use std::mem::discriminant;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, Interval};
+
+/// The shortest time between two updates of the HTTP endpoints' state, which costs more to build than most events to handle.
+const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
+/// How errors name the task that writes the state file.
+const STATE_WRITER: &str = "the state file writer";
+/// How long shutdown waits for pending writes.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A started agent.
+pub(super) struct Agent<M: Machine> {
+    pub(super) pilot: Pilot,
+    pub(super) clock: SharedClock,
+    pub(super) executor: Executor<M>,
+    pub(super) sources: Sources<M>,
+    pub(super) gossip: ChitchatMembership,
+    pub(super) reports: Reports,
+    pub(super) policy: Policy,
+    pub(super) policy_file: Option<PolicyFile>,
+    pub(super) cut_file: Option<CutFile>,
+    /// Tells the task that probes the database what to expect.
+    pub(super) probe_target: watch::Sender<Watched>,
+    /// `None` while the launcher is not connected.
+    pub(super) launcher_status: Option<LauncherStatus>,
+    pub(super) logged_phase: Option<DatabasePhase>,
+    /// When the endpoints' state is next updated; `None` if nothing has happened since the last update.
+    pub(super) refresh_at: Option<Instant>,
+    pub(super) refreshed_at: Instant,
+    /// Serves HTTP until it is dropped.
+    pub(super) _endpoints: M::Endpoints,
+    /// Reloads the mesh keys until it is dropped.
+    pub(super) _keys: KeyRingWatch,
+}
+
+/// Everything that can wake the loop.
+pub(super) struct Sources<M: Machine> {
+    pub(super) tick: Interval,
+    pub(super) views: watch::Receiver<Arc<MembershipView>>,
+    pub(super) streams: mpsc::Receiver<StreamEvent>,
+    pub(super) launcher: mpsc::Receiver<LauncherEvent>,
+    pub(super) state_writes: mpsc::UnboundedReceiver<Written>,
+    /// Probes of the database and results of effects.
+    pub(super) inbox: mpsc::Receiver<Event>,
+    pub(super) seeds: watch::Receiver<Vec<SocketAddr>>,
+    pub(super) signals: M::Signals,
+    pub(super) file_poll: Interval,
+}
+
+impl<M: Machine> Agent<M> {
+    /// Handles events until the state machine exits.
+    ///
+    /// # Errors
+    /// If a task that the pilot depends on has stopped, or gossip has started a new generation.
+    pub(super) async fn run(&mut self) -> Result<(), AgentError> {
+        loop {
+            let Some(event) = self.next_event().await? else { continue };
+            let effects = self.pilot.handle(self.now(), event);
+            let outcome = self.executor.perform(effects);
+            if let Some(report) = &outcome.report {
+                self.log_phase_change(report);
+                self.publish(report);
+            }
+            self.update_probe_target();
+            self.refresh_at.get_or_insert(self.refreshed_at + REFRESH_INTERVAL);
+            if outcome.writer_stopped {
+                return Err(AgentError::TaskEnded(STATE_WRITER));
+            }
+            if outcome.exit {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Leaves the mesh and waits for pending writes, because the process exits without waiting for its threads.
+    pub(super) async fn shut_down(mut self) {
+        self.refresh_endpoints();
+        drop(self.executor.state_writer);
+        self.gossip.depart().await;
+        let flushed = async {
+            while let Some(Written { result, .. }) = self.sources.state_writes.recv().await {
+                if let Err(why) = result {
+                    tracing::error!(%why, "cannot write the pilot's state file");
+                }
+            }
+            if let Some(file) = self.policy_file {
+                file.end().await;
+            }
+        };
+        if tokio::time::timeout(FLUSH_TIMEOUT, flushed).await.is_err() {
+            tracing::warn!(
+                "timed out writing the state file during shutdown: the last changes may be missing at the next start"
+            );
+        }
+    }
+
+    /// Waits for one source. Returns `None` if what happened does not concern the state machine.
+    ///
+    /// A closed source is an error: a pilot that went on without it would act on half of the facts.
+    async fn next_event(&mut self) -> Result<Option<Event>, AgentError> {
+        use AgentError::TaskEnded;
+        let sources = &mut self.sources;
+        Ok(tokio::select! {
+            _ = sources.tick.tick() => Some(Event::Tick),
+            changed = sources.views.changed() => {
+                changed.map_err(|_| TaskEnded("gossip"))?;
+                Some(self.on_view()?)
+            }
+            event = sources.streams.recv() => on_stream(event.ok_or(TaskEnded("the control connection task"))?),
+            event = sources.launcher.recv() => {
+                Some(self.on_launcher(event.ok_or(TaskEnded("the launcher connection task"))?))
+            }
+            written = sources.state_writes.recv() => Some(on_state_write(written.ok_or(TaskEnded(STATE_WRITER))?)),
+            Some(event) = sources.inbox.recv() => Some(event),
+            changed = sources.seeds.changed() => {
+                changed.map_err(|_| TaskEnded("the seed resolver task"))?;
+                self.gossip.seeds(&sources.seeds.borrow_and_update());
+                None
+            }
+            () = sources.signals.told_to_end() => Some(Event::Terminate),
+            () = until(self.refresh_at) => {
+                self.refresh_endpoints();
+                None
+            }
+            _ = sources.file_poll.tick() => {
+                self.apply_cuts().await;
+                Some(self.reload_policy().unwrap_or(Event::Tick))
+            }
+        })
+    }
+
+    fn on_view(&mut self) -> Result<Event, AgentError> {
+        let view = self.sources.views.borrow_and_update().clone();
+        if view.own.generation != self.pilot.id().generation {
+            return Err(AgentError::NewLife);
+        }
+        self.executor.update_peers(&view);
+        self.executor.board.set_gossip(view.counters);
+        Ok(Event::View(Box::new(self.reports.translate(&view))))
+    }
+
+    fn on_launcher(&mut self, event: LauncherEvent) -> Event {
+        self.launcher_status = match event {
+            LauncherEvent::Connected(status) => {
+                self.executor.send_restart_policy(&self.policy);
+                Some(status)
+            }
+            LauncherEvent::Changed(status) => Some(status),
+            LauncherEvent::Lost => None,
+        };
+        Event::Launcher(self.launcher_status.clone().map(Box::new))
+    }
+
+    async fn apply_cuts(&mut self) {
+        let Some(cut) = self.cut_file.as_mut().and_then(CutFile::poll) else { return };
+        tracing::warn!(cut = %log_text::peers(&cut), "fault test: peers are cut off");
+        if self.gossip.cut(cut.clone()).await.is_err() || self.executor.streams.cut(cut).await.is_err() {
+            tracing::error!("fault test: this pilot was not started with network cuts enabled");
+        }
+    }
+
+    /// The event for a changed policy file, if it is valid.
+    fn reload_policy(&mut self) -> Option<Event> {
+        let policy = match self.policy_file.as_mut()?.look()? {
+            Ok(policy) => policy,
+            Err(faults) => {
+                tracing::error!(
+                    "the changed policy file is invalid, so the previous policy stays in effect:\n{faults}"
+                );
+                return None;
+            }
+        };
+        tracing::info!(hash = %policy.hash(), "policy changed");
+        let needs_restart = gossip_settings(&policy) != gossip_settings(&self.policy);
+        self.policy = policy;
+        self.executor.send_restart_policy(&self.policy);
+        if needs_restart {
+            tracing::info!("gossip settings take effect when this pilot is restarted");
+        }
+        Some(Event::Policy(Box::new(rules(&self.policy))))
+    }
+
+    fn log_phase_change(&mut self, report: &Report) {
+        let phase = report.database.phase;
+        if self.logged_phase.replace(phase) != Some(phase) {
+            let identity = report.database.identity.as_ref().map(tracing::field::display);
+            tracing::info!(phase = %log_text::word(&phase), identity, "database phase changed");
+        }
+    }
+
+    fn publish(&mut self, report: &Report) {
+        let published = match self.reports.tell(&self.pilot.id().name, report) {
+            Ok(values) => self.gossip.publish(&values).map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        if let Err(error) = published {
+            tracing::error!(%error, "cannot publish this pilot's report over gossip");
+        }
+    }
+
+    /// Always updates the target, but wakes the probe task only for another kind of process state or another host ID.
+    fn update_probe_target(&self) {
+        let status = self.launcher_status.as_ref();
+        let new = Watched {
+            process: status.map(|status| status.process.clone()),
+            identity: self.pilot.durable().identity.clone(),
+            launcher: status.map(|status| status.life),
+        };
+        self.probe_target.send_if_modified(|old| {
+            let kind = |target: &Watched| target.process.as_ref().map(discriminant);
+            let wake = kind(old) != kind(&new) || old.identity != new.identity;
+            *old = new;
+            wake
+        });
+    }
+
+    fn refresh_endpoints(&mut self) {
+        self.refresh_at = None;
+        self.refreshed_at = Instant::now();
+        let board = &self.executor.board;
+        board.set_streams(self.executor.streams.counters());
+        let state = self.pilot.state(self.now());
+        let own = state.members.iter().find(|member| member.name == self.pilot.id().name);
+        let health = health(own.and_then(|member| member.database.as_ref()), self.launcher_status.is_some());
+        board.set(state, self.pilot.decisions(), health);
+    }
+
+    fn now(&self) -> Timestamp {
+        Timestamp::from_millis(u64::try_from(self.clock.boot().as_millis()).unwrap_or(u64::MAX))
+    }
+}
+
+fn on_stream(event: StreamEvent) -> Option<Event> {
+    match event {
+        StreamEvent::Up { peer, generation } => Some(Event::StreamUp(PilotId { name: peer, generation })),
+        StreamEvent::Ended { peer, generation, evidence } => {
+            let process_ended = match evidence {
+                Evidence::ProcessEnded | Evidence::Superseded => true,
+                Evidence::Silent | Evidence::Unreachable | Evidence::Closed => false,
+            };
+            Some(Event::StreamEnded { peer: PilotId { name: peer, generation }, process_ended })
+        }
+        StreamEvent::Message { peer, generation, bytes } => match codec::decode::<Message>(&bytes) {
+            Ok(message) => Some(Event::Message(PilotId { name: peer, generation }, message)),
+            Err(error) => {
+                tracing::warn!(%peer, %error, "ignoring an undecodable message from a peer");
+                None
+            }
+        },
+    }
+}
+
+fn on_state_write(Written { number, result }: Written) -> Event {
+    match result {
+        Ok(()) => Event::Kept(number),
+        Err(why) => {
+            tracing::error!(%why, "cannot write the pilot's state file");
+            Event::NotKept(number, why)
+        }
+    }
+}
+
+/// Sleeps until the deadline, or forever if there is none.
+async fn until(deadline: Option<Instant>) {
+    match deadline {
+        Some(at) => tokio::time::sleep_until(at).await,
+        None => std::future::pending().await,
+    }
+}

@@ -1,0 +1,223 @@
+//! Performs the state machine's effects. Slow effects run as tasks, which send their result back as an event.
+
+use super::api::Api;
+use super::member::{self, Place};
+use super::{jobs, log_text};
+use crate::caught::caught;
+use crate::effect::{Effect, LocalAct, StartAs};
+use crate::event::{CallId, Event};
+use crate::gossip::MembershipView;
+use crate::http::Board;
+use crate::kubernetes::call::{Call, Failure};
+use crate::launch_client::LauncherClient;
+use crate::machine::Machine;
+use crate::pilot::decisions::Entry;
+use crate::pilot::durable::Durable;
+use crate::stream::StreamsHandle;
+use policies::policy::Policy;
+use protocol::codec;
+use protocol::database::DatabasePhase;
+use protocol::id::{OperationId, PilotName};
+use protocol::launcher::{Ask, Care};
+use protocol::message::Message;
+use protocol::report::Report;
+use protocol::time::Millis;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use tokio::sync::mpsc;
+
+/// The adapters that effects go to.
+pub(super) struct Executor<M> {
+    pub(super) machine: M,
+    pub(super) streams: StreamsHandle,
+    pub(super) api: Api,
+    pub(super) launcher: LauncherClient,
+    pub(super) driver: Arc<dyn crate::driver::Driver>,
+    pub(super) place: Place,
+    pub(super) events: mpsc::Sender<Event>,
+    pub(super) state_writer: mpsc::UnboundedSender<(u64, Box<Durable>)>,
+    pub(super) board: Board,
+    pub(super) peers: Peers,
+}
+
+/// Where the peers are, according to the newest gossip view.
+#[derive(Default)]
+pub(super) struct Peers {
+    /// The peers that the state machine wants a control connection to.
+    wanted: BTreeSet<PilotName>,
+    addresses: BTreeMap<PilotName, SocketAddr>,
+    /// The address of each peer's database, and whether it serves.
+    databases: BTreeMap<PilotName, (IpAddr, bool)>,
+}
+
+/// What one event's effects leave for the event loop to do.
+#[derive(Default)]
+pub(super) struct Outcome {
+    /// The report to gossip.
+    pub(super) report: Option<Report>,
+    /// The state machine has finished.
+    pub(super) exit: bool,
+    /// The state file writer has stopped, so the pilot must not go on.
+    pub(super) writer_stopped: bool,
+}
+
+impl<M: Machine> Executor<M> {
+    /// Performs the effects in order.
+    pub(super) fn perform(&mut self, effects: Vec<Effect>) -> Outcome {
+        let mut outcome = Outcome::default();
+        for effect in effects {
+            match effect {
+                Effect::Keep(number, durable) => {
+                    outcome.writer_stopped |= self.state_writer.send((number, durable)).is_err();
+                }
+                Effect::Publish(report) => outcome.report = Some(*report),
+                Effect::Streams(wanted) => {
+                    self.peers.wanted = wanted;
+                    self.update_connections();
+                }
+                Effect::Send(to, message) => self.send_message(&to, &message),
+                Effect::Api { id, call, within } => self.call_api(id, call, within),
+                Effect::Local(id, act) => self.run_action(id, act),
+                Effect::Repair(operation) => self.run_repair(operation),
+                Effect::Job(call) => {
+                    let (driver, launcher, events) = (self.driver.clone(), self.launcher.clone(), self.events.clone());
+                    tokio::spawn(jobs::call(call, driver, self.place.address, launcher, events));
+                }
+                Effect::Decided(entry) => self.log_decision(&entry),
+                Effect::Exit => outcome.exit = true,
+            }
+        }
+        outcome
+    }
+
+    /// Replaces all peer addresses with those of `view`.
+    pub(super) fn update_peers(&mut self, view: &MembershipView) {
+        self.peers.addresses.clear();
+        self.peers.databases.clear();
+        for (name, peer) in &view.peers {
+            if let Ok(report) = Report::from_values(&peer.values) {
+                self.peers.addresses.insert(name.clone(), report.about.stream);
+                let serves = matches!(report.database.phase, DatabasePhase::Serving | DatabasePhase::Leaving);
+                self.peers.databases.insert(name.clone(), (report.about.database, serves));
+            }
+        }
+        self.update_connections();
+    }
+
+    fn update_connections(&self) {
+        let known = self.peers.wanted.iter().filter_map(|n| Some((n.clone(), *self.peers.addresses.get(n)?))).collect();
+        if let Err(error) = self.streams.keep(known) {
+            tracing::debug!(%error, "cannot update the control connections");
+        }
+    }
+
+    /// Sends the restart policy to the launcher.
+    pub(super) fn send_restart_policy(&self, policy: &Policy) {
+        let launcher = self.launcher.clone();
+        let care = Care::from(&policy.restart);
+        tokio::spawn(async move {
+            if let Err(error) = launcher.ask(Ask::Care(care)).await {
+                tracing::warn!(%error, "cannot send the restart policy to the launcher");
+            }
+        });
+    }
+
+    fn send_message(&self, to: &PilotName, message: &Message) {
+        match codec::encode(message) {
+            Ok(bytes) => {
+                if let Err(error) = self.streams.send(to, bytes) {
+                    tracing::debug!(%to, %error, "cannot send a message to a peer");
+                }
+            }
+            Err(error) => tracing::error!(%error, "cannot encode a message to a peer"),
+        }
+    }
+
+    fn call_api(&self, id: CallId, call: Box<Call>, within: Millis) {
+        let (api, events) = (self.api.clone(), self.events.clone());
+        let board = self.board.clone();
+        tokio::spawn(async move {
+            // The state machine needs a result. After a panic it is unknown whether the request took effect.
+            let sent = caught(api.send_with_retry_after(&call, within.into())).await;
+            let result = sent.unwrap_or_else(|panicked| Err(Failure::Ambiguous(panicked.to_string()).into()));
+            if let Some(wait) = result.as_ref().err().and_then(|failed| failed.retry_after) {
+                let _ = events.send(Event::RetryAfter { id, wait: wait.into() }).await;
+            }
+            let result = result.map_err(|failed| failed.failure);
+            if let Err(error) = &result {
+                let right = call.access().right();
+                tracing::debug!(verb = right.verb, resource = right.rule.resource(), %error, "Kubernetes API request failed");
+            }
+            board.count_call(&call, result.is_ok());
+            // Sending fails only if the event loop has ended.
+            let _ = events.send(Event::Api { id, result }).await;
+        });
+    }
+
+    fn run_action(&self, id: u64, act: LocalAct) {
+        let (place, driver, launcher) = (self.place.clone(), self.driver.clone(), self.launcher.clone());
+        let (machine, events) = (self.machine.clone(), self.events.clone());
+        let seeds = self.seeds(&act);
+        let action = log_text::action(&act);
+        tracing::info!(act = action, "running a database action");
+        tokio::spawn(async move {
+            let acted = caught(member::act(&machine, act, &place, seeds, driver, &launcher)).await;
+            let result = acted.unwrap_or_else(|panicked| Err(panicked.to_string()));
+            if let Err(error) = &result {
+                tracing::warn!(act = action, %error, "database action failed");
+            }
+            let _ = events.send(Event::Local { id, result }).await;
+        });
+    }
+
+    fn run_repair(&self, operation: OperationId) {
+        let (driver, launcher, events) = (self.driver.clone(), self.launcher.clone(), self.events.clone());
+        tracing::info!(%operation, "pre-replacement repair started");
+        tokio::spawn(async move {
+            let repaired = caught(member::repair(&driver, launcher)).await;
+            let result = repaired.unwrap_or_else(|panicked| Err(panicked.to_string()));
+            match &result {
+                Ok(()) => tracing::info!(%operation, "pre-replacement repair finished"),
+                Err(error) => tracing::warn!(%operation, %error, "pre-replacement repair failed"),
+            }
+            let _ = events.send(Event::Repaired { operation, result }).await;
+        });
+    }
+
+    fn log_decision(&self, entry: &Entry) {
+        self.board.count_decision(entry);
+        for reason in &entry.reasons {
+            tracing::info!(
+                number = entry.number,
+                epoch = entry.epoch.0,
+                verdict = %log_text::word(&reason.verdict),
+                rule = reason.rule.word(),
+                subject = %reason.subject,
+                "{}",
+                reason.fact
+            );
+        }
+    }
+
+    /// The database addresses that an action uses as seeds. A joining member gets only those that serve.
+    fn seeds(&self, act: &LocalAct) -> Vec<IpAddr> {
+        match act {
+            LocalAct::Start { role: StartAs::Joiner, .. } => {
+                self.peers.databases.values().filter(|(_, serves)| *serves).map(|(a, _)| *a).collect()
+            }
+            LocalAct::Start { role: StartAs::Returner, .. } | LocalAct::TellSeeds { .. } => {
+                self.peers.databases.values().map(|(a, _)| *a).collect()
+            }
+            LocalAct::Start { role: StartAs::Founder | StartAs::Adoptee, .. }
+            | LocalAct::Leave { .. }
+            | LocalAct::EndAfterLeave { .. }
+            | LocalAct::DrainAndStop
+            | LocalAct::Stop
+            | LocalAct::Restart
+            | LocalAct::CleanUpJoin(_)
+            | LocalAct::Deadline(_)
+            | LocalAct::MoveAside { .. } => Vec::new(),
+        }
+    }
+}
