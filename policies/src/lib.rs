@@ -19,12 +19,15 @@ mod peers;
 pub mod pilots;
 pub mod plan;
 pub mod policy;
+#[path = "assess/racks.rs"]
 pub mod racks;
 pub mod reference;
 pub mod replace;
+#[path = "operation/restart/mod.rs"]
 mod restart;
 pub mod setting;
 pub mod sidecar;
+#[path = "assess/size.rs"]
 mod size;
 mod stranger;
 pub mod upgrade;
