@@ -2,63 +2,21 @@
 //!
 //! Level-triggered: nothing is remembered but the record, so a new coordinator carries on where the last one ended.
 
-use crate::join::Joining;
+pub use crate::plan::record::{JOIN_FAILING, SIZE_REFUSED};
+pub use crate::policy::{Limits, Roll};
+
+use crate::assess::racks;
+use crate::job;
+use crate::operation::join::{self, Joining};
+use crate::operation::{leave, replace, restart};
+use crate::plan::record::write;
 use crate::plan::{Act, Decision, Plan, Rule};
-use crate::policy::Policy;
-use crate::world::{RecordFacts, World};
-use crate::{
-    absence, document, drift, fence, job, join, leave, marks, pilots, racks, replace, restart, sidecar, size, stranger,
-    upgrade,
+use crate::reconcile::{
+    absence, document, drift, marks, members, pilots, pods, replicas, sets, sidecar, versions, volumes,
 };
-use humantime::format_duration;
-use protocol::record::{ClusterRecord, Condition, Intent, IntentKind};
+use crate::world::{RecordFacts, World};
+use protocol::record::{Intent, IntentKind};
 use protocol::report::OperationReport;
-use std::time::Duration;
-
-/// What the policy allows a coordinator.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
-    /// Fewest members.
-    pub min: u32,
-    /// Most members.
-    pub max: u32,
-    /// The pause after an operation before a member may join or leave.
-    pub settle: Duration,
-    /// How members are restarted.
-    pub rollout: Roll,
-}
-
-/// How members are restarted to a changed template.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Roll {
-    /// So many may be unavailable, the one restarted included.
-    pub max_unavailable: u32,
-    /// The pause after an operation before the next restart.
-    pub settle: Duration,
-    /// After so many that did not come back the roll stops.
-    pub stop_after: u32,
-}
-
-impl From<&Policy> for Limits {
-    fn from(policy: &Policy) -> Self {
-        Self {
-            min: policy.scale.bounds.min,
-            max: policy.scale.bounds.max,
-            settle: policy.scale.settle,
-            rollout: Roll {
-                max_unavailable: policy.rollout.max_unavailable,
-                settle: policy.rollout.settle,
-                stop_after: policy.rollout.stop_after,
-            },
-        }
-    }
-}
-
-/// The type of the condition that says a size was asked for and is not carried out.
-pub const SIZE_REFUSED: &str = "SizeRefused";
-
-/// The type of the condition that reports a join or replacement that has failed repeatedly.
-pub const JOIN_FAILING: &str = "JoinFailing";
 
 /// Decides the next step of a cluster that has a record. (Founding is decided elsewhere, once.)
 ///
@@ -114,7 +72,7 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
             ));
         }
     }
-    if let Some(plan) = racks::follow(&mut plan, world)? {
+    if let Some(plan) = sets::follow(&mut plan, world)? {
         return Ok(plan);
     }
     if let Some(name) = racks::without_set(world, record) {
@@ -124,7 +82,7 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
             "the StatefulSet of its rack is missing or the pilots may not read it: all operations wait",
         ));
     }
-    if let Some(plan) = upgrade::tell(&mut plan, world, facts)? {
+    if let Some(plan) = versions::tell(&mut plan, world, facts)? {
         return Ok(plan);
     }
     if let Some(plan) = join::failures::report(&plan, world, facts)? {
@@ -133,13 +91,13 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
     if let Some(plan) = sidecar::upgrade(&mut plan, world)? {
         return Ok(plan);
     }
-    if let Some(plan) = document::refuse(&mut plan, limits, world, facts)? {
+    if let Some(plan) = replicas::refuse(&mut plan, limits, world, facts)? {
         return Ok(plan);
     }
-    if let Some(plan) = size::give(&mut plan, limits, world, facts)? {
+    if let Some(plan) = replicas::give(&mut plan, limits, world, facts)? {
         return Ok(plan);
     }
-    if let Some(plan) = fence::note(&plan, world, facts)? {
+    if let Some(plan) = volumes::note(&plan, world, facts)? {
         return Ok(plan);
     }
     match &record.intent {
@@ -156,14 +114,14 @@ fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
 /// # Errors
 /// As [`decide`].
 pub fn without_majority(world: &World) -> Decision {
-    if let Some(plan) = racks::follow(&mut Plan::default(), world)? {
+    if let Some(plan) = sets::follow(&mut Plan::default(), world)? {
         return Ok(plan);
     }
     let plan = Plan::default();
     if let Some(plan) = sidecar::mend(&plan, world)? {
         return Ok(plan);
     }
-    if let Some(plan) = restart::make_anew_what_never_ran(&plan, world)? {
+    if let Some(plan) = pods::make_anew_what_never_ran(&plan, world)? {
         return Ok(plan);
     }
     tell(replace::tell_without_majority(&plan, world)?.unwrap_or_default(), world)
@@ -179,10 +137,10 @@ fn carry_on(mut plan: Plan, limits: Limits, world: &World, facts: &RecordFacts, 
     if let Some(plan) = leave::let_the_wanted_return(&plan, limits, world, &facts.record) {
         return Ok(plan);
     }
-    if let Some(plan) = restart::make_anew_what_never_ran(&plan, world)? {
+    if let Some(plan) = pods::make_anew_what_never_ran(&plan, world)? {
         return Ok(plan);
     }
-    if let Some(plan) = restart::make_anew_what_crashes(&plan, world, &facts.record, intent)? {
+    if let Some(plan) = pods::make_anew_what_crashes(&plan, world, &facts.record, intent)? {
         return Ok(plan);
     }
     if let Some(plan) = replace::give_up_under_way(&plan, world, facts)? {
@@ -218,13 +176,13 @@ fn begin(plan: Plan, limits: Limits, world: &World, facts: &RecordFacts) -> Deci
     if let Some(plan) = leave::let_the_wanted_return(&plan, limits, world, &facts.record) {
         return Ok(plan);
     }
-    if let Some(plan) = restart::make_anew_what_never_ran(&plan, world)? {
+    if let Some(plan) = pods::make_anew_what_never_ran(&plan, world)? {
         return Ok(plan);
     }
     if let Some(plan) = marks::next(&plan, world, &facts.record)? {
         return Ok(plan);
     }
-    if let Some(plan) = stranger::record_as_member(&plan, world, facts)? {
+    if let Some(plan) = members::record_as_member(&plan, world, facts)? {
         return Ok(plan);
     }
     if let Some(plan) = marks::count_again(&plan, world, facts)? {
@@ -248,74 +206,4 @@ fn begin(plan: Plan, limits: Limits, world: &World, facts: &RecordFacts) -> Deci
         return Ok(plan);
     }
     restart::begin(plan, limits, world, facts)
-}
-
-/// Why the next member may not join or leave yet, after the operation before; `None` where it may.
-pub(crate) fn settling(settle: Duration, world: &World) -> Option<String> {
-    (world.quiet_for < settle).then(|| {
-        format!(
-            "waiting until {} have passed since the last operation or change of coordinator",
-            format_duration(settle)
-        )
-    })
-}
-
-/// A plan that writes the record after `change`.
-pub(crate) fn write(
-    plan: Plan,
-    world: &World,
-    facts: &RecordFacts,
-    change: impl FnOnce(&mut ClusterRecord),
-    rule: Rule,
-    fact: impl Into<String>,
-) -> Decision {
-    let target = facts.object.target(world.epoch)?;
-    let mut record = facts.record.clone();
-    record.epoch = world.epoch;
-    change(&mut record);
-    let members = &record.members;
-    record.abandoned.retain(|name, _| !members.contains_key(name));
-    forget_the_first_retired(&mut record);
-    let subject = &world.set.object.name;
-    Ok(plan.act(Act::WriteRecord(target, Box::new(record)), subject, rule, fact))
-}
-
-/// Of so many that have left the identities are remembered: the record has to fit into one object for as long as a cluster lives. Data of whom
-/// it has forgotten is nobody's, and never started either.
-const RETIRED: usize = 1_000;
-
-fn forget_the_first_retired(record: &mut ClusterRecord) {
-    while record.retired.len() > RETIRED {
-        let first = record.retired.iter().min_by_key(|(_, gone)| ClusterRecord::operation_number(&gone.operation));
-        let Some(first) = first.map(|(identity, _)| identity.clone()) else { return };
-        record.retired.remove(&first);
-    }
-}
-
-/// Opens an intent under the next operation's name.
-pub(crate) fn open(record: &mut ClusterRecord, world: &World, kind: IntentKind) {
-    let operation = record.name_operation(kind.word(), &kind.subject().name);
-    record.next_operation += 1;
-    // A document goes on asking for what a roll has refused: until that is over.
-    if world.document.is_none() || !matches!(kind, IntentKind::Restart { .. }) {
-        record.say_no_more(SIZE_REFUSED);
-    }
-    record.intent = Some(Intent { operation, begun: world.epoch, kind });
-    record.say_no_more(replace::DATA_LOST);
-}
-
-/// Whether the record says already that this size was refused for this reason.
-pub(crate) fn refusal_is_recorded(record: &ClusterRecord, message: &str) -> bool {
-    record.condition(SIZE_REFUSED).is_some_and(|c| c.status && c.message == message)
-}
-
-/// Records that a size was refused.
-pub(crate) fn record_refusal(record: &mut ClusterRecord, rule: Rule, message: &str) {
-    record.say(Condition {
-        kind: SIZE_REFUSED.to_owned(),
-        status: true,
-        reason: rule.word().to_owned(),
-        message: message.to_owned(),
-        approval: None,
-    });
 }

@@ -1,37 +1,36 @@
 //! What pilots may do, and what a coordinator decides: pure functions of facts and time.
 //!
 //! This crate reads no clock, draws no random number, opens no file and no socket. What it may not name, it cannot do.
+//!
+//! Each layer imports only those above it. `tests/layers.rs` enforces this.
+//!
+//! | Layer | Contents |
+//! | --- | --- |
+//! | [`policy`] | The policy file: parsing, validation and reference. |
+//! | [`world`] | The observed state. |
+//! | [`plan`] | Actions, reasons and updates of the cluster state. |
+//! | `assess` | Queries: availability, data loss, desired size and versions. |
+//! | `guard` | Preconditions and the disruption budget. |
+//! | `reconcile` | Replica counts, StatefulSets, pods, PVCs, the pilot image and status. |
+//! | [`job`] | Cleanup and repair. |
+//! | `operation` | Join, leave, restart and replace. |
+//! | [`decide`] | The order in which all of these get their turn. |
+//!
+//! [`election`] is independent of the layers.
 
-pub mod absence;
+mod assess;
 pub mod decide;
-pub mod digests;
-pub mod document;
-pub mod drift;
 pub mod election;
-pub mod fault;
-pub mod fence;
-pub mod file;
+mod guard;
 pub mod job;
-mod join;
-mod leave;
-mod marks;
-mod peers;
-pub mod pilots;
+mod operation;
+mod paths;
 pub mod plan;
 pub mod policy;
-#[path = "assess/racks.rs"]
-pub mod racks;
-pub mod reference;
-pub mod replace;
-#[path = "operation/restart/mod.rs"]
-mod restart;
-pub mod setting;
-pub mod sidecar;
-#[path = "assess/size.rs"]
-mod size;
-mod stranger;
-pub mod upgrade;
-pub mod version;
+mod reconcile;
 pub mod world;
 
-pub use peers::{line_of, phase_word};
+pub use assess::peers::{line_of, phase_word};
+pub use paths::{absence, document, drift, fence, pilots, racks, replace, sidecar, upgrade};
+pub use policy::{fault, file, reference, setting};
+pub use world::{digests, version};

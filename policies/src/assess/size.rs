@@ -1,17 +1,11 @@
-//! The size of the set: which one is wanted, and which one it has meanwhile.
-//!
-//! Kubernetes ends all pods beyond the size at once, and gives their members no longer than the grace period to leave. Where that could take
-//! more with it than one that leaves in time, the set keeps the pods of all members, and says beside that what is wanted ([`Size`]): they
-//! leave one after the other, and the size falls with each of them.
+//! The desired size of each StatefulSet, and the sizes that are refused.
 
-use crate::decide::{Limits, record_refusal, refusal_is_recorded, write};
-use crate::peers::{PeersSay, peers_say, without_pod_beyond_the_size};
-use crate::plan::{Act, Plan, Rule, Verdict};
-use crate::world::{Outranked, RecordFacts, SetFacts, Size, World};
-use crate::{document, leave};
-use protocol::database::DatabasePhase;
+use crate::assess::peers::replication;
+use crate::plan::Rule;
+use crate::policy::Limits;
+use crate::world::{SetFacts, World};
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, IntentKind, MemberRecord};
+use protocol::record::{ClusterRecord, MemberRecord};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
@@ -22,7 +16,7 @@ pub(crate) struct Refused {
     /// Why.
     pub(crate) why: String,
     /// What it has instead.
-    instead: u32,
+    pub(crate) instead: u32,
 }
 
 /// The size with which all members have pods.
@@ -59,7 +53,7 @@ pub(crate) fn never(limits: Limits, world: &World, record: &ClusterRecord, size:
         );
         return Some(Refused { rule: Rule::RacksBalanced, why, instead: members });
     }
-    let (rule, least) = leave::least(limits, world, record).filter(|(_, least)| size < *least && size < members)?;
+    let (rule, least) = least(limits, world, record).filter(|(_, least)| size < *least && size < members)?;
     let limit = if rule == Rule::Bounds { "`scale.bounds.min`" } else { "the replication factor" };
     // It may be a slip, as of who applies a set without a size: nobody leaves by it.
     Some(Refused { rule, why: format!("at least {least} are required by {limit}"), instead: members })
@@ -93,8 +87,12 @@ pub(crate) fn wanted<'a>(limits: Limits, world: &'a World, record: &ClusterRecor
 }
 
 /// The same, and why the set's size is not what is wanted, where that decides and is refused.
-fn wanted_or_refused<'a>(limits: Limits, world: &'a World, record: &ClusterRecord) -> (Shares<'a>, Option<Refused>) {
-    let (allowed, racks) = (document::allowed(limits, world, record), &world.racks);
+pub(crate) fn wanted_or_refused<'a>(
+    limits: Limits,
+    world: &'a World,
+    record: &ClusterRecord,
+) -> (Shares<'a>, Option<Refused>) {
+    let (allowed, racks) = (allowed(limits, world, record), &world.racks);
     if racks.are_in_use() {
         let has = |set: &'a SetFacts| {
             // The founder is no member yet.
@@ -116,91 +114,6 @@ fn wanted_or_refused<'a>(limits: Limits, world: &'a World, record: &ClusterRecor
     (all(refused.as_ref().map_or(asked, |refused| refused.instead)), refused)
 }
 
-/// Gives the next set the size that it is to have now.
-pub(crate) fn give(
-    plan: &mut Plan,
-    limits: Limits,
-    world: &World,
-    facts: &RecordFacts,
-) -> Result<Option<Plan>, Outranked> {
-    let record = &facts.record;
-    for set in world.sets().filter(|set| set.start > 0) {
-        let is_before = |name: &&PilotName| name.set() == set.object.name && name.ordinal() < Some(set.start);
-        if let Some(first) = record.members.keys().find(is_before) {
-            let why = format!(
-                "{first} is a member, but the StatefulSet's ordinals start at {}: revert `spec.ordinals.start`",
-                set.start
-            );
-            plan.note(Verdict::Refuse, &set.object.name, Rule::Bounds, why);
-        }
-    }
-    let (wanted, refused) = wanted_or_refused(limits, world, record);
-    let refused = refused
-        .map(|found| (found.rule, format!("cannot change the replica count to {}: {}", world.wanted(), found.why)));
-    if let Some((rule, message)) = &refused
-        && !refusal_is_recorded(record, message)
-    {
-        let change = |r: &mut ClusterRecord| record_refusal(r, *rule, message);
-        return write(plan.clone(), world, facts, change, *rule, message.clone()).map(Some);
-    }
-    let give = |set: &SetFacts| give_to(plan, limits, world, record, set, wanted.of(&set.object.name), refused.clone());
-    world.sets().map(give).find_map(Result::transpose).transpose()
-}
-
-fn give_to(
-    plan: &mut Plan,
-    limits: Limits,
-    world: &World,
-    record: &ClusterRecord,
-    set: &SetFacts,
-    mut wanted: u32,
-    refused: Option<(Rule, String)>,
-) -> Result<Option<Plan>, Outranked> {
-    let needed = set.including(need_pods(world, record));
-    let kept = if needed <= set.replicas {
-        needed.max(set.including(in_use(world, record)).min(set.replicas))
-    } else if wanted != set.replicas || have_to_stay(limits, world, record) {
-        needed
-    } else {
-        0
-    };
-    let present = set.replicas.max(kept);
-    if let Some(why) = document::not_before_the_roll(world, record).filter(|_| wanted > present) {
-        plan.note(
-            Verdict::Wait,
-            &set.object.name,
-            Rule::OneVersion,
-            format!("scaling to {wanted} members is postponed: {why}"),
-        );
-        wanted = present;
-    }
-    let size = Size { now: wanted.max(kept), wanted };
-    if (size.now, size.note()) == (set.replicas, set.noted) {
-        return Ok(None);
-    }
-    if let Some(why) = world.sizes_refused.get(&set.object.uid) {
-        let fact = format!("the Kubernetes API rejected scaling the StatefulSet to {} replicas: {why}", size.now);
-        plan.note(Verdict::Refuse, &set.object.name, Rule::UnknownHolds, fact);
-        return Ok(None);
-    }
-    let fact = if size.now > wanted {
-        format!("keeping {} replicas until decommissions have reduced the cluster to {wanted} members", size.now)
-    } else {
-        format!("setting the replica count to {wanted} (was {})", set.replicas)
-    };
-    let (verdict, rule, fact) = match refused {
-        Some((rule, message)) => (Verdict::Refuse, rule, format!("{message}; {fact}")),
-        None if size.now > wanted => (Verdict::Act, Rule::UnfinishedLeave, fact),
-        None => (Verdict::Act, Rule::DocumentSize, fact),
-    };
-    let target = set.object.target(world.epoch)?;
-    let mut plan = plan.clone().act(Act::Scale(target, size), &set.object.name, rule, fact);
-    if let Some(reason) = plan.reasons.last_mut() {
-        reason.verdict = verdict;
-    }
-    Ok(Some(plan))
-}
-
 /// All members, and the names under which others are to take the place of some that were given up.
 pub(crate) fn with_whom_is_replaced(record: &ClusterRecord) -> impl Iterator<Item = &PilotName> {
     let replaces = record.intent.as_ref().filter(|intent| intent.kind.replaces().is_some());
@@ -208,42 +121,32 @@ pub(crate) fn with_whom_is_replaced(record: &ClusterRecord) -> impl Iterator<Ite
     record.members.keys().chain(record.given_up.keys()).chain(replaces)
 }
 
-/// Of those, who may need a pod yet: all but one without a pod whom nobody has in the ring any more.
-fn need_pods<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
-    let is_gone = |name: &PilotName, member: &MemberRecord| {
-        without_pod_beyond_the_size(world, name) && peers_say(world, record, name, &member.identity) == PeersSay::Gone
-    };
-    with_whom_is_replaced(record)
-        .filter(move |name| !record.members.get(*name).is_some_and(|member| is_gone(name, member)))
+/// The size that is asked for, where the cluster may have it.
+pub(crate) fn allowed(limits: Limits, world: &World, record: &ClusterRecord) -> Option<u32> {
+    let asked = world.document.as_ref()?.size?;
+    // As long as no database says how many copies there are it is not known whether fewer are allowed.
+    // The sizes of racks are given one after the other: their sum would change the answer half-way.
+    let present = if world.racks.are_in_use() { of_members(world, record) } else { world.wanted() };
+    let is_known = asked >= present || least(limits, world, record).is_some();
+    (is_known && never(limits, world, record, asked).is_none()).then_some(asked)
 }
 
-/// Whose pods are of use yet: whom an operation is about, and who may be a member any moment.
-fn in_use<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
-    let phase = |name: &PilotName| world.live_report(name).map(|report| report.database.phase);
-    let runs = move |name: &&PilotName| {
-        matches!(
-            phase(name),
-            Some(DatabasePhase::Starting | DatabasePhase::Joining | DatabasePhase::Serving | DatabasePhase::Leaving)
-        )
-    };
-    // It would fail for ever, and nothing else begin: its join is given up when its pod has ended.
-    let fails_to_join = |kind: &&IntentKind| {
-        matches!(kind, IntentKind::Join { joiner, .. } if matches!(
-            phase(&joiner.name),
-            Some(DatabasePhase::Restarting | DatabasePhase::CrashLooping | DatabasePhase::JoinFailed)
-        ))
-    };
-    let operation = record.intent.as_ref().map(|intent| &intent.kind).filter(|kind| !fails_to_join(kind));
-    world.pilots.keys().filter(runs).chain(operation.map(|kind| &kind.subject().name))
+/// The least size allowed, and why. Nothing is said where replication is not known.
+pub(crate) fn least(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, u32)> {
+    let factor = replication(world, record)?;
+    Some(if factor > limits.min { (Rule::ReplicasKeepHomes, factor) } else { (Rule::Bounds, limits.min) })
 }
 
-/// Whether members beyond the size cannot be left to leave while their pods end.
-fn have_to_stay(limits: Limits, world: &World, record: &ClusterRecord) -> bool {
-    // The size was kept before, and somebody has set it since.
-    world.set.noted.is_some()
-        // Another rack may have its turn before.
-        || world.racks.are_in_use()
-        || leave::more_than_one_may_end(world, record)
-        || leave::not_now(limits, world, record).is_some_and(|(rule, _)| rule != Rule::UnknownHolds)
-        || need_pods(world, record).any(|name| without_pod_beyond_the_size(world, name))
+/// The member with the highest ordinal beyond these sizes: one of the rack that has the most.
+pub(crate) fn beyond<'a>(
+    world: &World,
+    record: &'a ClusterRecord,
+    wanted: &Shares<'_>,
+) -> Option<(&'a PilotName, &'a MemberRecord)> {
+    record.members.iter().filter(|(name, _)| wanted.exclude(world, name)).max_by_key(|(name, _)| name.ordinal())
+}
+
+/// The member to be decommissioned next, if the cluster is being scaled in.
+pub(crate) fn next_leaver<'a>(limits: Limits, world: &World, record: &'a ClusterRecord) -> Option<&'a PilotName> {
+    beyond(world, record, &wanted(limits, world, record)).map(|(name, _)| name)
 }

@@ -4,81 +4,30 @@
 //! included. If such a range comes back to a former owner after the tombstones have expired, deleted rows reappear. So every
 //! member is cleaned after a join, and no member is decommissioned until that has happened.
 
-use super::{count, describe, progress, ring_digest, status};
-use crate::decide::{Limits, write};
-use crate::peers::{line_of, not_all_serving};
+pub use crate::assess::cleanup::{new_record, outstanding};
+
+use crate::assess::cleanup::{self, pending};
+use crate::assess::jobs::status;
+use crate::assess::{approval, size, upgrade};
+use crate::guard::scale_in;
+use crate::plan::record::write;
 use crate::plan::{Decision, Plan, Rule};
-use crate::stranger::strangers;
+use crate::policy::Limits;
 use crate::world::{RecordFacts, World};
-use crate::{leave, replace, size, upgrade};
-use protocol::database::RingStatus;
-use protocol::id::{DatabaseIdentity, OperationId, PilotName};
-use protocol::job::{CleanupRecord, JobAssignment, JobKind, JobState};
+use protocol::id::PilotName;
+use protocol::job::{JobAssignment, JobState};
 use protocol::record::ClusterRecord;
 use std::collections::BTreeSet;
-
-/// The members that may hold data they no longer own, in order of name.
-pub fn outstanding(record: &ClusterRecord) -> impl Iterator<Item = &PilotName> {
-    let cleanup = current(record);
-    // A single member owns everything.
-    let members = record.members.iter().filter(|_| record.members.len() > 1);
-    members
-        .filter(move |(_, member)| cleanup.is_none_or(|cleanup| cleanup.members.get(&member.identity) != Some(&true)))
-        .map(|(name, _)| name)
-}
-
-/// The recorded cleanup, unless a member has joined since it was started.
-fn current(record: &ClusterRecord) -> Option<&CleanupRecord> {
-    let covers_all =
-        |cleanup: &&CleanupRecord| record.members.values().all(|m| cleanup.members.contains_key(&m.identity));
-    record.jobs.cleanup.as_ref().filter(covers_all)
-}
-
-/// A cleanup of the present members that none of them has finished.
-///
-/// The digest keeps the name unique even if the record was lost and its operation counter started over.
-pub fn new_record(record: &ClusterRecord) -> CleanupRecord {
-    let ring: BTreeSet<&DatabaseIdentity> = record.members.values().map(|member| &member.identity).collect();
-    let job = OperationId::new(format!("cleanup-{}-{}", record.next_operation, ring_digest(ring.iter().copied())));
-    CleanupRecord { job, members: ring.into_iter().map(|identity| (identity.clone(), false)).collect() }
-}
 
 /// Marks every member as not cleaned. A decommission that is called off leaves streamed data on members that do not own it.
 pub(crate) fn invalidate(record: &mut ClusterRecord) {
     record.jobs.cleanup = None;
 }
 
-/// The members that still need a cleanup, if this database needs one at all. The deciding pilot's own report is always among
-/// these, so the answer does not depend on which peers are reachable.
-pub(crate) fn pending<'a>(world: &World, record: &'a ClusterRecord) -> Vec<&'a PilotName> {
-    let needed = world.pilots.values().any(|pilot| pilot.report.jobs.supports(JobKind::Cleanup));
-    if needed { outstanding(record).collect() } else { Vec::new() }
-}
-
-/// Why this member cannot be decommissioned yet. Its own stale data does not matter: it streams only what it owns.
-pub(crate) fn blocks_decommission(world: &World, record: &ClusterRecord, leaver: Option<&PilotName>) -> Option<String> {
-    pending(world, record).into_iter().find(|name| Some(*name) != leaver)?;
-    let job = describe_job(world, record, next_member(world, record, &BTreeSet::new(), leaver));
-    Some(format!("decommission waits for cleanup, or deleted rows could reappear: {}", progress(&job)))
-}
-
-/// Why these lost members cannot be replaced yet.
-///
-/// Cleanup cannot run during another operation or on a pilot that predates jobs. Restoring redundancy comes first then: the
-/// replacement itself streams only to the new, empty member.
-pub(crate) fn blocks_replacement(world: &World, record: &ClusterRecord, lost: &BTreeSet<&PilotName>) -> Option<String> {
-    let survivors: Vec<&PilotName> = pending(world, record).into_iter().filter(|name| !lost.contains(name)).collect();
-    if survivors.is_empty() || record.intent.is_some() || survivors.iter().any(|name| predates_jobs(world, name)) {
-        return None;
-    }
-    let job = describe_job(world, record, next_member(world, record, lost, None));
-    Some(format!("replacement waits for cleanup: {}", progress(&job)))
-}
-
 /// The unfinished cleanup, running or paused.
 pub(super) fn assignment(limits: Limits, world: &World, record: &ClusterRecord) -> Option<JobAssignment> {
     pending(world, record).first()?;
-    Some(describe_job(world, record, turn(limits, world, record)))
+    Some(cleanup::describe_job(world, record, turn(limits, world, record)))
 }
 
 /// Starts a cleanup, or records that a member has finished it.
@@ -88,7 +37,7 @@ pub(super) fn advance(plan: Plan, limits: Limits, world: &World, facts: &RecordF
     if pending.is_empty() {
         return Ok(plan);
     }
-    let Some(cleanup) = current(record) else {
+    let Some(cleanup) = cleanup::current(record) else {
         if turn(limits, world, record).is_err() {
             return Ok(plan);
         }
@@ -118,12 +67,12 @@ pub(super) fn advance(plan: Plan, limits: Limits, world: &World, facts: &RecordF
 
 /// The member whose turn it is, or why the cleanup is paused.
 fn turn<'a>(limits: Limits, world: &World, record: &'a ClusterRecord) -> Result<&'a PilotName, String> {
-    if let Some(lost) = replace::waiting_for_cleanup(world, record) {
-        return next_member(world, record, &lost, None);
+    if let Some(lost) = approval::waiting_for_cleanup(world, record) {
+        return cleanup::next_member(world, record, &lost, None);
     }
-    let next = next_member(world, record, &BTreeSet::new(), leave::next_leaver(limits, world, record))?;
+    let next = cleanup::next_member(world, record, &BTreeSet::new(), size::next_leaver(limits, world, record))?;
     match upcoming_operation(limits, world, record) {
-        Some(why) if !leave::waits_for_cleanup(limits, world, record) => Err(why),
+        Some(why) if !scale_in::waits_for_cleanup(limits, world, record) => Err(why),
         Some(_) | None => Ok(next),
     }
 }
@@ -138,56 +87,4 @@ fn upcoming_operation(limits: Limits, world: &World, record: &ClusterRecord) -> 
     let will_restart = |name: &&PilotName| world.pods.get(*name).is_some_and(|pod| world.is_outdated(pod));
     let outdated = record.members.keys().find(will_restart).map(|name| format!("{name} has yet to be restarted"));
     outdated.or_else(|| upgrade::mixed(world, record))
-}
-
-/// The first member that needs a cleanup, if the ring is steady enough to run one. `lost` members are neither cleaned nor
-/// waited for, and cleaning the `leaver` would be wasted.
-fn next_member<'a>(
-    world: &World,
-    record: &'a ClusterRecord,
-    lost: &BTreeSet<&PilotName>,
-    leaver: Option<&PilotName>,
-) -> Result<&'a PilotName, String> {
-    if let Some(intent) = &record.intent {
-        return Err(format!("operation {} is running", intent.operation));
-    }
-    let mut survivors = record.clone();
-    survivors.members.retain(|name, _| !lost.contains(name));
-    // This also proves that the member knows of every join. With an older ring it would keep the stale data and report success.
-    if let Some(why) = not_all_serving(world, &survivors, None) {
-        return Err(why);
-    }
-    if let Some((identity, _)) = strangers(world, record).into_iter().next() {
-        return Err(format!("the ring contains the unknown member {identity}"));
-    }
-    let stays = |name: &&PilotName| !lost.contains(name) && Some(*name) != leaver;
-    let next = outstanding(record).find(stays).ok_or("the remaining member is about to leave the cluster")?;
-    if predates_jobs(world, next) {
-        return Err(format!("the pilot of {next} is too old to run it: upgrade the pilot image"));
-    }
-    // The database refuses a cleanup while it may receive ranges.
-    let ring = world.live_report(next).and_then(|report| report.ring.as_deref()).unwrap_or_default();
-    let is_leaving = |identity| line_of(ring, identity).is_some_and(|line| line.status == RingStatus::Leaving);
-    match record.members.iter().find(|(_, member)| is_leaving(&member.identity)) {
-        Some((name, _)) => Err(format!("{name} is leaving the ring")),
-        None => Ok(next),
-    }
-}
-
-fn predates_jobs(world: &World, name: &PilotName) -> bool {
-    world.live_report(name).is_some_and(|report| !report.jobs.supports(JobKind::Cleanup))
-}
-
-fn describe_job(world: &World, record: &ClusterRecord, turn: Result<&PilotName, String>) -> JobAssignment {
-    let recorded = current(record);
-    let job = recorded.map_or_else(|| new_record(record).job, |cleanup| cleanup.job.clone());
-    let (member, step) = match turn {
-        // The first member starts once the job is in the record, which takes a majority.
-        Ok(_) if recorded.is_none() => (None, "cleanup is about to start".to_owned()),
-        Ok(member) => (Some(member.clone()), describe(world, JobKind::Cleanup, &job, member)),
-        Err(why) => (None, format!("cleanup is paused: {why}")),
-    };
-    let members_total = count(record.members.len());
-    let members_done = members_total - count(outstanding(record).count());
-    JobAssignment { job, kind: JobKind::Cleanup, member, members_done, members_total, step }
 }

@@ -6,14 +6,15 @@
 pub mod cleanup;
 pub(crate) mod repair;
 
-use crate::decide::{Limits, write};
+pub use crate::assess::jobs::ring_digest;
+
+use crate::assess::jobs;
+use crate::plan::record::write;
 use crate::plan::{Decision, Plan, Rule};
-use crate::replace;
+use crate::policy::Limits;
 use crate::world::{RecordFacts, World};
-use protocol::id::{DatabaseIdentity, OperationId, PilotName};
-use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
+use protocol::job::{JobAssignment, JobKind};
 use protocol::record::{ClusterRecord, Condition};
-use sha2::{Digest, Sha256};
 
 /// The type of the condition that reports a job whose current piece keeps failing.
 pub const JOB_FAILING: &str = "JobFailing";
@@ -23,17 +24,7 @@ const FAILURES_REPORTED: u32 = 3;
 
 /// The unfinished job and the member that should work on it now.
 pub fn assignment(limits: Limits, world: &World, record: &ClusterRecord) -> Option<JobAssignment> {
-    replace::repair_assignment(world, record).or_else(|| cleanup::assignment(limits, world, record))
-}
-
-/// A short digest of a set of host IDs, given in order.
-pub fn ring_digest<'a>(identities: impl IntoIterator<Item = &'a DatabaseIdentity>) -> String {
-    let mut hash = Sha256::new();
-    for identity in identities {
-        hash.update(identity.as_str());
-        hash.update([0]);
-    }
-    hash.finalize().iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+    repair::repair_assignment(world, record).or_else(|| cleanup::assignment(limits, world, record))
 }
 
 /// Records the progress of jobs, if the plan has nothing more urgent to do.
@@ -79,7 +70,7 @@ fn report_failures(plan: Plan, limits: Limits, world: &World, facts: &RecordFact
 /// would cost a write each time.
 fn failing(world: &World, job: &JobAssignment) -> Option<(Rule, String)> {
     let member = job.member.as_ref()?;
-    status(world, member, &job.job).filter(|status| status.failures >= FAILURES_REPORTED)?;
+    jobs::status(world, member, &job.job).filter(|status| status.failures >= FAILURES_REPORTED)?;
     let (rule, blocked) = match job.kind {
         JobKind::Repair => (Rule::ReplaceByApproval, "the replacement waits"),
         JobKind::Cleanup | JobKind::Unknown => (Rule::CleanupFirst, "decommissions wait"),
@@ -89,36 +80,4 @@ fn failing(world: &World, job: &JobAssignment) -> Option<(Rule, String)> {
         rule,
         format!("{kind} keeps failing on {member} and is being retried; {blocked}. `pilot status` shows the error"),
     ))
-}
-
-fn status<'a>(world: &'a World, member: &PilotName, job: &OperationId) -> Option<&'a JobStatus> {
-    world.live_report(member)?.jobs.status_of(job)
-}
-
-/// What the assigned member is doing, for example "cleanup is running on orders-1: shop.items (2 of 5 pieces done)".
-fn describe(world: &World, kind: JobKind, job: &OperationId, member: &PilotName) -> String {
-    let Some(status) = status(world, member, job).filter(|status| status.pieces_total > 0 || status.error.is_some())
-    else {
-        return format!("{kind} is starting on {member}");
-    };
-    let pieces = format!("{} of {} pieces done", status.pieces_done, status.pieces_total);
-    match (&status.error, &status.piece, status.state) {
-        (_, _, JobState::Done) => format!("{kind} has finished on {member}"),
-        (Some(error), _, JobState::Running | JobState::Waiting) => {
-            format!("{kind} failed on {member} and is being retried ({pieces}): {error}")
-        }
-        (None, Some(piece), JobState::Running) => format!("{kind} is running on {member}: {piece} ({pieces})"),
-        (None, None, JobState::Running) | (None, _, JobState::Waiting) => {
-            format!("{kind} is resuming on {member} ({pieces})")
-        }
-    }
-}
-
-/// The step of a job with its progress over all members, as a reason to wait.
-pub(crate) fn progress(job: &JobAssignment) -> String {
-    format!("{}; {} of {} members done", job.step, job.members_done, job.members_total)
-}
-
-fn count(n: usize) -> u32 {
-    u32::try_from(n).unwrap_or(u32::MAX)
 }

@@ -6,14 +6,14 @@
 //!
 //! This job has no entry in the record. The approval is its durable request, and each member keeps its own progress.
 
-use super::{count, describe};
+use crate::assess::approval::{self, cleanup_first, repairing_operation};
+use crate::assess::jobs::{count, describe};
+use crate::assess::loss::Lost;
 use crate::world::World;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind};
+use protocol::record::ClusterRecord;
 use protocol::repair::{RepairState, RepairWish};
-
-/// So many lost members are named to those who repair, at most: reports have room for no more.
-pub(crate) const MOST_LOST: usize = 3;
 
 /// The next repair that is wanted before this operation, and how far they are; none where all of these have been repaired for it.
 pub(crate) fn next<'a>(
@@ -47,4 +47,31 @@ pub(crate) fn next<'a>(
         step,
     };
     Some((RepairWish { before: before.clone(), by, without }, job))
+}
+
+/// The next repair that is wanted before what is approved may begin, and how far they are.
+pub(crate) fn next_repair(
+    world: &World,
+    record: &ClusterRecord,
+    lost: &[Lost<'_>],
+) -> Option<(RepairWish, JobAssignment)> {
+    if !approval::pilots_prepare(world, record, lost) || cleanup_first(world, record, lost).is_some() {
+        return None;
+    }
+    let operation = repairing_operation(record, lost);
+    let others = record.members.keys().filter(|name| !lost.iter().any(|lost| lost.name == *name));
+    // Those that were given up before may be in the ring until somebody has taken their part over.
+    let replaced = record.intent.as_ref().and_then(|intent| intent.kind.replaces());
+    let gone = lost.iter().map(|lost| &lost.member.identity).chain(record.given_up.values()).chain(replaced);
+    next(world, others, &operation, gone.cloned().collect())
+}
+
+/// The repair that a coordinator asks for now: what it does otherwise does not depend on it.
+pub fn repair_wanted(world: &World, record: &ClusterRecord) -> Option<RepairWish> {
+    next_repair(world, record, &approval::perhaps_approved(world, record)?).map(|(wish, _)| wish)
+}
+
+/// The progress of that repair.
+pub(crate) fn repair_assignment(world: &World, record: &ClusterRecord) -> Option<JobAssignment> {
+    next_repair(world, record, &approval::perhaps_approved(world, record)?).map(|(_, job)| job)
 }

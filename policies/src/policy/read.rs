@@ -2,9 +2,9 @@
 
 use super::rules::RULES;
 use super::{API_VERSION, KIND, Policy, UNSUPPORTED};
-use crate::fault::{Fault, FaultKind, Faults, Position, quoted};
-use crate::file::{self, Entry, Node, Written, path_of};
-use crate::setting::{Bounds, Decimal, Field, Kind, SECTIONS, Setting, Value, all, find};
+use crate::policy::fault::{Fault, FaultKind, Faults, Position, quoted};
+use crate::policy::file::{self, Entry, Node, Written, path_of};
+use crate::policy::setting::{Bounds, Decimal, Field, Kind, SECTIONS, Setting, Value, all, find};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

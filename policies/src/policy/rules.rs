@@ -1,7 +1,7 @@
 //! Rules between settings: each is fine alone, together they contradict each other.
 
 use super::Policy;
-use crate::setting::Decimal;
+use crate::policy::setting::Decimal;
 use std::time::Duration;
 
 /// The shortest usual interval between signs of life of one peer, in gossip intervals: that of a mesh of three.

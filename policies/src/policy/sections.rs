@@ -1,6 +1,6 @@
 //! The sections of a policy: what each setting means, what it may be, and why it is what it is.
 
-use crate::setting::{Bounds, Decimal, Field, Kind, Section, Setting, section};
+use crate::policy::setting::{Bounds, Decimal, Field, Kind, Section, Setting, section};
 use protocol::launcher::Care;
 use std::time::Duration;
 

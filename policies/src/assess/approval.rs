@@ -1,0 +1,101 @@
+//! By whose word a lost member is given up, and who repairs the others before.
+
+use super::{cleanup, fence};
+use crate::assess::loss::{Lost, all_lost, names};
+use crate::assess::peers::tells_what_depends_on_it;
+use crate::world::World;
+use protocol::id::{OperationId, PilotName};
+use protocol::record::ClusterRecord;
+use std::collections::BTreeSet;
+
+/// So many lost members are named to those who repair, at most: reports have room for no more.
+const MOST_LOST: usize = 3;
+
+/// What a person approves who has repaired the others, or need not: of the loss of several at once, that of just these.
+pub(crate) fn operation(record: &ClusterRecord, lost: &[Lost<'_>]) -> OperationId {
+    record.name_operation("replace", names(lost, "+"))
+}
+
+/// What a person approves who leaves the repairs to the pilots. Pilots that do not know of them do not know this word either.
+pub(crate) fn repairing_operation(record: &ClusterRecord, lost: &[Lost<'_>]) -> OperationId {
+    record.name_operation("repair-and-replace", names(lost, "+"))
+}
+
+/// The word of whoever has repaired the others himself, where this one would leave that to pilots.
+pub fn with_repairs_done(operation: &OperationId) -> Option<OperationId> {
+    let (number, names) = operation.as_str().split_once("-repair-and-replace-")?;
+    Some(OperationId::new(format!("{number}-replace-{names}")))
+}
+
+/// The word that these may be given up: a person's for just them; or, of one alone that can only have run on a node that is out of
+/// service, that of whoever marked it so and deleted the claim. Of several there may be data that only they had: then it is asked for.
+pub(crate) fn approval(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> Option<OperationId> {
+    let (first, repairing) = (lost.first()?, repairing_operation(record, lost));
+    let given = first.claim.approved.as_ref().filter(|word| **word == operation(record, lost) || **word == repairing);
+    let fenced = || lost.len() == 1 && is_fenced(world, record, first) == Some(true);
+    given.cloned().or_else(|| fenced().then_some(repairing)).filter(|_| may_be_given_up(world, record, lost))
+}
+
+/// Whether its old process can never run again, without a person's word; none where that is still being asked.
+pub(crate) fn is_fenced(world: &World, record: &ClusterRecord, lost: &Lost<'_>) -> Option<bool> {
+    if lost.outlived.is_some() || !lost.takes_its_voice_along() {
+        return Some(false);
+    }
+    fence::is_fenced(world, record, &lost.member.claim)
+}
+
+pub(crate) fn is_approved(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
+    approval(world, record, lost).is_some()
+}
+
+/// Who repairs the others before a part is taken over.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Repairs {
+    /// Nobody: this database reads a copy only where that has all there is.
+    NotNeeded,
+    /// Their pilots.
+    ByPilots,
+    /// Whoever approves: more are lost than pilots can be told of.
+    ByPerson,
+}
+
+pub(crate) fn repairs(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> Repairs {
+    if tells_what_depends_on_it(world, record) {
+        Repairs::NotNeeded
+    } else if lost.len() > MOST_LOST {
+        Repairs::ByPerson
+    } else {
+        Repairs::ByPilots
+    }
+}
+
+/// Whether the approval leaves cleanup and repair to the pilots.
+pub(crate) fn pilots_prepare(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
+    approval(world, record, lost).is_some_and(|approved| approved == repairing_operation(record, lost))
+        && repairs(world, record, lost) != Repairs::NotNeeded
+}
+
+/// Why the approved replacement waits for cleanup, if it does.
+pub(crate) fn cleanup_first(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> Option<String> {
+    let names = pilots_prepare(world, record, lost).then(|| lost.iter().map(|lost| lost.name).collect())?;
+    cleanup::blocks_replacement(world, record, &names)
+}
+
+/// The lost members whose approved replacement waits for cleanup.
+pub(crate) fn waiting_for_cleanup<'a>(world: &'a World, record: &'a ClusterRecord) -> Option<BTreeSet<&'a PilotName>> {
+    let lost = perhaps_approved(world, record)?;
+    cleanup_first(world, record, &lost).map(|_| lost.iter().map(|lost| lost.name).collect())
+}
+
+/// The lost members, unless no replacement can have been approved. That is the usual case, and quicker to find out.
+pub(crate) fn perhaps_approved<'a>(world: &'a World, record: &'a ClusterRecord) -> Option<Vec<Lost<'a>>> {
+    let possible = world.claims.values().any(|claim| claim.approved.is_some()) || !record.only_on.is_empty();
+    possible.then(|| all_lost(world, record).collect())
+}
+
+/// Several are given up at once only where nobody tells whether it can be spared: a database that has masters and moves its copies by
+/// itself may be unable, after such a loss, to take anybody in.
+/// Nor is one that has its data still: it may be the last to have some of it.
+pub(crate) fn may_be_given_up(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
+    lost.len() < 2 || !(tells_what_depends_on_it(world, record) || lost.iter().any(|lost| lost.outlived.is_some()))
+}

@@ -1,0 +1,14 @@
+//! Queries about the observed state: availability, data loss, desired size and versions. They plan nothing.
+
+pub(crate) mod approval;
+pub(crate) mod availability;
+pub(crate) mod cleanup;
+pub(crate) mod fence;
+pub(crate) mod jobs;
+pub(crate) mod loss;
+pub(crate) mod peers;
+pub(crate) mod racks;
+pub(crate) mod rollout;
+pub(crate) mod size;
+pub(crate) mod stranger;
+pub(crate) mod upgrade;

@@ -1,0 +1,103 @@
+//! Members of different versions, and those that are held because theirs does not fit their data.
+
+use crate::world::version::{Version, to_keep_up_with};
+use crate::world::{PodFacts, World};
+use protocol::database::Versions;
+use protocol::id::PilotName;
+use protocol::record::ClusterRecord;
+use protocol::report::Report;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Why this pod's database is held: what its image holds must not be started on what lies on its volume.
+pub(crate) fn refused(world: &World, name: &PilotName) -> Option<String> {
+    // What runs is to be found out for those that are down alone: this is asked of every member in turn.
+    let down = world.live_report(name)?.database.phase.is_down();
+    down.then(|| refused_beside(world, &running(world), name)).flatten()
+}
+
+/// The same for who asks about many, and finds out once what runs.
+pub(crate) fn refused_beside(world: &World, running: &Running<'_>, name: &PilotName) -> Option<String> {
+    let database = &world.live_report(name)?.database;
+    if !database.phase.is_down() {
+        return None;
+    }
+    world.versions?.refuse_beside(&database.versions, running.iter().map(|(runs, who)| (*who, *runs)))
+}
+
+/// The versions that run, or ran last where nothing runs, each with one of those who run it.
+pub(crate) type Running<'a> = BTreeMap<&'a str, &'a PilotName>;
+
+/// Why this pod's database is not started even without any data: members could not follow it.
+pub(crate) fn goes_too_far(world: &World, name: &PilotName) -> Option<String> {
+    let program = world.live_report(name)?.database.versions.program.clone();
+    let without_data = Versions { program, ..Versions::default() };
+    let others = who_runs_what(world).filter(|(_, who)| *who != name);
+    world.versions?.refuse_beside(&without_data, others.map(|(runs, who)| (who, runs)))
+}
+
+/// Finds that out; nothing where versions have no rules.
+pub(crate) fn running(world: &World) -> Running<'_> {
+    if world.versions.is_none() { Running::new() } else { who_runs_what(world).collect() }
+}
+
+fn who_runs_what(world: &World) -> impl Iterator<Item = (&str, &PilotName)> {
+    let record = world.record.as_ref().map(|facts| &facts.record);
+    let runs = move |name| to_keep_up_with(record, name, &world.live_report(name)?.database);
+    world.pods.keys().filter_map(move |name| Some((runs(name)?, name)))
+}
+
+/// The versions that the image of the set's present template holds, as pods that were made from it say.
+pub(crate) fn offered(world: &World) -> BTreeSet<&str> {
+    let present =
+        |pod: &PodFacts| pod.revision.is_some() && world.revision_for(pod).is_some() && !world.is_outdated(pod);
+    let pods = world.pods.iter().filter(|(_, pod)| world.versions.is_some() && present(pod));
+    pods.filter_map(|(name, _)| world.live_report(name)?.database.versions.program.as_deref()).collect()
+}
+
+/// Why this member, which serves, is not restarted with the set's present template.
+pub(crate) fn template_refused(world: &World, offered: &BTreeSet<&str>, name: &PilotName) -> Option<String> {
+    let (rules, now) = (world.versions?, &world.live_report(name)?.database.versions);
+    let in_new_pod = |program: &&str| Versions { program: Some((*program).to_owned()), ..now.clone() };
+    offered.iter().find_map(|program| rules.refuse(&in_new_pod(program)))
+}
+
+/// The release line that this member runs; `None` where that is not known.
+pub(crate) fn line(world: &World, name: &PilotName) -> Option<Version> {
+    world.versions?.line_of(world.live_report(name)?.database.version.as_deref()?)
+}
+
+/// The release lines that members run, each with one of those who do.
+fn lines<'a>(world: &World, record: &'a ClusterRecord) -> BTreeMap<Version, &'a PilotName> {
+    record.members.keys().filter_map(|name| Some((line(world, name)?, name))).collect()
+}
+
+/// Why nobody joins or leaves now: data does not stream between members of different release lines, and schemas differ.
+pub(crate) fn mixed(world: &World, record: &ClusterRecord) -> Option<String> {
+    let lines = lines(world, record);
+    let said: Vec<String> = lines.iter().map(|(line, name)| format!("{name} runs {line}")).collect();
+    (lines.len() > 1).then(|| format!("{}: all members must run the same release line first", said.join(" and ")))
+}
+
+/// Why this new member does not join: its image holds another release line than the members run.
+pub(crate) fn keeps_out(world: &World, record: &ClusterRecord, joiner: &Report) -> Option<String> {
+    let program = joiner.database.versions.program.as_ref()?;
+    let line = world.versions?.line_of(program)?;
+    let (other, name) = lines(world, record).into_iter().find(|(other, _)| *other != line)?;
+    Some(format!(
+        "its image has version {program}, but {name} runs {other}: all members must run the same release line first"
+    ))
+}
+
+/// The earliest release line of the members. Who is not heard may be as far behind as the record says.
+pub(crate) fn behind(world: &World, record: &ClusterRecord) -> Option<String> {
+    let rules = world.versions?;
+    let ran = |name| rules.line_of(world.live_report(name)?.database.runs_or_ran()?);
+    let known: Vec<Version> = record.members.keys().filter_map(ran).collect();
+    let recorded = record.behind.as_ref().and_then(|line| rules.line_of(line));
+    if known.len() == record.members.len() {
+        known.into_iter().min()
+    } else {
+        recorded.map(|recorded| known.into_iter().fold(recorded, Version::min))
+    }
+    .map(|line| line.to_string())
+}

@@ -1,0 +1,52 @@
+//! Public modules that collect one topic's items from several layers. Code in this crate imports from the layers.
+
+/// Members that were down for longer than their peers keep tombstones.
+pub mod absence {
+    pub use crate::assess::availability::{Presence, presence};
+}
+
+/// The cluster resource and its status.
+pub mod document {
+    pub use crate::reconcile::document::CONDITIONS;
+    pub use crate::world::{DocumentStatus, Kept, StatusCondition, Truth};
+}
+
+/// Objects that the pilots own, and how they differ from their rendered form.
+pub mod drift {
+    pub use crate::world::{Drift, Owned};
+}
+
+/// Whether a lost member's node is out of service.
+pub mod fence {
+    pub use crate::assess::fence::questions;
+    pub use crate::world::{Finding, OUT_OF_SERVICE, Question};
+}
+
+/// The `Pilot` objects that `kubectl get pilots` lists.
+pub mod pilots {
+    pub use crate::world::{PilotObject, PilotStatus};
+}
+
+/// Racks, and how members are spread across them.
+pub mod racks {
+    pub use crate::assess::racks::recorded;
+    pub use crate::world::{Rack, RackFacts, share};
+}
+
+/// Replacing a member whose data is lost.
+pub mod replace {
+    pub use crate::assess::approval::with_repairs_done;
+    pub use crate::job::repair::repair_wanted;
+    pub use crate::operation::replace::{APPROVE, electorate};
+    pub use crate::plan::record::DATA_LOST;
+}
+
+/// In-place updates of the pilot image.
+pub mod sidecar {
+    pub use crate::reconcile::sidecar::{KUBELET_FOLLOWS_WITHIN, image_ignored};
+}
+
+/// Database upgrades.
+pub mod upgrade {
+    pub use crate::reconcile::versions::VERSION_REFUSED;
+}

@@ -1,0 +1,341 @@
+//! What a decision comes to: at most one act, and the reasons for it and for everything that waits.
+
+pub(crate) mod record;
+
+use crate::world::{DocumentStatus, GivenImage, Kept, Outranked, Owned, PilotStatus, Size, Target};
+use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotName, Uid};
+use protocol::order::OrderKind;
+use protocol::record::ClusterRecord;
+use protocol::report::OperationReport;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// One step of a coordinator. Every one of them needs a fresh majority right before it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Act {
+    /// Founds: makes the record, which can only be made once.
+    CreateRecord(Box<ClusterRecord>),
+    /// Writes the record: an intent, its end, a change of roster, conditions.
+    WriteRecord(Target, Box<ClusterRecord>),
+    /// Writes the epoch on the set, so that whatever an earlier coordinator still has in flight is refused.
+    StampSet(Target),
+    /// Tells the set its size, and which one is wanted.
+    Scale(Target, Size),
+    /// Makes an owned object that is missing.
+    Make(Owned, Value),
+    /// Corrects one that has drifted, by this merge patch.
+    Correct(Owned, Target, Value),
+    /// Writes on a claim whose data it holds.
+    MarkClaim(Target, ClaimMarks),
+    /// Writes the epoch on a pod, so that an earlier coordinator's eviction of it is refused.
+    StampPod(Target),
+    /// Asks for a pod's end, within the budgets that users set.
+    Evict(Target),
+    /// Changes the image of the pilot in a pod, which goes on.
+    GiveImage {
+        /// Which pod.
+        pod: Target,
+        /// Which image.
+        image: GivenImage,
+        /// Its pilot is a native sidecar.
+        native: bool,
+    },
+    /// Tells people in the cluster's document how it stands.
+    Tell(Kept, Target, Box<DocumentStatus>),
+    /// Tells people how a pilot is, in its own object.
+    TellPilot {
+        /// The object as it was read; none where it is to be made.
+        read: Option<Target>,
+        /// Whose.
+        name: PilotName,
+        /// Its pod.
+        pod: Uid,
+        /// What.
+        status: Box<PilotStatus>,
+    },
+    /// Orders something of a pilot.
+    Order {
+        /// To whom.
+        to: PilotName,
+        /// Which life of the pod.
+        pod: Uid,
+        /// Of which operation.
+        operation: OperationId,
+        /// What.
+        kind: OrderKind,
+    },
+}
+
+impl Act {
+    /// Whether it only tells people something: whatever else there is to do comes before.
+    pub fn only_tells(&self) -> bool {
+        match self {
+            Self::Tell(..) | Self::TellPilot { .. } => true,
+            Self::CreateRecord(_)
+            | Self::WriteRecord(..)
+            | Self::StampSet(_)
+            | Self::Scale(..)
+            | Self::Make(..)
+            | Self::Correct(..)
+            | Self::MarkClaim(..)
+            | Self::StampPod(_)
+            | Self::Evict(_)
+            | Self::GiveImage { .. }
+            | Self::Order { .. } => false,
+        }
+    }
+}
+
+/// What a claim says of the data it holds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClaimMarks {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The identity; none where the claim was made empty again.
+    pub identity: Option<DatabaseIdentity>,
+    /// That identity is retired.
+    pub retired: bool,
+}
+
+/// The outcome that a reason describes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Verdict {
+    /// The pilot takes an action.
+    Act,
+    /// An action is waiting for a precondition.
+    Wait,
+    /// A requested change is refused.
+    Refuse,
+    /// An action has completed.
+    Done,
+}
+
+impl Verdict {
+    /// What follows the subject in a sentence.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Act => "acts",
+            Self::Wait => "waits",
+            Self::Refuse => "refuses",
+            Self::Done => "done",
+        }
+    }
+}
+
+/// Why an action is taken, is waiting or is refused.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+pub struct Reason {
+    /// The outcome.
+    pub verdict: Verdict,
+    /// The name of the pod, StatefulSet, cluster or other object concerned.
+    pub subject: String,
+    /// The rule that applies.
+    pub rule: Rule,
+    /// A message for people. Its wording may change between releases.
+    pub fact: String,
+}
+
+/// The rule behind a decision. Events and conditions use the same names in PascalCase as their reason.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Rule {
+    /// A cluster is initialized once, and only if every pod reports an empty volume and no PVC carries a host ID.
+    FoundOnce,
+    /// An existing cluster is adopted once every member has a pilot, is serving, and sees exactly the other members.
+    AdoptWhole,
+    /// Only one operation runs at a time.
+    OneAtATime,
+    /// Membership changes wait until every member is serving and seen up by all others.
+    AllServing,
+    /// Joins and decommissions wait for schema agreement.
+    SchemaAgreed,
+    /// A member is decommissioned or replaced only if enough members remain for the replication factor.
+    ReplicasKeepHomes,
+    /// The replica count stays within the policy's `scale.bounds`.
+    Bounds,
+    /// A member is decommissioned only on the coordinator's command, after the replica count was lowered.
+    LeaveByGrant,
+    /// A terminating pod within the replica count drains its database and restarts on the same PVC.
+    ReturnOnClaim,
+    /// A member keeps its pod until its decommission is complete. An interrupted decommission continues when the pod is
+    /// back.
+    UnfinishedLeave,
+    /// New members bootstrap one at a time, on the coordinator's command.
+    JoinByGrant,
+    /// The data of a decommissioned or replaced member is never started again. It is moved aside.
+    RetiredStaysOut,
+    /// Data of unknown origin is never overwritten.
+    UnknownDataStays,
+    /// The other members, not the member itself, confirm whether it is in the ring.
+    PeersDecide,
+    /// After an early takeover, membership changes wait one Lease duration for the previous coordinator's commands to
+    /// expire.
+    OneOldLease,
+    /// The coordinator records its epoch on an object before changing it, which fences off earlier coordinators.
+    StampFirst,
+    /// Missing information is never taken to mean healthy or gone: the pilot waits.
+    UnknownHolds,
+    /// The next operation waits for the policy's `scale.settle` or `rollout.settle`.
+    Settle,
+    /// A rolling restart recreates one pod at a time, within `rollout.maxUnavailable`.
+    RollInBudget,
+    /// A rolling restart stops when `rollout.stopAfter` members fail to start.
+    RollStops,
+    /// A member whose data is lost is replaced only while all other members are serving, and only after a manual
+    /// approval. If the pilots may read nodes, tainting the node of its local volume as out of service and deleting its
+    /// PVC also counts as approval.
+    ReplaceByApproval,
+    /// A member that was down for 90% of `gc_grace_seconds` does not start on its old data without approval, because
+    /// deleted rows could reappear.
+    TombstonesGone,
+    /// A database starts only on data that its version can read, and an upgrade never skips a major version.
+    VersionFits,
+    /// Joins and decommissions wait while members run different release lines.
+    OneVersion,
+    /// A new pilot image is applied in place, one pod at a time, without restarting the database.
+    PilotsInPlace,
+    /// The replica count follows `spec.members` of the `CassandraCluster` resource, if there is one.
+    DocumentSize,
+    /// If a pod has been replaced by another of the same name, the old pod's database is stopped.
+    PodReplaced,
+    /// Each rack in `spec.racks` has its own StatefulSet, copied from the first and kept in sync with it.
+    OneSetPerRack,
+    /// Members are spread evenly across racks, and new members join before others are decommissioned.
+    RacksBalanced,
+    /// Services and the PodDisruptionBudget are kept as rendered. Fields added by others are left alone.
+    DriftCorrected,
+    /// Members are cleaned up after a join, and before any decommission or replacement.
+    CleanupFirst,
+}
+
+impl Rule {
+    /// All of them.
+    pub const ALL: [Self; 31] = [
+        Self::FoundOnce,
+        Self::AdoptWhole,
+        Self::OneAtATime,
+        Self::AllServing,
+        Self::SchemaAgreed,
+        Self::ReplicasKeepHomes,
+        Self::Bounds,
+        Self::Settle,
+        Self::RollInBudget,
+        Self::RollStops,
+        Self::LeaveByGrant,
+        Self::ReturnOnClaim,
+        Self::UnfinishedLeave,
+        Self::JoinByGrant,
+        Self::RetiredStaysOut,
+        Self::UnknownDataStays,
+        Self::PeersDecide,
+        Self::OneOldLease,
+        Self::StampFirst,
+        Self::UnknownHolds,
+        Self::ReplaceByApproval,
+        Self::TombstonesGone,
+        Self::VersionFits,
+        Self::OneVersion,
+        Self::PilotsInPlace,
+        Self::DocumentSize,
+        Self::PodReplaced,
+        Self::OneSetPerRack,
+        Self::RacksBalanced,
+        Self::DriftCorrected,
+        Self::CleanupFirst,
+    ];
+
+    /// The reason word of conditions and events, in PascalCase.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::FoundOnce => "FoundOnce",
+            Self::AdoptWhole => "AdoptWhole",
+            Self::OneAtATime => "OneAtATime",
+            Self::AllServing => "AllServing",
+            Self::SchemaAgreed => "SchemaAgreed",
+            Self::ReplicasKeepHomes => "ReplicasKeepHomes",
+            Self::Bounds => "Bounds",
+            Self::Settle => "Settle",
+            Self::RollInBudget => "RollInBudget",
+            Self::RollStops => "RollStops",
+            Self::LeaveByGrant => "LeaveByGrant",
+            Self::ReturnOnClaim => "ReturnOnClaim",
+            Self::UnfinishedLeave => "UnfinishedLeave",
+            Self::JoinByGrant => "JoinByGrant",
+            Self::RetiredStaysOut => "RetiredStaysOut",
+            Self::UnknownDataStays => "UnknownDataStays",
+            Self::PeersDecide => "PeersDecide",
+            Self::OneOldLease => "OneOldLease",
+            Self::StampFirst => "StampFirst",
+            Self::UnknownHolds => "UnknownHolds",
+            Self::ReplaceByApproval => "ReplaceByApproval",
+            Self::TombstonesGone => "TombstonesGone",
+            Self::VersionFits => "VersionFits",
+            Self::OneVersion => "OneVersion",
+            Self::PilotsInPlace => "PilotsInPlace",
+            Self::DocumentSize => "DocumentSize",
+            Self::PodReplaced => "PodReplaced",
+            Self::OneSetPerRack => "OneSetPerRack",
+            Self::RacksBalanced => "RacksBalanced",
+            Self::DriftCorrected => "DriftCorrected",
+            Self::CleanupFirst => "CleanupFirst",
+        }
+    }
+}
+
+/// Why a new coordinator waits.
+pub(crate) const AN_ORDER_MAY_RUN: &str =
+    "waiting one Lease duration for the previous coordinator's commands to expire";
+
+/// What a decision comes to.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Plan {
+    /// The one thing to do now, if any.
+    pub act: Option<Act>,
+    /// Why, and why nothing else.
+    pub reasons: Vec<Reason>,
+    /// The operation under way, for people.
+    pub operation: Option<OperationReport>,
+    /// Something waits that has its turn before what else could be begun.
+    pub(crate) holds_others_up: bool,
+}
+
+impl Plan {
+    pub(crate) fn note(&mut self, verdict: Verdict, subject: impl ToString, rule: Rule, fact: impl Into<String>) {
+        self.reasons.push(Reason { verdict, subject: subject.to_string(), rule, fact: fact.into() });
+    }
+
+    pub(crate) fn wait(mut self, subject: impl ToString, rule: Rule, fact: impl Into<String>) -> Self {
+        self.note(Verdict::Wait, subject, rule, fact);
+        self.holds_others_up = true;
+        self
+    }
+
+    /// Waits as everybody does who coordinates after another, before anything that destroys or changes membership.
+    pub fn wait_one_old_lease(self, subject: impl ToString) -> Self {
+        self.wait(subject, Rule::OneOldLease, AN_ORDER_MAY_RUN)
+    }
+
+    pub(crate) fn act(mut self, act: Act, subject: impl ToString, rule: Rule, fact: impl Into<String>) -> Self {
+        self.note(Verdict::Act, subject, rule, fact);
+        self.act = Some(act);
+        self
+    }
+}
+
+/// A plan, or the news that another coordinates.
+pub type Decision = Result<Plan, Outranked>;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn every_rule_has_a_word_of_its_own() {
+        let words: BTreeSet<&str> = Rule::ALL.into_iter().map(Rule::word).collect();
+        assert_eq!(words.len(), Rule::ALL.len());
+        assert!(words.iter().all(|word| word.len() > 4 && word.chars().all(char::is_alphabetic)));
+    }
+}

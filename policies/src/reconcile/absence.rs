@@ -1,0 +1,95 @@
+//! Members that were away for longer than the others keep tombstones.
+//!
+//! What is deleted while a member is away leaves a tombstone on the others, and the member learns of it when it is back: at once, or,
+//! where it was away for longer than hints are kept, by a repair. Tombstones are dropped after a while (Cassandra: `gc_grace_seconds`,
+//! ten days). A member that comes back later still has the row, and gives it to all others: what was deleted is there again. So such a
+//! member is not started on its data; a person decides.
+//!
+//! For how long the others have served without it is counted by coordinators, on their own clocks, and kept in the record. No wall clock
+//! has a say in it, and a cluster that was switched off as a whole has missed nothing.
+
+use crate::assess::availability::{Presence, presence};
+use crate::plan::record::write;
+use crate::plan::{Plan, Rule};
+use crate::world::{Outranked, RecordFacts, World};
+use humantime::{FormattedDuration, format_duration};
+use protocol::id::DatabaseIdentity;
+use protocol::record::{ClusterRecord, Missed};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// An absence is written down in so many steps: a change of the coordinator loses one of them at most.
+const STEPS: u32 = 100;
+/// So many of them are too many, as some were lost.
+const TOO_MANY: u32 = 90;
+
+/// For how long tombstones are kept at least, as live members tell; `None` where nobody does, or nothing is deleted.
+fn tombstones_kept(world: &World, record: &ClusterRecord) -> Option<Duration> {
+    let told = record.members.keys().filter_map(|name| world.live_report(name)?.database.tombstones_kept);
+    told.min().map(Duration::from_secs)
+}
+
+/// Writes down for how long others have served without a member: now and then while one is away, and once when it is back.
+pub(crate) fn count(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<Option<Plan>, Outranked> {
+    let record = &facts.record;
+    let kept = tombstones_kept(world, record);
+    let mut missed: BTreeMap<DatabaseIdentity, Missed> = BTreeMap::new();
+    for (name, member) in &record.members {
+        let counted = record.missed.get(&member.identity).copied();
+        if counted.is_some() && presence(world, record, name, member) == Presence::Serves {
+            continue;
+        }
+        let since = world.uncounted.get(&member.identity).copied().unwrap_or_default();
+        missed.extend(more(kept, counted, since).map(|missed| (member.identity.clone(), missed)));
+    }
+    if missed == record.missed {
+        return Ok(None);
+    }
+    let back = record.members.values().find_map(|member| {
+        let before = record.missed.get(&member.identity)?;
+        (!missed.contains_key(&member.identity)).then_some((&member.identity, before))
+    });
+    let longest = missed.iter().max_by_key(|(_, missed)| missed.time);
+    let name_of = |identity: &DatabaseIdentity| {
+        let found = record.members.iter().find(|(_, member)| member.identity == *identity);
+        found.map_or_else(|| identity.to_string(), |(name, _)| name.to_string())
+    };
+    let fact = match (back, longest) {
+        (Some((identity, before)), _) if before.too_long => format!(
+            "{} is serving on old data after at least {} of downtime: rows deleted during that time may reappear",
+            name_of(identity),
+            for_people(before)
+        ),
+        (Some((identity, before)), _) => format!(
+            "{} is serving again after at least {} of downtime: run `nodetool repair --full` on it before \
+             `gc_grace_seconds` has passed",
+            name_of(identity),
+            for_people(before)
+        ),
+        (None, Some((identity, missed))) => {
+            format!("{} has been down for {}", name_of(identity), for_people(missed))
+        }
+        (None, None) => "clearing the recorded downtime of a former member".to_owned(),
+    };
+    write(plan.clone(), world, facts, |r| r.missed = missed, Rule::TombstonesGone, fact).map(Some)
+}
+
+/// How long that was, in whole seconds.
+pub(crate) fn for_people(missed: &Missed) -> FormattedDuration {
+    format_duration(Duration::from_secs(Duration::from(missed.time).as_secs()))
+}
+
+/// What is to be written of an absence after what is written, with so much more of it.
+fn more(kept: Option<Duration>, counted: Option<Missed>, since: Duration) -> Option<Missed> {
+    let before = counted.unwrap_or_default();
+    if before.too_long {
+        return counted;
+    }
+    let Some(kept) = kept else { return counted };
+    let step = kept / STEPS;
+    if since < step.max(Duration::from_secs(1)) {
+        return counted;
+    }
+    let time = Duration::from(before.time).saturating_add(since);
+    Some(Missed { time: time.into(), too_long: time >= step * TOO_MANY })
+}

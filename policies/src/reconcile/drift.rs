@@ -1,0 +1,36 @@
+//! Objects that pilots keep as they are meant: one that is missing is made, one that has drifted is corrected.
+//!
+//! What they are meant to be follows from the cluster's document and its first set alone, so whoever coordinates comes to the same; and
+//! no member ends by it. That is why it needs no majority, which may be lacking just for want of such an object.
+
+use crate::plan::{Act, Plan, Rule};
+use crate::world::{Drift, Outranked, Owned, World};
+
+/// So many fields are named in a reason.
+const NAMED: usize = 5;
+
+/// The plan that ends this drift; none where that was tried a moment ago.
+pub(crate) fn correct(plan: &Plan, world: &World, owned: &Owned, drift: Drift) -> Result<Option<Plan>, Outranked> {
+    if world.corrections_paused.contains_key(owned) {
+        return Ok(None);
+    }
+    let (rule, source) = match owned {
+        Owned::Rack(_) => (Rule::OneSetPerRack, "the first StatefulSet and the cluster's spec"),
+        Owned::Service(_) | Owned::Budget(_) => (Rule::DriftCorrected, "the rendered manifest"),
+    };
+    let (act, fact) = match drift {
+        Drift::Missing(object) => (Act::Make(owned.clone(), object), format!("missing: creating it from {source}")),
+        Drift::Changed { object, mut fields, patch } => {
+            let more = if fields.len() > NAMED { " and more" } else { "" };
+            fields.truncate(NAMED);
+            let act = Act::Correct(owned.clone(), object.target(world.epoch)?, patch);
+            (act, format!("updating {}{more} to match {source}", fields.join(", ")))
+        }
+    };
+    Ok(Some(plan.clone().act(act, owned, rule, fact)))
+}
+
+/// The same for the first Service or budget that has drifted.
+pub(crate) fn next(plan: &Plan, world: &World) -> Result<Option<Plan>, Outranked> {
+    world.drift.iter().find_map(|(owned, drift)| correct(plan, world, owned, drift.clone()).transpose()).transpose()
+}

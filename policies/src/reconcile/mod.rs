@@ -1,0 +1,14 @@
+//! Corrections that need no operation: replica counts, StatefulSets, pods, PVCs, the pilot image and status.
+
+pub(crate) mod absence;
+pub(crate) mod document;
+pub(crate) mod drift;
+pub(crate) mod marks;
+pub(crate) mod members;
+pub(crate) mod pilots;
+pub(crate) mod pods;
+pub(crate) mod replicas;
+pub(crate) mod sets;
+pub(crate) mod sidecar;
+pub(crate) mod versions;
+pub(crate) mod volumes;

@@ -1,0 +1,180 @@
+//! Sets the replica count of each StatefulSet.
+//!
+//! Kubernetes terminates all pods above the replica count at once, and gives their members only the grace period to
+//! decommission. If that could take down more than one member, the StatefulSet keeps its pods and the target is noted
+//! beside the replica count ([`Size`]). The members then leave one at a time, and the count falls with each.
+
+use crate::assess::peers::{PeersSay, peers_say, without_pod_beyond_the_size};
+use crate::assess::rollout::{self, not_before_the_roll};
+use crate::assess::size::{self, with_whom_is_replaced};
+use crate::guard::scale_in;
+use crate::plan::record::{SIZE_REFUSED, record_refusal, refusal_is_recorded, write};
+use crate::plan::{Act, Plan, Rule, Verdict};
+use crate::policy::Limits;
+use crate::world::{Outranked, RecordFacts, SetFacts, Size, World};
+use protocol::database::DatabasePhase;
+use protocol::id::PilotName;
+use protocol::record::{ClusterRecord, Condition, IntentKind, MemberRecord};
+
+/// Tells of a size that the document asks for and the cluster never has; and no more of one when it is as the document asks.
+pub(crate) fn refuse(
+    plan: &mut Plan,
+    limits: Limits,
+    world: &World,
+    facts: &RecordFacts,
+) -> Result<Option<Plan>, Outranked> {
+    let record = &facts.record;
+    let Some(wanted) = world.document.as_ref().and_then(|document| document.size) else { return Ok(None) };
+    let asked = format!("`spec.members` is {wanted}");
+    let said = record.condition(SIZE_REFUSED);
+    if let Some(refused) = size::never(limits, world, record, wanted) {
+        let message = format!("{asked}, but {}", refused.why);
+        // Also where a pod that was to join or to end for another size has been answered: one refusal is told at a time.
+        if said.is_some() {
+            plan.note(Verdict::Refuse, &world.set.object.name, refused.rule, message);
+            return Ok(None);
+        }
+        let change = |record: &mut ClusterRecord| record_refusal(record, refused.rule, &message);
+        return write(plan.clone(), world, facts, change, refused.rule, message.clone()).map(Some);
+    }
+    let over =
+        |said: &Condition| said.reason != Rule::OneVersion.word() || not_before_the_roll(world, record).is_none();
+    if world.replicas() != wanted || !said.is_some_and(over) {
+        return Ok(None);
+    }
+    let change = |record: &mut ClusterRecord| record.say_no_more(SIZE_REFUSED);
+    write(
+        plan.clone(),
+        world,
+        facts,
+        change,
+        Rule::DocumentSize,
+        format!("{asked} and the replica count matches: clearing the SizeRefused condition"),
+    )
+    .map(Some)
+}
+
+/// Gives the next set the size that it is to have now.
+pub(crate) fn give(
+    plan: &mut Plan,
+    limits: Limits,
+    world: &World,
+    facts: &RecordFacts,
+) -> Result<Option<Plan>, Outranked> {
+    let record = &facts.record;
+    for set in world.sets().filter(|set| set.start > 0) {
+        let is_before = |name: &&PilotName| name.set() == set.object.name && name.ordinal() < Some(set.start);
+        if let Some(first) = record.members.keys().find(is_before) {
+            let why = format!(
+                "{first} is a member, but the StatefulSet's ordinals start at {}: revert `spec.ordinals.start`",
+                set.start
+            );
+            plan.note(Verdict::Refuse, &set.object.name, Rule::Bounds, why);
+        }
+    }
+    let (wanted, refused) = size::wanted_or_refused(limits, world, record);
+    let refused = refused
+        .map(|found| (found.rule, format!("cannot change the replica count to {}: {}", world.wanted(), found.why)));
+    if let Some((rule, message)) = &refused
+        && !refusal_is_recorded(record, message)
+    {
+        let change = |r: &mut ClusterRecord| record_refusal(r, *rule, message);
+        return write(plan.clone(), world, facts, change, *rule, message.clone()).map(Some);
+    }
+    let give = |set: &SetFacts| give_to(plan, limits, world, record, set, wanted.of(&set.object.name), refused.clone());
+    world.sets().map(give).find_map(Result::transpose).transpose()
+}
+
+fn give_to(
+    plan: &mut Plan,
+    limits: Limits,
+    world: &World,
+    record: &ClusterRecord,
+    set: &SetFacts,
+    mut wanted: u32,
+    refused: Option<(Rule, String)>,
+) -> Result<Option<Plan>, Outranked> {
+    let needed = set.including(need_pods(world, record));
+    let kept = if needed <= set.replicas {
+        needed.max(set.including(in_use(world, record)).min(set.replicas))
+    } else if wanted != set.replicas || have_to_stay(limits, world, record) {
+        needed
+    } else {
+        0
+    };
+    let present = set.replicas.max(kept);
+    if let Some(why) = rollout::not_before_the_roll(world, record).filter(|_| wanted > present) {
+        plan.note(
+            Verdict::Wait,
+            &set.object.name,
+            Rule::OneVersion,
+            format!("scaling to {wanted} members is postponed: {why}"),
+        );
+        wanted = present;
+    }
+    let size = Size { now: wanted.max(kept), wanted };
+    if (size.now, size.note()) == (set.replicas, set.noted) {
+        return Ok(None);
+    }
+    if let Some(why) = world.sizes_refused.get(&set.object.uid) {
+        let fact = format!("the Kubernetes API rejected scaling the StatefulSet to {} replicas: {why}", size.now);
+        plan.note(Verdict::Refuse, &set.object.name, Rule::UnknownHolds, fact);
+        return Ok(None);
+    }
+    let fact = if size.now > wanted {
+        format!("keeping {} replicas until decommissions have reduced the cluster to {wanted} members", size.now)
+    } else {
+        format!("setting the replica count to {wanted} (was {})", set.replicas)
+    };
+    let (verdict, rule, fact) = match refused {
+        Some((rule, message)) => (Verdict::Refuse, rule, format!("{message}; {fact}")),
+        None if size.now > wanted => (Verdict::Act, Rule::UnfinishedLeave, fact),
+        None => (Verdict::Act, Rule::DocumentSize, fact),
+    };
+    let target = set.object.target(world.epoch)?;
+    let mut plan = plan.clone().act(Act::Scale(target, size), &set.object.name, rule, fact);
+    if let Some(reason) = plan.reasons.last_mut() {
+        reason.verdict = verdict;
+    }
+    Ok(Some(plan))
+}
+
+/// Of those, who may need a pod yet: all but one without a pod whom nobody has in the ring any more.
+fn need_pods<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
+    let is_gone = |name: &PilotName, member: &MemberRecord| {
+        without_pod_beyond_the_size(world, name) && peers_say(world, record, name, &member.identity) == PeersSay::Gone
+    };
+    with_whom_is_replaced(record)
+        .filter(move |name| !record.members.get(*name).is_some_and(|member| is_gone(name, member)))
+}
+
+/// Whose pods are of use yet: whom an operation is about, and who may be a member any moment.
+fn in_use<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
+    let phase = |name: &PilotName| world.live_report(name).map(|report| report.database.phase);
+    let runs = move |name: &&PilotName| {
+        matches!(
+            phase(name),
+            Some(DatabasePhase::Starting | DatabasePhase::Joining | DatabasePhase::Serving | DatabasePhase::Leaving)
+        )
+    };
+    // It would fail for ever, and nothing else begin: its join is given up when its pod has ended.
+    let fails_to_join = |kind: &&IntentKind| {
+        matches!(kind, IntentKind::Join { joiner, .. } if matches!(
+            phase(&joiner.name),
+            Some(DatabasePhase::Restarting | DatabasePhase::CrashLooping | DatabasePhase::JoinFailed)
+        ))
+    };
+    let operation = record.intent.as_ref().map(|intent| &intent.kind).filter(|kind| !fails_to_join(kind));
+    world.pilots.keys().filter(runs).chain(operation.map(|kind| &kind.subject().name))
+}
+
+/// Whether members beyond the size cannot be left to leave while their pods end.
+fn have_to_stay(limits: Limits, world: &World, record: &ClusterRecord) -> bool {
+    // The size was kept before, and somebody has set it since.
+    world.set.noted.is_some()
+        // Another rack may have its turn before.
+        || world.racks.are_in_use()
+        || scale_in::more_than_one_may_end(world, record)
+        || scale_in::not_now(limits, world, record).is_some_and(|(rule, _)| rule != Rule::UnknownHolds)
+        || need_pods(world, record).any(|name| without_pod_beyond_the_size(world, name))
+}

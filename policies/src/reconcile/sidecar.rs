@@ -1,0 +1,150 @@
+//! Pilots of another image: their containers are changed in place, one pod after the other, and no database notices.
+
+use crate::assess::availability;
+use crate::plan::{Act, Plan, Rule, Verdict};
+use crate::world::{GivenImage, Outranked, PodFacts, SidecarFacts, World};
+use protocol::id::{Generation, PilotName};
+use protocol::report::Role;
+use std::cmp::Reverse;
+use std::time::Duration;
+
+/// A kubelet that follows a changed image ends the container within seconds, before it pulls the new one. It looks at each of its pods
+/// once a minute at least (`syncFrequency`): this is twice that.
+pub const KUBELET_FOLLOWS_WITHIN: Duration = Duration::from_secs(120);
+
+/// The pilots in pods that stay.
+fn sidecars(world: &World) -> impl Iterator<Item = (&PilotName, &PodFacts, &SidecarFacts)> {
+    let staying = world.pods.iter().filter(|(_, pod)| !pod.terminating);
+    staying.filter_map(|(name, pod)| Some((name, pod, pod.sidecar.as_ref()?)))
+}
+
+/// Gives the next pilot the image that the set's template has now; a plan to return where that is to be done.
+///
+/// Whatever else is under way goes on: a pilot may end at any moment. One that does not run with the image keeps the others from it,
+/// and nothing else from being done. Whoever is down is changed first, since that may be what mends it, then those whose database is away
+/// anyway, and who coordinates last.
+pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Outranked> {
+    let Some(wanted) = &world.set.pilot else { return Ok(None) };
+    if let Some(name) = image_ignored(world).filter(|_| world.image_ignored_for >= KUBELET_FOLLOWS_WITHIN) {
+        let fact = format!(
+            "its kubelet has not applied the new pilot image for {} (in-place updates need Kubernetes 1.33), so the \
+             other pilots are not updated. Run `kubectl rollout restart` on the StatefulSet to roll out {wanted}",
+            humantime::format_duration(KUBELET_FOLLOWS_WITHIN)
+        );
+        plan.note(Verdict::Refuse, name, Rule::PilotsInPlace, fact);
+        return Ok(None);
+    }
+    let away = sidecars(world).find_map(|(name, _, sidecar)| Some((name, why_away(world, name, sidecar, wanted)?)));
+    if let Some((name, why)) = away {
+        let fact = format!("updating the pilot of {name} to image {wanted}: {why}; the other pilots wait");
+        plan.note(Verdict::Wait, name, Rule::PilotsInPlace, fact);
+        return Ok(None);
+    }
+    for (name, pod, _) in sidecars(world) {
+        if let Some(why) = refused(world, pod, wanted) {
+            let fact = format!(
+                "its pilot keeps the old image until the pod is recreated: the Kubernetes API rejected {wanted} \
+                     ({why})"
+            );
+            plan.note(Verdict::Refuse, name, Rule::PilotsInPlace, fact);
+        }
+    }
+    let next = behind(world, wanted).min_by_key(|(name, _, sidecar)| {
+        (
+            sidecar.waits.is_none(),
+            !availability::is_away(world, name),
+            coordinates(world, name),
+            Reverse((name.set(), name.ordinal())),
+        )
+    });
+    let Some(next) = next else { return Ok(None) };
+    let (name, _, sidecar) = next;
+    // Its pod is not ready for a moment, and may be evicted then whatever a budget says.
+    if sidecar.waits.is_none()
+        && !availability::is_away(world, name)
+        && let Some(facts) = &world.record
+        && let Some(other) = availability::returning(world, &facts.record).into_iter().find(|other| *other != name)
+    {
+        plan.note(
+            Verdict::Wait,
+            name,
+            Rule::PilotsInPlace,
+            format!("the pilot image update waits until {other} has restarted"),
+        );
+        return Ok(None);
+    }
+    give(plan, world, next, wanted).map(Some)
+}
+
+/// The same for one that does not run: nothing is lost with it, and it may be what a majority lacks.
+pub(crate) fn mend(plan: &Plan, world: &World) -> Result<Option<Plan>, Outranked> {
+    let Some(wanted) = &world.set.pilot else { return Ok(None) };
+    let down = behind(world, wanted).find(|(_, _, sidecar)| sidecar.waits.is_some());
+    down.map(|down| give(plan, world, down, wanted)).transpose()
+}
+
+/// Those who have another image than this one of the template.
+///
+/// A webhook may write another name for it: who was made from this template has it, and who was given it once is not given it again.
+/// Where a template is changed back its revision is the one of before, whatever its pods were given meanwhile.
+fn behind<'a>(world: &'a World, wanted: &str) -> impl Iterator<Item = (&'a PilotName, &'a PodFacts, &'a SidecarFacts)> {
+    sidecars(world).filter(move |(_, pod, sidecar)| {
+        let present = world.revision_for(pod);
+        let in_place = !world.set.rolls_itself && present.is_some();
+        let made_with_it = pod.revision.as_ref() == present && sidecar.given.is_none() && sidecar.waits.is_none();
+        let given = sidecar.given.as_ref().is_some_and(|given| given.image == wanted);
+        in_place && refused(world, pod, wanted).is_none() && !made_with_it && !given && sidecar.image != wanted
+    })
+}
+
+/// Why the API did not let this pod have this image a moment ago.
+fn refused<'a>(world: &'a World, pod: &PodFacts, wanted: &str) -> Option<&'a String> {
+    world.images_refused.get(&(pod.object.uid.clone(), wanted.to_owned()))
+}
+
+fn give(
+    plan: &Plan,
+    world: &World,
+    (name, pod, sidecar): (&PilotName, &PodFacts, &SidecarFacts),
+    wanted: &str,
+) -> Result<Plan, Outranked> {
+    let image = GivenImage { image: wanted.to_owned(), life: life(world, name) };
+    let act = Act::GiveImage { pod: pod.object.target(world.epoch)?, image, native: sidecar.native };
+    let fact = format!("updating its pilot to image {wanted} in place; the database keeps running");
+    Ok(plan.clone().act(act, name, Rule::PilotsInPlace, fact))
+}
+
+/// Why a pilot does not run with this image although it is to; nothing where it does, or has another one.
+fn why_away(world: &World, name: &PilotName, sidecar: &SidecarFacts, wanted: &str) -> Option<String> {
+    let given = sidecar.given.as_ref();
+    if sidecar.image == wanted
+        && let Some(why) = &sidecar.waits
+    {
+        return Some(format!("it is not running ({why})"));
+    }
+    if is_not_restarted(world, name, sidecar) {
+        return Some("its kubelet has not restarted it yet".to_owned());
+    }
+    let silent = given?.image == wanted && world.live_report(name).is_none();
+    silent.then(|| "it has been unreachable since the update".to_owned())
+}
+
+/// A pilot that is still heard in the life in which it was given another image. Of one that is not heard the node may be away.
+pub fn image_ignored(world: &World) -> Option<&PilotName> {
+    let goes_on = |name, sidecar| is_not_restarted(world, name, sidecar) && world.live_report(name).is_some();
+    sidecars(world).find_map(|(name, _, sidecar)| goes_on(name, sidecar).then_some(name))
+}
+
+/// Whatever it was given: where that is taken back before its kubelet has seen it, nothing is ever restarted.
+fn is_not_restarted(world: &World, name: &PilotName, sidecar: &SidecarFacts) -> bool {
+    sidecar.waits.is_none() && sidecar.given.as_ref().is_some_and(|given| life(world, name) <= given.life)
+}
+
+/// The newest life of this pilot that is known.
+fn life(world: &World, name: &PilotName) -> Generation {
+    world.pilots.get(name).map_or(Generation(0), |pilot| pilot.life)
+}
+
+fn coordinates(world: &World, name: &PilotName) -> bool {
+    world.live_report(name).is_some_and(|report| matches!(report.mesh.role, Role::Coordinator { .. }))
+}

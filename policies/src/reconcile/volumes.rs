@@ -1,0 +1,30 @@
+//! Records which node holds each member's local volume.
+
+use crate::assess::fence;
+use crate::plan::record::write;
+use crate::plan::{Plan, Rule};
+use crate::world::{Finding, Outranked, Question, RecordFacts, World};
+use protocol::record::ClusterRecord;
+use std::collections::BTreeMap;
+
+/// Records where volumes are, as soon as all that can be known is, and forgets those that hold no member.
+pub(crate) fn note(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<Option<Plan>, Outranked> {
+    let record = &facts.record;
+    let mut found = BTreeMap::new();
+    for (claim, volume) in fence::volumes(world, record) {
+        match world.outside.get(&Question::Volume(volume)) {
+            Some(Finding::OnlyOn(Some(node))) => drop(found.insert(claim.clone(), node.clone())),
+            Some(Finding::OnlyOn(None) | Finding::OutOfService(_)) => {}
+            None => return Ok(None),
+        }
+    }
+    if found.is_empty() {
+        return Ok(None);
+    }
+    let change = |r: &mut ClusterRecord| {
+        r.only_on.extend(found);
+        r.only_on.retain(|claim, _| r.members.values().any(|member| member.claim == *claim));
+    };
+    let fact = "recording which nodes hold the members' local volumes";
+    write(plan.clone(), world, facts, change, Rule::PeersDecide, fact).map(Some)
+}
