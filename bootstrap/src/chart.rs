@@ -1,11 +1,11 @@
 //! What the Helm chart (`bootstrap/chart`) takes: the `spec` of a cluster document as its values.
 //!
 //! The schema of the values is made from the very types of the document, so that a name that `pilot render` refuses is
-//! refused by Helm as well. What the templates make of the values is held against [`crate::cluster::render`] by a test.
+//! refused by Helm as well. What the templates make of the values is held against [`crate::cluster::Cluster::render`] by a test.
 
-use crate::cassandra::OWNED;
-use crate::cluster::Spec;
-use crate::cluster::schema::close;
+use crate::cluster::schema::{REGENERATE, close, spec_schema};
+use crate::database::{self, Profile};
+use crate::manifest::print::PrintError;
 use crate::names::MAX_SET_CHARS;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
@@ -15,7 +15,8 @@ use serde_json::{Value, json};
 /// # Errors
 /// Where a part of it is not where it is expected: a fault of this program.
 pub fn values_schema() -> Result<Value, SchemaFault> {
-    let mut schema = SchemaSettings::draft07().into_generator().into_root_schema_for::<Spec>().to_value();
+    let profile = database::DEFAULT;
+    let mut schema = spec_schema(profile, SchemaSettings::draft07());
     close(&mut schema);
     let policy: Value = serde_json::from_str(&policies::reference::schema()).map_err(|_| SchemaFault("policy"))?;
     let policy = policy.pointer("/properties/spec").cloned().ok_or(SchemaFault("policy.properties.spec"))?;
@@ -25,8 +26,8 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     words.push(json!({ "const": false, "description": "The same as off." }));
 
     let root = schema.as_object_mut().ok_or(SchemaFault("the root"))?;
-    root.insert("$comment".to_owned(), json!(format!("Generated. Regenerate: {}", crate::cluster::schema::REGENERATE)));
-    root.insert("title".to_owned(), json!("Values of the pilotmesh-cassandra chart"));
+    root.insert("$comment".to_owned(), json!(format!("Generated. Regenerate: {}", REGENERATE)));
+    root.insert("title".to_owned(), json!(format!("Values of the pilotmesh-{} chart", database::DEFAULT.name)));
     let properties = part(&mut schema, "/properties")?.as_object_mut().ok_or(SchemaFault("properties"))?;
     properties.insert("policy".to_owned(), policy);
     let limits = json!({
@@ -43,9 +44,12 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     properties.insert(
         "settings".to_owned(),
         json!({
-            "description": "Your own cassandra.yaml settings, merged over the pilot's. Settings that the pilot manages are rejected.",
+            "description": format!(
+                "Your own {} settings, merged over the pilot's. Settings that the pilot manages are rejected.",
+                profile.config_file
+            ),
             "type": "object",
-            "propertyNames": { "not": { "enum": OWNED } },
+            "propertyNames": { "not": { "enum": profile.reserved_settings } },
         }),
     );
     properties.insert(
@@ -59,9 +63,12 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     properties.insert(
         "version".to_owned(),
         json!({
-            "description": "The Cassandra version, in quotes: 5.0, or a patch release such as 5.0.9. Default: 5.0.",
+            "description": format!(
+                "The {} version, in quotes: {}. Default: {}.",
+                profile.title, profile.versions.description, profile.versions.default
+            ),
             "type": "string",
-            "pattern": r"^5\.0(\.[0-9]{1,5})?$",
+            "pattern": profile.versions.pattern,
         }),
     );
     properties.insert(
@@ -80,7 +87,10 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     );
     properties.insert(
         "document".to_owned(),
-        json!({ "description": "Whether to create a CassandraCluster resource, which then holds the member count.", "type": "boolean" }),
+        json!({
+            "description": format!("Whether to create a {} resource, which then holds the member count.", profile.kind),
+            "type": "boolean",
+        }),
     );
     properties.insert(
         "networkPolicy".to_owned(),
@@ -89,6 +99,16 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     // What Helm itself hands to a chart that another one contains.
     properties.insert("global".to_owned(), json!({ "description": "Not used.", "type": "object" }));
     Ok(schema)
+}
+
+/// The content of `chart/profiles/NAME.yaml`, from which the templates take all that they know about a database.
+///
+/// # Errors
+/// If the profile cannot be written as YAML, which is a bug.
+pub fn profile_file(profile: &Profile) -> Result<String, PrintError> {
+    let fields = serde_saphyr::to_string(profile).map_err(|error| PrintError::new(&error))?;
+    let is_default = profile == database::DEFAULT;
+    Ok(format!("# Generated from bootstrap/src/database. Regenerate: {REGENERATE}\n{fields}isDefault: {is_default}\n"))
 }
 
 /// A part of the schema is not where it is expected: a fault of this program.

@@ -12,11 +12,6 @@ pub struct Labels {
 }
 
 impl Labels {
-    /// The labels of a Cassandra cluster.
-    pub fn cassandra(set: &str) -> Self {
-        Self { database: "cassandra".to_owned(), instance: set.to_owned() }
-    }
-
     /// What pods are selected by. Selectors cannot be changed later: nothing in it that ever changes.
     pub fn selector(&self) -> Map {
         map! { "app.kubernetes.io/name": &self.database, "app.kubernetes.io/instance": &self.instance }

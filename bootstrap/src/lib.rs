@@ -1,9 +1,9 @@
 //! How a cluster comes to be: its objects made from one document, pilots brought into a StatefulSet that is there
 //! already, and the rules of founding. Pure.
 
-pub mod cassandra;
 pub mod chart;
 pub mod cluster;
+pub mod database;
 pub mod first_size;
 pub mod formation;
 pub mod image;
@@ -15,3 +15,5 @@ pub mod owned;
 pub mod pod;
 pub mod rbac;
 pub mod rights;
+
+pub use database::cassandra;

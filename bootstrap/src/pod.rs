@@ -2,12 +2,15 @@
 //!
 //! Made here and nowhere else: a rendered cluster and an injected StatefulSet have the same.
 
+use crate::database::Profile;
 use crate::manifest::tree::{Map, list, map};
 use policies::document::Kept;
 use schemars::JsonSchema;
 
 /// The sidecar's name.
 pub const PILOT: &str = "pilot";
+/// The name of the database container in a rendered StatefulSet.
+pub const DATABASE: &str = "database";
 /// The name of the container that brings the binary.
 pub const INSTALL: &str = "pilot-install";
 /// Volumes: the binary, sockets and rendered files, policy, driver settings, keys, the token.
@@ -68,6 +71,9 @@ pub const ADOPT: &str = "--adopt";
 
 /// The agent's argument that lets it follow the cluster's document in the API.
 pub const DOCUMENT: &str = "--document";
+
+/// The agent's argument that names the database.
+pub const DATABASE_FLAG: &str = "--database";
 
 /// The agent's argument that names its member's rack.
 pub const RACK: &str = "--rack";
@@ -215,10 +221,10 @@ impl PilotParts {
     }
 
     /// The sidecar: the pilot's agent.
-    pub fn agent(&self) -> Map {
+    pub fn agent_for(&self, profile: &Profile) -> Map {
         let native = self.sidecar == Sidecar::Native;
         let mut container = self.container(PILOT).with("restartPolicy", native.then_some("Always"));
-        container.set("args", self.agent_args());
+        container.set("args", self.agent_args(profile));
         let mut env = vec![
             downward("POD_NAME", "metadata.name"),
             downward("POD_NAMESPACE", "metadata.namespace"),
@@ -273,7 +279,7 @@ impl PilotParts {
             })
     }
 
-    fn agent_args(&self) -> Vec<String> {
+    fn agent_args(&self, profile: &Profile) -> Vec<String> {
         let mut args = vec![
             "agent".to_owned(),
             format!("--set={}", self.set),
@@ -284,7 +290,7 @@ impl PilotParts {
             format!("--policy={POLICY_AT}/policy.yaml"),
             format!("--keys={KEYS_AT}"),
             format!("--seed={}:{GOSSIP_PORT}", self.service),
-            "--database=cassandra".to_owned(),
+            format!("{DATABASE_FLAG}={}", profile.name),
         ];
         if self.settings.is_some() {
             args.push(format!("--database-settings={SETTINGS_AT}/driver.yaml"));
@@ -335,7 +341,7 @@ impl PilotParts {
     }
 
     /// The volumes of all these parts, but for the data's claim.
-    pub fn volumes(&self) -> Vec<Map> {
+    pub fn volumes_for(&self, profile: &Profile) -> Vec<Map> {
         let config = |volume: &str, name: &str| map! { "name": volume, "configMap": map! { "name": name } };
         let mut volumes = vec![
             map! { "name": BIN, "emptyDir": map! {} },
@@ -351,9 +357,10 @@ impl PilotParts {
         volumes.extend(self.client_tls.as_ref().map(|name| secret(CLIENT_TLS, name)));
         volumes.extend(self.internode_tls.as_ref().map(|name| secret(INTERNODE_TLS, name)));
         let in_memory = || {
-            map! { "name": TLS, "emptyDir": map! { "medium": "Memory", "sizeLimit": "1Mi" } }.about(
-                "The certificates in Cassandra's format. In memory, so that private keys never reach the node's disk.",
-            )
+            map! { "name": TLS, "emptyDir": map! { "medium": "Memory", "sizeLimit": "1Mi" } }.about(&format!(
+                "The certificates in {}'s format. In memory, so that private keys never reach the node's disk.",
+                profile.title
+            ))
         };
         volumes.extend(self.has_tls().then(in_memory));
         volumes.push(map! {

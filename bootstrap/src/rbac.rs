@@ -1,5 +1,8 @@
 //! The rights of a set's pilots as Kubernetes objects.
 
+pub use crate::database::unprofiled::rbac_objects as objects;
+
+use crate::database::Profile;
 use crate::labels::Labels;
 use crate::manifest::tree::{Map, list, map};
 use crate::names;
@@ -22,7 +25,7 @@ pub struct Subject {
 }
 
 /// The account, where it is to be made, its Role, and what binds them.
-pub fn objects(subject: &Subject, labels: &Labels) -> Vec<Map> {
+pub fn objects_for(profile: &Profile, subject: &Subject, labels: &Labels) -> Vec<Map> {
     let name = names::account(&subject.set);
     let account = subject.account.as_ref().unwrap_or(&name);
     let metadata =
@@ -46,7 +49,7 @@ pub fn objects(subject: &Subject, labels: &Labels) -> Vec<Map> {
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "Role",
         "metadata": metadata(),
-        "rules": role(subject),
+        "rules": role(profile, subject),
     });
     objects.push(map! {
         "apiVersion": "rbac.authorization.k8s.io/v1",
@@ -82,12 +85,12 @@ pub fn cluster_objects(subject: &Subject, namespace: &str, labels: &Labels) -> V
     ]
 }
 
-fn role(subject: &Subject) -> Vec<Map> {
+fn role(profile: &Profile, subject: &Subject) -> Vec<Map> {
     let rule = |(rule, verbs): (crate::rights::Rule, Vec<&'static str>)| {
-        map! { "apiGroups": list![rule.group()], "resources": list![rule.resource()] }
+        map! { "apiGroups": list![rule.group()], "resources": list![rule.resource_for(profile)] }
             .with("resourceNames", Some(rule.objects(&subject.set)).filter(|names| !names.is_empty()))
             .with("verbs", Some(verbs))
-            .about(rule.why())
+            .about(&rule.why_for(profile))
     };
     rules(subject.document, subject.racks).into_iter().map(rule).collect()
 }

@@ -4,6 +4,7 @@
 //! a rule does not compile, and its tests hold the request that is sent against the rule here.
 
 use crate::cluster;
+use crate::database::Profile;
 use crate::names;
 use policies::document::Kept;
 
@@ -239,7 +240,7 @@ impl Rule {
     }
 
     /// The resource, with its subresource.
-    pub fn resource(self) -> &'static str {
+    pub fn resource_for(self, profile: &Profile) -> &'static str {
         match self {
             Self::Pods => "pods",
             Self::Evictions => "pods/eviction",
@@ -251,9 +252,9 @@ impl Rule {
             Self::Record | Self::NewRecord | Self::DocumentMap => "configmaps",
             Self::Lease | Self::NewLease => "leases",
             Self::Events => "events",
-            Self::Document => cluster::PLURAL,
+            Self::Document => profile.plural,
             Self::Pilots => cluster::PILOTS,
-            Self::DocumentStatus => "cassandraclusters/status",
+            Self::DocumentStatus => profile.status_resource,
             Self::Volumes => "persistentvolumes",
             Self::Nodes => "nodes",
         }
@@ -282,8 +283,9 @@ impl Rule {
     }
 
     /// The feature that needs it: the comment above the rule.
-    pub fn why(self) -> &'static str {
-        match self {
+    pub fn why_for(self, profile: &Profile) -> String {
+        let Profile { kind, pool_noun: pool, .. } = profile;
+        let why = match self {
             Self::Pods => {
                 "List the cluster's pods, and read the pilot's own pod to see whether it is terminating. `patch` writes the\n\
                  coordinator's epoch to a pod before evicting it, and updates its pilot image. Pod names are not known in advance."
@@ -302,27 +304,34 @@ impl Rule {
             Self::Lease => "Elect the coordinator through its Lease.",
             Self::NewLease => "Create the Lease at the first election. Kubernetes cannot restrict `create` to a name.",
             Self::Events => "Report decisions as Events.",
-            Self::Document => "Read the desired member count from the CassandraCluster.",
-            Self::DocumentStatus => "Write the CassandraCluster's status.",
+            Self::Document => &format!("Read the desired member count from the {kind}."),
+            Self::DocumentStatus => &format!("Write the {kind}'s status."),
             Self::Pilots => "Maintain a Pilot object for each pod, for `kubectl get pilots`.",
             Self::DocumentMap => {
-                "Read the desired member count from the CassandraCluster's ConfigMap, and write the status there."
+                &format!("Read the desired member count from the {kind}'s ConfigMap, and write the status there.")
             }
             Self::Services => {
                 "Keep the Services as rendered. A missing one is recreated by server-side apply, which RBAC can restrict to a name."
             }
             Self::Budget => "Keep the PodDisruptionBudget as rendered, in the same way.",
-            Self::Racks => {
-                "Create a StatefulSet for each additional rack and keep it in sync with the first. Rack names are not known in advance."
-            }
+            Self::Racks => &format!(
+                "Create a StatefulSet for each additional {pool} and keep it in sync with the first. {} names are not known in advance.",
+                capitalized(pool)
+            ),
             Self::Volumes => {
                 "Find the node that a member's volume is bound to, which is the only node the member can run on."
             }
             Self::Nodes => {
                 "Check whether that node is tainted out-of-service. If so, deleting the member's PVC replaces it without manual approval."
             }
-        }
+        };
+        why.to_owned()
     }
+}
+
+fn capitalized(word: &str) -> String {
+    let mut letters = word.chars();
+    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
 }
 
 /// The rules of the Role with their verbs, in order: each rule once, and only with verbs that an access needs. Those of a document

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
-use bootstrap::cluster::{CassandraCluster, digests, render};
+use bootstrap::cluster::{Amounts, CassandraCluster, Cluster, Pool, Quantity, Resources, Storage, digests, render};
 use bootstrap::owned::racks::{RACK_OF, Sets};
 use bootstrap::owned::rendered::{self, DRIFT};
 use bootstrap::pod::{RESTARTED, ZONE};
@@ -255,4 +255,45 @@ fn foreign_fields_a_stricter_budget_and_what_a_person_has_taken_over_are_left_al
         let [_, found, after] = changed(owned, &change);
         assert_eq!(after, found, "{change}");
     }
+}
+
+/// A pool without a zone, and with its own size, resources and storage.
+fn large(name: &str) -> Pool {
+    let limits = Amounts { cpu: Quantity::parse("0.5"), memory: Quantity::parse("1.5Gi") };
+    Pool {
+        name: name.into(),
+        members: Some(4),
+        zone: None,
+        resources: Some(Resources { requests: Some(Amounts::default()), limits: Some(limits) }),
+        storage: Some(Storage { size: Quantity::parse("9Gi").unwrap(), class: Some("fast".into()) }),
+    }
+}
+
+#[test]
+fn first_pool_is_rendered_with_its_own_size_resources_and_storage() {
+    let mut cluster = Cluster::parse(DOCUMENT, "document").unwrap();
+    cluster.spec.pools[0] = large("a");
+    let spec = &json!(cluster.render().unwrap().last())["spec"];
+    assert_eq!(spec["replicas"], 4);
+    assert_eq!(spec["template"]["spec"]["containers"][0]["resources"]["limits"]["memory"], "1.5Gi");
+    assert_eq!(spec["template"]["spec"].get("nodeSelector"), None);
+    assert_eq!(spec["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"], "9Gi");
+}
+
+#[test]
+fn additional_pool_is_created_with_its_own_resources_and_storage() {
+    let pools = [Pool::from(&Rack { name: "a".into(), zone: "za".into() }), large("b")];
+    let drift = |written: &[&Value]| {
+        sets(written).pool_facts("db", &pools, &Default::default()).unwrap().1.drift.remove("db-b")
+    };
+    let Some(Drift::Missing(created)) = drift(&[&first()]) else { panic!("db-b is not created") };
+    let pod = &created["spec"]["template"]["spec"];
+    assert_eq!(pod["containers"][0]["resources"], json!({ "limits": { "cpu": "500m", "memory": "1536Mi" } }));
+    assert_eq!(pod.get("nodeSelector"), None, "it must not inherit the first pool's zone");
+    let claim = &created["spec"]["volumeClaimTemplates"][0]["spec"];
+    assert_eq!(
+        (&claim["storageClassName"], &claim["resources"]["requests"]["storage"]),
+        (&json!("fast"), &json!("9Gi"))
+    );
+    assert_eq!(drift(&[&first(), &created]), None);
 }

@@ -2,12 +2,13 @@
 //! cluster: files go in, objects come out, and `kubectl apply` is yours.
 
 use super::{Done, say};
-use bootstrap::cluster::{self, CassandraCluster};
-use bootstrap::inject::{Options, component, inject_file, remove_file};
-use bootstrap::labels::Labels;
+use bootstrap::cluster::{self, Cluster};
+use bootstrap::database::{self, Profile};
+use bootstrap::inject::{Options, component, inject_file_for, remove_file};
 use bootstrap::manifest::{self, Map, Value, print};
 use bootstrap::pod::Sidecar;
 use bootstrap::rbac::{self, Subject};
+use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
 use policies::document::Kept;
 use std::io::Read;
@@ -107,7 +108,7 @@ pub struct InjectArgs {
     #[arg(long, value_name = "NAME")]
     pub claim_template: Option<String>,
     /// Treat the image as having the layout of this database's official image, whatever its name.
-    #[arg(long, value_parser = ["cassandra"])]
+    #[arg(long, value_parser = databases())]
     pub database: Option<String>,
     /// Adopt a StatefulSet that is already running, with its data and its configuration.
     #[arg(long, conflicts_with = "remove", group = "driver")]
@@ -139,6 +140,10 @@ pub struct InjectArgs {
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Form::Yaml, conflicts_with = "diff")]
     pub output: Form,
+}
+
+fn databases() -> PossibleValuesParser {
+    PossibleValuesParser::new(database::ALL.iter().map(|profile| profile.name))
 }
 
 /// What a command has to tell: the objects on the standard output, remarks on the standard error.
@@ -199,7 +204,8 @@ pub fn rbac(args: RbacArgs) -> Result<Told, String> {
     if !faults.is_empty() {
         return Err(faults.join("\n  "));
     }
-    let labels = Labels::cassandra(&args.set);
+    let profile = database::DEFAULT;
+    let labels = profile.labels(&args.set);
     let subject = Subject {
         set: args.set,
         namespace: args.namespace,
@@ -211,7 +217,7 @@ pub fn rbac(args: RbacArgs) -> Result<Told, String> {
         let rights = rbac::cluster_objects(&subject, namespace, &labels);
         return Ok(Told { out: objects(&rights, args.output)?, remarks: Vec::new() });
     }
-    Ok(Told { out: objects(&rbac::objects(&subject, &labels), args.output)?, remarks: Vec::new() })
+    Ok(Told { out: objects(&rbac::objects_for(profile, &subject, &labels), args.output)?, remarks: Vec::new() })
 }
 
 /// All objects of a cluster, from the text of its document.
@@ -219,27 +225,28 @@ pub fn rbac(args: RbacArgs) -> Result<Told, String> {
 /// # Errors
 /// With every fault of the document.
 pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> Result<Told, String> {
-    let cluster = CassandraCluster::parse(text, source).map_err(|faults| faults.to_string())?;
+    let cluster = Cluster::parse(text, source).map_err(|faults| faults.to_string())?;
+    let Profile { kind, pools_field: pools, pools_guide: guide, .. } = cluster.profile;
     let rendered = if let Some(kept) = document {
         let written = manifest::read::objects(text, source).map_err(|faults| faults.to_string())?;
         let object = written.into_iter().find_map(|document| document.object).unwrap_or_default();
-        cluster::render_with_document(&cluster, object, kept)
-    } else if cluster.spec.racks.is_some() {
+        cluster.render_with_document(object, kept)
+    } else if !cluster.spec.pools.is_empty() {
         return Err(format!(
-            "{source}: spec.racks requires the CassandraCluster to be stored in Kubernetes, where the pilots read \
+            "{source}: spec.{pools} requires the {kind} to be stored in Kubernetes, where the pilots read \
              it: add --document or --document=config-map"
         ));
     } else {
-        cluster::render(&cluster)
+        cluster.render()
     };
     let rendered = rendered.map_err(|error| error.to_string())?;
-    let shared = cluster.spec.racks.as_ref().filter(|racks| racks.len() > 1).map(|racks| {
+    let shared = (cluster.spec.pools.len() > 1).then(|| {
         format!(
             "this manifest sets StatefulSet {} to its share of the members, {}. If it has more replicas now, \
-             applying it terminates the extra pods at once: change `racks` and `members` in the CassandraCluster \
-             first, and apply this after the decommissions (docs/cassandra/racks.md)",
+             applying it terminates the extra pods at once: change `{pools}` and `members` in the {kind} \
+             first, and apply this after the decommissions ({guide})",
             cluster.metadata.name,
-            policies::racks::share(cluster.spec.members, racks.len(), 0)
+            cluster.spec.first_replicas()
         )
     });
     Ok(Told { out: objects(&rendered, form)?, remarks: shared.into_iter().collect() })
@@ -250,7 +257,7 @@ pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> R
 /// # Errors
 /// Where it cannot be written.
 pub fn crd(args: &CrdArgs) -> Result<Told, String> {
-    let all = [cluster::definitions(), cluster::roles()].concat();
+    let all = [cluster::all_definitions(), cluster::roles().to_vec()].concat();
     let out = match args.output {
         Form::Yaml => {
             let written = all.iter().map(serde_saphyr::to_string).collect::<Result<Vec<_>, _>>();
@@ -271,7 +278,7 @@ pub(super) fn run_render(args: RenderArgs) -> Result<Told, String> {
             render(&text, &source, args.document, args.output)
         }
         None => {
-            let schema = cluster::schema::schema();
+            let schema = cluster::schema::schema_for(database::DEFAULT);
             let text = serde_json::to_string_pretty(&schema).map_err(|error| error.to_string())?;
             Ok(Told { out: format!("{text}\n"), remarks: Vec::new() })
         }
@@ -291,7 +298,7 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
     let done = if args.remove {
         remove_file(text, source, args.set.as_deref())
     } else {
-        inject_file(text, source, &options(args))
+        inject_file_for(args.database.as_deref().and_then(database::named), text, source, &options(args))
     };
     let done = done.map_err(|faults| faults.to_string())?;
     let mut remarks = done.notes;

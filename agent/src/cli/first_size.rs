@@ -6,6 +6,7 @@ use super::{Done, say};
 use crate::kubernetes::translate::{WANTED_SIZE, noted};
 use crate::runtime::api;
 use bootstrap::cluster;
+use bootstrap::database::{self, Profile};
 use bootstrap::first_size::{FIRST_SIZE, FirstSize, RecordSeen, SetSeen, first_size};
 use clap::Args;
 use policies::world::Size;
@@ -75,7 +76,7 @@ pub async fn give(
                 wanted(&found, seen.replicas)?.saturating_add(further)
             }
         };
-        if by_document && !give_document(client, namespace, set, size).await? {
+        if by_document && !give_document(client, database::of_stateful_set(&found), namespace, set, size).await? {
             tokio::time::sleep(PAUSE).await;
             continue;
         }
@@ -111,11 +112,17 @@ fn wanted(set: &Value, replicas: u32) -> Result<u32, String> {
 }
 
 /// Writes the size into the document, unless somebody has set one there. Tells whether one is there now.
-async fn give_document(client: &kube::Client, namespace: &str, set: &str, size: u32) -> Result<bool, String> {
-    let path = format!("/apis/{}/namespaces/{namespace}/{}/{set}", cluster::API_VERSION, cluster::PLURAL);
+async fn give_document(
+    client: &kube::Client,
+    profile: &Profile,
+    namespace: &str,
+    set: &str,
+    size: u32,
+) -> Result<bool, String> {
+    let path = format!("/apis/{}/namespaces/{namespace}/{}/{set}", cluster::API_VERSION, profile.plural);
     let found = read(client, &path).await?;
     let found = found
-        .ok_or_else(|| format!("CassandraCluster {set} does not exist in namespace {namespace}: create it first"))?;
+        .ok_or_else(|| format!("{} {set} does not exist in namespace {namespace}: create it first", profile.kind))?;
     let there = !found["spec"]["members"].is_null();
     Ok(there || change(client, &path, "first-size", &found, json!({ "spec": { "members": size } })).await?)
 }

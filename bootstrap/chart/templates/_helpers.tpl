@@ -1,3 +1,13 @@
+{{/*
+The profile of the release's database, as YAML. Templates take what they know about a database from it, and from the templates
+named pilotmesh.FAMILY.*, which are in _FAMILY.tpl.
+*/}}
+{{- define "pilotmesh.profile" -}}
+{{- range $path, $_ := .Files.Glob "profiles/*.yaml" -}}
+{{- if ($.Files.Get $path | fromYaml).isDefault }}{{ $.Files.Get $path }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* What the set is called: what Kubernetes takes as the name of a Service, and short enough for its pods' names. */}}
 {{- define "pilotmesh.name" -}}
 {{- $name := .Values.name | default .Release.Name -}}
@@ -9,7 +19,7 @@
 
 {{/* What pods are selected by. Never add to it: selectors cannot be changed. */}}
 {{- define "pilotmesh.selector" -}}
-app.kubernetes.io/name: cassandra
+app.kubernetes.io/name: {{ (include "pilotmesh.profile" . | fromYaml).name }}
 app.kubernetes.io/instance: {{ include "pilotmesh.name" . | quote }}
 {{- end -}}
 
@@ -58,7 +68,8 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{/* A digest of each of its fields. Further racks are no part of it: pilots follow those without another rendering. */}}
 {{- define "pilotmesh.documentDigests" -}}
 {{- $spec := include "pilotmesh.document" . | fromJson -}}
-{{- with $spec.racks }}{{ $_ := set $spec "racks" (first .) }}{{ end -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- with get $spec $db.poolsField }}{{ $_ := set $spec $db.poolsField (first .) }}{{ end -}}
 {{- $digests := list -}}
 {{- range $name, $value := $spec -}}
 {{- $digests = append $digests (printf "%s=%s" $name (toJson $value | sha256sum | trunc 16)) -}}
@@ -113,55 +124,14 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- mulf (float64 (trimSuffix $unit $text)) (get $units $unit) | floor | int64 -}}
 {{- end -}}
 
-{{/* The heap: what is said, or by the memory limit as `pilot render` does it. */}}
-{{- define "pilotmesh.heap" -}}
+{{/* Fails if `heap` leaves too little of the memory limit. */}}
+{{- define "pilotmesh.checkHeap" -}}
 {{- $limit := .Values.resources.limits.memory -}}
-{{- $bytes := include "pilotmesh.bytes" $limit | int64 -}}
 {{- with .Values.heap -}}
-{{- if gt (mul 4 (include "pilotmesh.bytes" (printf "%si" .) | int64)) (mul 3 $bytes) -}}
+{{- if gt (mul 4 (include "pilotmesh.bytes" (printf "%si" .) | int64)) (mul 3 (include "pilotmesh.bytes" $limit | int64)) -}}
 {{- fail (printf "heap is %s but must be at most three quarters of the memory limit (%v): lower it, or raise resources.limits.memory" . $limit) -}}
 {{- end -}}
-{{- . -}}
-{{- else -}}
-{{- $mebibytes := div $bytes 1048576 -}}
-{{- $heap := max (min (div $mebibytes 2) 31744) 1 -}}
-{{- if eq (mod $heap 1024) 0 }}{{ div $heap 1024 }}G{{ else }}{{ $heap }}M{{ end -}}
 {{- end -}}
-{{- end -}}
-
-{{/* TLS as the driver is told of it; nothing where there is none. */}}
-{{- define "pilotmesh.driverTls" -}}
-{{- if or (.Values.tls).client (.Values.tls).internode -}}
-folder: /var/run/pilot-tls
-{{- with .Values.tls.client }}
-client:
-  secret: /etc/pilot/tls/client
-  {{- if hasKey . "optional" }}
-  optional: {{ .optional }}
-  {{- end }}
-  {{- if hasKey . "requireClientCertificate" }}
-  require_client_certificate: {{ .requireClientCertificate }}
-  {{- end }}
-{{- end }}
-{{- with .Values.tls.internode }}
-internode:
-  secret: /etc/pilot/tls/internode
-  {{- with .plainText }}
-  plain_text: {{ . }}
-  {{- end }}
-{{- end }}
-{{- end -}}
-{{- end -}}
-
-{{/*
-A digest of what is said here and only the driver's settings tell, so that a change of it is rolled. Not of all that they tell: what
-another version of the chart writes there besides is no reason to restart a database. Nothing where nothing is said.
-*/}}
-{{- define "pilotmesh.settingsDigest" -}}
-{{- $said := dict -}}
-{{- range $key := list "heap" "jvmOptions" "settings" }}{{ with get $.Values $key }}{{ $_ := set $said $key . }}{{ end }}{{ end -}}
-{{- with include "pilotmesh.driverTls" . }}{{ $_ := set $said "tls" (fromYaml .) }}{{ end -}}
-{{- if $said }}{{ toJson $said | sha256sum | trunc 16 }}{{ end -}}
 {{- end -}}
 
 {{/* The grace period in seconds. */}}
@@ -193,41 +163,9 @@ another version of the chart writes there besides is no reason to restart a data
 {{- if or (lt $members $min) (gt $members $max) -}}
 {{- fail (printf "members is %d but must lie within policy.scale.bounds (%d to %d): change it, or the bounds" $members $min $max) -}}
 {{- end -}}
-{{- with .Values.racks -}}
-{{- if not $.Values.document -}}
-{{- fail "racks needs a CassandraCluster resource, from which the pilots create the StatefulSets: set document to true" -}}
-{{- end -}}
-{{- if or $.Values.rack ($.Values.spread).racks (hasKey (($.Values.pod).nodeSelector | default dict) "topology.kubernetes.io/zone") -}}
-{{- fail "racks cannot be combined with rack, spread.racks or a zone in pod.nodeSelector: remove one of the two" -}}
-{{- end -}}
-{{- if and $.Release.IsInstall (lt $members (len . | int64)) -}}
-{{- fail (printf "racks has %d entries but must not have more than members (%d): raise members" (len .) $members) -}}
-{{- end -}}
-{{- $seen := list (first .).name -}}
-{{- range rest . -}}
-{{- if or (has .name $seen) (gt (len (printf "%s-%s" (include "pilotmesh.name" $) .name)) 52) -}}
-{{- fail (printf "rack %s must have a unique name, of at most 51 characters together with the cluster name: rename it" .name) -}}
-{{- end -}}
-{{- $seen = append $seen .name -}}
-{{- end -}}
-{{- end -}}
-{{- if and .Values.rack (eq ((.Values.spread).racks | toString) "zones") -}}
-{{- fail "rack must be absent if spread.racks is zones, which names each rack after its zone: remove one of the two" -}}
-{{- end -}}
-{{- $tls := .Values.tls | default dict -}}
-{{- $settings := .Values.settings | default dict -}}
-{{- $set := list "enabled" "internode_encryption" "keystore" "keystore_password" "legacy_ssl_storage_port_enabled" "optional" "outbound_keystore" "require_client_auth" "ssl_context_factory" "store_type" "truststore" "truststore_password" -}}
-{{- range $side, $setting := dict "client" "client_encryption_options" "internode" "server_encryption_options" -}}
-{{- $options := get $settings $setting | default dict -}}
-{{- range $name, $_ := $options -}}
-{{- if and (hasKey $tls $side) (has $name $set) -}}
-{{- fail (printf "settings.%s.%s cannot be combined with tls.%s, which sets it: remove one of the two" $setting $name $side) -}}
-{{- end -}}
-{{- end -}}
-{{- if and (eq $side "client") (not (hasKey $tls $side)) (eq (get $options "enabled" | toString) "true") (ne (get $options "optional" | toString) "true") -}}
-{{- fail "settings.client_encryption_options.enabled cannot be set directly: use tls.client, because the pilots connect as clients and need the certificates" -}}
-{{- end -}}
-{{- end -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- include (printf "pilotmesh.%s.check" $db.family) . -}}
+{{- include "pilotmesh.checkHeap" . -}}
 {{- end -}}
 
 {{/* One rule of spreading; nothing where it is off. An `off` without quotes comes here as false. */}}
@@ -291,6 +229,7 @@ tolerations:
 
 {{/* The container of the pilot's agent, among the init containers or beside the database. */}}
 {{- define "pilotmesh.pilot" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- $plain := eq (.Values.pilot.sidecar | toString) "plain" -}}
 # {{ $plain | ternary "A regular container. If it stops before the database, the launcher finishes the shutdown alone." "A native sidecar: it starts before the database and stops after it." }}
 - name: pilot
@@ -302,25 +241,19 @@ tolerations:
     - agent
     - --set={{ include "pilotmesh.name" . }}
     - --claim-template=data
-    - --data-dir=/var/lib/cassandra
-    - --state-dir=/var/lib/cassandra/pilot
+    - --data-dir={{ $db.dataDir }}
+    - --state-dir={{ $db.dataDir }}/pilot
     - --launcher-socket=/var/run/pilot/launcher.sock
     - --policy=/etc/pilot/policy/policy.yaml
     - --keys=/etc/pilot/keys
     - --seed={{ include "pilotmesh.name" . }}-members:7302
-    - --database=cassandra
+    - --database={{ $db.name }}
     - --database-settings=/etc/pilot/settings/driver.yaml
     {{- if .Values.document }}
     - --document=object
     {{- end }}
-    {{- with .Values.dataCenter }}
-    - --data-center={{ . }}
-    {{- end }}
-    {{- with .Values.rack }}
-    - --rack={{ . }}
-    {{- end }}
-    {{- with .Values.racks }}
-    - --rack={{ (first .).name }}
+    {{- with include (printf "pilotmesh.%s.agentArgs" $db.family) . }}
+    {{- . | trim | nindent 4 }}
     {{- end }}
   env:
     - name: POD_NAME
@@ -359,7 +292,7 @@ tolerations:
   securityContext:
     {{- include "pilotmesh.restricted" . | nindent 4 }}
   volumeMounts:
-    - { name: data, mountPath: /var/lib/cassandra }
+    - { name: data, mountPath: {{ $db.dataDir }} }
     - { name: pilot-run, mountPath: /var/run/pilot }
     - { name: pilot-policy, mountPath: /etc/pilot/policy, readOnly: true }
     - { name: pilot-settings, mountPath: /etc/pilot/settings, readOnly: true }

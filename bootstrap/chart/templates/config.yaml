@@ -1,3 +1,4 @@
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- include "pilotmesh.check" . -}}
 # The policy: what the pilots may do automatically. Changes apply without a restart, once the kubelet syncs them (about
 # a minute).
@@ -17,8 +18,7 @@ data:
     spec:
       {{- .Values.policy | default dict | toYaml | nindent 6 }}
 ---
-# The Cassandra driver's settings. `overrides` is merged over the generated cassandra.yaml. A pilot reads changes when
-# it starts, and they take effect at the database's next start.
+{{ include (printf "pilotmesh.%s.driverComment" $db.family) . }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -28,27 +28,4 @@ metadata:
     {{- include "pilotmesh.labels" . | nindent 4 }}
 data:
   driver.yaml: |
-    run:
-      image:
-        conf: /etc/cassandra
-    volume: /var/lib/cassandra
-    config: /var/run/pilot/config
-    heap: {{ include "pilotmesh.heap" . }}
-    {{- if .Values.authentication }}
-    credentials: /etc/pilot/credentials
-    {{- end }}
-    {{- if (.Values.authentication).superuser }}
-    superuser: /etc/pilot/superuser
-    {{- end }}
-    {{- with include "pilotmesh.driverTls" . }}
-    tls:
-      {{- . | nindent 6 }}
-    {{- end }}
-    {{- with .Values.settings }}
-    overrides: |
-      {{- toYaml . | nindent 6 }}
-    {{- end }}
-    {{- if hasKey .Values "jvmOptions" }}
-    jvm_options:
-      {{- toYaml .Values.jvmOptions | nindent 6 }}
-    {{- end }}
+    {{- include (printf "pilotmesh.%s.driver" $db.family) . | nindent 4 }}

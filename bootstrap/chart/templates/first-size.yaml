@@ -3,6 +3,7 @@ Gives the set its first size. Kubernetes makes a set without `replicas` with one
 to the size that the cluster's record tells where the cluster was there before. What it did is noted on the set, so that
 running it again changes nothing.
 */ -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -28,8 +29,8 @@ spec:
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
-        runAsUser: 999
-        runAsGroup: 999
+        runAsUser: {{ $db.user }}
+        runAsGroup: {{ $db.group }}
         seccompProfile:
           type: RuntimeDefault
       {{- with include "pilotmesh.pullSecrets" . }}

@@ -1,3 +1,4 @@
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- if .Values.networkPolicy -}}
 {{- $clients := (.Values.network).clients | default "namespace" -}}
 apiVersion: networking.k8s.io/v1
@@ -14,23 +15,23 @@ spec:
   policyTypes:
     - Ingress
   ingress:
-    # Between members: Cassandra, and the pilots' control connections and gossip.
+    # Between members: {{ $db.title }}, and the pilots' control connections and gossip.
     - from:
         - podSelector:
             matchLabels:
               {{- include "pilotmesh.selector" . | nindent 14 }}
       ports:
-        - port: 7000
+        - port: {{ $db.peerPort.number }}
           protocol: TCP
-        - port: 9042
+        - port: {{ $db.clientPort.number }}
           protocol: TCP
         - port: 7301
           protocol: TCP
         - port: 7302
           protocol: UDP
-    # Cassandra clients.
+    # {{ $db.title }} clients.
     - ports:
-        - port: 9042
+        - port: {{ $db.clientPort.number }}
           protocol: TCP
       {{- if eq $clients "namespace" }}
       from:

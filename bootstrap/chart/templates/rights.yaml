@@ -1,3 +1,4 @@
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -63,15 +64,15 @@ rules:
     resources: [events]
     verbs: [create]
   {{- if .Values.document }}
-  # Read the desired member count from the CassandraCluster.
+  # Read the desired member count from the {{ $db.kind }}.
   # The Job in first-size.yaml uses `patch` to set the initial member count.
   - apiGroups: [pilotmesh.io]
-    resources: [cassandraclusters]
+    resources: [{{ $db.plural }}]
     resourceNames: [{{ include "pilotmesh.name" . | quote }}]
     verbs: [get, patch]
-  # Write the CassandraCluster's status.
+  # Write the {{ $db.kind }}'s status.
   - apiGroups: [pilotmesh.io]
-    resources: [cassandraclusters/status]
+    resources: [{{ $db.plural }}/status]
     resourceNames: [{{ include "pilotmesh.name" . | quote }}]
     verbs: [patch]
   # Maintain a Pilot object for each pod, for `kubectl get pilots`.
@@ -89,8 +90,8 @@ rules:
     resourceNames: [{{ include "pilotmesh.name" . | quote }}]
     verbs: [get, patch, create]
   {{- end }}
-  {{- if .Values.racks }}
-  # Create a StatefulSet for each additional rack and keep it in sync with the first. Rack names are not known in advance.
+  {{- if get .Values $db.poolsField }}
+  # Create a StatefulSet for each additional {{ $db.poolNoun }} and keep it in sync with the first. {{ title $db.poolNoun }} names are not known in advance.
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [list, create, patch]

@@ -1,3 +1,4 @@
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
 # The headless Service. Pilots use it to find each other before any pod is ready.
 apiVersion: v1
 kind: Service
@@ -12,8 +13,8 @@ spec:
   selector:
     {{- include "pilotmesh.selector" . | nindent 4 }}
   ports:
-    - name: cql
-      port: 9042
+    - name: {{ $db.clientPort.name }}
+      port: {{ $db.clientPort.number }}
     - name: pilot
       port: 7300
 ---
@@ -29,6 +30,6 @@ spec:
   selector:
     {{- include "pilotmesh.selector" . | nindent 4 }}
   ports:
-    - name: cql
-      port: 9042
-      targetPort: cql
+    - name: {{ $db.clientPort.name }}
+      port: {{ $db.clientPort.number }}
+      targetPort: {{ $db.clientPort.name }}

@@ -2,6 +2,8 @@
 A set without `replicas` begins with one pod. Where a set was deleted and its pods were left, a new one would take them in and
 end all but the first, before the Job of first-size.yaml can give it their number.
 */ -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- $version := .Values.version | default $db.versions.default -}}
 {{- $name := include "pilotmesh.name" . -}}
 {{- if not (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
 {{- with lookup "v1" "Pod" .Release.Namespace (printf "%s-1" $name) -}}
@@ -17,7 +19,7 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "pilotmesh.labels" . | nindent 4 }}
-    app.kubernetes.io/version: {{ .Values.version | default "5.0" | quote }}
+    app.kubernetes.io/version: {{ $version | quote }}
   {{- if .Values.document }}
   annotations:
     pilotmesh.io/document: {{ include "pilotmesh.documentDigests" . | quote }}
@@ -40,7 +42,7 @@ spec:
     metadata:
       labels:
         {{- include "pilotmesh.podLabels" . | nindent 8 }}
-      {{- with include "pilotmesh.settingsDigest" . }}
+      {{- with include (printf "pilotmesh.%s.settingsDigest" $db.family) . }}
       annotations:
         pilotmesh.io/settings: {{ . | quote }}
       {{- end }}
@@ -53,9 +55,9 @@ spec:
       terminationGracePeriodSeconds: {{ include "pilotmesh.grace" . }}
       securityContext:
         runAsNonRoot: true
-        runAsUser: 999
-        runAsGroup: 999
-        fsGroup: 999
+        runAsUser: {{ $db.user }}
+        runAsGroup: {{ $db.group }}
+        fsGroup: {{ $db.user }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
@@ -63,7 +65,7 @@ spec:
       {{- . | trim | nindent 6 }}
       {{- end }}
       {{- $where := .Values.pod | default dict | deepCopy }}
-      {{- with .Values.racks }}
+      {{- with get .Values $db.poolsField }}
       {{- $where = merge $where (dict "nodeSelector" (dict "topology.kubernetes.io/zone" (first .).zone)) }}
       {{- end }}
       {{- with include "pilotmesh.where" $where }}
@@ -106,7 +108,7 @@ spec:
         # An unmodified image. The launcher runs as PID 1 and starts the database when the pilot allows it.
         # No probes: they would kill a waiting or bootstrapping member, and the launcher restarts a crashed one.
         - name: database
-          image: {{ .Values.image | default (printf "cassandra:%s" (.Values.version | default "5.0")) | quote }}
+          image: {{ .Values.image | default (printf "%s:%s" $db.image $version) | quote }}
           {{- with .Values.imagePullPolicy }}
           imagePullPolicy: {{ . }}
           {{- end }}
@@ -114,15 +116,15 @@ spec:
           args:
             - launch
             - --socket=/var/run/pilot/launcher.sock
-            - --state-dir=/var/lib/cassandra/launcher
+            - --state-dir={{ $db.dataDir }}/launcher
             - --grace={{ include "pilotmesh.grace" . }}s
             - --files-under=/var/run/pilot
           env:
             - name: POD_UID
               valueFrom: { fieldRef: { fieldPath: metadata.uid } }
           ports:
-            - { name: cql, containerPort: 9042 }
-            - { name: intra, containerPort: 7000 }
+            - { name: {{ $db.clientPort.name }}, containerPort: {{ $db.clientPort.number }} }
+            - { name: {{ $db.peerPort.name }}, containerPort: {{ $db.peerPort.number }} }
           resources:
             {{- include "pilotmesh.resources" .Values.resources | nindent 12 }}
           securityContext:
@@ -133,7 +135,7 @@ spec:
             {{- if or (.Values.tls).client (.Values.tls).internode }}
             - { name: pilot-tls, mountPath: /var/run/pilot-tls, readOnly: true }
             {{- end }}
-            - { name: data, mountPath: /var/lib/cassandra }
+            - { name: data, mountPath: {{ $db.dataDir }} }
             - { name: tmp, mountPath: /tmp }
         {{- if $plain }}
         {{- include "pilotmesh.pilot" . | nindent 8 }}
@@ -167,7 +169,7 @@ spec:
           secret: { secretName: {{ .secret | quote }}, defaultMode: 288 }
         {{- end }}
         {{- if or (.Values.tls).client (.Values.tls).internode }}
-        # The certificates in Cassandra's format. In memory, so that private keys never reach the node's disk.
+        # The certificates in {{ $db.title }}'s format. In memory, so that private keys never reach the node's disk.
         - name: pilot-tls
           emptyDir: { medium: Memory, sizeLimit: 1Mi }
         {{- end }}

@@ -1,8 +1,9 @@
 //! The cluster document as a kind of the Kubernetes API: its `CustomResourceDefinition`, and how its content is compared with what was
 //! rendered from it.
 
-use super::{API_VERSION, GROUP, KIND, PILOTS, PLURAL, Spec};
-use crate::pod::DEFAULT_RACK;
+use super::schema::spec_schema;
+use super::{API_VERSION, GROUP, PILOTS};
+use crate::database::{self, Profile};
 use policies::digests::Digests;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
@@ -12,7 +13,7 @@ use sha2::{Digest, Sha256};
 pub fn digests(spec: &Value) -> Digests {
     let fields = spec.as_object().into_iter().flatten().filter(|(name, _)| *name != "members");
     let of = |(name, value): (&String, &Value)| {
-        let first = value.get(0).filter(|_| name == "racks");
+        let first = value.get(0).filter(|_| database::ALL.iter().any(|profile| profile.pools_field == name));
         (name.clone(), digest(first.unwrap_or(value)))
     };
     Digests(fields.map(of).collect())
@@ -61,8 +62,8 @@ fn canonical(out: &mut String, value: &Value) {
 
 /// The definitions of the document and of the pilots' own objects, for `kubectl apply`. They are installed once in a Kubernetes, by who
 /// may do that there.
-pub fn definitions() -> [Value; 2] {
-    [documents(), pilots()]
+pub fn all_definitions() -> Vec<Value> {
+    database::ALL.iter().copied().map(documents).chain([pilots()]).collect()
 }
 
 /// Who may use these kinds: whoever may write or read in a namespace by the stock roles `edit`, `admin` and `view`, which take these in.
@@ -79,7 +80,8 @@ pub fn roles() -> [Value; 2] {
             "rules": rules,
         })
     };
-    let all = [PLURAL, "cassandraclusters/status", "cassandraclusters/scale", PILOTS];
+    let of_database = |profile: &&Profile| ["", "/status", "/scale"].map(|part| format!("{}{part}", profile.plural));
+    let all: Vec<String> = database::ALL.iter().flat_map(of_database).chain([PILOTS.to_owned()]).collect();
     let on_all = |verbs: &[&str]| json!({ "apiGroups": [GROUP], "resources": all, "verbs": verbs });
     let write = on_all(&["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"]);
     // The stock roles have it for the same Events by their older name only, before Kubernetes 1.35.
@@ -90,9 +92,9 @@ pub fn roles() -> [Value; 2] {
     ]
 }
 
-fn documents() -> Value {
+pub(crate) fn documents(profile: &Profile) -> Value {
     let settings = SchemaSettings::draft07().with(|settings| settings.inline_subschemas = true);
-    let mut spec = settings.into_generator().into_root_schema_for::<Spec>().to_value();
+    let mut spec = spec_schema(profile, settings);
     structural(&mut spec);
     // A document without it leaves the size to the set.
     if let Some(needed) = spec["required"].as_array_mut() {
@@ -102,27 +104,11 @@ fn documents() -> Value {
         "rule": "self == oldSelf",
         "message": "storage is immutable because a StatefulSet's volumeClaimTemplates are: see docs/tasks/expand-volumes.md",
     }]);
-    spec["x-kubernetes-validations"] = json!([{
-        "rule": "!has(self.rack) || !has(self.spread) || !has(self.spread.racks) || self.spread.racks != 'zones'",
-        "message": "rack must be omitted if spread.racks is zones: each rack is then named after its zone",
-    }, {
-        "rule": "!has(self.racks) || !(has(self.rack) || has(self.spread) && has(self.spread.racks))",
-        "message": "racks cannot be combined with rack or spread.racks: remove one of the two",
-    }, {
-        "rule": format!("!(has(self.racks) || has(oldSelf.racks)) || {} == {}", first_rack("self"), first_rack("oldSelf")),
-        "message": format!(
-            "the first rack cannot be renamed, because its members stay in it; its name is {DEFAULT_RACK} if none \
-             was set (docs/cassandra/racks.md)"
-        ),
-    }]);
-    spec["properties"]["racks"]["x-kubernetes-validations"] = json!([{
-        "rule": "self.all(one, self.exists_one(other, other.name == one.name))",
-        "message": "rack names must be unique",
-    }]);
-    let names = json!({ "kind": KIND, "plural": PLURAL, "shortNames": ["cassc"], "categories": ["all"] });
+    profile.resource.add_validations(&mut spec);
+    let names = json!({ "kind": profile.kind, "plural": profile.plural, "shortNames": [profile.short_name], "categories": ["all"] });
     let schema = json!({
         "type": "object",
-        "description": "A Cassandra cluster managed by pilots.",
+        "description": format!("{} cluster managed by pilots.", with_article(profile.title)),
         "required": ["spec"],
         "properties": { "spec": spec, "status": status() },
     });
@@ -153,16 +139,8 @@ fn documents() -> Value {
     )
 }
 
-/// In CEL, the rack of the first set of this `spec`; empty where each zone is one.
-fn first_rack(spec: &str) -> String {
-    let by_zone = format!("has({spec}.spread) && has({spec}.spread.racks) && {spec}.spread.racks == 'zones'");
-    format!(
-        "(has({spec}.racks) ? {spec}.racks[0].name : has({spec}.rack) ? {spec}.rack : {by_zone} ? '' : '{DEFAULT_RACK}')"
-    )
-}
-
 /// What the coordinator tells of each pilot: `policies::pilots::PilotStatus`.
-fn pilots() -> Value {
+pub(crate) fn pilots() -> Value {
     let known = || json!({ "type": "string", "nullable": true });
     let status = json!({
         "type": "object",
@@ -192,6 +170,11 @@ fn pilots() -> Value {
             column("Version", "string", ".status.version", "The running database version"),
         ],
     )
+}
+
+/// "A" or "An", and the name.
+fn with_article(name: &str) -> String {
+    format!("{} {name}", if name.starts_with(['A', 'E', 'I', 'O', 'U']) { "An" } else { "A" })
 }
 
 fn column(name: &str, kind: &str, path: &str, about: &str) -> Value {
@@ -339,7 +322,7 @@ mod tests {
                 check(&format!("{path}[]"), &schema["items"]);
             }
         }
-        for definition in definitions() {
+        for definition in all_definitions() {
             check("", &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]);
         }
     }

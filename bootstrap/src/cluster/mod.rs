@@ -1,31 +1,26 @@
 //! The cluster document: what one database cluster shall be, as a person writes it, and the objects made of it.
 
-mod definition;
+pub(crate) mod definition;
+mod desired;
 mod quantity;
-mod racks;
-mod read;
-mod reader;
-mod render;
+pub(crate) mod read;
+pub(crate) mod reader;
+pub(crate) mod render;
 pub mod schema;
 mod spec;
-mod tls;
 
-pub use definition::{definitions, digests, roles};
+pub use crate::database::cassandra::{Authentication, CassandraCluster, KIND, PLURAL, Racks, Spec, Spread};
+pub use crate::database::cassandra::{ClientTls, InternodeTls, PlainText, Tls, render, render_with_document};
+pub use crate::database::unprofiled::definitions;
+pub use definition::{all_definitions, digests, roles};
+pub use desired::{Cluster, Pool, SharedSpec};
 pub use quantity::Quantity;
-pub use render::{render, render_with_document};
 pub use spec::*;
-pub use tls::{ClientTls, InternodeTls, PlainText, Tls};
-
-use policies::fault::Faults;
 
 /// The `apiVersion` of a cluster document.
 pub const API_VERSION: &str = "pilotmesh.io/v1alpha1";
 /// The API group of the documents.
 pub const GROUP: &str = "pilotmesh.io";
-/// The `kind` of a Cassandra cluster's document.
-pub const KIND: &str = "CassandraCluster";
-/// What the Kubernetes API calls several of them.
-pub const PLURAL: &str = "cassandraclusters";
 /// What the Kubernetes API calls the objects of pilots.
 pub const PILOTS: &str = "pilots";
 /// The annotation of a set that says what it was rendered from: the document's [`digests`].
@@ -37,13 +32,3 @@ pub const SETTINGS: &str = "pilotmesh.io/settings";
 pub const TEXT: &str = "cluster.yaml";
 /// The key under which pilots tell there how the cluster stands.
 pub const STATUS: &str = "status.yaml";
-
-impl CassandraCluster {
-    /// Reads and checks a document.
-    ///
-    /// # Errors
-    /// With every fault of it together, each with its place, the rule and the remedy.
-    pub fn parse(text: &str, source: &str) -> Result<Self, Faults> {
-        read::parse(text, source)
-    }
-}

@@ -61,6 +61,15 @@ impl Quantity {
         self.thousandths > other.thousandths
     }
 
+    /// The form in which the Kubernetes API returns it: a whole number with the largest suffix of the same base that fits.
+    pub fn canonical(&self) -> String {
+        let is_binary = self.text.ends_with('i') && self.units() >= 1024 && self.thousandths.is_multiple_of(1000);
+        let candidates = UNITS.iter().filter(|(suffix, _)| suffix.is_empty() || suffix.ends_with('i') == is_binary);
+        let fitting = candidates.filter(|(_, unit)| self.thousandths.is_multiple_of(*unit));
+        let (suffix, unit) = fitting.max_by_key(|(_, unit)| *unit).unwrap_or(&("m", 1));
+        format!("{}{suffix}", self.thousandths / unit)
+    }
+
     /// It is nothing.
     pub fn is_zero(&self) -> bool {
         self.thousandths == 0
@@ -90,6 +99,15 @@ impl JsonSchema for Quantity {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn canonical_form_is_the_api_servers() {
+        for (text, stored) in
+            [("0.5", "500m"), ("2000m", "2"), ("1.5Gi", "1536Mi"), ("2048Mi", "2Gi"), ("1000M", "1G"), ("1024", "1024")]
+        {
+            assert_eq!(Quantity::parse(text).unwrap().canonical(), stored, "{text}");
+        }
+    }
 
     #[test]
     fn amounts_are_read_as_kubernetes_reads_them() {

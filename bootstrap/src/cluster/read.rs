@@ -1,12 +1,9 @@
 //! From a cluster document as written to one as meant: typed reading that collects every fault.
 
 use super::reader::{Found, Reader, Section};
-use super::spec::{
-    Amounts, Apart, Authentication, CassandraCluster, Clients, Keys, Metadata, Network, Pilot, Pod, Racks, Resources,
-    Seconds, Spec, Spread, Storage,
-};
-use super::{API_VERSION, KIND, Quantity};
-use crate::cassandra::OWNED;
+use super::spec::{Amounts, Apart, Clients, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
+use super::{API_VERSION, Quantity};
+use crate::database::Profile;
 use crate::manifest::Map;
 use crate::names::{MAX_SET_CHARS, is_image, is_label, is_service};
 use crate::pod::Sidecar;
@@ -14,13 +11,22 @@ use policies::fault::{FaultKind, Faults, Position};
 use policies::file::{Node, Written};
 use policies::policy::Policy;
 
-/// The versions whose driver there is.
-const VERSION: &str = "5.0";
+/// The remedy for missing `resources`.
+pub(crate) const ADD_MEMORY_LIMIT: &str = "add the line \"resources: { limits: { memory: 8Gi } }\"";
 
-pub(super) fn parse(text: &str, source: &str) -> Result<CassandraCluster, Faults> {
-    let mut reader = Reader::default();
+/// The remedy for a missing or invalid zone.
+pub(crate) const LIST_ZONES: &str = "`kubectl get nodes -L topology.kubernetes.io/zone` lists the zones";
+
+/// Reads a resource of this database. `spec` reads its `spec`, given the cluster's name.
+pub(crate) fn parse<T>(
+    profile: &'static Profile,
+    text: &str,
+    source: &str,
+    spec: impl FnOnce(&mut Reader, &Found<'_>, &str) -> Option<T>,
+) -> Result<(Metadata, T), Faults> {
+    let mut reader = Reader { profile, faults: Vec::new() };
     let cluster = match policies::file::read(text) {
-        Ok(root) => reader.document(&root),
+        Ok(root) => reader.document(&root, spec),
         Err(fault) => {
             reader.faults.push(fault);
             None
@@ -31,13 +37,13 @@ pub(super) fn parse(text: &str, source: &str) -> Result<CassandraCluster, Faults
         (Some(faults), _) => Err(faults),
         // Nothing was read and nothing was found to be wrong with it: a fault of ours, told as one of the file.
         (None, None) => {
-            let mut reader = Reader::default();
+            let mut reader = Reader { profile, faults: Vec::new() };
             reader.fault(
                 Position::START,
                 "",
                 FaultKind::Missing,
                 "not understood".into(),
-                "be a CassandraCluster",
+                &format!("be a {}", profile.kind),
                 "please report this bug, with the file",
             );
             Err(Faults { source: source.to_owned(), faults: reader.faults, omitted: 0 })
@@ -46,10 +52,14 @@ pub(super) fn parse(text: &str, source: &str) -> Result<CassandraCluster, Faults
 }
 
 impl Reader {
-    fn document(&mut self, root: &Node) -> Option<CassandraCluster> {
+    fn document<T>(
+        &mut self,
+        root: &Node,
+        read_spec: impl FnOnce(&mut Self, &Found<'_>, &str) -> Option<T>,
+    ) -> Option<(Metadata, T)> {
         let root = Found { path: String::new(), node: root };
         let top = self.section(&root, &["apiVersion", "kind", "metadata", "spec"])?;
-        for (name, only) in [("apiVersion", API_VERSION), ("kind", KIND)] {
+        for (name, only) in [("apiVersion", API_VERSION), ("kind", self.profile.kind)] {
             if let Some(found) = self.needed(&top, name, &format!("add the line \"{name}: {only}\"")) {
                 let rule = format!("be {only}");
                 self.text_like(&found, |text| text == only, &rule, &format!("write \"{name}: {only}\""));
@@ -58,8 +68,9 @@ impl Reader {
         let metadata = self.needed(&top, "metadata", "add the line \"metadata: { name: orders }\"");
         let metadata = metadata.and_then(|found| self.metadata(&found));
         let spec = self.needed(&top, "spec", "add the section \"spec:\" with members, pilot, storage and resources");
-        let spec = spec.and_then(|found| self.spec(&found, metadata.as_ref().map_or("", |metadata| &metadata.name)));
-        Some(CassandraCluster { metadata: metadata?, spec: spec? })
+        let spec =
+            spec.and_then(|found| read_spec(self, &found, metadata.as_ref().map_or("", |metadata| &metadata.name)));
+        Some((metadata?, spec?))
     }
 
     fn metadata(&mut self, found: &Found<'_>) -> Option<Metadata> {
@@ -78,119 +89,37 @@ impl Reader {
         Some(Metadata { name: name?, namespace: all(namespace)? })
     }
 
-    fn spec(&mut self, found: &Found<'_>, name: &str) -> Option<Spec> {
-        const NAMES: [&str; 22] = [
-            "members",
-            "version",
-            "image",
-            "imagePullPolicy",
-            "imagePullSecrets",
-            "pilot",
-            "storage",
-            "resources",
-            "heap",
-            "jvmOptions",
-            "settings",
-            "authentication",
-            "tls",
-            "dataCenter",
-            "rack",
-            "racks",
-            "grace",
-            "spread",
-            "policy",
-            "keys",
-            "network",
-            "pod",
-        ];
-        let s = self.section(found, &NAMES)?;
-        let members = self.needed(&s, "members", "add the line \"members: 3\"");
-        let members = members.and_then(|found| self.count(&found, 1, 1000));
-        let version = s.get("version").map(|found| {
-            self.text_like(
-                &found,
-                |version| {
-                    version == VERSION || version.strip_prefix("5.0.").is_some_and(|patch| patch.parse::<u16>().is_ok())
-                },
-                "be 5.0, or a patch release such as \"5.0.9\"",
-                "other versions are not supported yet",
-            )
-        });
-        let image = s.get("image").map(|found| self.image(&found));
-        let image_pull_policy = s.get("imagePullPolicy").map(|found| {
-            let words = [("Always", "Always"), ("IfNotPresent", "IfNotPresent"), ("Never", "Never")];
-            self.one_of(&found, &words).map(str::to_owned)
-        });
-        let image_pull_secrets = s.get("imagePullSecrets").map(|found| self.texts(&found));
-        let pilot = self.needed(&s, "pilot", "add the line \"pilot: { image: registry.example/pilot:0.1.0 }\"");
-        let pilot = pilot.and_then(|found| self.pilot(&found));
-        let storage = self.needed(&s, "storage", "add the line \"storage: { size: 100Gi }\"");
-        let storage = storage.and_then(|found| self.storage(&found));
-        let limits = "add the line \"resources: { limits: { memory: 8Gi } }\"";
-        let resources = self.needed(&s, "resources", limits).and_then(|found| {
-            let resources = self.resources(&found)?;
-            if resources.limits.as_ref().is_none_or(|limits| limits.memory.is_none()) {
-                self.fault(
-                    found.node.at,
-                    "spec.resources.limits.memory",
-                    FaultKind::Missing,
-                    "missing".into(),
-                    "be set, because the Java heap size is derived from it",
-                    limits,
-                );
-            }
-            Some(resources)
-        });
-        let heap = s.get("heap").map(|found| self.heap(&found, resources.as_ref()));
-        let jvm_options = s.get("jvmOptions").map(|found| self.texts(&found));
-        let settings = s.get("settings").map(|found| self.settings(&found));
-        let authentication = s.get("authentication").map(|found| self.authentication(&found));
-        let tls = s.get("tls").map(|found| self.tls(&found));
-        self.tls_and_settings(&s);
-        let data_center = s.get("dataCenter").map(|found| self.place(&found));
-        let rack = s.get("rack").map(|found| self.place(&found));
-        let grace = s.get("grace").map(|found| self.grace(&found));
-        let spread = s.get("spread").map(|found| self.spread(&found));
-        self.one_word_for_racks(&s, spread);
-        let policy = s.get("policy").map(|found| self.policy(&found));
-        self.bounds(&s, members, &policy);
-        let keys = s.get("keys").map(|found| self.keys(&found));
-        let network = s.get("network").map(|found| self.network(&found));
-        let pod = s.get("pod").map(|found| self.pod(&found));
-        let racks = s.get("racks").map(|found| self.racks(&found, name, members));
-        self.racks_alone_say_where(&s, spread.flatten(), pod.as_ref().and_then(Option::as_ref));
-        Some(Spec {
-            members: members?,
-            version: all(version)?,
-            image: all(image)?,
-            image_pull_policy: all(image_pull_policy)?,
-            image_pull_secrets: all(image_pull_secrets)?,
-            pilot: pilot?,
-            storage: storage?,
-            resources: resources?,
-            heap: all(heap)?,
-            jvm_options: all(jvm_options)?,
-            settings: all(settings)?,
-            authentication: all(authentication)?,
-            tls: all(tls)?,
-            data_center: all(data_center)?,
-            rack: all(rack)?,
-            racks: all(racks)?,
-            grace: all(grace)?,
-            spread: all(spread)?,
-            policy: all(policy)?.map(|(map, _)| map),
-            keys: all(keys)?,
-            network: all(network)?,
-            pod: all(pod)?,
-        })
-    }
-
-    fn image(&mut self, found: &Found<'_>) -> Option<String> {
+    pub(crate) fn image(&mut self, found: &Found<'_>) -> Option<String> {
         let rule = "be an image name";
         self.text_like(found, is_image, rule, "for example, registry.example/name:tag")
     }
 
-    fn pilot(&mut self, found: &Found<'_>) -> Option<Pilot> {
+    pub(crate) fn pull_policy(&mut self, found: &Found<'_>) -> Option<String> {
+        let words = [("Always", "Always"), ("IfNotPresent", "IfNotPresent"), ("Never", "Never")];
+        self.one_of(found, &words).map(str::to_owned)
+    }
+
+    /// The database container's resources, which must include a memory limit.
+    pub(crate) fn database_resources(&mut self, found: &Found<'_>) -> Option<Resources> {
+        let resources = self.resources(found)?;
+        if resources.limits.as_ref().is_none_or(|limits| limits.memory.is_none()) {
+            let path = format!("{}.limits.memory", found.path);
+            let rule = "be set, because the Java heap size is derived from it";
+            self.fault(found.node.at, &path, FaultKind::Missing, "missing".into(), rule, ADD_MEMORY_LIMIT);
+        }
+        Some(resources)
+    }
+
+    pub(crate) fn zone(&mut self, found: &Found<'_>) -> Option<String> {
+        let is_value = |zone: &str| is_label(&zone.to_ascii_lowercase().replace(['_', '.'], "-"));
+        self.text_like(found, is_value, "be a valid label value", LIST_ZONES)
+    }
+
+    pub(crate) fn apart(&mut self, found: &Found<'_>) -> Option<Apart> {
+        self.one_of(found, &[("preferred", Apart::Preferred), ("required", Apart::Required), ("off", Apart::Off)])
+    }
+
+    pub(crate) fn pilot(&mut self, found: &Found<'_>) -> Option<Pilot> {
         let s = self.section(found, &["image", "resources", "sidecar"])?;
         let image = self.needed(&s, "image", "add the line \"image: registry.example/pilot:0.1.0\"");
         let image = image.and_then(|found| self.image(&found));
@@ -200,7 +129,7 @@ impl Reader {
         Some(Pilot { image: image?, resources: all(resources)?, sidecar: all(sidecar)? })
     }
 
-    fn storage(&mut self, found: &Found<'_>) -> Option<Storage> {
+    pub(crate) fn storage(&mut self, found: &Found<'_>) -> Option<Storage> {
         let s = self.section(found, &["size", "class"])?;
         let size = self.needed(&s, "size", "add the line \"size: 100Gi\"").and_then(|found| {
             let size = self.quantity(&found, "100Gi")?;
@@ -246,7 +175,7 @@ impl Reader {
     }
 
     /// As the Java machine takes it: a whole number with one letter.
-    fn heap(&mut self, found: &Found<'_>, resources: Option<&Resources>) -> Option<Quantity> {
+    pub(crate) fn heap(&mut self, found: &Found<'_>, resources: Option<&Resources>) -> Option<Quantity> {
         let rule = "be a whole number of mebibytes (M) or gibibytes (G)";
         let text = self.text_like(
             found,
@@ -264,7 +193,8 @@ impl Reader {
             && heap.units().saturating_mul(4) > limit.units().saturating_mul(3)
         {
             let rule = format!(
-                "be at most three quarters of the memory limit ({limit}), because Cassandra also needs off-heap memory"
+                "be at most three quarters of the memory limit ({limit}), because {} also needs off-heap memory",
+                self.profile.title
             );
             self.fault(
                 found.node.at,
@@ -278,36 +208,7 @@ impl Reader {
         Quantity::parse(&text)
     }
 
-    fn settings(&mut self, found: &Found<'_>) -> Option<Map> {
-        let map = self.map(found, "cassandra.yaml settings")?;
-        let Written::Map(entries) = &found.node.value else { return Some(map) };
-        for entry in entries {
-            let name = entry.name();
-            if OWNED.contains(&name.as_str()) {
-                let path = format!("{}.{name}", found.path);
-                self.fault(
-                    entry.key.at,
-                    &path,
-                    FaultKind::Unsupported,
-                    "managed by the pilot".into(),
-                    "be omitted",
-                    "remove it; the pilot sets each member's addresses, seeds, directories and names",
-                );
-            }
-        }
-        Some(map)
-    }
-
-    /// A data centre or a rack.
-    fn place(&mut self, found: &Found<'_>) -> Option<String> {
-        let rule = "be 1 to 64 letters, digits, `-`, `_` or `.`";
-        let keeps = |text: &str| {
-            text.len() <= 64 && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
-        };
-        self.text_like(found, keeps, rule, "choose another name")
-    }
-
-    fn grace(&mut self, found: &Found<'_>) -> Option<Seconds> {
+    pub(crate) fn grace(&mut self, found: &Found<'_>) -> Option<Seconds> {
         let rule = "be a duration in whole seconds from 60s to 24h";
         let text = self.text_like(found, |_| true, rule, "for example, 300s")?;
         let seconds = humantime::parse_duration(&text).ok().filter(|d| d.subsec_nanos() == 0).map(|d| d.as_secs());
@@ -320,24 +221,8 @@ impl Reader {
         }
     }
 
-    fn spread(&mut self, found: &Found<'_>) -> Option<Spread> {
-        let s = self.section(found, &["nodes", "zones", "racks"])?;
-        let words = [("preferred", Apart::Preferred), ("required", Apart::Required), ("off", Apart::Off)];
-        let nodes = s.get("nodes").map(|found| self.one_of(&found, &words));
-        let zones = s.get("zones").map(|found| self.one_of(&found, &words));
-        let racks = s.get("racks").map(|found| self.one_of(&found, &[("one", Racks::One), ("zones", Racks::Zones)]));
-        Some(Spread { nodes: all(nodes)?, zones: all(zones)?, racks: all(racks)? })
-    }
-
-    fn one_word_for_racks(&mut self, spec: &Section<'_>, spread: Option<Option<Spread>>) {
-        let by_zone = spread.flatten().is_some_and(|spread| spread.racks == Some(Racks::Zones));
-        let Some(rack) = spec.get("rack").filter(|_| by_zone) else { return };
-        let rule = "be omitted if spread.racks is zones, which names each rack after its zone";
-        self.fault(rack.node.at, &rack.path, FaultKind::Conflict, "set".to_owned(), rule, "remove one of the two");
-    }
-
     /// As a policy file would be read; faults are named from here.
-    fn policy(&mut self, found: &Found<'_>) -> Option<(Map, Policy)> {
+    pub(crate) fn policy(&mut self, found: &Found<'_>) -> Option<(Map, Policy)> {
         let (policy, faults) = Policy::parse_spec(found.node);
         let clean = faults.is_empty();
         self.faults.extend(faults.into_iter().map(|mut fault| {
@@ -349,7 +234,12 @@ impl Reader {
     }
 
     /// The size that is asked for, and the sizes that the policy allows.
-    fn bounds(&mut self, section: &Section<'_>, members: Option<u32>, policy: &Option<Option<(Map, Policy)>>) {
+    pub(crate) fn bounds(
+        &mut self,
+        section: &Section<'_>,
+        members: Option<u32>,
+        policy: &Option<Option<(Map, Policy)>>,
+    ) {
         let defaults = Policy::default();
         let policy = match policy {
             None => &defaults,
@@ -365,15 +255,8 @@ impl Reader {
         }
     }
 
-    fn keys(&mut self, found: &Found<'_>) -> Option<Keys> {
+    pub(crate) fn keys(&mut self, found: &Found<'_>) -> Option<Keys> {
         Some(Keys { secret: self.secret(found)? })
-    }
-
-    fn authentication(&mut self, found: &Found<'_>) -> Option<Authentication> {
-        let s = self.section(found, &["secret", "superuser"])?;
-        let secret = self.secret_of(&s);
-        let superuser = s.get("superuser").map(|found| self.name_of_secret(&found));
-        Some(Authentication { secret: secret?, superuser: all(superuser)? })
     }
 
     /// A section that names a Secret and nothing else.
@@ -382,12 +265,12 @@ impl Reader {
         self.secret_of(&s)
     }
 
-    pub(super) fn secret_of(&mut self, section: &Section<'_>) -> Option<String> {
+    pub(crate) fn secret_of(&mut self, section: &Section<'_>) -> Option<String> {
         self.needed(section, "secret", "name the Secret, or remove the section")
             .and_then(|found| self.name_of_secret(&found))
     }
 
-    fn name_of_secret(&mut self, found: &Found<'_>) -> Option<String> {
+    pub(crate) fn name_of_secret(&mut self, found: &Found<'_>) -> Option<String> {
         self.text_like(
             found,
             |name| name.split('.').all(is_label),
@@ -396,7 +279,7 @@ impl Reader {
         )
     }
 
-    fn network(&mut self, found: &Found<'_>) -> Option<Network> {
+    pub(crate) fn network(&mut self, found: &Found<'_>) -> Option<Network> {
         let s = self.section(found, &["clients"])?;
         let words = [("namespace", Clients::Namespace), ("anybody", Clients::Anybody), ("labelled", Clients::Labelled)];
         let clients = self.needed(&s, "clients", "set which clients may connect, or remove the section");
@@ -404,7 +287,7 @@ impl Reader {
         Some(Network { clients: clients? })
     }
 
-    fn pod(&mut self, found: &Found<'_>) -> Option<Pod> {
+    pub(crate) fn pod(&mut self, found: &Found<'_>) -> Option<Pod> {
         let s = self.section(found, &["nodeSelector", "tolerations", "priorityClass"])?;
         let node_selector = s.get("nodeSelector").map(|found| {
             let map = self.map(&found, "node labels")?;
@@ -445,7 +328,7 @@ impl Reader {
 }
 
 /// A name that is not there is none; one that is there and has a fault makes the whole fail, whose fault is told already.
-pub(super) fn all<T>(read: Option<Option<T>>) -> Option<Option<T>> {
+pub(crate) fn all<T>(read: Option<Option<T>>) -> Option<Option<T>> {
     match read {
         None => Some(None),
         Some(Some(value)) => Some(Some(value)),

@@ -1,6 +1,7 @@
 //! Typed reading of a document's tree that collects every fault and goes on.
 
 use super::Quantity;
+use crate::database::Profile;
 use crate::manifest::Map;
 use policies::fault::{Fault, FaultKind, Position, quoted};
 use policies::file::{Entry, Node, Written, path_of};
@@ -8,34 +9,35 @@ use policies::policy::nearest;
 use std::collections::BTreeMap;
 
 /// Collects faults.
-#[derive(Default)]
-pub(super) struct Reader {
-    pub(super) faults: Vec<Fault>,
+pub(crate) struct Reader {
+    /// The database whose resource is read.
+    pub(crate) profile: &'static Profile,
+    pub(crate) faults: Vec<Fault>,
 }
 
 /// A mapping of the document with the names it may have, each read at most once.
-pub(super) struct Section<'n> {
+pub(crate) struct Section<'n> {
     at: Position,
     path: String,
     entries: BTreeMap<String, &'n Entry>,
 }
 
 /// A value of the document with its name.
-pub(super) struct Found<'n> {
-    pub(super) path: String,
-    pub(super) node: &'n Node,
+pub(crate) struct Found<'n> {
+    pub(crate) path: String,
+    pub(crate) node: &'n Node,
 }
 
 impl<'n> Section<'n> {
     /// What a name is given; none where it is not there.
-    pub(super) fn get(&self, name: &str) -> Option<Found<'n>> {
+    pub(crate) fn get(&self, name: &str) -> Option<Found<'n>> {
         let entry = self.entries.get(name)?;
         Some(Found { path: path_of(&self.path, name), node: &entry.value })
     }
 }
 
 impl Reader {
-    pub(super) fn fault(&mut self, at: Position, path: &str, kind: FaultKind, found: String, rule: &str, remedy: &str) {
+    pub(crate) fn fault(&mut self, at: Position, path: &str, kind: FaultKind, found: String, rule: &str, remedy: &str) {
         self.faults.push(Fault { at, path: path.into(), kind, found, rule: rule.into(), remedy: remedy.into() });
     }
 
@@ -44,12 +46,12 @@ impl Reader {
     }
 
     /// A value beyond its bounds.
-    pub(super) fn beyond(&mut self, found: &Found<'_>, rule: &str, remedy: &str) {
+    pub(crate) fn beyond(&mut self, found: &Found<'_>, rule: &str, remedy: &str) {
         self.fault(found.node.at, &found.path, FaultKind::OutOfBounds, found.node.value.describe(), rule, remedy);
     }
 
     /// A mapping; every name that it may not have, and every name given twice, is a fault.
-    pub(super) fn section<'n>(&mut self, found: &Found<'n>, names: &[&str]) -> Option<Section<'n>> {
+    pub(crate) fn section<'n>(&mut self, found: &Found<'n>, names: &[&str]) -> Option<Section<'n>> {
         let Written::Map(entries) = &found.node.value else {
             let list = names.join(", ");
             self.wrong_type(found, &format!("be a mapping of {list}"), "write its fields below it, one per line");
@@ -84,7 +86,7 @@ impl Reader {
     }
 
     /// What a name is given; that it is not there is a fault.
-    pub(super) fn needed<'n>(&mut self, section: &Section<'n>, name: &str, remedy: &str) -> Option<Found<'n>> {
+    pub(crate) fn needed<'n>(&mut self, section: &Section<'n>, name: &str, remedy: &str) -> Option<Found<'n>> {
         let found = section.get(name);
         if found.is_none() {
             let path = path_of(&section.path, name);
@@ -93,7 +95,7 @@ impl Reader {
         found
     }
 
-    pub(super) fn text(&mut self, found: &Found<'_>) -> Option<String> {
+    pub(crate) fn text(&mut self, found: &Found<'_>) -> Option<String> {
         match &found.node.value {
             Written::Text(text) if text.chars().any(char::is_control) || text.trim() != text || text.is_empty() => {
                 self.beyond(
@@ -117,7 +119,7 @@ impl Reader {
     }
 
     /// A text that keeps a rule.
-    pub(super) fn text_like(
+    pub(crate) fn text_like(
         &mut self,
         found: &Found<'_>,
         keeps: impl Fn(&str) -> bool,
@@ -132,7 +134,7 @@ impl Reader {
         None
     }
 
-    pub(super) fn texts(&mut self, found: &Found<'_>) -> Option<Vec<String>> {
+    pub(crate) fn texts(&mut self, found: &Found<'_>) -> Option<Vec<String>> {
         let Written::List(items) = &found.node.value else {
             self.wrong_type(found, "be a list of strings", "write one per line, starting with a dash");
             return None;
@@ -142,7 +144,7 @@ impl Reader {
         Some(items.iter().enumerate().filter_map(read).collect())
     }
 
-    pub(super) fn count(&mut self, found: &Found<'_>, least: u32, most: u32) -> Option<u32> {
+    pub(crate) fn count(&mut self, found: &Found<'_>, least: u32, most: u32) -> Option<u32> {
         let rule = format!("be a whole number from {least} to {most}");
         match &found.node.value {
             Written::Whole(number) => {
@@ -164,7 +166,7 @@ impl Reader {
         }
     }
 
-    pub(super) fn quantity(&mut self, found: &Found<'_>, example: &str) -> Option<Quantity> {
+    pub(crate) fn quantity(&mut self, found: &Found<'_>, example: &str) -> Option<Quantity> {
         let text = match &found.node.value {
             Written::Text(text) => text.clone(),
             Written::Whole(number) => number.to_string(),
@@ -178,7 +180,7 @@ impl Reader {
         read
     }
 
-    pub(super) fn flag(&mut self, found: &Found<'_>) -> Option<bool> {
+    pub(crate) fn flag(&mut self, found: &Found<'_>) -> Option<bool> {
         if let Written::Flag(flag) = found.node.value {
             return Some(flag);
         }
@@ -187,7 +189,7 @@ impl Reader {
     }
 
     /// One of some words.
-    pub(super) fn one_of<T: Copy>(&mut self, found: &Found<'_>, words: &[(&str, T)]) -> Option<T> {
+    pub(crate) fn one_of<T: Copy>(&mut self, found: &Found<'_>, words: &[(&str, T)]) -> Option<T> {
         let known: Vec<&str> = words.iter().map(|(word, _)| *word).collect();
         let rule = format!("be one of {}", known.join(", "));
         let Written::Text(text) = &found.node.value else {
@@ -209,7 +211,7 @@ impl Reader {
     }
 
     /// Any mapping: its names are judged by whoever it is for.
-    pub(super) fn map(&mut self, found: &Found<'_>, what: &str) -> Option<Map> {
+    pub(crate) fn map(&mut self, found: &Found<'_>, what: &str) -> Option<Map> {
         let crate::manifest::Value::Map(map) = crate::manifest::Value::from(found.node) else {
             self.wrong_type(found, &format!("be a mapping of {what}"), "write one \"name: value\" per line");
             return None;

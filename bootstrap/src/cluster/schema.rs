@@ -1,6 +1,9 @@
 //! The schema of the cluster document for editors and other programs, generated from the very types.
 
-use super::{API_VERSION, CassandraCluster, KIND};
+pub use crate::database::unprofiled::{markdown, schema};
+
+use super::API_VERSION;
+use crate::database::Profile;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
@@ -8,19 +11,40 @@ use serde_json::{Value, json};
 pub const REGENERATE: &str = "REGENERATE=1 cargo test -p bootstrap";
 
 /// The schema (JSON Schema 2020-12). Names that it does not have are refused.
-pub fn schema() -> Value {
-    let mut schema =
-        SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<CassandraCluster>().to_value();
+pub fn schema_for(profile: &Profile) -> Value {
+    let mut schema = profile.resource.schema(SchemaSettings::draft2020_12());
+    name_database(&mut schema, profile);
     close(&mut schema);
     if let Some(root) = schema.as_object_mut() {
-        root.insert("$id".to_owned(), json!("https://pilotmesh.io/schemas/v1alpha1/cassandracluster.schema.json"));
+        root.insert("$id".to_owned(), json!(format!("https://pilotmesh.io/schemas/v1alpha1/{}", file_name(profile))));
     }
     if let Some(properties) = schema["properties"].as_object_mut() {
         properties.insert("apiVersion".to_owned(), json!({ "const": API_VERSION }));
-        properties.insert("kind".to_owned(), json!({ "const": KIND }));
+        properties.insert("kind".to_owned(), json!({ "const": profile.kind }));
     }
     schema["required"] = json!(["apiVersion", "kind", "metadata", "spec"]);
     schema
+}
+
+fn file_name(profile: &Profile) -> String {
+    format!("{}.schema.json", profile.kind.to_lowercase())
+}
+
+/// The schema of `spec` alone.
+pub(crate) fn spec_schema(profile: &Profile, settings: SchemaSettings) -> Value {
+    let mut schema = profile.resource.spec_schema(settings);
+    name_database(&mut schema, profile);
+    schema
+}
+
+/// Replaces `{database}` in descriptions, so that databases can share a type.
+fn name_database(schema: &mut Value, profile: &Profile) {
+    match schema {
+        Value::Object(object) => object.values_mut().for_each(|value| name_database(value, profile)),
+        Value::Array(items) => items.iter_mut().for_each(|value| name_database(value, profile)),
+        Value::String(text) => *text = text.replace("{database}", profile.title),
+        Value::Null | Value::Bool(_) | Value::Number(_) => {}
+    }
 }
 
 /// An object whose names are listed has no others.
@@ -37,24 +61,29 @@ pub(crate) fn close(schema: &mut Value) {
     }
 }
 
-const INTRODUCTION: &str = "\
-# CassandraCluster reference
+fn introduction(profile: &Profile) -> String {
+    let (kind, file) = (profile.kind, file_name(profile));
+    format!(
+        "\
+# {kind} reference
 
-Generated from the Rust types by `bootstrap/src/cluster/schema.rs`. `cassandracluster.schema.json` describes the same fields as
-JSON Schema 2020-12. `pilot render` turns a CassandraCluster into manifests, and the Helm chart takes its `spec` as values:
+Generated from the Rust types by `bootstrap/src/cluster/schema.rs`. `{file}` describes the same fields as
+JSON Schema 2020-12. `pilot render` turns a {kind} into manifests, and the Helm chart takes its `spec` as values:
 see [Install](../tasks/install.md).
 
 Fields in **bold** are required if their parent is present. Unknown fields are rejected. `apiVersion` is
-`pilotmesh.io/v1alpha1` and `kind` is `CassandraCluster`.
+`pilotmesh.io/v1alpha1` and `kind` is `{kind}`.
 
 | field | description |
 | --- | --- |
-";
+"
+    )
+}
 
 /// The page for people: every setting with what it means, in the order of the document.
-pub fn markdown() -> String {
-    let schema = schema();
-    let mut page = INTRODUCTION.to_owned();
+pub fn markdown_for(profile: &Profile) -> String {
+    let schema = schema_for(profile);
+    let mut page = introduction(profile);
     for section in ["metadata", "spec"] {
         rows(&mut page, &schema, &schema["properties"][section], section);
     }

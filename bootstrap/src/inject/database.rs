@@ -3,47 +3,42 @@
 use super::Options;
 use super::edit::{Step, find, keys};
 use super::facts::{Judge, in_container, in_pod};
+use crate::database::{self, Profile};
 use crate::manifest::tree::{Map, Value};
 use policies::fault::quoted;
 
-/// User and group of the official Cassandra image.
-const CASSANDRA_USER: i128 = 999;
-/// Where Cassandra's data is, where nothing else is said.
-const DATA_AT: &str = "/var/lib/cassandra";
-
-/// The database of an image, as far as its name tells.
-enum Image {
-    Official,
-    /// A Cassandra laid out in another way.
-    Other,
-    /// A Cassandra without a driver.
-    Version(String),
-    Unknown,
+/// An image reference.
+pub(crate) struct Image<'a> {
+    /// The reference as it is written.
+    pub(crate) whole: &'a str,
+    /// The registry and path.
+    pub(crate) repository: &'a str,
+    pub(crate) tag: Option<&'a str>,
 }
 
-fn image(image: &str) -> Image {
-    let image = image.split('@').next().unwrap_or(image);
-    let (path, tag) = match image.rsplit_once(':') {
-        Some((path, tag)) if !tag.contains('/') => (path, Some(tag)),
-        Some(_) | None => (image, None),
-    };
-    if path.rsplit('/').next() != Some("cassandra") {
-        return Image::Unknown;
-    }
-    if path.contains("bitnami") {
-        return Image::Other;
-    }
-    match tag {
-        Some(tag)
-            if tag.starts_with(|c: char| c.is_ascii_digit())
-                && tag != "5"
-                && !tag.starts_with("5.0")
-                && !tag.starts_with("5-") =>
-        {
-            Image::Version(tag.to_owned())
+impl<'a> Image<'a> {
+    fn parse(whole: &'a str) -> Self {
+        let image = whole.split('@').next().unwrap_or(whole);
+        match image.rsplit_once(':') {
+            Some((repository, tag)) if !tag.contains('/') => Self { whole, repository, tag: Some(tag) },
+            Some(_) | None => Self { whole, repository: image, tag: None },
         }
-        Some(_) | None => Image::Official,
     }
+
+    /// The last part of the repository.
+    pub(crate) fn name(&self) -> &'a str {
+        self.repository.rsplit('/').next().unwrap_or_default()
+    }
+}
+
+/// The database whose image a StatefulSet runs, in the container that the options name or else in any.
+pub(super) fn detect(set: &Value, options: &Options) -> &'static Profile {
+    let containers = set.list_at(&["spec", "template", "spec", "containers"]).iter();
+    containers
+        .filter(|container| options.container.as_deref().is_none_or(|name| container.name() == Some(name)))
+        .filter_map(|container| container.text_at(&["image"]).map(Image::parse))
+        .find_map(|image| database::ALL.iter().copied().find(|profile| profile.injection.recognizes(&image)))
+        .unwrap_or(database::DEFAULT)
 }
 
 impl Judge<'_> {
@@ -71,8 +66,9 @@ impl Judge<'_> {
                 }
             },
             None => {
-                let cassandra = |(_, name): &&(String, String)| !matches!(image(name), Image::Unknown);
-                let mut candidates: Vec<_> = containers.iter().filter(cassandra).collect();
+                let is_database =
+                    |(_, name): &&(String, String)| self.profile.injection.recognizes(&Image::parse(name));
+                let mut candidates: Vec<_> = containers.iter().filter(is_database).collect();
                 if let ([], [_]) = (candidates.as_slice(), containers.as_slice()) {
                     candidates = containers.iter().collect();
                 }
@@ -93,26 +89,11 @@ impl Judge<'_> {
     }
 
     fn known(&mut self, (container, name): &(String, String), options: &Options) -> bool {
-        let at = in_container(container, &["image"]);
-        if options.known_layout {
-            return true;
+        let (profile, before) = (self.profile, self.faults.len());
+        if !options.known_layout {
+            profile.injection.check_image(self, container, &Image::parse(name));
         }
-        let found = quoted(name);
-        let laid_out = "if it has the official image's layout (`cassandra` and `nodetool` in PATH, /etc/cassandra), pass \
-         --database cassandra";
-        match image(name) {
-            Image::Official => return true,
-            Image::Version(tag) => {
-                let found = quoted(&tag);
-                self.conflict(&at, &found, "be Cassandra 5.0, the only supported version", "use a 5.0 image");
-            }
-            Image::Other => {
-                let rule = "have the official image's layout, with its configuration in /etc/cassandra";
-                self.conflict(&at, &found, rule, "use cassandra:5.0");
-            }
-            Image::Unknown => self.conflict(&at, &found, "be a known database image (cassandra)", laid_out),
-        }
-        false
+        self.faults.len() == before
     }
 
     /// Claim template, mount path and part of the volume.
@@ -134,8 +115,11 @@ impl Judge<'_> {
             .filter(|mount| mount.name().is_some_and(|name| templates.contains(&name)))
             .filter(|mount| options.claim_template.as_deref().is_none_or(|wanted| mount.name() == Some(wanted)))
             .collect();
-        let usual: Vec<&Value> =
-            of_claims.iter().filter(|mount| mount.text_at(&["mountPath"]) == Some(DATA_AT)).copied().collect();
+        let usual: Vec<&Value> = of_claims
+            .iter()
+            .filter(|mount| mount.text_at(&["mountPath"]) == Some(self.profile.data_dir))
+            .copied()
+            .collect();
         let chosen = match (of_claims.as_slice(), usual.as_slice()) {
             ([one], _) | (_, [one]) => one,
             ([], _) => {
@@ -173,8 +157,12 @@ impl Judge<'_> {
 
     fn no_claim(&mut self, container: &str, mounts: &[Value], options: &Options) {
         let at = keys(&["spec", "volumeClaimTemplates"]);
-        let remedy = format!("add a volumeClaimTemplate and mount it at {DATA_AT} in container {container}");
-        let on = mounts.iter().find(|mount| mount.text_at(&["mountPath"]) == Some(DATA_AT)).and_then(Value::name);
+        let remedy =
+            format!("add a volumeClaimTemplate and mount it at {} in container {container}", self.profile.data_dir);
+        let on = mounts
+            .iter()
+            .find(|mount| mount.text_at(&["mountPath"]) == Some(self.profile.data_dir))
+            .and_then(Value::name);
         let volumes = self.set.list_at(&["spec", "template", "spec", "volumes"]);
         let volume = volumes.iter().find(|volume| on.is_some() && volume.name() == on);
         match (volume, &options.claim_template) {
@@ -195,7 +183,7 @@ impl Judge<'_> {
     }
 
     /// User and group that the database's container needs beside what it has, and the group of its volumes where the pod
-    /// names none. Cassandra refuses to run as root, and the image's own entry point, which would change the user, is not run.
+    /// names none. Databases refuse to run as root, and the image's own entry point, which would change the user, is not run.
     pub(super) fn run_as(&mut self, container: &str, options: &Options) -> Option<(Map, Option<Value>)> {
         let mut own = Map::default();
         let effective = |name: &str| {
@@ -210,10 +198,11 @@ impl Judge<'_> {
             None => group.cloned(),
         };
         let at = in_container(container, &["securityContext", "runAsUser"]);
+        let remedy = format!("set it to the image's user, which is {} in the official image", self.profile.user);
         match user.map(Value::whole) {
             Some(Some(0)) => {
-                let remedy = "set it to the image's user, which is 999 in the official image";
-                self.conflict(&at, "0", "not be root, because Cassandra refuses to run as root", remedy);
+                let rule = format!("not be root, because {} refuses to run as root", self.profile.title);
+                self.conflict(&at, "0", &rule, &remedy);
                 None
             }
             Some(_) => {
@@ -222,13 +211,13 @@ impl Judge<'_> {
             }
             None if options.known_layout => {
                 let rule = "be set, because the image's entry point, which would switch the user, is not run";
-                self.missing(&at, rule, "set it to the image's user, which is 999 in the official image");
+                self.missing(&at, rule, &remedy);
                 None
             }
             None => {
-                let user = Value::Whole(CASSANDRA_USER);
-                let group = group.unwrap_or(&user);
-                let volumes = for_volumes(Some(group));
+                let (user, image_group) = (Value::from(self.profile.user), Value::from(self.profile.group));
+                let volumes = for_volumes(Some(group.unwrap_or(&user)));
+                let group = group.unwrap_or(&image_group);
                 let own = own.with("runAsUser", Some(user.clone())).with("runAsGroup", Some(group.clone()));
                 Some((own, volumes))
             }

@@ -2,59 +2,69 @@
 
 use super::edit::{Step, find, keys, written};
 use super::{INJECTED, Options};
+use crate::database::Profile;
 use crate::manifest::tree::{Map, Value};
 use crate::names;
 use crate::pod;
 use policies::fault::{Fault, FaultKind, Position, quoted};
 
 /// A set into which pilots may be brought.
-pub(super) struct Facts {
+pub(crate) struct Facts {
     /// Its name.
-    pub(super) set: String,
+    pub(crate) set: String,
     /// Its headless Service.
-    pub(super) service: String,
+    pub(crate) service: String,
     /// The database's container.
-    pub(super) container: String,
+    pub(crate) container: String,
     /// The claim template of its data.
-    pub(super) claim_template: String,
+    pub(crate) claim_template: String,
     /// Where that is mounted.
-    pub(super) data: String,
+    pub(crate) data: String,
     /// Which part of the volume.
-    pub(super) sub_path: Option<String>,
+    pub(crate) sub_path: Option<String>,
     /// User and group that the database's container and the pilot's get for themselves.
-    pub(super) run_as: Map,
+    pub(crate) run_as: Map,
     /// The grace period that it has.
-    pub(super) grace: Option<u64>,
+    pub(crate) grace: Option<u64>,
     /// The account that it has, if one of its own.
-    pub(super) account: Option<String>,
+    pub(crate) account: Option<String>,
     /// The group that its volumes get, where its pod names none: the Secret with the keys is readable by it only.
-    pub(super) volume_group: Option<Value>,
+    pub(crate) volume_group: Option<Value>,
 }
 
 /// Collects reasons.
-pub(super) struct Judge<'a> {
-    pub(super) set: &'a Value,
+pub(crate) struct Judge<'a> {
+    /// The database that the set runs.
+    pub(crate) profile: &'static Profile,
+    pub(crate) set: &'a Value,
     /// The objects in the same file.
-    pub(super) others: &'a [&'a Map],
+    pub(crate) others: &'a [&'a Map],
     /// Where something of the set stands in the file.
-    pub(super) place: &'a dyn Fn(&[Step]) -> Position,
+    pub(crate) place: &'a dyn Fn(&[Step]) -> Position,
     /// Pilots were injected before.
-    pub(super) had_pilots: bool,
-    pub(super) faults: Vec<Fault>,
+    pub(crate) had_pilots: bool,
+    pub(crate) faults: Vec<Fault>,
 }
 
 /// Steps into the pod template's spec.
-pub(super) fn in_pod(names: &[&str]) -> Vec<Step> {
+pub(crate) fn in_pod(names: &[&str]) -> Vec<Step> {
     let mut steps = keys(&["spec", "template", "spec"]);
     steps.extend(keys(names));
     steps
 }
 
 /// Steps into a container.
-pub(super) fn in_container(container: &str, names: &[&str]) -> Vec<Step> {
+pub(crate) fn in_container(container: &str, names: &[&str]) -> Vec<Step> {
     let mut steps = in_pod(&["containers"]);
     steps.push(Step::named(container));
     steps.extend(keys(names));
+    steps
+}
+
+/// Steps to an environment variable of a container.
+pub(crate) fn in_env(container: &str, variable: &str) -> Vec<Step> {
+    let mut steps = in_container(container, &["env"]);
+    steps.push(Step::named(variable));
     steps
 }
 
@@ -65,7 +75,7 @@ enum Shape {
 }
 
 impl Judge<'_> {
-    pub(super) fn refuse(&mut self, at: &[Step], kind: FaultKind, found: &str, rule: &str, remedy: &str) {
+    pub(crate) fn refuse(&mut self, at: &[Step], kind: FaultKind, found: &str, rule: &str, remedy: &str) {
         self.faults.push(Fault {
             at: (self.place)(at),
             path: written(at),
@@ -76,16 +86,16 @@ impl Judge<'_> {
         });
     }
 
-    pub(super) fn conflict(&mut self, at: &[Step], found: &str, rule: &str, remedy: &str) {
+    pub(crate) fn conflict(&mut self, at: &[Step], found: &str, rule: &str, remedy: &str) {
         self.refuse(at, FaultKind::Conflict, found, rule, remedy);
     }
 
-    pub(super) fn missing(&mut self, at: &[Step], rule: &str, remedy: &str) {
+    pub(crate) fn missing(&mut self, at: &[Step], rule: &str, remedy: &str) {
         self.refuse(at, FaultKind::Missing, "missing", rule, remedy);
     }
 
     /// The facts; none where there is a reason against it, and then the reasons are collected.
-    pub(super) fn judge(&mut self, options: &Options) -> Option<Facts> {
+    pub(crate) fn judge(&mut self, options: &Options) -> Option<Facts> {
         self.shapes(&[
             (keys(&["metadata"]), Shape::Mapping),
             (keys(&["metadata", "annotations"]), Shape::Mapping),
@@ -120,12 +130,13 @@ impl Judge<'_> {
                 (in_container(container, &["volumeMounts"]), Shape::List),
             ]);
             self.in_the_way(container);
-            if options.adopt {
-                self.starts_as_before(container);
-            }
-        }
-        if let Some((_, data, _)) = data.as_ref().filter(|_| options.adopt) {
-            self.lies_as_before(data);
+            let profile = self.profile;
+            profile.injection.check_container(
+                self,
+                container,
+                data.as_ref().map(|(_, path, _)| path.as_str()),
+                options,
+            );
         }
         let grace = find(self.set, &in_pod(&["terminationGracePeriodSeconds"])).and_then(Value::whole);
         let account = find(self.set, &in_pod(&["serviceAccountName"])).and_then(Value::text);
@@ -326,12 +337,38 @@ impl Judge<'_> {
             let remedy = "take it from metadata.uid through the downward API, or rename your variable";
             self.conflict(&at, "something else", "be the pod's UID, which the launcher needs", remedy);
         }
-        let mut at = in_container(container, &["env"]);
-        at.push(Step::named("LOCAL_JMX"));
-        let found = find(self.set, &at).and_then(|variable| variable.text_at(&["value"]));
-        if let Some(found) = found.filter(|value| *value != "yes").map(quoted) {
-            let rule = "be `yes` or absent, because the pilot runs nodetool locally and without a password";
-            self.conflict(&at, &found, rule, "remove it");
-        }
+    }
+
+    /// Pilots gave the database names that its image's entry point does not know.
+    pub(super) fn founded(&mut self) {
+        let at = keys(&["metadata", "annotations", INJECTED]);
+        let rule = "be absent with --adopt (the image's entry point cannot start this cluster's members)";
+        let remedy = "omit --adopt, or run `pilot inject --remove` first";
+        self.conflict(&at, "from a cluster that pilots initialized", rule, remedy);
+    }
+}
+
+impl<'a> Judge<'a> {
+    pub(crate) fn in_database(&self, container: &str, list: &str) -> &'a [Value] {
+        find(self.set, &in_container(container, &[list])).map(|list| list.list_at(&[])).unwrap_or_default()
+    }
+
+    pub(crate) fn variable(&self, container: &str, name: &str) -> Option<&'a str> {
+        self.in_database(container, "env").iter().find(|variable| variable.name() == Some(name))?.text_at(&["value"])
+    }
+
+    /// The content of a file in a mount's volume, if that is a ConfigMap in the same manifest.
+    pub(crate) fn config_map_entry(&self, mount: &Value, file: &str) -> Option<&'a str> {
+        let volumes = self.set.list_at(&["spec", "template", "spec", "volumes"]);
+        let source = volumes.iter().find(|volume| volume.name() == mount.name())?.at(&["configMap"])?;
+        let key = match source.list_at(&["items"]) {
+            [] => file,
+            items => items.iter().find(|item| item.text_at(&["path"]) == Some(file))?.text_at(&["key"])?,
+        };
+        let config_map = self.others.iter().find(|object| {
+            object.get("kind").and_then(Value::text) == Some("ConfigMap")
+                && object.get("metadata").and_then(Value::name) == source.name()
+        })?;
+        config_map.get("data")?.text_at(&[key])
     }
 }

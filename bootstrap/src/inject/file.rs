@@ -1,7 +1,8 @@
 //! Injection into a file: one StatefulSet of it is changed, all other documents pass as they were written.
 
 use super::edit::Step;
-use super::{Fault, INJECTED, Options, inject, remove};
+use super::{Fault, INJECTED, Options, inject_for, remove};
+use crate::database::{self, Profile};
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::read::{self, Document};
 use crate::manifest::tree::{Map, Value};
@@ -28,11 +29,24 @@ pub struct Done {
 /// # Errors
 /// With every reason why it cannot be done safely.
 pub fn inject_file(text: &str, source: &str, options: &Options) -> Result<Done, Faults> {
+    inject_file_for(None, text, source, options)
+}
+
+/// The same for this database. Without one, the image's name decides.
+///
+/// # Errors
+/// As [`inject_file`].
+pub fn inject_file_for(
+    profile: Option<&'static Profile>,
+    text: &str,
+    source: &str,
+    options: &Options,
+) -> Result<Done, Faults> {
     let documents = read_file(text, source)?;
     let (number, object) = choose(&documents, options.set.as_deref()).map_err(|fault| faults(source, vec![fault]))?;
     let others: Vec<&Map> = documents.iter().filter_map(|document| document.object.as_ref()).collect();
     let place = |at: &[Step]| place(&documents[number], at);
-    let done = inject(object, &others, &place, options).map_err(|found| faults(source, found))?;
+    let done = inject_for(profile, object, &others, &place, options).map_err(|found| faults(source, found))?;
     finish(&documents, number, done.object, done.notes).map_err(|error| faults(source, vec![super::unwritable(&error)]))
 }
 
@@ -48,13 +62,8 @@ pub fn remove_file(text: &str, source: &str, set: Option<&str>) -> Result<Done, 
     if super::annotation(object).is_none() {
         done.notes.push(format!("the StatefulSet has no {INJECTED} annotation, so there is nothing to remove"));
     } else if !super::was_adopted(object) {
-        done.notes.push(
-            "if the pilots initialized this cluster, Cassandra starts only with the same names. Before you apply \
-             this, set these variables in the database container: CASSANDRA_CLUSTER_NAME as in `nodetool \
-             describecluster`, CASSANDRA_ENDPOINT_SNITCH=GossipingPropertyFileSnitch, and CASSANDRA_DC, \
-             CASSANDRA_RACK and CASSANDRA_NUM_TOKENS as in `nodetool status`"
-                .to_owned(),
-        );
+        let profile = database::of_stateful_set(&serde_json::json!(object));
+        done.notes.push(profile.injection.removal_note().to_owned());
     }
     let policy =
         |object: &Map| object.get("spec").and_then(|spec| spec.text_at(&["podManagementPolicy"]).map(str::to_owned));

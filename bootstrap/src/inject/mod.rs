@@ -4,21 +4,20 @@
 //! taking out what an earlier injection put in, then putting in what this version puts in: twice is the same as once. What
 //! somebody has changed in it since stays, which is why the annotation also keeps what was put in.
 
-mod adoption;
 mod component;
-mod configuration;
-mod database;
+pub(crate) mod database;
 pub mod edit;
-mod facts;
+pub(crate) mod facts;
 mod file;
 
 pub use component::component;
-pub use file::{Done, inject_file, remove_file};
+pub use file::{Done, inject_file, inject_file_for, remove_file};
 
+use crate::database::Profile;
 use crate::manifest::print::PrintError;
 use crate::manifest::tree::{Map, Value};
 use crate::names;
-use crate::pod::{self, PilotParts, Rack, Sidecar};
+use crate::pod::{self, PilotParts, Sidecar};
 use edit::{Change, Editor, Step, alike, find, keys, merged, record, recorded, undo};
 use facts::{Facts, Judge, in_container, in_pod};
 use policies::fault::{Fault, FaultKind, Position};
@@ -83,29 +82,22 @@ pub struct Removed {
 /// then the others have seen that its database is up again, and a quorum stays when the next one goes.
 const SEEN_AGAIN: i128 = 20;
 
-/// Variables that have no effect under a pilot: most of them the official image's entry point writes into
-/// `cassandra.yaml`. With what takes their place.
-const DEAD_VARIABLES: [(&str, &str); 10] = [
-    ("CASSANDRA_SEEDS", "the pilots choose the seeds"),
-    ("CASSANDRA_BROADCAST_ADDRESS", "the pilot sets the addresses"),
-    ("CASSANDRA_BROADCAST_RPC_ADDRESS", "the pilot sets the addresses"),
-    ("CASSANDRA_LISTEN_ADDRESS", "the pilot sets the addresses"),
-    ("CASSANDRA_RPC_ADDRESS", "the pilot sets the addresses"),
-    ("CASSANDRA_START_RPC", "Cassandra 4.0 removed this setting"),
-    ("CASSANDRA_ENDPOINT_SNITCH", "the pilot sets GossipingPropertyFileSnitch"),
-    (
-        "CASSANDRA_NUM_TOKENS",
-        "set num_tokens in a mounted cassandra.yaml, or under `overrides` in driver.yaml (--settings-configmap)",
-    ),
-    ("JVM_EXTRA_OPTS", "move it to `jvm_options` in driver.yaml (--settings-configmap)"),
-    ("CASSANDRA_CONF", "only its cassandra.yaml is read; set run.image.conf in driver.yaml for the other files"),
-];
-
 /// Brings pilots into a set. `others` are the objects in the same file, `place` tells where something stands in it.
 ///
 /// # Errors
 /// With every reason why it cannot be done safely.
 pub fn inject(
+    object: &Map,
+    others: &[&Map],
+    place: &dyn Fn(&[Step]) -> Position,
+    options: &Options,
+) -> Result<Injected, Vec<Fault>> {
+    inject_for(None, object, others, place, options)
+}
+
+/// The same for this database. Without one, the image's name decides.
+fn inject_for(
+    profile: Option<&'static Profile>,
     object: &Map,
     others: &[&Map],
     place: &dyn Fn(&[Step]) -> Position,
@@ -117,17 +109,19 @@ pub fn inject(
     let options = &Options { adopt: options.adopt || adopted, ..options.clone() };
     let Removed { object, mut notes } = remove(object, place)?;
     let root = Value::Map(object);
-    let mut judge = Judge { set: &root, others, place, faults: Vec::new(), had_pilots };
+    let profile = profile.unwrap_or_else(|| database::detect(&root, options));
+    let mut judge = Judge { profile, set: &root, others, place, faults: Vec::new(), had_pilots };
     if options.adopt && had_pilots && !adopted {
         judge.founded();
     }
     let facts = judge.judge(options);
-    if let Some(facts) = facts.as_ref().filter(|_| !options.adopt) {
-        notes.extend(judge.configuration(&facts.container, options));
+    if let Some(facts) = &facts {
+        notes.extend(profile.injection.review_configuration(&mut judge, &facts.container, options));
     }
     let Some(facts) = facts.filter(|_| judge.faults.is_empty()) else { return Err(judge.faults) };
     let Value::Map(object) = root else { return Err(Vec::new()) };
-    let mut work = Work { editor: Editor::new(object), notes: Vec::new(), container: facts.container.clone(), earlier };
+    let mut work =
+        Work { profile, editor: Editor::new(object), notes: Vec::new(), container: facts.container.clone(), earlier };
     work.bring(&facts, options, had_pilots);
     notes.extend(work.notes);
     let (mut object, log) = work.editor.finish();
@@ -236,16 +230,20 @@ fn unwritable(error: &PrintError) -> Fault {
     }
 }
 
-struct Work {
-    editor: Editor,
-    notes: Vec<String>,
-    container: String,
+/// An injection in progress.
+pub(crate) struct Work {
+    pub(crate) profile: &'static Profile,
+    pub(crate) editor: Editor,
+    pub(crate) notes: Vec<String>,
+    /// The database container.
+    pub(crate) container: String,
     earlier: Vec<Earlier>,
 }
 
 impl Work {
     fn bring(&mut self, facts: &Facts, options: &Options, had_pilots: bool) {
-        let parts = self.parts(facts, options);
+        let (profile, mut parts) = (self.profile, self.parts(facts, options));
+        profile.injection.take_over(self, &mut parts);
         self.editor.make(&keys(&["metadata", "annotations"]), &Value::Map(Map::default()));
         let manages = keys(&["spec", "podManagementPolicy"]);
         if !options.adopt && !had_pilots && find(self.editor.root(), &manages).and_then(Value::text) != Some("Parallel")
@@ -273,8 +271,8 @@ impl Work {
             Sidecar::Plain => "containers",
         };
         self.bring_container("initContainers", parts.install());
-        self.bring_container(list, parts.agent());
-        for volume in parts.volumes() {
+        self.bring_container(list, parts.agent_for(profile));
+        for volume in parts.volumes_for(profile) {
             self.bring_volume(volume);
         }
     }
@@ -322,7 +320,7 @@ impl Work {
         self.editor.append_as(&in_pod(&["volumes"]), "name", volume, Some(wrote));
     }
 
-    fn parts(&mut self, facts: &Facts, options: &Options) -> PilotParts {
+    fn parts(&self, facts: &Facts, options: &Options) -> PilotParts {
         PilotParts {
             set: facts.set.clone(),
             image: options.image.clone(),
@@ -343,32 +341,11 @@ impl Work {
             internode_tls: None,
             adopt: options.adopt,
             document: None,
-            cluster_name: self.taken_over(options, "CASSANDRA_CLUSTER_NAME", "--cluster-name"),
-            data_center: self.taken_over(options, "CASSANDRA_DC", "--data-center"),
-            rack: self.taken_over(options, "CASSANDRA_RACK", "--rack").map(Rack::Named),
+            cluster_name: None,
+            data_center: None,
+            rack: None,
             run_as: facts.run_as.clone(),
             resources: pod::resources(),
-        }
-    }
-
-    /// The value of a variable by which the image's entry point would have gone: it becomes an argument of the pilot.
-    fn taken_over(&mut self, options: &Options, variable: &str, argument: &str) -> Option<String> {
-        if options.adopt {
-            // The entry point goes on reading it.
-            return None;
-        }
-        let mut at = in_container(&self.container, &["env"]);
-        at.push(Step::named(variable));
-        let found = find(self.editor.root(), &at)?;
-        match found.text_at(&["value"]) {
-            Some(value) => Some(value.to_owned()),
-            None => {
-                self.notes.push(format!(
-                    "variable {variable} has no effect because it is not a literal value: add {argument} to the \
-                     pilot container's arguments"
-                ));
-                None
-            }
         }
     }
 
@@ -431,9 +408,8 @@ impl Work {
                 let words: Vec<&str> = words.iter().filter_map(Value::text).collect();
                 let shown: String = words.join(" ").chars().take(80).filter(|c| !c.is_control()).collect();
                 self.notes.push(format!(
-                    "{what} of container {container} (`{shown}`) is not run: the launcher starts `cassandra -f` \
-                     itself. Move any settings to a mounted cassandra.yaml or to driver.yaml \
-                     (--settings-configmap)"
+                    "{what} of container {container} (`{shown}`) is not run: {}",
+                    self.profile.injection.instead_of_command()
                 ));
             }
         }
@@ -452,24 +428,8 @@ impl Work {
                 self.notes.push(format!("{what} of container {container} is removed: {why}"));
             }
         }
-        let dead = if parts.adopt { &DEAD_VARIABLES[..0] } else { &DEAD_VARIABLES[..] };
-        for (variable, instead) in dead {
-            let mut at = in_container(container, &["env"]);
-            at.push(Step::named(variable));
-            if find(self.editor.root(), &at).is_some() {
-                self.notes.push(format!("variable {variable} has no effect: {instead}"));
-            }
-        }
-        let mut heap = in_container(container, &["env"]);
-        heap.push(Step::named("MAX_HEAP_SIZE"));
-        let limit = in_container(container, &["resources", "limits", "memory"]);
-        let is_sized = [heap, limit].iter().any(|at| find(self.editor.root(), at).is_some());
-        if !parts.adopt && parts.settings.is_none() && !is_sized {
-            self.notes.push(format!(
-                "container {container} has no heap size and no memory limit, so Cassandra sizes its heap by the \
-                 node's memory: set resources.limits.memory or MAX_HEAP_SIZE"
-            ));
-        }
+        let profile = self.profile;
+        profile.injection.finish(self, parts);
         let mut uid = in_container(container, &["env"]);
         uid.push(Step::named("POD_UID"));
         if find(self.editor.root(), &uid).is_none() {

@@ -1,8 +1,11 @@
-//! The sets of further racks: each is the first set once more, in another rack and zone.
+//! The StatefulSets of additional pools. Each is a copy of the first, with the pool's own name, zone, resources and storage.
 
 use super::{merge, owner, put, remove};
+use crate::cluster::render::{claim_template, resources};
+use crate::cluster::{Pool, Quantity};
+use crate::database::{self, Profile};
 use crate::names::{self, MAX_SET_CHARS};
-use crate::pod::{DEFAULT_RACK, PILOT, PilotParts, RACK, RACK_VARIABLE, RESTARTED, ZONE};
+use crate::pod::{DATABASE, DEFAULT_RACK, PILOT, PilotParts, RACK, RACK_VARIABLE, RESTARTED, ZONE};
 use policies::drift::Drift;
 use policies::racks::{Rack, RackFacts};
 use policies::world::SetFacts;
@@ -29,6 +32,11 @@ impl Sets {
     /// The first set, and how the racks stand that the document names. `needed` are the names of the sets that members or pods are of.
     /// Nothing where the first set is not there.
     pub fn facts(&self, name: &str, named: &[Rack], needed: &BTreeSet<&str>) -> Option<(SetFacts, RackFacts)> {
+        self.pool_facts(name, &named.iter().map(Pool::from).collect::<Vec<_>>(), needed)
+    }
+
+    /// The same for any pools.
+    pub fn pool_facts(&self, name: &str, named: &[Pool], needed: &BTreeSet<&str>) -> Option<(SetFacts, RackFacts)> {
         let (first, written) = self.own.get(name)?;
         let mut racks = RackFacts { refused: self.refuse(first, written, named), ..RackFacts::default() };
         if racks.refused.is_none() {
@@ -42,14 +50,13 @@ impl Sets {
         for set in all.into_iter().filter(|set| !self.foreign.contains(*set)) {
             let Some(rack) = names::rack_of(name, set) else { continue };
             let found = self.own.get(set);
-            // Where nobody says it any more, volumes hold their pods where they are.
-            let as_it_is = || found?.1["spec"]["template"]["spec"]["nodeSelector"][ZONE].as_str();
-            let zone = named
-                .iter()
-                .find(|one| one.name == rack && racks.refused.is_none())
-                .map(|rack| rack.zone.as_str())
-                .or_else(as_it_is);
-            let further = Further { first, written, rack, zone };
+            // A pool that is no longer listed stays as it is: its volumes hold its pods in their zone.
+            let pool = named.iter().find(|one| one.name == rack && racks.refused.is_none());
+            let zone = match pool {
+                Some(pool) => pool.zone.as_deref(),
+                None => found.and_then(|(_, found)| found["spec"]["template"]["spec"]["nodeSelector"][ZONE].as_str()),
+            };
+            let further = Further { first, written, rack, zone, pool };
             let drift = match found {
                 Some((facts, found)) => further.drift(facts, found),
                 None => Some(Drift::Missing(further.whole())),
@@ -64,32 +71,33 @@ impl Sets {
     }
 
     /// Why these racks cannot be had.
-    fn refuse(&self, first: &SetFacts, written: &Value, named: &[Rack]) -> Option<String> {
+    fn refuse(&self, first: &SetFacts, written: &Value, named: &[Pool]) -> Option<String> {
         let name = &first.object.name;
+        let Profile { kind, pool_noun: noun, pools_field: field, .. } = database::of_stateful_set(written);
         let Some((own, further)) = named.split_first() else {
-            let remedy = "list them in spec.racks; to remove the others, list only the first";
+            let remedy = format!("list them in spec.{field}; to remove the others, list only the first");
             return Some(format!(
-                "the cluster has several racks but no CassandraCluster lists any, so each keeps its members; {remedy}"
+                "the cluster has several {field} but no {kind} lists any, so each keeps its members; {remedy}"
             ));
         };
         let is_in = rack_of(written);
         if is_in != Some(&own.name) {
             return Some(match is_in {
                 Some(rack) => format!(
-                    "the first entry of spec.racks is {}, but StatefulSet {name} is rack {rack}: list that rack first",
+                    "the first entry of spec.{field} is {}, but StatefulSet {name} is {noun} {rack}: list that {noun} first",
                     own.name
                 ),
                 None => {
                     format!(
-                        "the pods of StatefulSet {name} use their zone as their rack: remove spec.racks from the \
-                         CassandraCluster"
+                        "the pods of StatefulSet {name} use their zone as their rack: remove spec.{field} from the \
+                         {kind}"
                     )
                 }
             });
         }
         if first.rolls_itself {
             return Some(format!(
-                "StatefulSet {name} restarts its own pods without regard to other racks: set its updateStrategy to \
+                "StatefulSet {name} restarts its own pods without regard to other {field}: set its updateStrategy to \
                  OnDelete"
             ));
         }
@@ -108,7 +116,7 @@ impl Sets {
             } else {
                 return None;
             };
-            Some(format!("rack {} {why}: choose another name", rack.name))
+            Some(format!("{noun} {} {why}: choose another name", rack.name))
         })
     }
 }
@@ -139,12 +147,25 @@ fn rack_of(set: &Value) -> Option<&str> {
         .or_else(|| variable.map_or(Some(DEFAULT_RACK), |variable| variable["value"].as_str()))
 }
 
+/// Resources as the API returns them, without empty sections and with canonical quantities. Any other form would always look like drift.
+fn as_stored(resources: &Value) -> Value {
+    match resources.as_object() {
+        Some(fields) => {
+            let filled = fields.iter().filter(|(_, value)| **value != json!({}));
+            filled.map(|(name, value)| (name.clone(), as_stored(value))).collect()
+        }
+        None => resources.as_str().and_then(Quantity::parse).map_or(Value::Null, |amount| amount.canonical().into()),
+    }
+}
+
 /// The first set, for another rack.
 struct Further<'a> {
     first: &'a SetFacts,
     written: &'a Value,
     rack: &'a str,
     zone: Option<&'a str>,
+    /// Its entry in the spec, if it has one.
+    pool: Option<&'a Pool>,
 }
 
 impl Further<'_> {
@@ -171,6 +192,12 @@ impl Further<'_> {
             let others = items(&pilot["args"]).filter(|argument| rack_in(argument).is_none()).cloned();
             pilot["args"] = others.chain([json!(format!("{RACK}={}", self.rack))]).collect();
         }
+        let containers = template.pointer_mut("/spec/containers").and_then(Value::as_array_mut);
+        if let Some(own) = self.pool.and_then(|pool| pool.resources.as_ref())
+            && let Some(database) = containers.into_iter().flatten().find(|container| container["name"] == DATABASE)
+        {
+            database["resources"] = as_stored(&json!(resources(own)));
+        }
         template
     }
 
@@ -195,6 +222,9 @@ impl Further<'_> {
         set["spec"]["selector"] = json!({ "matchLabels": labels });
         for field in ["serviceName", "volumeClaimTemplates"] {
             set["spec"][field] = of_first[field].clone();
+        }
+        if let Some(storage) = self.pool.and_then(|pool| pool.storage.as_ref()) {
+            set["spec"]["volumeClaimTemplates"] = json!([claim_template(storage)]);
         }
         set
     }

@@ -1,8 +1,9 @@
 //! The Services and the disruption budget of a cluster: as they are rendered, and so as pilots keep them.
 
+pub use crate::database::unprofiled::{drift, owned_objects as objects};
+
 use super::{merge, owner, remove};
-use crate::cassandra::CQL_PORT;
-use crate::labels::Labels;
+use crate::database::Profile;
 use crate::manifest::tree::{Map, list, map};
 use crate::names;
 use crate::pod::HTTP_PORT;
@@ -14,8 +15,8 @@ use serde_json::{Value, json};
 pub const DRIFT: &str = "pilotmesh.io/drift";
 
 /// Those of the cluster of this name.
-pub fn objects(set: &str, namespace: Option<&String>) -> [(Owned, Map); 3] {
-    let labels = Labels::cassandra(set);
+pub fn objects_for(profile: &Profile, set: &str, namespace: Option<&String>) -> [(Owned, Map); 3] {
+    let (labels, client) = (profile.labels(set), profile.client_port);
     let object = |api: &str, kind: &str, owned: Owned, spec: Map, about: &str| {
         let metadata = map! { "name": owned.name() }.with("namespace", namespace).with("labels", Some(labels.object()));
         (owned, map! { "apiVersion": api, "kind": kind, "metadata": metadata, "spec": spec }.about(about))
@@ -24,11 +25,11 @@ pub fn objects(set: &str, namespace: Option<&String>) -> [(Owned, Map); 3] {
         "clusterIP": "None",
         "publishNotReadyAddresses": true,
         "selector": labels.selector(),
-        "ports": list![map! { "name": "cql", "port": CQL_PORT }, map! { "name": "pilot", "port": HTTP_PORT }],
+        "ports": list![map! { "name": client.name, "port": client.number }, map! { "name": "pilot", "port": HTTP_PORT }],
     };
     let clients = map! {
         "selector": labels.selector(),
-        "ports": list![map! { "name": "cql", "port": CQL_PORT, "targetPort": "cql" }],
+        "ports": list![map! { "name": client.name, "port": client.number, "targetPort": client.name }],
     };
     let budget = map! {
         "maxUnavailable": 1,
@@ -61,8 +62,13 @@ pub fn objects(set: &str, namespace: Option<&String>) -> [(Owned, Map); 3] {
 }
 
 /// How one of them has drifted, in the cluster whose first set is this; none where it has not, or is not for pilots to correct.
-pub fn drift(first: &ObjectRead, owned: &Owned, found: Option<&(ObjectRead, Value)>) -> Option<Drift> {
-    let (_, meant) = objects(&first.name, None).into_iter().find(|(one, _)| one == owned)?;
+pub fn drift_for(
+    profile: &Profile,
+    first: &ObjectRead,
+    owned: &Owned,
+    found: Option<&(ObjectRead, Value)>,
+) -> Option<Drift> {
+    let (_, meant) = objects_for(profile, &first.name, None).into_iter().find(|(one, _)| one == owned)?;
     let mut meant = json!(meant);
     let Some((object, found)) = found else {
         meant["metadata"]["ownerReferences"] = owner(first);

@@ -6,9 +6,9 @@ mod pods;
 mod sets;
 
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseContent, LeaseFacts, OwnPod};
-use bootstrap::cluster::{self, CassandraCluster};
+use bootstrap::cluster::{self, Cluster, Pool};
 use bootstrap::owned::racks::RACK_OF;
-pub use encode::encode;
+pub use encode::{encode, encode_for};
 pub use items::Item;
 use items::List;
 use pods::{is_made_by, pod, template};
@@ -436,7 +436,7 @@ fn document(body: &Value) -> Result<DocumentFacts, Failure> {
 fn document_map(names: &Names, body: &Value) -> Result<DocumentFacts, Failure> {
     let text = body["data"][cluster::TEXT].as_str().unwrap_or_default();
     let source = format!("{} in ConfigMap {}", cluster::TEXT, names.document());
-    let read = CassandraCluster::parse(text, &source);
+    let read = Cluster::parse(text, &source);
     let written: Value = serde_saphyr::from_str(text).unwrap_or_default();
     let status = body["data"][cluster::STATUS].as_str();
     Ok(DocumentFacts {
@@ -445,7 +445,7 @@ fn document_map(names: &Names, body: &Value) -> Result<DocumentFacts, Failure> {
         // A ConfigMap has none.
         generation: 0,
         size: read.as_ref().ok().map(|cluster| cluster.spec.members),
-        racks: read.as_ref().ok().and_then(|cluster| cluster.spec.racks.clone()).unwrap_or_default(),
+        racks: read.iter().flat_map(|cluster| &cluster.spec.pools).filter_map(Pool::rack).collect(),
         rest: cluster::digests(&written["spec"]),
         faults: read.err().map(|faults| faults.to_string()),
         status: status.and_then(|text| serde_saphyr::from_str(text).ok()),

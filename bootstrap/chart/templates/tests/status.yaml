@@ -1,3 +1,4 @@
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
 # `helm test` passes if a pilot answers and there is a coordinator that can make decisions.
 apiVersion: v1
 kind: Pod
@@ -16,8 +17,8 @@ spec:
   enableServiceLinks: false
   securityContext:
     runAsNonRoot: true
-    runAsUser: 999
-    runAsGroup: 999
+    runAsUser: {{ $db.user }}
+    runAsGroup: {{ $db.group }}
     seccompProfile:
       type: RuntimeDefault
   {{- with include "pilotmesh.pullSecrets" . }}

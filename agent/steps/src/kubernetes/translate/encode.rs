@@ -4,7 +4,7 @@ use super::pods::POD_NAME;
 use super::{CLUSTER, EPOCH, HttpCall, IDENTITY, MANAGER, Names, OF, PILOT_IMAGE, RETIRED, WANTED_SIZE, unreadable};
 use crate::kubernetes::call::{Call, EventContent, Failure, LeaseContent};
 use bootstrap::cluster;
-use bootstrap::labels::Labels;
+use bootstrap::database::{self, Profile};
 use bootstrap::pod::PILOT;
 use policies::document::{DocumentStatus, Kept};
 use policies::drift::Owned;
@@ -35,6 +35,14 @@ fn send(method: &'static str, path: String, content_type: &'static str, body: Va
 /// # Errors
 /// When the record cannot be written as JSON.
 pub fn encode(names: &Names, call: &Call, wall: &str) -> Result<HttpCall, Failure> {
+    encode_for(database::DEFAULT, names, call, wall)
+}
+
+/// The same in a cluster of this database, whose resource has its own kind and labels.
+///
+/// # Errors
+/// As [`encode`].
+pub fn encode_for(profile: &Profile, names: &Names, call: &Call, wall: &str) -> Result<HttpCall, Failure> {
     let ns = &names.namespace;
     let core = |kind: &str| format!("/api/v1/namespaces/{ns}/{kind}");
     let leases = format!("/apis/coordination.k8s.io/v1/namespaces/{ns}/leases");
@@ -131,15 +139,15 @@ pub fn encode(names: &Names, call: &Call, wall: &str) -> Result<HttpCall, Failur
         }
         Call::GetOwnPod => get(format!("{}/{}", core("pods"), names.pod)),
         Call::GetOwnClaim => get(format!("{}/{}", core("persistentvolumeclaims"), names.claim(&names.pod))),
-        Call::GetDocument(Kept::Object) => get(document_path(names)),
+        Call::GetDocument(Kept::Object) => get(document_path(profile, names)),
         Call::GetDocument(Kept::ConfigMap) => get(format!("{}/{}", core("configmaps"), names.document())),
         Call::TellDocument(kept, target, status) => {
             let read = json!({ "uid": target.uid(), "resourceVersion": target.version().0 });
-            let status = status_body(names, status, wall)?;
+            let status = status_body(profile, names, status, wall)?;
             match kept {
                 Kept::Object => {
                     let body = json!({ "metadata": read, "status": status });
-                    send("PATCH", format!("{}/status", document_path(names)), MERGE, body)
+                    send("PATCH", format!("{}/status", document_path(profile, names)), MERGE, body)
                 }
                 Kept::ConfigMap => {
                     let text = serde_saphyr::to_string(&status);
@@ -182,15 +190,15 @@ fn pilots_path(names: &Names) -> String {
     format!("/apis/{}/namespaces/{}/{}", cluster::API_VERSION, names.namespace, cluster::PILOTS)
 }
 
-fn document_path(names: &Names) -> String {
+fn document_path(profile: &Profile, names: &Names) -> String {
     let Names { namespace, set, .. } = names;
-    format!("/apis/{}/namespaces/{namespace}/{}/{set}", cluster::API_VERSION, cluster::PLURAL)
+    format!("/apis/{}/namespaces/{namespace}/{}/{set}", cluster::API_VERSION, profile.plural)
 }
 
 /// A status with what is the same all the time, and with this moment where a condition has changed.
-fn status_body(names: &Names, status: &DocumentStatus, wall: &str) -> Result<Value, Failure> {
+fn status_body(profile: &Profile, names: &Names, status: &DocumentStatus, wall: &str) -> Result<Value, Failure> {
     let mut body = serde_json::to_value(status).map_err(|e| unreadable(format!("cannot serialize the status: {e}")))?;
-    body["selector"] = json!(Labels::cassandra(&names.set).selector_text());
+    body["selector"] = json!(profile.labels(&names.set).selector_text());
     for condition in body["conditions"].as_array_mut().into_iter().flatten() {
         if condition["lastTransitionTime"].is_null() {
             condition["lastTransitionTime"] = json!(wall);

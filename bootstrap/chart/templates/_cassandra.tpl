@@ -1,0 +1,136 @@
+{{/* The templates of the family "cassandra". */}}
+
+{{/* The comment above the ConfigMap with driver.yaml. */}}
+{{- define "pilotmesh.cassandra.driverComment" -}}
+# The Cassandra driver's settings. `overrides` is merged over the generated cassandra.yaml. A pilot reads changes when
+# it starts, and they take effect at the database's next start.
+{{- end -}}
+
+{{/* The content of driver.yaml. */}}
+{{- define "pilotmesh.cassandra.driver" -}}
+run:
+  image:
+    conf: /etc/cassandra
+volume: /var/lib/cassandra
+config: /var/run/pilot/config
+heap: {{ include "pilotmesh.cassandra.heap" . }}
+{{- if .Values.authentication }}
+credentials: /etc/pilot/credentials
+{{- end }}
+{{- if (.Values.authentication).superuser }}
+superuser: /etc/pilot/superuser
+{{- end }}
+{{- with include "pilotmesh.cassandra.driverTls" . }}
+tls:
+  {{- . | nindent 2 }}
+{{- end }}
+{{- with .Values.settings }}
+overrides: |
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- if hasKey .Values "jvmOptions" }}
+jvm_options:
+  {{- toYaml .Values.jvmOptions | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{/* The agent's additional arguments. */}}
+{{- define "pilotmesh.cassandra.agentArgs" -}}
+{{- with .Values.dataCenter }}
+- --data-center={{ . }}
+{{- end }}
+{{- with .Values.rack }}
+- --rack={{ . }}
+{{- end }}
+{{- with .Values.racks }}
+- --rack={{ (first .).name }}
+{{- end }}
+{{- end -}}
+
+{{/* The heap: what is said, or by the memory limit as `pilot render` does it. */}}
+{{- define "pilotmesh.cassandra.heap" -}}
+{{- $limit := .Values.resources.limits.memory -}}
+{{- $bytes := include "pilotmesh.bytes" $limit | int64 -}}
+{{- with .Values.heap -}}
+{{- . -}}
+{{- else -}}
+{{- $mebibytes := div $bytes 1048576 -}}
+{{- $heap := max (min (div $mebibytes 2) 31744) 1 -}}
+{{- if eq (mod $heap 1024) 0 }}{{ div $heap 1024 }}G{{ else }}{{ $heap }}M{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* TLS as the driver is told of it; nothing where there is none. */}}
+{{- define "pilotmesh.cassandra.driverTls" -}}
+{{- if or (.Values.tls).client (.Values.tls).internode -}}
+folder: /var/run/pilot-tls
+{{- with .Values.tls.client }}
+client:
+  secret: /etc/pilot/tls/client
+  {{- if hasKey . "optional" }}
+  optional: {{ .optional }}
+  {{- end }}
+  {{- if hasKey . "requireClientCertificate" }}
+  require_client_certificate: {{ .requireClientCertificate }}
+  {{- end }}
+{{- end }}
+{{- with .Values.tls.internode }}
+internode:
+  secret: /etc/pilot/tls/internode
+  {{- with .plainText }}
+  plain_text: {{ . }}
+  {{- end }}
+{{- end }}
+{{- end -}}
+{{- end -}}
+
+{{/*
+A digest of what is said here and only the driver's settings tell, so that a change of it is rolled. Not of all that they tell: what
+another version of the chart writes there besides is no reason to restart a database. Nothing where nothing is said.
+*/}}
+{{- define "pilotmesh.cassandra.settingsDigest" -}}
+{{- $said := dict -}}
+{{- range $key := list "heap" "jvmOptions" "settings" }}{{ with get $.Values $key }}{{ $_ := set $said $key . }}{{ end }}{{ end -}}
+{{- with include "pilotmesh.cassandra.driverTls" . }}{{ $_ := set $said "tls" (fromYaml .) }}{{ end -}}
+{{- if $said }}{{ toJson $said | sha256sum | trunc 16 }}{{ end -}}
+{{- end -}}
+
+{{/* The rules that the schema cannot express. */}}
+{{- define "pilotmesh.cassandra.check" -}}
+{{- $members := int64 .Values.members -}}
+{{- with .Values.racks -}}
+{{- if not $.Values.document -}}
+{{- fail "racks needs a CassandraCluster resource, from which the pilots create the StatefulSets: set document to true" -}}
+{{- end -}}
+{{- if or $.Values.rack ($.Values.spread).racks (hasKey (($.Values.pod).nodeSelector | default dict) "topology.kubernetes.io/zone") -}}
+{{- fail "racks cannot be combined with rack, spread.racks or a zone in pod.nodeSelector: remove one of the two" -}}
+{{- end -}}
+{{- if and $.Release.IsInstall (lt $members (len . | int64)) -}}
+{{- fail (printf "racks has %d entries but must not have more than members (%d): raise members" (len .) $members) -}}
+{{- end -}}
+{{- $seen := list (first .).name -}}
+{{- range rest . -}}
+{{- if or (has .name $seen) (gt (len (printf "%s-%s" (include "pilotmesh.name" $) .name)) 52) -}}
+{{- fail (printf "rack %s must have a unique name, of at most 51 characters together with the cluster name: rename it" .name) -}}
+{{- end -}}
+{{- $seen = append $seen .name -}}
+{{- end -}}
+{{- end -}}
+{{- if and .Values.rack (eq ((.Values.spread).racks | toString) "zones") -}}
+{{- fail "rack must be absent if spread.racks is zones, which names each rack after its zone: remove one of the two" -}}
+{{- end -}}
+{{- $tls := .Values.tls | default dict -}}
+{{- $settings := .Values.settings | default dict -}}
+{{- $set := list "enabled" "internode_encryption" "keystore" "keystore_password" "legacy_ssl_storage_port_enabled" "optional" "outbound_keystore" "require_client_auth" "ssl_context_factory" "store_type" "truststore" "truststore_password" -}}
+{{- range $side, $setting := dict "client" "client_encryption_options" "internode" "server_encryption_options" -}}
+{{- $options := get $settings $setting | default dict -}}
+{{- range $name, $_ := $options -}}
+{{- if and (hasKey $tls $side) (has $name $set) -}}
+{{- fail (printf "settings.%s.%s cannot be combined with tls.%s, which sets it: remove one of the two" $setting $name $side) -}}
+{{- end -}}
+{{- end -}}
+{{- if and (eq $side "client") (not (hasKey $tls $side)) (eq (get $options "enabled" | toString) "true") (ne (get $options "optional" | toString) "true") -}}
+{{- fail "settings.client_encryption_options.enabled cannot be set directly: use tls.client, because the pilots connect as clients and need the certificates" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

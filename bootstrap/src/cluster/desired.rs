@@ -1,0 +1,105 @@
+//! A validated cluster resource of any database: the input of rendering.
+
+use super::{Apart, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
+use crate::database::{self, DatabaseSpec, Profile};
+use crate::manifest::{Map, Value};
+use policies::fault::Faults;
+use policies::racks::{Rack, share};
+
+/// A validated cluster resource.
+#[derive(Debug)]
+pub struct Cluster {
+    /// The database.
+    pub profile: &'static Profile,
+    /// The cluster's name and namespace.
+    pub metadata: Metadata,
+    /// The fields that mean the same for every database.
+    pub spec: SharedSpec,
+    /// The other fields.
+    pub(crate) database: Box<dyn DatabaseSpec>,
+}
+
+/// The fields of a spec that mean the same for every database. Each database's reference describes them.
+#[derive(Debug, Clone, PartialEq)]
+pub struct SharedSpec {
+    /// The number of members in all pools.
+    pub members: u32,
+    /// The database version.
+    pub version: Option<String>,
+    /// The database image.
+    pub image: Option<String>,
+    /// The pull policy of both images.
+    pub image_pull_policy: Option<String>,
+    /// The names of image pull Secrets.
+    pub image_pull_secrets: Option<Vec<String>>,
+    /// The pilot sidecar.
+    pub pilot: Pilot,
+    /// The PVC of each member whose pool has no storage of its own.
+    pub storage: Storage,
+    /// The database container's resources in each pool that has none of its own.
+    pub resources: Resources,
+    /// The pools. The first is rendered, and the pilots create the others. Empty if the cluster is one StatefulSet.
+    pub pools: Vec<Pool>,
+    /// The pods' termination grace period.
+    pub grace: Option<Seconds>,
+    /// How members are spread over nodes.
+    pub spread_nodes: Option<Apart>,
+    /// How members are spread over zones.
+    pub spread_zones: Option<Apart>,
+    /// The `spec` of the policy.
+    pub policy: Option<Map>,
+    /// The mesh keys.
+    pub keys: Option<Keys>,
+    /// Which clients the NetworkPolicy admits.
+    pub network: Option<Network>,
+    /// Pod scheduling.
+    pub pod: Option<Pod>,
+}
+
+/// A StatefulSet of the cluster. A rack is a pool with a zone.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Pool {
+    /// The name, which is unique in the cluster.
+    pub name: String,
+    /// The desired number of members, if the pool has its own. Otherwise, it has an even share of the cluster's.
+    pub members: Option<u32>,
+    /// The zone in which its pods run.
+    pub zone: Option<String>,
+    /// The database container's resources, if the pool has its own.
+    pub resources: Option<Resources>,
+    /// Each member's PVC, if the pool has its own.
+    pub storage: Option<Storage>,
+}
+
+impl From<&Rack> for Pool {
+    fn from(rack: &Rack) -> Self {
+        Self { name: rack.name.clone(), members: None, zone: Some(rack.zone.clone()), resources: None, storage: None }
+    }
+}
+
+impl Pool {
+    /// The rack that this is, if it has a zone.
+    pub fn rack(&self) -> Option<Rack> {
+        Some(Rack { name: self.name.clone(), zone: self.zone.clone()? })
+    }
+}
+
+impl SharedSpec {
+    /// The replica count of the first StatefulSet.
+    pub fn first_replicas(&self) -> u32 {
+        self.pools.first().and_then(|pool| pool.members).unwrap_or_else(|| share(self.members, self.pools.len(), 0))
+    }
+}
+
+impl Cluster {
+    /// Reads and validates a resource. Its `kind` selects the database.
+    ///
+    /// # Errors
+    /// With every validation error, each with its position, the rule and the remedy.
+    pub fn parse(text: &str, source: &str) -> Result<Self, Faults> {
+        let root = policies::file::read(text).ok().map(|root| Value::from(&root));
+        let kind = root.as_ref().and_then(|root| root.text_at(&["kind"]));
+        let profile = kind.and_then(database::of_kind).unwrap_or(database::DEFAULT);
+        profile.resource.parse(profile, text, source)
+    }
+}

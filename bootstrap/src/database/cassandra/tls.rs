@@ -1,0 +1,117 @@
+//! TLS in the cluster document: what it says, and what it cannot be combined with.
+
+use super::{CLIENT_TLS, INTERNODE_TLS, SET_BY_TLS};
+use crate::cluster::read::all;
+use crate::cluster::reader::{Found, Reader, Section};
+use policies::fault::FaultKind;
+use policies::file::{Written, path_of};
+use schemars::JsonSchema;
+
+/// TLS settings. Each Secret holds `tls.crt`, `tls.key` and `ca.crt` in PEM format, as cert-manager writes them. You
+/// create the Secrets. Renewed certificates are loaded without a restart.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+pub struct Tls {
+    /// TLS between Cassandra and its clients, including the pilots. Default: unencrypted.
+    pub client: Option<ClientTls>,
+    /// Mutual TLS between members. Default: unencrypted. Enable it on a running cluster in three steps
+    /// (docs/cassandra/security.md).
+    pub internode: Option<InternodeTls>,
+}
+
+/// TLS for clients.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub struct ClientTls {
+    /// The Secret with the server certificate that clients see.
+    pub secret: String,
+    /// Whether unencrypted connections are also accepted. Default: `false`.
+    pub optional: Option<bool>,
+    /// Whether clients must present a certificate signed by the Secret's `ca.crt`. The pilots present the Secret's own
+    /// certificate. Default: `false`.
+    pub require_client_certificate: Option<bool>,
+}
+
+/// TLS between members.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub struct InternodeTls {
+    /// The Secret with the certificate that members present to each other. It must be valid for both server and client
+    /// authentication, and can be the same Secret as `client.secret`.
+    pub secret: String,
+    /// Whether unencrypted traffic is still allowed, for enabling TLS on a running cluster. Default: `refused`.
+    pub plain_text: Option<PlainText>,
+}
+
+/// Whether members that have certificates still use unencrypted connections.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub enum PlainText {
+    /// Send and accept only TLS.
+    Refused,
+    /// Send TLS and accept both: the second step.
+    Accepted,
+    /// Send unencrypted and accept both: the first step.
+    Spoken,
+}
+
+impl PlainText {
+    /// As the driver's settings have it.
+    pub(super) fn word(self) -> &'static str {
+        match self {
+            Self::Refused => "refused",
+            Self::Accepted => "accepted",
+            Self::Spoken => "spoken",
+        }
+    }
+}
+
+pub(super) fn read(reader: &mut Reader, found: &Found<'_>) -> Option<Tls> {
+    let s = reader.section(found, &["client", "internode"])?;
+    let client = s.get("client").map(|found| {
+        let s = reader.section(&found, &["secret", "optional", "requireClientCertificate"])?;
+        let secret = reader.secret_of(&s);
+        let optional = s.get("optional").map(|found| reader.flag(&found));
+        let demanded = s.get("requireClientCertificate").map(|found| reader.flag(&found));
+        Some(ClientTls { secret: secret?, optional: all(optional)?, require_client_certificate: all(demanded)? })
+    });
+    let internode = s.get("internode").map(|found| {
+        let s = reader.section(&found, &["secret", "plainText"])?;
+        let secret = reader.secret_of(&s);
+        let words = [PlainText::Refused, PlainText::Accepted, PlainText::Spoken].map(|word| (word.word(), word));
+        let plain_text = s.get("plainText").map(|found| reader.one_of(&found, &words));
+        Some(InternodeTls { secret: secret?, plain_text: all(plain_text)? })
+    });
+    Some(Tls { client: all(client)?, internode: all(internode)? })
+}
+
+/// The user's own `cassandra.yaml` may add to TLS, ciphers for instance, and not contradict it.
+pub(super) fn check_settings(reader: &mut Reader, spec: &Section<'_>) {
+    let given = |side: &str| match spec.get("tls").map(|tls| &tls.node.value) {
+        Some(Written::Map(entries)) => entries.iter().any(|entry| entry.name() == side),
+        _ => false,
+    };
+    let Some(settings) = spec.get("settings") else { return };
+    let Written::Map(entries) = &settings.node.value else { return };
+    for (setting, side) in [(CLIENT_TLS, "client"), (INTERNODE_TLS, "internode")] {
+        for entry in entries.iter().filter(|entry| entry.name() == setting) {
+            let Written::Map(options) = &entry.value.value else { continue };
+            let path = path_of(&settings.path, setting);
+            for option in options {
+                let (name, by) = (option.name(), format!("spec.tls.{side}"));
+                if given(side) && SET_BY_TLS.contains(&name.as_str()) {
+                    let (rule, remedy) = (format!("be omitted because {by} sets it"), "remove one of the two");
+                    let found = option.value.value.describe();
+                    reader.fault(option.key.at, &path_of(&path, &name), FaultKind::Conflict, found, &rule, remedy);
+                }
+            }
+            let is =
+                |name: &str| options.iter().any(|o| o.name() == name && matches!(o.value.value, Written::Flag(true)));
+            if side == "client" && !given(side) && is("enabled") && !is("optional") {
+                let rule = "be configured through spec.tls.client, so that the pilots can connect too";
+                let remedy = "write spec.tls.client instead";
+                let path = path_of(&path, "enabled");
+                reader.fault(entry.key.at, &path, FaultKind::Conflict, "true".into(), rule, remedy);
+            }
+        }
+    }
+}

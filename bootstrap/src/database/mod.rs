@@ -1,0 +1,43 @@
+//! The supported databases: one [`Profile`] each, and one folder with the database's own part of the spec.
+//!
+//! No other module of this crate names a database. To add one, write its folder and list its profile in [`ALL`].
+
+pub mod cassandra;
+mod profile;
+pub(crate) mod unprofiled;
+
+pub(crate) use profile::{DatabaseSpec, Injection, Resource};
+pub use profile::{Port, Profile, Versions};
+
+use crate::pod::{DATABASE_FLAG, PILOT};
+use serde_json::Value;
+
+/// Every supported database.
+pub static ALL: &[&Profile] = &[&cassandra::PROFILE];
+
+/// The database of a command, chart release or StatefulSet that names none.
+pub static DEFAULT: &Profile = &cassandra::PROFILE;
+
+/// The profile with this [`Profile::name`].
+pub fn named(name: &str) -> Option<&'static Profile> {
+    ALL.iter().copied().find(|profile| profile.name == name)
+}
+
+/// The profile with this [`Profile::kind`].
+pub fn of_kind(kind: &str) -> Option<&'static Profile> {
+    ALL.iter().copied().find(|profile| profile.kind == kind)
+}
+
+/// The database that the pilots of a StatefulSet run, according to their arguments.
+pub fn of_stateful_set(set: &Value) -> &'static Profile {
+    fn items(list: &Value) -> impl Iterator<Item = &Value> {
+        list.as_array().into_iter().flatten()
+    }
+    let pod = &set["spec"]["template"]["spec"];
+    items(&pod["initContainers"])
+        .chain(items(&pod["containers"]))
+        .filter(|container| container["name"] == PILOT)
+        .flat_map(|pilot| items(&pilot["args"]))
+        .find_map(|argument| named(argument.as_str()?.strip_prefix(DATABASE_FLAG)?.strip_prefix('=')?))
+        .unwrap_or(DEFAULT)
+}

@@ -1,0 +1,175 @@
+//! What shared code knows about a database.
+
+use crate::cluster::Cluster;
+use crate::inject::Options;
+use crate::inject::Work;
+use crate::inject::database::Image;
+use crate::inject::facts::Judge;
+use crate::labels::Labels;
+use crate::manifest::Map;
+use crate::manifest::print::PrintError;
+use crate::pod::PilotParts;
+use policies::fault::Faults;
+use schemars::generate::SchemaSettings;
+use serde::Serialize;
+use serde_json::Value;
+use std::fmt;
+
+/// A database, as rendering, injection, drift correction, RBAC and the Helm chart see it.
+///
+/// The chart reads the serialized form from `chart/profiles/`.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Profile {
+    /// The value of `--database` and of the label `app.kubernetes.io/name`.
+    pub name: &'static str,
+    /// The product's name in messages and comments.
+    pub title: &'static str,
+    /// The driver that runs it. Databases with one driver share a spec section and chart templates.
+    pub family: &'static str,
+    /// The kind of its resource.
+    pub kind: &'static str,
+    /// The plural of its resource in the Kubernetes API.
+    pub plural: &'static str,
+    /// The resource's status subresource, as RBAC names it.
+    #[serde(skip)]
+    pub status_resource: &'static str,
+    /// The short name of its resource for `kubectl`.
+    #[serde(skip)]
+    pub short_name: &'static str,
+    /// The repository of the official image, whose tags are versions.
+    pub image: &'static str,
+    /// The supported versions.
+    pub versions: Versions,
+    /// The official image's user. It is also the group of the pod's volumes.
+    pub user: u32,
+    /// The official image's group.
+    pub group: u32,
+    /// Where the data volume is mounted.
+    pub data_dir: &'static str,
+    /// The port for clients.
+    pub client_port: Port,
+    /// The name of the client protocol.
+    #[serde(skip)]
+    pub client_protocol: &'static str,
+    /// The port for traffic between members.
+    pub peer_port: Port,
+    /// The configuration file that `spec.settings` adds to.
+    #[serde(skip)]
+    pub config_file: &'static str,
+    /// The settings that the pilot manages, which `spec.settings` must not contain.
+    #[serde(skip)]
+    pub reserved_settings: &'static [&'static str],
+    /// What the spec calls a pool.
+    pub pool_noun: &'static str,
+    /// The field of the spec that lists the pools.
+    pub pools_field: &'static str,
+    /// The page that explains pools.
+    pub pools_guide: &'static str,
+    #[serde(skip)]
+    pub(crate) resource: &'static dyn Resource,
+    #[serde(skip)]
+    pub(crate) injection: &'static dyn Injection,
+}
+
+/// A TCP port of the database container.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Port {
+    /// Its name in the container and in Services.
+    pub name: &'static str,
+    /// Its number.
+    pub number: u16,
+}
+
+/// The versions that `spec.version` accepts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Versions {
+    /// The version of a spec that names none. Changing it would restart such clusters on another image.
+    pub default: &'static str,
+    /// A regular expression that matches them.
+    #[serde(skip)]
+    pub pattern: &'static str,
+    /// The same in words.
+    #[serde(skip)]
+    pub description: &'static str,
+}
+
+impl Profile {
+    /// The labels of the cluster with this name.
+    pub fn labels(&self, cluster: &str) -> Labels {
+        Labels { database: self.name.to_owned(), instance: cluster.to_owned() }
+    }
+}
+
+impl PartialEq for Profile {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Eq for Profile {}
+
+impl fmt::Debug for Profile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+/// Parsing and schemas of a database's resource.
+pub(crate) trait Resource: Sync {
+    /// Reads and validates a resource, and reports every error.
+    fn parse(&self, profile: &'static Profile, text: &str, source: &str) -> Result<Cluster, Faults>;
+
+    /// The JSON schema of `metadata` and `spec`. In descriptions, `{database}` stands for [`Profile::title`].
+    fn schema(&self, settings: SchemaSettings) -> Value;
+
+    /// The same for `spec` alone.
+    fn spec_schema(&self, settings: SchemaSettings) -> Value;
+
+    /// Adds the CEL rules of the database's own fields to the CRD's schema of `spec`.
+    fn add_validations(&self, spec: &mut Value);
+}
+
+/// The fields of a spec that only one database has, as rendering needs them.
+pub(crate) trait DatabaseSpec: fmt::Debug + Send + Sync {
+    /// The content of `driver.yaml`.
+    fn driver_settings(&self) -> Result<Map, PrintError>;
+
+    /// The comment above the ConfigMap with `driver.yaml`.
+    fn driver_comment(&self) -> &'static str;
+
+    /// The user's input that reaches the database only through `driver.yaml`. A change to it starts a rolling restart.
+    ///
+    /// It must not include what a later release may add to that file, or upgrading the pilots would restart the database.
+    fn restart_on(&self) -> Map;
+
+    /// Sets the Secrets that the pilot mounts and the member's place in the topology.
+    fn configure(&self, parts: &mut PilotParts);
+}
+
+/// The steps of `pilot inject` that depend on the database, in the order in which they run.
+pub(crate) trait Injection: Sync {
+    /// Whether the image's name is this database's, even if its version or layout is not supported.
+    fn recognizes(&self, image: &Image<'_>) -> bool;
+
+    /// Rejects an image whose name does not show a supported version with the official layout.
+    fn check_image(&self, judge: &mut Judge<'_>, container: &str, image: &Image<'_>);
+
+    /// Rejects what would keep the pilot from starting or reaching the database. `data` is the data volume's mount path.
+    fn check_container(&self, judge: &mut Judge<'_>, container: &str, data: Option<&str>, options: &Options);
+
+    /// Rejects a configuration that cannot work under a pilot, and returns notes about the rest.
+    fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, options: &Options) -> Vec<String>;
+
+    /// Copies what the pilot needs from the database container, before that is changed.
+    fn take_over(&self, work: &mut Work, parts: &mut PilotParts);
+
+    /// What the launcher runs instead of the container's own command, and where that command's settings belong.
+    fn instead_of_command(&self) -> &'static str;
+
+    /// Adds the last edits and notes, after the launcher has replaced the container's command.
+    fn finish(&self, work: &mut Work, parts: &PilotParts);
+
+    /// What to do before a cluster that pilots initialized runs without them.
+    fn removal_note(&self) -> &'static str;
+}
