@@ -3,9 +3,10 @@
 mod list;
 
 use crate::kubernetes::call::{Answer, Call, Failure, TIMEOUT};
-use crate::kubernetes::translate::{HttpCall, Names, encode, read};
+use crate::kubernetes::translate::{HttpCall, Names, encode_for, read};
 use crate::machine::SharedClock;
 use crate::runtime::rights::may_read;
+use bootstrap::database::{self, Profile};
 use http_body_util::BodyExt;
 use hyper::body::Bytes;
 use kube::client::Body;
@@ -111,6 +112,7 @@ fn connect(mut config: kube::Config, within: Duration) -> Result<kube::Client, A
 pub struct Api {
     client: kube::Client,
     names: Names,
+    pub(super) profile: &'static Profile,
     clock: SharedClock,
     filters: Arc<Mutex<Filters>>,
 }
@@ -147,7 +149,13 @@ impl Response {
 impl Api {
     /// Speaks through a client.
     pub fn new(client: kube::Client, names: Names, clock: SharedClock) -> Self {
-        Self { client, names, clock, filters: Arc::default() }
+        Self { client, names, profile: database::DEFAULT, clock, filters: Arc::default() }
+    }
+
+    /// For a cluster of this database instead of the default one.
+    #[must_use]
+    pub fn with_profile(self, profile: &'static Profile) -> Self {
+        Self { profile, ..self }
     }
 
     /// Sends a call once. No answer in time is a failure that says nothing of what was done.
@@ -177,7 +185,7 @@ impl Api {
             .into());
         }
         let wall = humantime::format_rfc3339_micros(self.clock.wall()).to_string();
-        let http = encode(&self.names, call, &wall)?;
+        let http = encode_for(self.profile, &self.names, call, &wall)?;
         if matches!(call, Call::ListSets | Call::ListPods | Call::ListClaims | Call::ListPilots) {
             return self.list(call, &http).await;
         }

@@ -147,7 +147,8 @@ impl<M: Machine> Executor<M> {
             let result = result.map_err(|failed| failed.failure);
             if let Err(error) = &result {
                 let right = call.access().right();
-                tracing::debug!(verb = right.verb, resource = right.rule.resource(), %error, "Kubernetes API request failed");
+                let resource = right.rule.resource_for(api.profile);
+                tracing::debug!(verb = right.verb, resource, %error, "Kubernetes API request failed");
             }
             board.count_call(&call, result.is_ok());
             // Sending fails only if the event loop has ended.

@@ -1,6 +1,7 @@
 //! Whether the pilot's account may do all that pilots do: asked once at the start, so that a missing right is named then, and not
 //! on the day when it is needed.
 
+use bootstrap::database::Profile;
 use bootstrap::rights::{Access, Right, Rule, rules};
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use kube::api::PostParams;
@@ -14,6 +15,7 @@ const AGAIN: Duration = Duration::from_secs(60);
 /// Whose rights they are.
 pub(super) struct Account {
     pub(super) client: kube::Client,
+    pub(super) profile: &'static Profile,
     pub(super) namespace: String,
     pub(super) set: String,
     pub(super) document: Option<Kept>,
@@ -54,9 +56,10 @@ impl Account {
                 }
                 if !refused.is_empty() {
                     let object = name.map(|name| format!(" {name}")).unwrap_or_default();
-                    let why = rule.why().replace('\n', " ");
+                    let why = rule.why_for(self.profile).replace('\n', " ");
                     // A String takes whatever it is given.
-                    let _ = write!(told, "\n  {} {}{object}: {why}", refused.join(", "), rule.resource());
+                    let _ =
+                        write!(told, "\n  {} {}{object}: {why}", refused.join(", "), rule.resource_for(self.profile));
                 }
             }
         }
@@ -73,9 +76,9 @@ impl Account {
     }
 
     fn question(&self, rule: Rule, verb: &str, name: Option<&String>) -> SelfSubjectAccessReview {
-        let (resource, part) = match rule.resource().split_once('/') {
+        let (resource, part) = match rule.resource_for(self.profile).split_once('/') {
             Some((resource, part)) => (resource, Some(part.to_owned())),
-            None => (rule.resource(), None),
+            None => (rule.resource_for(self.profile), None),
         };
         let attributes = ResourceAttributes {
             namespace: Some(self.namespace.clone()),
@@ -125,7 +128,14 @@ mod tests {
             review["status"] = json!({ "allowed": may(&review["spec"]["resourceAttributes"]) });
             review
         });
-        Account { client, namespace: "shop".into(), set: "orders".into(), document: None, racks: false }
+        Account {
+            client,
+            profile: bootstrap::database::DEFAULT,
+            namespace: "shop".into(),
+            set: "orders".into(),
+            document: None,
+            racks: false,
+        }
     }
 
     #[tokio::test]

@@ -23,6 +23,7 @@ use crate::machine::{Machine, SharedClock};
 use crate::pilot::durable::Durable;
 use crate::pilot::{Pilot, Setup};
 use crate::stream::{StreamEvent, StreamSettings, StreamStart, Streams, StreamsHandle};
+use bootstrap::database::{self, Profile};
 use policies::policy::Policy;
 use protocol::id::{ClusterId, Generation, PilotId};
 use rand::RngExt;
@@ -77,7 +78,7 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
     let (http, endpoints) =
         machine.serve(settings.http, board.clone()).await.map_err(|e| AgentError::Http(e.to_string()))?;
 
-    let pilot = Pilot::new(cx.setup(memory.durable, streams.address(), http));
+    let pilot = Pilot::new(cx.setup(memory.durable, streams.address(), http)).with_profile(cx.profile());
     let (state_writer, state_writes) = machine.keep(memory.disk);
     let (events, inbox) = mpsc::channel::<Event>(256);
     let executor = Executor {
@@ -206,12 +207,18 @@ impl<'a, M: Machine> Context<'a, M> {
         let client = self.machine.api(settings.kubeconfig.as_deref()).await?;
         let account = Account {
             client: client.clone(),
+            profile: self.profile(),
             namespace: settings.namespace.clone(),
             set: settings.set.clone(),
             document: settings.document,
             racks: settings.pod.set() != settings.set,
         };
-        Ok((Api::new(client, names, clock.clone()), account))
+        Ok((Api::new(client, names, clock.clone()).with_profile(self.profile()), account))
+    }
+
+    /// The model database has no profile of its own, and is deployed like the default one.
+    fn profile(&self) -> &'static Profile {
+        database::named(self.settings.driver.name()).unwrap_or(database::DEFAULT)
     }
 
     /// The state machine's settings. `stream` and `http` are the addresses that were bound.

@@ -17,10 +17,10 @@ mod report;
 pub use member::mute;
 pub use report::{decisions, state};
 
-
 use crate::effect::Effect;
 use crate::event::{CallId, Event};
 use crate::kubernetes::call::{Answer, Call, Failure};
+use bootstrap::database::Profile;
 use coordinator::leadership::Leadership;
 use decisions::Log;
 use durable::Durable;
@@ -197,6 +197,7 @@ impl Glance {
 #[derive(Debug, Clone)]
 pub struct Pilot {
     setup: Setup,
+    profile: &'static Profile,
     durable: Durable,
     kept: u64,
     asked_to_keep: u64,
@@ -292,7 +293,14 @@ impl Pilot {
             leaving: false,
             out: Vec::new(),
             setup,
+            profile: bootstrap::database::DEFAULT,
         }
+    }
+
+    /// Keeps the Services as they are rendered for this database instead of the default one.
+    #[must_use]
+    pub fn with_profile(self, profile: &'static Profile) -> Self {
+        Self { profile, ..self }
     }
 
     /// Takes an event in and tells what is to be done.

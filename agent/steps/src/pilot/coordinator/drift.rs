@@ -64,7 +64,7 @@ impl Pilot {
         } else if now >= known.read_at {
             known.read_at = now.plus(READ_EVERY);
             known.first = Some(world.set.object.clone());
-            for (owned, _) in rendered::objects(&world.set.object.name, None) {
+            for (owned, _) in rendered::objects_for(self.profile, &world.set.object.name, None) {
                 self.call(now, Purpose::Drift, Call::GetOwned(owned));
             }
         }
@@ -76,7 +76,11 @@ impl Pilot {
         known.drift.remove(owned);
         match result {
             Ok(Answer::Owned(found)) => {
-                match known.first.as_ref().and_then(|first| rendered::drift(first, owned, found.as_ref())) {
+                match known
+                    .first
+                    .as_ref()
+                    .and_then(|first| rendered::drift_for(self.profile, first, owned, found.as_ref()))
+                {
                     Some(drift) => {
                         known.drift.insert(owned.clone(), drift);
                         leading.poked = true;
