@@ -5,6 +5,7 @@ pub mod conformance;
 pub mod fuzz;
 pub mod model_database;
 pub mod sandbox;
-pub mod story;
+pub mod scenario;
 
 pub use engine::{kubernetes, world};
+pub use scenario::sandbox as story;

@@ -9,6 +9,7 @@ use super::process::{self, Signal};
 use crate::kubernetes::kubelet::{ContainerRun, Kubelet, KubeletCommand, KubeletSettings, LoopbackPool};
 use crate::kubernetes::server::{self, ServerHandle};
 use crate::kubernetes::{ModelApi, ModelTime, Request, controllers};
+use crate::scenario;
 use agent::pilot::state::{DecisionsDocument, StateDocument};
 pub use beat::DATABASE_SETTINGS;
 use beat::{beat, image};
@@ -35,6 +36,16 @@ pub enum Database {
     Cassandra(CassandraHome),
     /// The small store of our own.
     Model,
+}
+
+impl Database {
+    /// Its name, client protocol and client port.
+    pub fn describe(&self) -> scenario::Database {
+        match self {
+            Self::Cassandra(_) => scenario::Database::CASSANDRA,
+            Self::Model => scenario::Database::MODEL,
+        }
+    }
 }
 
 /// What a sandbox is started with.
@@ -184,6 +195,14 @@ impl Sandbox {
     /// # Errors
     /// When the folder cannot be used.
     pub async fn start(options: Options) -> Result<Self, SandboxError> {
+        Self::start_with_settings(options, None).await
+    }
+
+    /// As [`Self::start`]. A new cluster gets these settings in its pod template, as [`DATABASE_SETTINGS`].
+    ///
+    /// # Errors
+    /// If the folder cannot be used.
+    pub async fn start_with_settings(options: Options, database_settings: Option<&str>) -> Result<Self, SandboxError> {
         let layout = &options.layout;
         if let Some(more) = layout.too_long_by() {
             return Err(SandboxError::TooLong { dir: layout.root().to_owned(), more });
@@ -240,17 +259,18 @@ impl Sandbox {
         std::fs::write(&path, admin).map_err(io_error("write", &path))?;
         if !restored.found {
             let template = Template {
-                database: match sandbox.options.database {
-                    Database::Cassandra(_) => "cassandra",
-                    Database::Model => "model",
-                },
+                database: sandbox.options.database.describe().name,
                 replicas: sandbox.options.replicas,
                 grace: sandbox.options.grace,
                 json_logs: false,
                 faults: true,
             };
             sandbox.create("/api/v1/namespaces/default/services", manifests::service())?;
-            sandbox.create("/apis/apps/v1/namespaces/default/statefulsets", manifests::stateful_set(&template))?;
+            let mut set = manifests::stateful_set(&template);
+            if let Some(env) = set["spec"]["template"]["spec"]["containers"][0]["env"].as_array_mut() {
+                env.extend(database_settings.map(|value| json!({ "name": DATABASE_SETTINGS, "value": value })));
+            }
+            sandbox.create("/apis/apps/v1/namespaces/default/statefulsets", set)?;
         }
         Ok(sandbox)
     }

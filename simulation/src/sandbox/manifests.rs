@@ -1,5 +1,9 @@
-//! The objects of a sandbox: what a user would write, with local processes in place of images.
+//! The objects of a sandbox: those that `bootstrap` renders, changed to run local processes instead of images.
 
+use bootstrap::manifest::tree::Map;
+use bootstrap::names;
+use bootstrap::owned::rendered;
+use bootstrap::pod::{self, GOSSIP_PORT, HTTP_PORT, PilotParts, STREAM_PORT, Sidecar};
 use serde_json::{Value, json};
 
 /// The namespace of everything in a sandbox.
@@ -9,7 +13,10 @@ pub const SET: &str = "cassandra";
 /// The claim template.
 pub const CLAIM: &str = "data";
 /// Gossip, streams, endpoints.
-pub const PORTS: (u16, u16, u16) = (7302, 7301, 7300);
+pub const PORTS: (u16, u16, u16) = (GOSSIP_PORT, STREAM_PORT, HTTP_PORT);
+
+/// The mount path of the data volume.
+const DATA_AT: &str = "/var/lib/data";
 
 /// What a pod template of a sandbox says.
 #[derive(Debug, Clone)]
@@ -26,110 +33,134 @@ pub struct Template {
     pub faults: bool,
 }
 
-/// The set with launcher and sidecar. Paths come from the kubelet's backend: `$(VOLUME_DATA)`, `$(VOLUME_SHARED)`.
+/// The StatefulSet, with the agent and the launcher as `pilot render` and `pilot inject` configure them.
 pub fn stateful_set(template: &Template) -> Value {
-    let (gossip, stream, http) = PORTS;
-    let identity = json!([
-        { "name": "POD_NAME", "valueFrom": { "fieldRef": { "fieldPath": "metadata.name" } } },
-        { "name": "POD_UID", "valueFrom": { "fieldRef": { "fieldPath": "metadata.uid" } } },
-        { "name": "POD_IP", "valueFrom": { "fieldRef": { "fieldPath": "status.podIP" } } },
-        { "name": "PILOT_LOG", "value": "info" },
-    ]);
-    let mut agent = vec![
-        "agent".to_owned(),
-        format!("--set={SET}"),
-        format!("--namespace={NAMESPACE}"),
-        "--state-dir=$(VOLUME_DATA)/pilot".to_owned(),
-        "--launcher-socket=$(VOLUME_SHARED)/launcher.sock".to_owned(),
-        "--policy=$(SANDBOX_POLICY)".to_owned(),
-        "--keys=$(SANDBOX_KEYS)".to_owned(),
-        "--kubeconfig=$(SANDBOX_KUBECONFIG)".to_owned(),
-        format!("--gossip-listen=$(POD_IP):{gossip}"),
-        format!("--stream-listen=$(POD_IP):{stream}"),
-        format!("--http-listen=$(POD_IP):{http}"),
-        "--seed-file=$(SANDBOX_SEEDS)".to_owned(),
-        format!("--database={}", template.database),
-        "--database-settings=$(SANDBOX_DATABASE)".to_owned(),
-        format!("--claim-template={CLAIM}"),
-    ];
-    if template.faults {
-        agent.push("--cuts=$(SANDBOX_CUTS)".to_owned());
-    }
-    if template.json_logs {
-        agent.push("--json-logs".to_owned());
-    }
-    let mounts = json!([
-        { "name": "data", "mountPath": "/var/lib/pilot" },
-        { "name": "shared", "mountPath": "/var/run/pilot" },
-    ]);
+    let parts = parts(template);
     let labels = json!({ "app.kubernetes.io/name": SET, "app.kubernetes.io/managed-by": "sandbox" });
-    json!({
-        "apiVersion": "apps/v1",
-        "kind": "StatefulSet",
-        "metadata": { "name": SET, "namespace": NAMESPACE, "labels": labels },
+    let mut mounts = vec![json!({ "name": CLAIM, "mountPath": DATA_AT })];
+    mounts.extend(parts.launch_mounts().iter().map(|mount| json!(mount)));
+    let database = json!({
+        "name": "database",
+        "image": format!("{}:local", template.database),
+        "command": ["pilot"],
+        "args": parts.launch_args().iter().map(|arg| localize(arg)).collect::<Vec<_>>(),
+        "env": [parts.launch_env(), log_level()],
+        "volumeMounts": mounts,
+    });
+    let mut spec = json!(PilotParts::set_rules());
+    spec["serviceName"] = json!(SET);
+    spec["replicas"] = json!(template.replicas);
+    spec["selector"] = json!({ "matchLabels": selector() });
+    spec["template"] = json!({
+        "metadata": { "labels": labels },
         "spec": {
-            "serviceName": SET,
-            "replicas": template.replicas,
-            "podManagementPolicy": "Parallel",
-            "updateStrategy": { "type": "OnDelete" },
-            "persistentVolumeClaimRetentionPolicy": { "whenDeleted": "Retain", "whenScaled": "Retain" },
-            "selector": { "matchLabels": { "app.kubernetes.io/name": SET } },
-            "template": {
-                "metadata": { "labels": labels },
-                "spec": {
-                    "terminationGracePeriodSeconds": template.grace,
-                    "initContainers": [{
-                        "name": "pilot",
-                        "image": "pilot:local",
-                        "restartPolicy": "Always",
-                        "command": ["pilot"],
-                        "args": agent,
-                        "env": identity,
-                        "volumeMounts": mounts,
-                        "ports": [
-                            { "name": "gossip", "containerPort": gossip, "protocol": "UDP" },
-                            { "name": "stream", "containerPort": stream },
-                            { "name": "pilot", "containerPort": http },
-                        ],
-                        "readinessProbe": { "httpGet": { "path": "/readyz", "port": http }, "periodSeconds": 2, "failureThreshold": 2 },
-                    }],
-                    "containers": [{
-                        "name": "database",
-                        "image": format!("{}:local", template.database),
-                        "command": ["pilot"],
-                        "args": [
-                            "launch",
-                            "--socket=$(VOLUME_SHARED)/launcher.sock",
-                            "--state-dir=$(VOLUME_DATA)/launcher",
-                            format!("--grace={}s", template.grace),
-                            "--files-under=$(VOLUME_SHARED)",
-                        ],
-                        "env": identity,
-                        "volumeMounts": mounts,
-                        "ports": [{ "name": "cql", "containerPort": 9042 }],
-                    }],
-                    "volumes": [{ "name": "shared", "emptyDir": {} }],
-                },
-            },
-            "volumeClaimTemplates": [{
-                "metadata": { "name": CLAIM },
-                "spec": { "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } } },
-            }],
+            "terminationGracePeriodSeconds": template.grace,
+            "initContainers": [agent(&parts, template)],
+            "containers": [database],
+            "volumes": parts.volumes(),
         },
-    })
+    });
+    spec["volumeClaimTemplates"] = json!([{
+        "metadata": { "name": CLAIM },
+        "spec": { "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } } },
+    }]);
+    let metadata = json!({ "name": SET, "namespace": NAMESPACE, "labels": labels });
+    json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec })
 }
 
-/// The headless Service of the set.
+/// The headless Service of the StatefulSet.
 pub fn service() -> Value {
-    json!({
-        "apiVersion": "v1",
-        "kind": "Service",
-        "metadata": { "name": SET, "namespace": NAMESPACE },
-        "spec": {
-            "clusterIP": "None",
-            "publishNotReadyAddresses": true,
-            "selector": { "app.kubernetes.io/name": SET },
-            "ports": [{ "name": "cql", "port": 9042 }],
-        },
-    })
+    let [(_, headless), ..] = rendered::objects(SET, None);
+    let mut service = json!(headless);
+    service["metadata"] = json!({ "name": SET, "namespace": NAMESPACE });
+    service["spec"]["selector"] = selector();
+    service
+}
+
+fn selector() -> Value {
+    json!({ "app.kubernetes.io/name": SET })
+}
+
+/// Scenarios read the logs, so the level must not be inherited from the user's environment.
+fn log_level() -> Value {
+    json!({ "name": "PILOT_LOG", "value": "info" })
+}
+
+fn parts(template: &Template) -> PilotParts {
+    PilotParts {
+        set: SET.to_owned(),
+        image: "pilot:local".to_owned(),
+        pull_policy: None,
+        sidecar: Sidecar::Native,
+        service: SET.to_owned(),
+        claim_template: CLAIM.to_owned(),
+        data: DATA_AT.to_owned(),
+        sub_path: None,
+        grace: template.grace,
+        policy: names::policy(SET),
+        settings: Some(names::settings(SET)),
+        keys: names::keys(SET),
+        credentials: None,
+        superuser: None,
+        client_tls: None,
+        internode_tls: None,
+        adopt: false,
+        document: None,
+        cluster_name: None,
+        data_center: None,
+        rack: None,
+        run_as: Map::default(),
+        resources: Map::default(),
+    }
+}
+
+/// The sidecar. All pods share the machine's network and have no DNS or ServiceAccount token.
+fn agent(parts: &PilotParts, template: &Template) -> Value {
+    let mut container = parts.agent();
+    // Scenarios and `sandbox pause` freeze agents on purpose, and these probes would restart them.
+    container.remove("startupProbe");
+    container.remove("livenessProbe");
+    let mut container = json!(container);
+    let rendered = container["args"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let is_kept = |arg: &&str| !arg.starts_with("--seed=") && !arg.starts_with("--database=");
+    let mut args: Vec<String> = rendered.filter(is_kept).map(localize).collect();
+    args.extend([
+        format!("--database={}", template.database),
+        "--seed-file=$(SANDBOX_SEEDS)".to_owned(),
+        "--kubeconfig=$(SANDBOX_KUBECONFIG)".to_owned(),
+        format!("--gossip-listen=$(POD_IP):{GOSSIP_PORT}"),
+        format!("--stream-listen=$(POD_IP):{STREAM_PORT}"),
+        format!("--http-listen=$(POD_IP):{HTTP_PORT}"),
+    ]);
+    args.extend(template.faults.then(|| "--cuts=$(SANDBOX_CUTS)".to_owned()));
+    args.extend(template.json_logs.then(|| "--json-logs".to_owned()));
+    container["command"] = json!(["pilot"]);
+    container["args"] = json!(args);
+    if let Some(env) = container["env"].as_array_mut() {
+        env.push(log_level());
+    }
+    container
+}
+
+/// Replaces mount paths with the variables in which the sandbox's kubelet passes the local paths.
+fn localize(arg: &str) -> String {
+    arg.replace(DATA_AT, "$(VOLUME_DATA)")
+        .replace(pod::RUN_AT, "$(VOLUME_SHARED)")
+        .replace(&format!("{}/policy.yaml", pod::POLICY_AT), "$(SANDBOX_POLICY)")
+        .replace(&format!("{}/driver.yaml", pod::SETTINGS_AT), "$(SANDBOX_DATABASE)")
+        .replace(pod::KEYS_AT, "$(SANDBOX_KEYS)")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_argument_names_a_path_outside_the_sandbox() {
+        let set = stateful_set(&Template { database: "model", replicas: 3, grace: 30, json_logs: false, faults: true });
+        for kind in ["initContainers", "containers"] {
+            let args = set["spec"]["template"]["spec"][kind][0]["args"].to_string();
+            assert!(args.contains("--state-dir=$(VOLUME_DATA)/") && !args.contains("=/"), "{args}");
+        }
+    }
 }

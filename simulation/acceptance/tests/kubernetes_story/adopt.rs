@@ -1,5 +1,6 @@
 //! A Cassandra that ran without pilots: taken over by `pilot inject`, as docs/cassandra/adopt.md tells it, and given back.
 
+use crate::manifest::ROLLOUT_SETTLE;
 use crate::story::{Outcome, PATIENCE, Story, Told, answered, must};
 use crate::typed::IMAGE;
 use crate::watch::SET;
@@ -186,7 +187,11 @@ impl Story {
             "kubectl -n shop create configmap orders-policy ",
         ]
         .into_iter()
-        .try_for_each(|begin| self.types(begin, &[]).map(drop))
+        .try_for_each(|begin| self.types(begin, &[]).map(drop))?;
+        let preset = self.desk.read("policies/presets/balanced.yaml")?;
+        let policy = preset.replace("settle: 30s", &format!("settle: {ROLLOUT_SETTLE}"));
+        let patch = json!({ "data": { "policy.yaml": policy } }).to_string();
+        self.cluster.kubectl(&["patch", "configmap", &format!("{SET}-policy"), "--type=merge", "-p", &patch]).map(drop)
     }
 
     /// The pilots come, and the three stay who they are.

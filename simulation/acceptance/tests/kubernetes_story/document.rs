@@ -45,7 +45,7 @@ impl Story {
         if self.zones().is_ok_and(|zones| !zones.is_empty()) {
             spec["spread"] = json!({ "racks": "zones" });
         }
-        spec["policy"] = json!({ "scale": { "bounds": { "min": members.min(3) } } });
+        spec["policy"]["scale"] = json!({ "bounds": { "min": members.min(3) } });
         let metadata = json!({ "name": name });
         json!({ "apiVersion": API_VERSION, "kind": "CassandraCluster", "metadata": metadata, "spec": spec }).to_string()
     }
@@ -113,9 +113,13 @@ impl Story {
 
     /// `pilot crd` into `kubectl apply`.
     pub(crate) fn bring_kinds(&self) -> Result<(), String> {
-        self.types("pilot crd | kubectl apply ", &[])?;
         let kinds = ["crd/cassandraclusters.pilotmesh.io", "crd/pilots.pilotmesh.io"];
-        kubectl(&["wait", "--for=condition=Established", kinds[0], kinds[1], "--timeout=60s"], None).map(drop)
+        let install = || {
+            self.types("pilot crd | kubectl apply ", &[])?;
+            kubectl(&["wait", "--for=condition=Established", kinds[0], kinds[1], "--timeout=60s"], None).map(drop)
+        };
+        // A line that runs beside this one may be creating them at the same moment.
+        install().or_else(|_| install())
     }
 
     /// That, then `pilot render --document` into `kubectl apply`.
@@ -304,10 +308,14 @@ impl Story {
         let give =
             |image: &str| self.cluster.kubectl(&["set", "image", "statefulset", SET, &format!("database={image}")]);
         give("lab.local/cassandra:is-not-there")?;
-        let stops = |status: &Value| condition(status, "Progressing")["reason"] == "RollStops";
+        // A node that another line has cordoned for a moment stops the rollout too.
+        let stops = |status: &Value| {
+            condition(status, "Progressing")["reason"] == "RollStops"
+                && message(status, "Progressing").contains("is-not-there")
+        };
         let told = self.told(self.own(), "Progressing", stops).await?;
         let why = message(&told, "Progressing");
-        must(why.contains("is-not-there") && told["serving"] == 2, format!("it tells {told}"))?;
+        must(told["serving"] == 2, format!("it tells {told}"))?;
         give(&self.images.cassandra)?;
         self.told(self.own(), "Ready", |status| condition(status, "Progressing")["status"] == "False").await?;
         let seen = self.watcher.until("all three back", PATIENCE, |seen| seen.mesh.is_settled(3)).await?;

@@ -80,7 +80,7 @@ impl Story {
         values["tls"] = json!({ "client": client, "internode": { "secret": TLS } });
         // Pods that end together take all of it.
         values["grace"] = json!("60s");
-        values["policy"] = json!({ "scale": { "bounds": { "min": 3, "max": 12 } } });
+        values["policy"]["scale"] = json!({ "bounds": { "min": 3, "max": 12 } });
         values.to_string()
     }
 
@@ -411,21 +411,9 @@ impl Story {
         must(before == after, format!("the record says other members: {before} before, {after} now"))?;
         must(self.kept().await? == kept && self.secret().await? == keys, "claims, keys, Lease or record are others")?;
         self.nodetool_shows(4)?;
-        let Some(writer) = &self.writer else {
-            return Ok(Told::NotShown("no rows were written".to_owned()));
-        };
-        let back = writer.read_back().await.map_err(|error| error.to_string())?;
-        must(back.missing.is_empty(), format!("{} acknowledged rows are missing", back.missing.len()))?;
-        self.evidence.step(
-            "helm install again, members: 3",
-            took,
-            None,
-            format!(
-                "size 4 by the record; the same cluster and four host ids; all {} rows read back",
-                back.acknowledged
-            ),
-        );
-        Ok(Told::Shown)
+        let seen = "size 4 by the record; the same cluster and four host ids";
+        self.evidence.step("helm install again, members: 3", took, None, seen);
+        self.rows_are_still_there("rows after the second install").await
     }
 
     /// The end of release and data.

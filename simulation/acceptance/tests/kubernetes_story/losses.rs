@@ -9,6 +9,7 @@ use protocol::id::{DatabaseIdentity, OperationId};
 use protocol::record::{ClusterRecord, Missed};
 use protocol::repair::RepairState;
 use serde_json::{Value, json};
+use simulation::scenario::steps;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -48,24 +49,14 @@ impl Story {
     /// What all decisions rest on is deleted under a cluster that runs.
     pub(crate) async fn deleted_record(&mut self) -> Outcome {
         let before = self.watcher.until("a settled mesh", PATIENCE, |seen| seen.mesh.is_settled(3)).await?;
-        let who = |seen: &Seen| {
-            seen.mesh
-                .record
-                .as_ref()
-                .map(|r| (r.cluster.clone(), r.members.clone(), r.retired.keys().cloned().collect()))
+        let retired = |seen: &Seen| -> Vec<DatabaseIdentity> {
+            seen.mesh.record.iter().flat_map(|record| record.retired.keys().cloned()).collect()
         };
-        let was: Option<(_, _, Vec<DatabaseIdentity>)> = who(&before);
         let begun = Instant::now();
         self.cluster.kubectl(&["delete", "configmap,lease", &format!("{SET}-pilots")])?;
-        // Whoever coordinates next writes its own epoch there.
-        let epoch = |seen: &Seen| seen.mesh.record.as_ref().map(|record| record.epoch);
-        let anew = |seen: &Seen| epoch(seen) > epoch(&before);
-        let after = self
-            .watcher
-            .until("the record written anew", PATIENCE, |seen| anew(seen) && seen.mesh.is_settled(3))
-            .await?;
-        must(who(&after) == was, format!("it was {was:?} and is {:?}", who(&after)))?;
-        self.unchanged(&before, &after)?;
+        let after = steps::await_recreated_record(self, &before).await?;
+        let (was, is) = (retired(&before), retired(&after));
+        must(was == is, format!("the retired host IDs were {was:?} and are {is:?}"))?;
         self.evidence.step(
             "kubectl delete configmap,lease of the pilots",
             begun.elapsed(),
@@ -173,8 +164,13 @@ impl Story {
         let (message, operation) = awaited(&seen).ok_or("it is told no more")?;
         let word = format!("{APPROVE}={operation}");
         must(message.contains(&word), format!("it is not said how this is approved: {message}"))?;
-        let events = self.cluster.kubectl(&["get", "events", "-o", "jsonpath={.items[*].note}{.items[*].message}"])?;
-        must(events.contains(&word), format!("no event says {word}: {events}"))?;
+        // The Event is posted after the cluster state is written.
+        answered(async || {
+            let notes = "jsonpath={.items[*].note}{.items[*].message}";
+            let events = self.cluster.kubectl(&["get", "events", "-o", notes])?;
+            Ok(must(events.contains(&word), format!("no event says {word}: {events}")))
+        })
+        .await?;
         let begun = Instant::now();
         let waiting = self.types("pilot approve -n shop  ", &[])?;
         must(waiting.contains(operation.as_str()), format!("`pilot approve` lists {waiting}"))?;

@@ -14,9 +14,11 @@
 //! | `PILOT_E2E_HELM` | a Helm; default `helm` |
 //! | `PILOT_E2E_KEEP` | the namespaces are left behind |
 //!
-//! Each line of stories ([`LINES`]) has a namespace of its own. Its stories build on each other,
-//! so this program runs them itself, in order, and prints what the test runner prints. Without a word after `--` it runs the first line,
-//! with `all` every one, and with another word those whose name has it. What cannot be shown here says `NOT SHOWN`.
+//! The arguments after `--` are selectors: `all`, `LINE` (any part of its name), or `LINE::TEXT` for the scenarios whose names contain
+//! the text. Without one, the first of [`LINES`] runs. A scenario that lacks a prerequisite prints `NOT SHOWN`.
+//!
+//! The selected lines of [`SHARED`] run on one cluster and need the Kubernetes cluster to themselves. Every other line has its own
+//! namespace, and can run beside the others in a separate process.
 
 #![allow(missing_docs, reason = "a program, not a library")]
 
@@ -37,20 +39,21 @@ mod racks;
 mod readme;
 mod rolls;
 mod story;
+mod target;
 mod typed;
 mod watch;
 mod webhook;
 
 use cluster::{Cluster, kubectl};
 use manifest::Images;
-use std::future::Future;
-use std::pin::Pin;
+use simulation::scenario::runner::Needs::{Check, Members, Previous, Setup};
+use simulation::scenario::runner::{self, Scenario, Summary};
+use std::collections::BTreeSet;
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant, SystemTime};
-use story::{Outcome, Story, Told};
+use story::{Outcome, Story};
 
-type Telling<'a> = Pin<Box<dyn Future<Output = Outcome> + 'a>>;
-type Part = (&'static str, for<'a> fn(&'a mut Story) -> Telling<'a>);
+type Part = Scenario<Story, Outcome>;
 
 /// Stories that build on each other, in one namespace.
 struct Line {
@@ -66,205 +69,249 @@ const LINES: &[Line] = &[
     Line { name: "adopt", parts: ADOPT, needs: || Ok(()) },
     Line { name: "inject", parts: INJECT, needs: || Ok(()) },
     Line { name: "document", parts: DOCUMENT, needs: || Ok(()) },
-    Line { name: "outage", parts: OUTAGE, needs: outage::needs },
-    Line { name: "lag", parts: LAG, needs: outage::needs },
     Line { name: "webhook", parts: WEBHOOK, needs: webhook::needs },
     Line { name: "helm", parts: HELM, needs: helm::needs },
-    Line { name: "pairs", parts: PAIRS, needs: || Ok(()) },
     Line { name: "racks", parts: RACKS, needs: racks::needs },
+    // First of the shared lines: it measures pilots that have no client and no history.
     Line { name: "cost", parts: COST, needs: || Ok(()) },
+    Line { name: "outage", parts: OUTAGE, needs: outage::needs },
+    Line { name: "lag", parts: LAG, needs: outage::needs },
+    Line { name: "pairs", parts: PAIRS, needs: || Ok(()) },
     // Last: where it fails a node may stay without power.
     Line { name: "power", parts: POWER, needs: power::needs },
 ];
 
+/// The lines that start from the same cluster, and measure or disrupt the nodes or the control plane.
+const SHARED: [&str; 5] = ["cost", "outage", "lag", "pairs", "power"];
+
+/// The scenarios that end a shared cluster, in order: the first stops the client, and the second needs it stopped.
+const ENDING: [&str; 2] = [
+    "every_acknowledged_row_is_read_back",
+    "two_members_whose_claims_are_lost_at_once_are_replaced_once_a_person_gives_both_up",
+];
+
 const README: &[Part] = &[
-    ("the_command_of_the_front_page_forms_three_members", |s| Box::pin(s.install_as_it_stands())),
-    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
-    ("the_heap_goes_by_the_memory_limit_and_members_are_spread_over_nodes", |s| Box::pin(s.defaults())),
-    ("whatever_the_documentation_offers_to_look_with_shows_something", |s| Box::pin(s.pages_to_look())),
-    ("a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale_release())),
-    ("helm_upgrade_changes_the_policy_and_no_size_and_no_pod", |s| Box::pin(s.upgrade())),
-    ("helm_rollback_to_the_revision_of_three_takes_the_policy_back_and_no_member", |s| Box::pin(s.rollback())),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Setup, "the_command_of_the_front_page_forms_three_members", |s| Box::pin(s.install_as_it_stands())),
+    (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    (Members(3), "the_heap_goes_by_the_memory_limit_and_members_are_spread_over_nodes", |s| Box::pin(s.defaults())),
+    (Members(3), "whatever_the_documentation_offers_to_look_with_shows_something", |s| Box::pin(s.pages_to_look())),
+    (Members(3), "a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale_release())),
+    (Members(4), "helm_upgrade_changes_the_policy_and_no_size_and_no_pod", |s| Box::pin(s.upgrade())),
+    (Previous, "helm_rollback_to_the_revision_of_three_takes_the_policy_back_and_no_member", |s| {
+        Box::pin(s.rollback())
+    }),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
 ];
 
 const INJECT: &[Part] = &[
-    ("a_set_with_injected_pilots_in_plain_containers_forms_three_members", |s| Box::pin(s.form_injected())),
-    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
-    ("the_size_is_taken_out_of_what_is_applied_and_stays", |s| Box::pin(s.leave_size_to_others())),
-    ("the_plugin_of_kubectl_asks_a_pilot_through_a_forwarded_port", |s| Box::pin(s.ask_by_plugin())),
-    ("a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
-    ("a_member_leaves_and_a_pod_returns_while_pilots_take_other_images_in_place", |s| Box::pin(s.upgrade_pilots())),
-    ("one_pilot_is_restarted_by_another_image_in_its_pod", |s| Box::pin(s.restart_one_pilot())),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Setup, "a_set_with_injected_pilots_in_plain_containers_forms_three_members", |s| Box::pin(s.form_injected())),
+    (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    (Members(3), "the_size_is_taken_out_of_what_is_applied_and_stays", |s| Box::pin(s.leave_size_to_others())),
+    (Members(3), "the_plugin_of_kubectl_asks_a_pilot_through_a_forwarded_port", |s| Box::pin(s.ask_by_plugin())),
+    (Members(3), "a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
+    (Members(4), "a_member_leaves_and_a_pod_returns_while_pilots_take_other_images_in_place", |s| {
+        Box::pin(s.upgrade_pilots())
+    }),
+    (Members(3), "one_pilot_is_restarted_by_another_image_in_its_pod", |s| Box::pin(s.restart_one_pilot())),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
 ];
 
 const ADOPT: &[Part] = &[
-    ("three_nodes_run_as_their_image_starts_them_without_a_pilot", |s| Box::pin(s.run_plain())),
-    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
-    ("pilots_are_injected_one_by_one_and_adopt_the_three_as_who_they_are", |s| Box::pin(s.adopt())),
-    ("pilots_roll_the_set_once_that_is_handed_to_them", |s| Box::pin(s.hand_roll_over())),
-    ("a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
-    ("the_pilots_are_taken_out_and_the_four_run_on_as_who_they_are", |s| Box::pin(s.give_back())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Setup, "three_nodes_run_as_their_image_starts_them_without_a_pilot", |s| Box::pin(s.run_plain())),
+    (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    (Setup, "pilots_are_injected_one_by_one_and_adopt_the_three_as_who_they_are", |s| Box::pin(s.adopt())),
+    (Members(3), "pilots_roll_the_set_once_that_is_handed_to_them", |s| Box::pin(s.hand_roll_over())),
+    (Members(3), "a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Members(4), "the_pilots_are_taken_out_and_the_four_run_on_as_who_they_are", |s| Box::pin(s.give_back())),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
 ];
 
 const DOCUMENT: &[Part] = &[
-    ("a_document_becomes_a_cluster_that_tells_in_it_how_it_stands", |s| Box::pin(s.form_by_document())),
-    ("each_zone_is_a_rack", |s| Box::pin(s.racks_are_zones())),
-    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
-    ("a_fourth_member_joins_because_an_autoscaler_asks_the_document_for_it", |s| Box::pin(s.autoscale())),
-    ("a_size_that_somebody_sets_at_the_set_is_set_back", |s| Box::pin(s.set_back())),
-    ("two_that_set_sizes_in_a_race_leave_the_documents_last_word", |s| Box::pin(s.race_of_writers())),
-    ("the_fourth_leaves_by_scaling_the_document", |s| Box::pin(s.scale_document(3))),
-    ("a_size_that_is_refused_is_told_in_the_document_and_ends_no_pod", |s| Box::pin(s.refused_in_document())),
-    ("a_field_that_is_not_applied_is_named_in_the_document", |s| Box::pin(s.not_applied())),
-    ("a_roll_that_stops_is_told_in_the_document_and_the_template_before_heals_it", |s| Box::pin(s.roll_stops())),
-    ("a_document_that_is_deleted_and_made_again_is_the_same_clusters", |s| Box::pin(s.made_again())),
-    ("a_neighbour_in_the_namespace_and_a_namesake_in_another_are_strangers", |s| Box::pin(s.neighbours())),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Setup, "a_document_becomes_a_cluster_that_tells_in_it_how_it_stands", |s| Box::pin(s.form_by_document())),
+    (Members(3), "each_zone_is_a_rack", |s| Box::pin(s.racks_are_zones())),
+    (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    (Members(3), "a_fourth_member_joins_because_an_autoscaler_asks_the_document_for_it", |s| Box::pin(s.autoscale())),
+    (Members(4), "a_size_that_somebody_sets_at_the_set_is_set_back", |s| Box::pin(s.set_back())),
+    (Members(4), "two_that_set_sizes_in_a_race_leave_the_documents_last_word", |s| Box::pin(s.race_of_writers())),
+    (Members(4), "the_fourth_leaves_by_scaling_the_document", |s| Box::pin(s.scale_document(3))),
+    (Members(3), "a_size_that_is_refused_is_told_in_the_document_and_ends_no_pod", |s| {
+        Box::pin(s.refused_in_document())
+    }),
+    (Members(3), "a_field_that_is_not_applied_is_named_in_the_document", |s| Box::pin(s.not_applied())),
+    (Members(3), "a_roll_that_stops_is_told_in_the_document_and_the_template_before_heals_it", |s| {
+        Box::pin(s.roll_stops())
+    }),
+    (Members(3), "a_document_that_is_deleted_and_made_again_is_the_same_clusters", |s| Box::pin(s.made_again())),
+    (Members(3), "a_neighbour_in_the_namespace_and_a_namesake_in_another_are_strangers", |s| Box::pin(s.neighbours())),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
 ];
 
 const RACKS: &[Part] = &[
-    ("three_members_form_in_two_racks_each_with_its_set_in_its_zone", |s| Box::pin(s.form_in_racks())),
-    ("rows_are_written_from_here_on", |s| Box::pin(s.write())),
-    ("the_superuser_logs_in_as_the_security_page_says", |s| Box::pin(s.log_in())),
-    ("what_racks_cannot_be_is_refused_at_admission_or_in_the_status", |s| Box::pin(s.racks_refused())),
-    ("a_rack_is_added_by_the_document_alone_and_its_member_joins_before_another_leaves", |s| Box::pin(s.add_rack())),
-    ("drift_of_services_budget_and_a_racks_set_is_corrected_and_foreign_fields_stay", |s| Box::pin(s.drift())),
-    ("a_racks_set_that_is_deleted_is_made_again_and_its_member_returns", |s| Box::pin(s.delete_rack())),
-    ("a_restart_of_the_first_set_goes_through_all_racks_one_member_at_a_time", |s| Box::pin(s.roll())),
-    ("a_rack_is_given_up_by_the_document", |s| Box::pin(s.give_up_rack())),
-    ("a_fourth_member_joins_the_smaller_rack", |s| Box::pin(s.grow_racks())),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
-    ("what_pilots_made_goes_with_the_release_and_all_racks_return_with_the_next", |s| Box::pin(s.racks_again())),
+    (Setup, "three_members_form_in_two_racks_each_with_its_set_in_its_zone", |s| Box::pin(s.form_in_racks())),
+    (Setup, "rows_are_written_from_here_on", |s| Box::pin(s.write())),
+    (Members(3), "the_superuser_logs_in_as_the_security_page_says", |s| Box::pin(s.log_in())),
+    (Members(3), "what_racks_cannot_be_is_refused_at_admission_or_in_the_status", |s| Box::pin(s.racks_refused())),
+    (Setup, "a_rack_is_added_by_the_document_alone_and_its_member_joins_before_another_leaves", |s| {
+        Box::pin(s.add_rack())
+    }),
+    (Members(3), "drift_of_services_budget_and_a_racks_set_is_corrected_and_foreign_fields_stay", |s| {
+        Box::pin(s.drift())
+    }),
+    (Members(3), "a_racks_set_that_is_deleted_is_made_again_and_its_member_returns", |s| Box::pin(s.delete_rack())),
+    (Members(3), "a_restart_of_the_first_set_goes_through_all_racks_one_member_at_a_time", |s| Box::pin(s.roll())),
+    (Members(3), "a_rack_is_given_up_by_the_document", |s| Box::pin(s.give_up_rack())),
+    (Previous, "a_fourth_member_joins_the_smaller_rack", |s| Box::pin(s.grow_racks())),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Previous, "what_pilots_made_goes_with_the_release_and_all_racks_return_with_the_next", |s| {
+        Box::pin(s.racks_again())
+    }),
 ];
 
 const OUTAGE: &[Part] = &[
-    ("three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
-    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
-    ("for_five_minutes_without_an_api_server_members_serve_and_nothing_is_restarted_or_decided", |s| {
+    (Setup, "three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
+    (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    (Members(3), "for_five_minutes_without_an_api_server_members_serve_and_nothing_is_restarted_or_decided", |s| {
         Box::pin(s.without("kube-apiserver", "kill", Duration::from_secs(300)))
     }),
-    ("for_a_minute_with_a_store_that_stands_still_likewise", |s| {
+    (Members(3), "for_a_minute_with_a_store_that_stands_still_likewise", |s| {
         Box::pin(s.without("etcd", "pause", Duration::from_secs(60)))
     }),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
 ];
 
 const LAG: &[Part] = &[
-    ("three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
-    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
-    ("over_an_api_server_that_lags_a_member_joins_and_leaves_and_the_coordinator_is_replaced", |s| {
+    (Setup, "three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
+    (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    (Members(3), "over_an_api_server_that_lags_a_member_joins_and_leaves_and_the_coordinator_is_replaced", |s| {
         Box::pin(s.beside_a_server_that_lags())
     }),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
 ];
 
 const WEBHOOK: &[Part] = &[
-    ("the_namespace_gets_more_pvcs_than_fit_on_a_page", |s| Box::pin(s.crowd_namespace())),
-    ("members_join_behind_a_3s_webhook_on_pvc_updates", |s| Box::pin(s.form_behind_slow_webhook())),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Setup, "the_namespace_gets_more_pvcs_than_fit_on_a_page", |s| Box::pin(s.crowd_namespace())),
+    (Setup, "members_join_behind_a_3s_webhook_on_pvc_updates", |s| Box::pin(s.form_behind_slow_webhook())),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
 ];
 
 const PAIRS: &[Part] = &[
-    ("three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
-    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
-    ("the_member_of_a_drained_node_returns_with_its_data", |s| Box::pin(s.drain())),
-    ("the_coordinator_is_killed_while_all_restart", |s| Box::pin(s.kill_while_rolling())),
-    ("the_node_of_a_member_that_joins_is_drained", |s| Box::pin(s.drain_while_joining())),
-    ("the_size_is_set_back_while_a_member_leaves", |s| Box::pin(s.back_while_leaving())),
-    ("the_pod_of_a_member_that_leaves_is_deleted", |s| Box::pin(s.delete_while_leaving())),
-    ("a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
-    ("a_restart_of_all_is_asked_for_while_a_member_leaves", |s| Box::pin(s.roll_while_leaving())),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
-    ("two_members_whose_claims_are_lost_at_once_are_replaced_once_a_person_gives_both_up", |s| Box::pin(s.lose_two())),
+    (Setup, "three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
+    (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    (Members(3), "the_member_of_a_drained_node_returns_with_its_data", |s| Box::pin(s.drain())),
+    (Members(3), "the_coordinator_is_killed_while_all_restart", |s| Box::pin(s.kill_while_rolling())),
+    (Members(3), "the_node_of_a_member_that_joins_is_drained", |s| Box::pin(s.drain_while_joining())),
+    (Members(4), "the_size_is_set_back_while_a_member_leaves", |s| Box::pin(s.back_while_leaving())),
+    (Members(4), "the_pod_of_a_member_that_leaves_is_deleted", |s| Box::pin(s.delete_while_leaving())),
+    (Members(3), "a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
+    (Members(4), "a_restart_of_all_is_asked_for_while_a_member_leaves", |s| Box::pin(s.roll_while_leaving())),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Members(3), "two_members_whose_claims_are_lost_at_once_are_replaced_once_a_person_gives_both_up", |s| {
+        Box::pin(s.lose_two())
+    }),
 ];
 
 const COST: &[Part] = &[
-    ("three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
-    ("what_pilots_use_at_rest_is_measured", |s| Box::pin(s.cost_at_rest())),
-    ("what_pilots_use_while_a_member_joins_is_measured", |s| Box::pin(s.cost_of_joining())),
-    ("how_long_nobody_coordinates_after_a_kill_is_measured", |s| Box::pin(s.time_without_coordinator())),
+    (Setup, "three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
+    (Members(3), "what_pilots_use_at_rest_is_measured", |s| Box::pin(s.cost_at_rest())),
+    (Members(3), "what_pilots_use_while_a_member_joins_is_measured", |s| Box::pin(s.cost_of_joining())),
+    (Members(4), "how_long_nobody_coordinates_after_a_kill_is_measured", |s| Box::pin(s.time_without_coordinator())),
 ];
 
 const POWER: &[Part] = &[
-    ("three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
-    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
-    ("all_nodes_lose_their_power_at_once_and_every_member_is_back", |s| Box::pin(s.power_of_all())),
-    ("the_coordinators_node_loses_its_power_and_its_member_is_back_with_it", |s| Box::pin(s.power_comes_back())),
-    ("where_pilots_may_read_nodes_a_member_of_one_that_is_out_of_service_is_replaced_without_another_word", |s| {
-        Box::pin(s.power_marked())
+    (Setup, "three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
+    (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    (Members(3), "all_nodes_lose_their_power_at_once_and_every_member_is_back", |s| Box::pin(s.power_of_all())),
+    (Members(3), "the_coordinators_node_loses_its_power_and_its_member_is_back_with_it", |s| {
+        Box::pin(s.power_comes_back())
     }),
-    ("a_node_that_was_given_up_comes_back_and_brings_no_member_back", |s| Box::pin(s.power_after_all())),
-    ("of_a_node_that_stays_dark_nothing_is_given_up_without_proof_and_then_its_member_is_replaced", |s| {
+    (
+        Members(3),
+        "where_pilots_may_read_nodes_a_member_of_one_that_is_out_of_service_is_replaced_without_another_word",
+        |s| Box::pin(s.power_marked()),
+    ),
+    (Previous, "a_node_that_was_given_up_comes_back_and_brings_no_member_back", |s| Box::pin(s.power_after_all())),
+    (Members(3), "of_a_node_that_stays_dark_nothing_is_given_up_without_proof_and_then_its_member_is_replaced", |s| {
         Box::pin(s.power_never_comes())
     }),
-    ("a_node_that_comes_back_after_all_brings_no_member_back", |s| Box::pin(s.power_after_all())),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Previous, "a_node_that_comes_back_after_all_brings_no_member_back", |s| Box::pin(s.power_after_all())),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
 ];
 
 const HELM: &[Part] = &[
-    ("helm_install_forms_three_members_in_a_restricted_namespace", |s| Box::pin(s.install())),
-    ("rows_are_written_from_here_on", |s| Box::pin(s.write())),
-    ("pilots_make_the_roles_as_the_security_page_says", |s| Box::pin(s.roles())),
-    ("the_databases_metrics_stand_beside_the_pilots", |s| Box::pin(s.metrics())),
-    ("renewed_certificates_reach_every_database_without_a_restart", |s| Box::pin(s.renew())),
-    ("helm_test_hears_a_pilot_and_its_coordinator", |s| Box::pin(s.helm_test())),
-    ("a_fourth_member_joins_by_scaling_the_document", |s| Box::pin(s.scale_document(4))),
-    ("helm_upgrade_changes_the_policy_and_no_size_and_no_pod", |s| Box::pin(s.upgrade())),
-    ("helm_rollback_to_the_revision_of_three_takes_the_policy_back_and_no_member", |s| Box::pin(s.rollback())),
-    ("a_set_made_anew_for_larger_volumes_has_the_same_pods_and_is_helms_again", |s| Box::pin(s.larger_volumes())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
-    ("helm_uninstall_leaves_claims_keys_lease_and_record", |s| Box::pin(s.uninstall())),
-    ("installed_again_for_three_the_same_four_members_return_with_every_row", |s| Box::pin(s.install_again())),
-    ("removed_as_the_documentation_says_nothing_of_the_release_is_left", |s| Box::pin(s.clear())),
+    (Setup, "helm_install_forms_three_members_in_a_restricted_namespace", |s| Box::pin(s.install())),
+    (Setup, "rows_are_written_from_here_on", |s| Box::pin(s.write())),
+    (Members(3), "pilots_make_the_roles_as_the_security_page_says", |s| Box::pin(s.roles())),
+    (Members(3), "the_databases_metrics_stand_beside_the_pilots", |s| Box::pin(s.metrics())),
+    (Members(3), "renewed_certificates_reach_every_database_without_a_restart", |s| Box::pin(s.renew())),
+    (Members(3), "helm_test_hears_a_pilot_and_its_coordinator", |s| Box::pin(s.helm_test())),
+    (Members(3), "a_fourth_member_joins_by_scaling_the_document", |s| Box::pin(s.scale_document(4))),
+    (Members(4), "helm_upgrade_changes_the_policy_and_no_size_and_no_pod", |s| Box::pin(s.upgrade())),
+    (Previous, "helm_rollback_to_the_revision_of_three_takes_the_policy_back_and_no_member", |s| {
+        Box::pin(s.rollback())
+    }),
+    (Members(4), "a_set_made_anew_for_larger_volumes_has_the_same_pods_and_is_helms_again", |s| {
+        Box::pin(s.larger_volumes())
+    }),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Members(4), "helm_uninstall_leaves_claims_keys_lease_and_record", |s| Box::pin(s.uninstall())),
+    (Previous, "installed_again_for_three_the_same_four_members_return_with_every_row", |s| {
+        Box::pin(s.install_again())
+    }),
+    (Previous, "removed_as_the_documentation_says_nothing_of_the_release_is_left", |s| Box::pin(s.clear())),
 ];
 
 const MANIFEST: &[Part] = &[
-    ("three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
-    ("rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
-    ("the_narrow_role_is_enough_and_allows_nothing_else", |s| Box::pin(s.rights())),
-    ("a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
-    ("the_fourth_leaves_by_kubectl_scale_its_identity_retired_and_its_claim_marked", |s| Box::pin(s.scale(3))),
-    ("a_record_and_a_lease_that_somebody_deletes_are_written_anew_as_the_same_clusters", |s| {
+    (Setup, "three_members_form_one_after_the_other_in_a_restricted_namespace", |s| Box::pin(s.form())),
+    (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
+    (Members(3), "the_narrow_role_is_enough_and_allows_nothing_else", |s| Box::pin(s.rights())),
+    (Members(3), "a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
+    (Members(4), "the_fourth_leaves_by_kubectl_scale_its_identity_retired_and_its_claim_marked", |s| {
+        Box::pin(s.scale(3))
+    }),
+    (Members(3), "a_record_and_a_lease_that_somebody_deletes_are_written_anew_as_the_same_clusters", |s| {
         Box::pin(s.deleted_record())
     }),
-    ("a_deleted_pod_returns_as_the_same_member_at_a_new_address_and_names_a_right_that_was_taken", |s| {
+    (Members(3), "a_deleted_pod_returns_as_the_same_member_at_a_new_address_and_names_a_right_that_was_taken", |s| {
         Box::pin(s.missing_right())
     }),
-    ("the_coordinators_container_killed_is_replaced_at_a_higher_epoch_and_no_database_notices", |s| {
+    (Members(3), "the_coordinators_container_killed_is_replaced_at_a_higher_epoch_and_no_database_notices", |s| {
         Box::pin(s.kill_coordinator())
     }),
-    ("a_fourth_member_joins_again", |s| Box::pin(s.scale(4))),
-    ("pilots_take_another_image_in_place_while_a_member_leaves_and_one_that_cannot_be_had_costs_one_pilot", |s| {
-        Box::pin(s.upgrade_pilots())
-    }),
-    ("rollout_restart_makes_every_pod_anew_one_at_a_time", |s| Box::pin(s.roll())),
-    ("a_template_with_which_nothing_runs_costs_one_member_and_the_one_before_heals_it", |s| {
+    (Members(3), "a_fourth_member_joins_again", |s| Box::pin(s.scale(4))),
+    (
+        Members(4),
+        "pilots_take_another_image_in_place_while_a_member_leaves_and_one_that_cannot_be_had_costs_one_pilot",
+        |s| Box::pin(s.upgrade_pilots()),
+    ),
+    (Members(3), "rollout_restart_makes_every_pod_anew_one_at_a_time", |s| Box::pin(s.roll())),
+    (Members(3), "a_template_with_which_nothing_runs_costs_one_member_and_the_one_before_heals_it", |s| {
         Box::pin(s.bad_templates())
     }),
-    ("a_scale_in_below_the_bounds_is_undone_and_the_member_returns", |s| Box::pin(s.refused_scale_in())),
-    ("a_deleted_claim_is_told_and_its_member_replaced_once_a_person_approves_it", |s| Box::pin(s.lost_claim())),
-    ("a_member_that_was_away_for_too_long_is_held_and_starts_as_it_is_once_a_person_approves_that", |s| {
+    (Members(3), "a_scale_in_below_the_bounds_is_undone_and_the_member_returns", |s| Box::pin(s.refused_scale_in())),
+    (Members(3), "a_deleted_claim_is_told_and_its_member_replaced_once_a_person_approves_it", |s| {
+        Box::pin(s.lost_claim())
+    }),
+    (Members(3), "a_member_that_was_away_for_too_long_is_held_and_starts_as_it_is_once_a_person_approves_that", |s| {
         Box::pin(s.outlived_and_started())
     }),
-    ("a_member_that_was_away_for_too_long_is_held_and_replaced_once_a_person_approves_it", |s| Box::pin(s.outlived())),
-    ("nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
-    ("every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
-    ("volumes_whose_record_is_gone_start_when_a_person_says_that_they_are_no_copies", |s| {
+    (Members(3), "a_member_that_was_away_for_too_long_is_held_and_replaced_once_a_person_approves_it", |s| {
+        Box::pin(s.outlived())
+    }),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+    (Members(3), "volumes_whose_record_is_gone_start_when_a_person_says_that_they_are_no_copies", |s| {
         Box::pin(s.restored_volumes())
     }),
-    ("removed_as_the_documentation_says_nothing_of_the_cluster_is_left", |s| Box::pin(s.pages_to_remove())),
+    (Members(3), "removed_as_the_documentation_says_nothing_of_the_cluster_is_left", |s| Box::pin(s.pages_to_remove())),
 ];
 
 fn main() -> ExitCode {
@@ -273,66 +320,64 @@ fn main() -> ExitCode {
         return code;
     }
     let begun = Instant::now();
-    let lines: Vec<&Line> = match std::env::args().skip(1).find(|argument| !argument.starts_with('-')) {
-        // All of them take hours: that is for `cargo e2e`.
-        None => LINES.iter().take(1).collect(),
-        Some(word) => LINES.iter().filter(|line| word == "all" || line.name.contains(&word)).collect(),
-    };
-    let mut sum = Sum::default();
-    match needs() {
-        Err(missing) => {
-            for line in lines {
-                line.not_shown(&missing, &mut sum);
+    let mut arguments: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
+    if arguments.is_empty() {
+        arguments.push(LINES[0].name.to_owned());
+    }
+    let selectors: Vec<(&str, &str)> = arguments.iter().map(|argument| runner::parse_selector(argument)).collect();
+    let mut summary = Summary::default();
+    // A single word may be a filter of `cargo test` that is meant for another program.
+    for (name, text) in selectors.iter().filter(|(_, text)| !text.is_empty()) {
+        if LINES.iter().all(|line| line.select(&[(name, text)]).is_empty()) {
+            summary.failed.push(format!("no scenario matches {name}::{text}"));
+            return summary.finish(begun.elapsed());
+        }
+    }
+    let images = needs();
+    let (mut groups, mut shared) = (Vec::new(), Vec::new());
+    for line in LINES {
+        let parts = line.select(&selectors);
+        if parts.is_empty() {
+            continue;
+        }
+        match images.as_ref().map_err(String::clone).and_then(|_| (line.needs)()) {
+            Err(missing) => {
+                println!("NOT SHOWN: {} stories of a real Kubernetes, {}: {missing}", parts.len(), line.name);
+                summary.skipped += parts.len();
+            }
+            Ok(()) if SHARED.contains(&line.name) => shared.push((line.name, parts)),
+            Ok(()) => groups.push((line.name.to_owned(), parts, false)),
+        }
+    }
+    if !shared.is_empty() {
+        let names: Vec<&str> = shared.iter().map(|(name, _)| *name).collect();
+        groups.push((names.join("-"), merge(shared.into_iter().flat_map(|(_, parts)| parts)), true));
+    }
+    if let Ok(images) = images {
+        for (name, parts, is_shared) in groups {
+            if let Err(error) = run(&name, &parts, &images, is_shared, &mut summary) {
+                summary.failed.push(format!("{name}: {error}"));
+                summary.blocked += parts.len();
             }
         }
-        Ok(images) => match tokio::runtime::Runtime::new() {
-            Ok(runtime) => runtime.block_on(async {
-                for line in lines {
-                    match (line.needs)() {
-                        Ok(()) => tell(line, &images, &mut sum).await,
-                        Err(missing) => line.not_shown(&missing, &mut sum),
-                    }
-                }
-            }),
-            Err(error) => {
-                eprintln!("no runtime: {error}");
-                return ExitCode::FAILURE;
-            }
-        },
     }
-    println!(
-        "test result: {}. {} passed; {} failed; {} ignored; 0 measured; 0 filtered out; finished in {:.2}s\n",
-        if sum.failed == 0 { "ok" } else { "FAILED" },
-        sum.passed,
-        sum.failed,
-        sum.not_shown,
-        begun.elapsed().as_secs_f64()
-    );
-    if sum.failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-/// What has come of the stories.
-#[derive(Default)]
-struct Sum {
-    passed: usize,
-    failed: usize,
-    not_shown: usize,
+    summary.finish(begun.elapsed())
 }
 
 impl Line {
-    /// None of its stories can be shown here.
-    fn not_shown(&self, missing: &str, sum: &mut Sum) {
-        let count = self.parts.len();
-        println!("\nrunning 0 of {count} stories on Kubernetes, {}", self.name);
-        println!("NOT SHOWN: {count} stories of a real Kubernetes, {}: {missing}", self.name);
-        sum.not_shown += count;
+    fn select(&self, selectors: &[(&str, &str)]) -> Vec<Part> {
+        let own = selectors.iter().filter(|(name, _)| *name == "all" || self.name.contains(name));
+        runner::select(self.parts, &own.map(|(_, text)| *text).collect::<Vec<_>>())
     }
+}
 
-    /// None of its stories can be begun.
-    fn failed(&self, error: &str, sum: &mut Sum) {
-        println!("{}: {error}", self.name);
-        sum.failed += self.parts.len();
-    }
+/// Joins the scenarios of several lines into one list, with one setup and one [`ENDING`].
+fn merge(parts: impl Iterator<Item = Part>) -> Vec<Part> {
+    let mut listed = BTreeSet::new();
+    let runs_once = |(needs, name, _): &Part| *needs == Setup || ENDING.contains(name);
+    let mut merged: Vec<Part> = parts.filter(|part| !runs_once(part) || listed.insert(part.1)).collect();
+    merged.sort_by_key(|(_, name, _)| ENDING.iter().position(|last| last == name));
+    merged
 }
 
 /// What must be at hand, or the way to it.
@@ -354,56 +399,30 @@ fn needs() -> Result<Images, String> {
     })
 }
 
-async fn tell(line: &Line, images: &Images, sum: &mut Sum) {
+/// Runs these scenarios in a new namespace.
+fn run(name: &str, parts: &[Part], images: &Images, is_shared: bool, summary: &mut Summary) -> Result<(), String> {
     if let Ok(command) = std::env::var("PILOT_E2E_LOAD_IMAGES") {
-        match Command::new("sh").args(["-c", &command]).status() {
-            Ok(status) if status.success() => {}
-            Ok(status) => return line.failed(&format!("PILOT_E2E_LOAD_IMAGES: {command}: {status}"), sum),
-            Err(error) => return line.failed(&format!("PILOT_E2E_LOAD_IMAGES: {command}: {error}"), sum),
-        }
+        let failed = |why: String| format!("PILOT_E2E_LOAD_IMAGES: {command}: {why}");
+        let status = Command::new("sh").args(["-c", &command]).status().map_err(|error| failed(error.to_string()))?;
+        story::must(status.success(), failed(status.to_string()))?;
     }
+    let runtime = tokio::runtime::Runtime::new().map_err(|error| format!("no runtime: {error}"))?;
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |d| d.as_secs());
-    let namespace = format!("pilot-{}-{seconds}", line.name);
-    let cluster = match Cluster::open(&namespace) {
-        Ok(cluster) => cluster,
-        Err(error) => return line.failed(&error, sum),
-    };
-    println!("\nrunning {} stories on Kubernetes, {}, in namespace {namespace}", line.parts.len(), line.name);
-    let mut story = match Story::begin(cluster, images.clone()) {
-        Ok(story) => story,
-        Err(error) => return line.failed(&error, sum),
-    };
-    let (mut failed, mut not_shown) = (0, 0);
-    for (name, part) in line.parts {
-        let shown = format!("test kubernetes::{}::{name} ...", line.name);
-        if failed > 0 {
-            failed += 1;
-            println!("{shown} FAILED (an earlier story failed, this one was not begun)");
-            continue;
-        }
-        let at = Instant::now();
-        let outcome = part(&mut story).await;
-        story.part_ended(name);
-        match outcome {
-            Ok(Told::Shown) => {
-                sum.passed += 1;
-                println!("{shown} ok ({:.0} s)", at.elapsed().as_secs_f64());
-            }
-            Ok(Told::NotShown(why)) => {
-                not_shown += 1;
-                println!("{shown} NOT SHOWN: {why}");
-            }
-            Err(error) => {
-                failed += 1;
-                println!("{shown} FAILED ({:.0} s)\n    {error}", at.elapsed().as_secs_f64());
-            }
-        }
+    let namespace = format!("pilot-{name}-{seconds}");
+    let cluster = Cluster::open(&namespace)?;
+    println!("\nrunning {} stories on Kubernetes, {name}, in namespace {namespace}", parts.len());
+    let passed = runtime.block_on(async {
+        let mut story = Story::begin(cluster, images.clone(), is_shared)?;
+        let passed = runner::run(&format!("kubernetes::{name}"), &mut story, parts, summary).await;
+        println!("\n{}", story.evidence.render());
+        Ok::<_, String>(passed)
+    })?;
+    if is_shared
+        && !passed
+        && let Err(error) = target::restore_nodes()
+    {
+        println!("the nodes were not restored: {error}");
     }
-    println!("\n{}", story.evidence.render());
-    if failed > 0 {
-        story.tell_all().await;
-    }
-    drop(story);
     if std::env::var_os("PILOT_E2E_KEEP").is_none() {
         // Pods are not waited for as long as they may drain: nothing in them is needed any more.
         for arguments in [
@@ -415,9 +434,5 @@ async fn tell(line: &Line, images: &Images, sum: &mut Sum) {
             }
         }
     }
-    if not_shown > 0 {
-        println!("NOT SHOWN: {not_shown} of {} stories of a real Kubernetes, {}", line.parts.len(), line.name);
-    }
-    sum.failed += failed;
-    sum.not_shown += not_shown;
+    Ok(())
 }

@@ -5,6 +5,11 @@ use serde_json::{Value, json};
 /// As it is offered.
 const OFFERED: &str = include_str!("../../../../docs/examples/cassandra-statefulset.yaml");
 
+/// The pause between two restarts of a rollout. The default is 30 s.
+pub(crate) const ROLLOUT_SETTLE: &str = "5s";
+/// The pods' grace period in seconds. Pods that terminate together use most of it.
+const GRACE: u64 = 120;
+
 /// Images as the cluster at hand has them.
 #[derive(Clone)]
 pub(crate) struct Images {
@@ -24,6 +29,10 @@ pub(crate) fn objects(images: &Images) -> Result<Value, String> {
         match object["kind"].as_str() {
             Some("StatefulSet") => shrink(&mut object, images)?,
             Some("ConfigMap") if object["metadata"]["name"] == "cassandra-settings" => hurry(&mut object)?,
+            Some("ConfigMap") if object["metadata"]["name"] == "cassandra-policy" => {
+                let policy = object["data"]["policy.yaml"].as_str().unwrap_or_default().trim_end();
+                object["data"]["policy.yaml"] = json!(format!("{policy}\n  rollout:\n    settle: {ROLLOUT_SETTLE}\n"));
+            }
             Some(_) => {}
             None => return Err("an object of the manifest has no kind".to_owned()),
         }
@@ -34,11 +43,15 @@ pub(crate) fn objects(images: &Images) -> Result<Value, String> {
 
 fn shrink(set: &mut Value, images: &Images) -> Result<(), String> {
     let spec = &mut set["spec"];
+    spec["template"]["spec"]["terminationGracePeriodSeconds"] = json!(GRACE);
     for kind in ["initContainers", "containers"] {
         let containers = spec["template"]["spec"][kind].as_array_mut().ok_or("the set has no containers")?;
         for container in containers {
             if container["name"] == "database" {
                 container["image"] = json!(images.cassandra);
+                let mut args = container["args"].as_array_mut().into_iter().flatten();
+                let grace = args.find(|arg| arg.as_str().is_some_and(|arg| arg.starts_with("--grace=")));
+                *grace.ok_or("the launcher has no --grace")? = json!(format!("--grace={GRACE}s"));
                 container["resources"] =
                     json!({ "requests": { "cpu": "100m", "memory": "512Mi" }, "limits": { "memory": "1Gi" } });
             } else {
@@ -61,6 +74,9 @@ fn hurry(map: &mut Value) -> Result<(), String> {
     settings["heap"] = json!("256M");
     settings["frugal"] = json!(true);
     settings["timing"] = json!("short");
+    // The repair before a replacement starts one JVM for each token range.
+    let overrides = settings["overrides"].as_str().unwrap_or_default().trim_end();
+    settings["overrides"] = json!(format!("{overrides}\nnum_tokens: 4\n"));
     // JSON is YAML as well.
     map["data"]["driver.yaml"] = json!(settings.to_string());
     Ok(())
@@ -82,5 +98,6 @@ pub(crate) fn small(images: &Images, members: usize) -> Value {
             "-Dcassandra.broadcast_interval_ms=1000",
         ],
         "settings": { "commitlog_segment_size": "4MiB" },
+        "policy": { "rollout": { "settle": ROLLOUT_SETTLE } },
     })
 }

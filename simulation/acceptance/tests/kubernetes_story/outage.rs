@@ -3,6 +3,7 @@
 use crate::cluster::{hook, run_hook};
 use crate::story::{Outcome, PATIENCE, Story, Told, must};
 use crate::watch::Seen;
+use simulation::scenario::steps;
 use std::time::{Duration, Instant, SystemTime};
 
 /// The command that takes a part of the control plane away and brings it back.
@@ -85,13 +86,15 @@ impl Story {
         run_hook(HOOK, ["kill", "kube-apiserver"])?;
         tokio::time::sleep(GONE_OVER).await;
         self.control("back", "kube-apiserver")?;
+        let retired = |seen: &Seen| seen.mesh.record.as_ref().map_or(0, |record| record.retired.len());
+        let before = steps::settled(self).await?;
         self.scale(4).await?;
         let killed = self.kill_pilot_that_coordinates().await?;
-        self.evidence.step("SIGKILL to the coordinator's container beside it", killed.took, None, killed.told);
+        self.evidence.step("SIGKILL to the coordinator's container beside it", killed.took, None, killed.summary);
         self.scale(3).await?;
         let now = self.watcher.now();
-        let retired = now.mesh.record.as_ref().map(|record| record.retired.len());
-        must(retired == Some(1), format!("one joined and left, and {retired:?} are retired"))?;
+        let (was, is) = (retired(&before), retired(&now));
+        must(is == was + 1, format!("one member joined and left, and the retired went from {was} to {is}"))?;
         let epochs = now.epochs_of_one_coordinator()?;
         self.evidence.fact(
             "decided once",

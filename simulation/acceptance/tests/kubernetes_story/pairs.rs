@@ -62,7 +62,7 @@ impl Story {
             "kubectl rollout restart, SIGKILL to the coordinator's container meanwhile",
             begun.elapsed(),
             None,
-            format!("{}; each pod made anew, one away at a time; 3 x UN", killed.told),
+            format!("{}; each pod made anew, one away at a time; 3 x UN", killed.summary),
         );
         Ok(Told::Shown)
     }
@@ -206,11 +206,8 @@ impl Story {
                 after.as_secs_f64()
             ),
         );
-        if let Some(writer) = &self.writer {
-            let back = writer.read_back().await.map_err(|error| error.to_string())?;
-            let told = format!("{} acknowledged, {} missing", back.acknowledged, back.missing.len());
-            self.evidence.fact("rows that the third member had kept alone", &*told, back.missing.is_empty());
-            must(back.missing.is_empty(), format!("rows were lost that the third member had: {told}"))?;
+        if self.writer.is_some() {
+            self.rows_are_still_there("rows that the third member had kept alone").await?;
         }
         Ok(Told::Shown)
     }

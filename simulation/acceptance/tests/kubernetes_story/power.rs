@@ -3,23 +3,22 @@
 use crate::cluster::{hook, kubectl, run_hook};
 use crate::losses::BY_PILOT;
 use crate::story::{Outcome, PATIENCE, Story, Told, must, uid};
+use crate::target::NODE_POWER;
 use crate::watch::{Container, SET, Seen, node_of};
 use policies::replace::APPROVE;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// The command that takes a node's power away and brings it back.
-const HOOK: &str = "PILOT_E2E_NODE_POWER";
 /// What says that a node will not come back by itself: its pods are let go, and their volumes detached.
 const TAINT: &str = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute";
 
 /// What its stories need beside the cluster and the images.
 pub(crate) fn needs() -> Result<(), String> {
-    hook(HOOK, "nodes whose power can be cut").map(drop)
+    hook(NODE_POWER, "nodes whose power can be cut").map(drop)
 }
 
 fn power(word: &str, node: &str) -> Result<(), String> {
-    run_hook(HOOK, [word, node])
+    run_hook(NODE_POWER, [word, node])
 }
 
 fn is_let_go(seen: &Seen, pod: &str) -> bool {
@@ -90,7 +89,7 @@ impl Story {
             must(seen.mesh.identity(pod) == before.mesh.identity(pod), format!("{pod} came back as somebody else"))?;
         }
         self.nodetool_shows(3)?;
-        self.dark = Some(from..=clock(self) + Duration::from_secs(5));
+        self.outages.push((from, clock(self)));
         let moved = addresses(&seen).iter().filter(|now| !addresses(&before).contains(now)).count();
         self.evidence.step(
             "power cut of all nodes at once",

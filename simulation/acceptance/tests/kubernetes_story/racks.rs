@@ -208,15 +208,7 @@ impl Story {
         let now = self.watcher.look_on(|_| {}).await?;
         must(now.mesh.is_settled(4), format!("they do not stay four: {}", now.mesh.describe()))?;
         self.same_members(&before, &now)?;
-        let Some(writer) = &self.writer else { return Ok(Told::NotShown("no rows were written".to_owned())) };
-        let back = writer.read_back().await.map_err(|error| error.to_string())?;
-        must(back.missing.is_empty(), format!("{} acknowledged rows are missing", back.missing.len()))?;
-        self.evidence.step(
-            "helm uninstall, and install again",
-            took,
-            None,
-            format!("the same four; all {} rows", back.acknowledged),
-        );
-        Ok(Told::Shown)
+        self.evidence.step("helm uninstall, and install again", took, None, "the same four");
+        self.rows_are_still_there("rows after the second install").await
     }
 }

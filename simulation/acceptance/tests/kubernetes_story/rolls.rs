@@ -5,6 +5,7 @@ use crate::watch::{SET, Seen};
 use protocol::database::DatabasePhase;
 use protocol::record::IntentKind;
 use serde_json::Value;
+use simulation::scenario::steps;
 use std::time::Instant;
 
 /// The other image of the pilot, as the page names it.
@@ -214,22 +215,7 @@ impl Story {
 
     /// Waits until so many members serve in other pods than before, as who they were; never may two be away at once.
     pub(crate) async fn all_anew(&self, before: &Seen, members: usize) -> Result<Seen, String> {
-        use protocol::database::DatabasePhase::{Serving, Unknown};
-        let mut at_once = 0usize;
-        let seen = self
-            .watcher
-            .until("every pod made anew", PATIENCE, |seen| {
-                let away = seen.pods.iter().filter(|(name, pod)| {
-                    let ends = pod["metadata"]["deletionTimestamp"].is_string();
-                    // A pilot that has just been restarted has not asked its database yet.
-                    ends || seen.mesh.phase(name).is_some_and(|phase| !matches!(phase, Serving | Unknown))
-                });
-                at_once = at_once.max(away.count());
-                seen.mesh.is_settled(members) && seen.pods.keys().all(|pod| uid(seen, pod) != uid(before, pod))
-            })
-            .await?;
-        must(at_once <= 1, format!("{at_once} members were away at once"))?;
-        self.same_members(before, &seen)?;
+        let seen = steps::await_rollout(self, before, members).await?;
         self.nodetool_shows(members)?;
         Ok(seen)
     }

@@ -1,38 +1,23 @@
 //! What is done to the cluster, and what must come of it.
 
-use crate::cluster::{Cluster, hook, run_hook};
+use crate::cluster::{Cluster, hook};
 use crate::manifest::{Images, objects};
 use crate::typed::Desk;
 use crate::watch::{SET, Seen, Watcher};
 use serde_json::{Value, json};
 use simulation::sandbox::certificates::Secret;
 use simulation::sandbox::client::{ClientTls, RowWriter, WriterSettings};
-use simulation::story::evidence::Evidence;
-use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
+use simulation::scenario::evidence::Evidence;
+use simulation::scenario::steps::{self, Failover};
+use simulation::scenario::{self, rows};
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 /// Nothing is judged by the clock, but nothing waits for ever: a busy machine takes its time.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
-/// A stretch without an acknowledged row that a user would notice.
-const GAP: Duration = Duration::from_secs(5);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(720);
 
 /// The command that kills a container.
 pub(crate) const KILL: &str = "PILOT_E2E_KILL_CONTAINER";
-
-/// A coordinator whose container was killed.
-pub(crate) struct Killed {
-    pod: String,
-    /// How often its container had been started again before.
-    restarts: u64,
-    /// When it was killed.
-    pub(crate) at: Instant,
-    /// Until the next epoch was seen.
-    pub(crate) took: Duration,
-    /// Who was followed by whom.
-    pub(crate) told: String,
-}
 
 /// What a story has come to.
 pub(crate) enum Told {
@@ -67,14 +52,16 @@ pub(crate) struct Story {
     pub(crate) desk: Desk,
     /// When API servers were starting, from and until.
     pub(crate) servers_started: Vec<(SystemTime, SystemTime)>,
-    /// When nobody could answer on the writer's clock: no node had power, or no database had started yet.
-    pub(crate) dark: Option<RangeInclusive<Duration>>,
+    /// The periods on the writer's clock in which all nodes were without power, or their databases were starting.
+    pub(crate) outages: Vec<(Duration, Duration)>,
+    /// Whether its scenarios drain or power off nodes, so that it must restore them after a failure.
+    pub(crate) disrupts_nodes: bool,
     /// When each part ended on the writer's clock, and the machine's load then: a gap is told with where it fell.
     ended: Vec<(&'static str, Duration, String)>,
 }
 
 pub(crate) fn must(holds: bool, sentence: impl Into<String>) -> Result<(), String> {
-    if holds { Ok(()) } else { Err(sentence.into()) }
+    Ok(scenario::must(holds, sentence)?)
 }
 
 /// Asks until there is an answer. What is said instead is told when nobody has patience any more.
@@ -91,7 +78,7 @@ pub(crate) async fn answered<T>(mut ask: impl AsyncFnMut() -> Result<Result<T, S
 
 impl Story {
     /// Sets the stage.
-    pub(crate) fn begin(cluster: Cluster, images: Images) -> Result<Self, String> {
+    pub(crate) fn begin(cluster: Cluster, images: Images, disrupts_nodes: bool) -> Result<Self, String> {
         let cluster = Arc::new(cluster);
         let watcher = Watcher::start(Arc::clone(&cluster));
         Ok(Self {
@@ -106,7 +93,8 @@ impl Story {
             renewed: None,
             servers_started: Vec::new(),
             ended: Vec::new(),
-            dark: None,
+            outages: Vec::new(),
+            disrupts_nodes,
         })
     }
 
@@ -116,14 +104,6 @@ impl Story {
             let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
             let load = load.split(' ').next().unwrap_or_default().to_owned();
             self.ended.push((name, writer.elapsed(), load));
-        }
-    }
-
-    /// In which part this moment fell, and the load at that part's end.
-    fn part_at(&self, at: Duration) -> String {
-        match self.ended.iter().find(|(_, end, _)| *end >= at) {
-            Some((name, _, load)) => format!("{name}, load {load}"),
-            None => "the last part".to_owned(),
         }
     }
 
@@ -140,16 +120,7 @@ impl Story {
 
     /// Three members come of what was done, one after the other.
     pub(crate) async fn formed(&mut self, done: &str, begun: Instant) -> Outcome {
-        let mut at_once = 0usize;
-        self.watcher
-            .until("three members", PATIENCE, |seen| {
-                use protocol::database::DatabasePhase::{Joining, Starting};
-                let moving = seen.pods.keys().filter(|p| matches!(seen.mesh.phase(p), Some(Starting | Joining)));
-                at_once = at_once.max(moving.count());
-                seen.mesh.is_settled(3)
-            })
-            .await?;
-        must(at_once <= 1, format!("{at_once} members were starting or joining at once"))?;
+        steps::form(self, 3).await?;
         self.nodetool_shows(3)?;
         self.cluster.kubectl(&[
             "wait",
@@ -183,12 +154,8 @@ impl Story {
             return Ok(Told::NotShown("pod addresses cannot be reached from here: run it where they can".to_owned()));
         }
         let settings = WriterSettings { role: self.role.clone(), tls: self.tls.clone(), ..WriterSettings::sparing() };
-        let writer = RowWriter::start(contacts, settings);
-        let begun = Instant::now();
-        while writer.acknowledged() == 0 {
-            must(begun.elapsed() < PATIENCE, "no row was ever acknowledged")?;
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
+        let writer = rows::start_writer(self, settings);
+        rows::await_first(&writer, PATIENCE).await?;
         self.writer = Some(writer);
         Ok(Told::Shown)
     }
@@ -283,25 +250,15 @@ impl Story {
 
     /// One member more or less, because kubectl was told this.
     pub(crate) async fn resize(&mut self, told: &[&str], members: usize) -> Outcome {
-        let before = self.watcher.now();
+        let request = || Ok(self.cluster.kubectl(told).map(drop)?);
+        let steps::Change { before, took, in_database, .. } = steps::scale(self, members, request, |_| {}).await?;
         let leaver = format!("{SET}-{members}");
-        let old = before.mesh.identity(&leaver);
-        let begun = Instant::now();
-        self.cluster.kubectl(told)?;
-        let seen = self
-            .watcher
-            .until(&format!("{members} members"), PATIENCE, |seen| {
-                seen.mesh.is_settled(members) && seen.pods.len() == members
-            })
-            .await?;
-        self.unchanged(&before, &seen)?;
         self.nodetool_shows(members)?;
         let out = before.pods.len() < members;
         let evidence = if out {
             format!("joined by grant; {members} x UN; other databases not restarted")
         } else {
-            let old = old.ok_or_else(|| format!("{leaver} had no identity before"))?;
-            must(is_retired(&seen, &old), format!("{old} is not retired in the record"))?;
+            let old = before.mesh.identity(&leaver).ok_or_else(|| format!("{leaver} had no identity before"))?;
             let claim = self.claim(&leaver).await?;
             let marks = &claim["metadata"]["annotations"];
             must(
@@ -314,8 +271,8 @@ impl Story {
         let word = if out { "out" } else { "in" };
         self.evidence.step(
             &format!("kubectl {}: {word} {} -> {members}", told.join(" "), before.pods.len()),
-            begun.elapsed(),
-            None,
+            took,
+            Some(in_database),
             evidence,
         );
         Ok(Told::Shown)
@@ -410,10 +367,7 @@ impl Story {
 
     /// Whoever was there and is there now is who it was.
     pub(crate) fn same_members(&self, before: &Seen, after: &Seen) -> Result<(), String> {
-        for pod in before.pods.keys().filter(|pod| after.pods.contains_key(*pod)) {
-            must(after.mesh.identity(pod) == before.mesh.identity(pod), format!("{pod} came back as somebody else"))?;
-        }
-        Ok(())
+        Ok(steps::check_same_members(&before.mesh, &after.mesh)?)
     }
 
     /// The coordinator's container killed from outside, as a kernel or a node would.
@@ -423,11 +377,11 @@ impl Story {
         }
         let before = self.watcher.until("a coordinator", PATIENCE, |seen| seen.mesh.coordinator().is_some()).await?;
         let killed = self.kill_pilot_that_coordinates().await?;
+        let restarts = |seen: &Seen| seen.container(&killed.killed, "pilot").map(|container| container.restarts);
         let seen = self
             .watcher
             .until("the killed agent back beside its database", PATIENCE, |seen| {
-                seen.container(&killed.pod, "pilot").is_some_and(|c| c.restarts > killed.restarts)
-                    && seen.mesh.is_settled(3)
+                restarts(seen) > restarts(&before) && seen.mesh.is_settled(3)
             })
             .await?;
         self.unchanged(&before, &seen)?;
@@ -435,27 +389,14 @@ impl Story {
             "SIGKILL to the coordinator's container",
             killed.took,
             None,
-            format!("{}; all database containers the same, none restarted", killed.told),
+            format!("{}; all database containers the same, none restarted", killed.summary),
         );
         Ok(Told::Shown)
     }
 
     /// Kills the container of the pilot that coordinates, and waits until another epoch has begun.
-    pub(crate) async fn kill_pilot_that_coordinates(&self) -> Result<Killed, String> {
-        let before = self.watcher.until("a coordinator", PATIENCE, |seen| seen.mesh.coordinator().is_some()).await?;
-        let (pod, epoch) = before.mesh.coordinator().ok_or("nobody coordinates")?;
-        let node = before.pods.get(&pod).and_then(|p| p["spec"]["nodeName"].as_str()).unwrap_or_default().to_owned();
-        let agent = before.container(&pod, "pilot").ok_or_else(|| format!("{pod} has no container of the pilot"))?;
-        run_hook(KILL, [&node, &agent.id])?;
-        // The signal is the last thing that the command sends: what it takes to get there is not the pilots' time.
-        let at = Instant::now();
-        let seen = self
-            .watcher
-            .until("the next coordinator", PATIENCE, |seen| seen.mesh.coordinator().is_some_and(|(_, e)| e > epoch))
-            .await?;
-        let (next, higher) = seen.mesh.coordinator().ok_or("the next coordinator is gone again")?;
-        let told = format!("{pod} at epoch {epoch} -> {next} at epoch {higher}");
-        Ok(Killed { pod, restarts: agent.restarts, at, took: at.elapsed(), told })
+    pub(crate) async fn kill_pilot_that_coordinates(&self) -> Result<Failover, String> {
+        Ok(steps::kill_coordinator(self, PATIENCE, |_| {}).await?)
     }
 
     /// Everything acknowledged is there.
@@ -463,31 +404,22 @@ impl Story {
         let Some(writer) = &mut self.writer else {
             return Ok(Told::NotShown("no rows were written".to_owned()));
         };
-        writer.stop().await;
-        let back = writer.read_back().await.map_err(|error| error.to_string())?;
-        let is_dark = |at: &Duration| self.dark.as_ref().is_some_and(|dark| dark.contains(at));
-        let mut gaps = writer.gaps(GAP);
-        gaps.retain(|gap| !(is_dark(&gap.from) && is_dark(&gap.to)));
-        let longest = gaps.iter().map(|g| g.to.saturating_sub(g.from).as_secs_f64()).fold(0.0, f64::max);
-        self.evidence.fact(
-            "rows acknowledged at QUORUM and read back",
-            format!("{} acknowledged, {} missing", back.acknowledged, back.missing.len()),
-            back.missing.is_empty(),
-        );
-        self.evidence.fact(
-            "5-second windows without an acknowledgement",
-            if gaps.is_empty() { "0".to_owned() } else { format!("{} (longest {longest:.1} s)", gaps.len()) },
-            gaps.is_empty(),
-        );
-        must(back.missing.is_empty(), format!("{} acknowledged rows are missing", back.missing.len()))?;
-        let places: Vec<String> = gaps
-            .iter()
-            .map(|gap| {
-                let (from, to) = (gap.from.as_secs_f64(), gap.to.as_secs_f64());
-                format!("{:.1} s from {from:.1} s on, in {}", to - from, self.part_at(gap.from))
-            })
-            .collect();
-        must(gaps.is_empty(), format!("no row was acknowledged for {}", places.join("; ")))?;
+        let locate = |at: Duration| match self.ended.iter().find(|(_, end, _)| *end >= at) {
+            Some((name, _, load)) => format!("in {name} (load {load})"),
+            None => "in the last scenario".to_owned(),
+        };
+        let is_good = rows::verify(writer, &self.outages, locate, &mut self.evidence).await?;
+        must(is_good, "rows are missing, or writes paused for 5 s: see the lines marked with ! in the table")?;
+        Ok(Told::Shown)
+    }
+
+    /// Reads the rows again after [`Self::all_rows`] has stopped the client.
+    pub(crate) async fn rows_are_still_there(&mut self, label: &str) -> Outcome {
+        let Some(writer) = &self.writer else {
+            return Ok(Told::NotShown("no rows were written".to_owned()));
+        };
+        let is_complete = rows::read_back(writer, label, &mut self.evidence).await?;
+        must(is_complete, format!("{label}: some are missing, see the table"))?;
         Ok(Told::Shown)
     }
 
@@ -508,20 +440,6 @@ impl Story {
         Ok(Told::Shown)
     }
 
-    /// What helps to understand a failure.
-    pub(crate) async fn tell_all(&self) {
-        let show = |arguments: &[&str]| match self.cluster.kubectl(arguments) {
-            Ok(text) | Err(text) => println!("---- kubectl {}\n{text}", arguments.join(" ")),
-        };
-        show(&["get", "pods,pvc,lease,statefulset,pdb", "-o", "wide"]);
-        show(&["get", "events", "--sort-by=.lastTimestamp"]);
-        show(&["get", "configmap", "cassandra-pilots", "-o", "jsonpath={.data.record}"]);
-        for pod in self.watcher.now().pods.keys() {
-            show(&["logs", pod, "-c", "pilot", "--tail=60"]);
-            show(&["logs", pod, "-c", "database", "--tail=40"]);
-        }
-    }
-
     pub(crate) fn nodetool_shows(&self, members: usize) -> Result<(), String> {
         let text = self.cluster.exec(&format!("{SET}-0"), "database", &["nodetool", "status"])?;
         let lines: Vec<&str> = text.lines().filter(|l| l.as_bytes().get(2) == Some(&b' ')).collect();
@@ -539,16 +457,7 @@ impl Story {
     }
 
     pub(crate) fn unchanged_but(&self, before: &Seen, after: &Seen, but: &str) -> Result<(), String> {
-        let now: BTreeMap<_, _> = after.databases();
-        for (pod, container) in before.databases() {
-            if pod != but && now.contains_key(&pod) {
-                must(
-                    now.get(&pod) == Some(&container),
-                    format!("the database of {pod} was restarted: {container:?} before, {:?} now", now.get(&pod)),
-                )?;
-            }
-        }
-        Ok(())
+        after.check_not_restarted(before, but)
     }
 
     pub(crate) async fn object(&self, path: &str) -> Result<Value, String> {
@@ -562,8 +471,7 @@ impl Story {
 }
 
 pub(crate) fn is_retired(seen: &Seen, identity: &str) -> bool {
-    let record = seen.mesh.record.as_ref();
-    record.is_some_and(|record| record.retired.keys().any(|retired| retired.as_str() == identity))
+    steps::is_retired(&seen.mesh, identity)
 }
 
 pub(crate) fn uid(seen: &Seen, pod: &str) -> Option<String> {

@@ -57,7 +57,8 @@ impl Desk {
         let pilot = format!("\"{}\" pilot", own.display());
         for (name, program) in [("pilot", &pilot), ("kubectl-pilot", &pilot), ("helm", &format!("\"{helm}\""))] {
             let script = at("bin").join(name);
-            write(&script, format!("#!/bin/sh\nexec {program} \"$@\"\n")).map_err(failed)?;
+            // Without its own folder in PATH, or `helm` would call itself.
+            write(&script, format!("#!/bin/sh\nPATH=${{PATH#*:}}\nexec {program} \"$@\"\n")).map_err(failed)?;
             std::fs::set_permissions(&script, PermissionsExt::from_mode(0o755)).map_err(failed)?;
         }
         Ok(Self(folder))
@@ -114,7 +115,7 @@ impl Story {
     /// Runs it in a shell where the reader stands. What watches for ever is ended after some seconds.
     pub(crate) fn shell(&self, line: &str) -> Result<String, String> {
         let watches = line.split(' ').any(|word| word == "-w");
-        let line = if watches { format!("{line} & sleep 3; kill $!") } else { line.to_owned() };
+        let line = if watches { format!("{line} & sleep 8; kill $!") } else { line.to_owned() };
         let folder = self.desk.0.path();
         let path = format!("{}:{}", folder.join("bin").display(), std::env::var("PATH").unwrap_or_default());
         let output = Command::new("sh").args(["-ec", &line]).current_dir(folder).env("PATH", path).output();

@@ -1,11 +1,13 @@
 //! Looks at the cluster again and again: its objects, and what every pilot says.
 
 use crate::cluster::Cluster;
+use crate::story::must;
+use crate::target::DATABASE;
 use agent::pilot::state::StateDocument;
 use protocol::epoch::Epoch;
 use serde_json::Value;
 use simulation::sandbox::engine::PodView;
-use simulation::story::observer::Snapshot;
+use simulation::scenario::{Snapshot, wait_until};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -60,6 +62,17 @@ impl Seen {
         self.pods.keys().map(|pod| (pod.clone(), self.container(pod, "database"))).collect()
     }
 
+    /// Checks that every pod in both views, `except` one, still runs its database in the same container.
+    pub(crate) fn check_not_restarted(&self, before: &Self, except: &str) -> Result<(), String> {
+        let now = self.databases();
+        for (pod, old) in before.databases() {
+            if let Some(new) = now.get(&pod).filter(|_| pod != except) {
+                must(*new == old, format!("the database of {pod} was restarted: {old:?} before, {new:?} now"))?;
+            }
+        }
+        Ok(())
+    }
+
     /// How many epochs were seen so far; an error where two pilots coordinated at one of them.
     pub(crate) fn epochs_of_one_coordinator(&self) -> Result<usize, String> {
         match self.leaders.iter().find(|(_, pilots)| pilots.len() > 1) {
@@ -70,7 +83,7 @@ impl Seen {
 
     /// Where clients reach the members.
     fn contacts(&self) -> Vec<SocketAddr> {
-        self.mesh.pods.iter().map(|p| SocketAddr::new(p.address, 9042)).collect()
+        self.mesh.pods.iter().map(|p| SocketAddr::new(p.address, DATABASE.client_port)).collect()
     }
 }
 
@@ -113,6 +126,11 @@ impl Watcher {
         self.seen.borrow().clone()
     }
 
+    /// The latest observation, and every later one.
+    pub(crate) fn views(&self) -> watch::Receiver<Seen> {
+        self.seen.clone()
+    }
+
     /// Where clients reach the members, as it changes.
     pub(crate) fn contacts(&self) -> watch::Receiver<Vec<SocketAddr>> {
         self.contacts.clone()
@@ -123,21 +141,9 @@ impl Watcher {
         &self,
         what: &str,
         within: Duration,
-        mut holds: impl FnMut(&Seen) -> bool,
+        holds: impl FnMut(&Seen) -> bool,
     ) -> Result<Seen, String> {
-        let begun = Instant::now();
-        let mut looks = self.seen.clone();
-        loop {
-            let now = looks.borrow_and_update().clone();
-            if holds(&now) {
-                return Ok(now);
-            }
-            let left = within.saturating_sub(begun.elapsed());
-            if left.is_zero() || tokio::time::timeout(left, looks.changed()).await.is_err() {
-                let seen = now.mesh.describe();
-                return Err(format!("waited {:.0} s for {what}; last seen: {seen}", begun.elapsed().as_secs_f64()));
-            }
-        }
+        Ok(wait_until(self.views(), what, within, holds).await?)
     }
 
     /// Looks on for half a minute, long enough for a coordinator to look at everything several times, and tells what is there then.

@@ -73,7 +73,8 @@ pub(super) async fn beat(
             inner.held = held;
             let pods = pods(&api, &inner);
             let seeds: Vec<String> = pods.iter().map(|p| format!("{}:{}", p.address, PORTS.0)).collect();
-            let known: Vec<SocketAddr> = pods.iter().map(|p| SocketAddr::new(p.address, 9042)).collect();
+            let port = options.database.describe().client_port;
+            let known: Vec<SocketAddr> = pods.iter().map(|p| SocketAddr::new(p.address, port)).collect();
             if last_write.elapsed() >= WRITE_EVERY && api.store().revision() != inner.written {
                 last_write = tokio::time::Instant::now();
                 inner.written = api.store().revision();
@@ -169,10 +170,7 @@ fn launch(
     let folder = layout.pod(&run.pod_uid);
     let shared = folder.join("shared");
     let volume = layout.volume(&format!("{}-{name}", manifests::CLAIM));
-    let data = volume.join(match options.database {
-        Database::Cassandra(_) => "cassandra",
-        Database::Model => "model",
-    });
+    let data = volume.join(options.database.describe().name);
     for path in [&shared, &volume, &volume.join("pilot"), &volume.join("launcher"), &data] {
         std::fs::create_dir_all(path)?;
     }

@@ -1,6 +1,6 @@
 //! Looks at every pilot's state endpoint, again and again.
 
-use super::{StoryError, must, own_phase};
+use super::{ScenarioError, must, own_phase};
 use crate::kubernetes::ModelApi;
 use crate::sandbox::engine::{PodView, PodsReader, get};
 use crate::sandbox::process::runs;
@@ -84,7 +84,7 @@ impl Snapshot {
     ///
     /// # Errors
     /// When one is another process, or none.
-    pub fn must_run(&self, pids: &BTreeMap<String, Option<u32>>, when: &str) -> Result<(), StoryError> {
+    pub fn must_run(&self, pids: &BTreeMap<String, Option<u32>>, when: &str) -> Result<(), ScenarioError> {
         for (name, pid) in pids.iter().filter(|(name, _)| self.states.contains_key(*name)) {
             let now = self.database_pid(name);
             must(
@@ -189,6 +189,22 @@ impl Snapshot {
             operation.as_deref().unwrap_or("none"),
             last.join("; ")
         )
+    }
+
+    /// Several lines for a failed scenario: the summary, the conditions, and each pilot's jobs and latest decisions.
+    pub fn report(&self) -> String {
+        let mut lines = vec![self.describe()];
+        for condition in self.record.iter().flat_map(|record| &record.conditions) {
+            lines.push(format!("condition {}: {}", condition.kind, condition.message));
+        }
+        for (pod, state) in &self.states {
+            let job = self.jobs(pod).and_then(|jobs| jobs.own.as_ref());
+            lines.push(format!("{pod}: host ID {:?}, job {job:?}", self.identity(pod)));
+            lines.extend(state.jobs.iter().map(|job| format!("    job: {}", job.step)));
+            let own = state.members.iter().filter(|m| m.name == state.me.name).filter_map(|m| m.report.as_ref());
+            lines.extend(own.flat_map(|report| &report.why).map(|brief| format!("    decision: {}", brief.text)));
+        }
+        lines.join("\n")
     }
 }
 

@@ -22,6 +22,10 @@ const REPAIR_WITHIN: Duration = Duration::from_secs(1_800);
 pub async fn interrupted_repair_resumes(stage: &mut Stage) -> Result<(), StoryError> {
     steps::scale(stage, 4).await?;
     let table = Table::open(stage, "behind", "read_repair = 'NONE'").await?;
+    // The keyspaces of the cleanup scenarios would triple the number of pieces.
+    for keyspace in ["deleted", "large"] {
+        table.drop_keyspace(keyspace).await?;
+    }
     miss_writes(stage, &table).await?;
     let address = stage.pod(LOST)?.address;
     let ring = nodetool(stage, BEHIND, &["describering", "behind"]).await?;

@@ -60,9 +60,7 @@ pub async fn refused_downgrade(stage: &mut Stage, older: &str, present: &str) ->
     let after = stage
         .until("all members to serve", PATIENCE, |seen| seen.is_settled(before.pods.len()) && said(seen).is_none())
         .await?;
-    for pod in &before.pods {
-        must(before.identity(&pod.name) == after.identity(&pod.name), format!("{} is another member", pod.name))?;
-    }
+    crate::scenario::steps::check_same_members(&before, &after)?;
     let what = format!("{} held and healed: {why}", now.join(""));
     stage.evidence.step(&format!("downgrade to {older} refused"), begun.elapsed(), None, what);
     Ok(())

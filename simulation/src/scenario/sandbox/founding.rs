@@ -98,14 +98,7 @@ pub async fn record_written_anew(stage: &mut Stage) -> Result<(), StoryError> {
     ] {
         stage.sandbox.ask(Request::delete("admin", &path, serde_json::Value::Null))?;
     }
-    // Whoever coordinates next writes its own epoch there.
-    let epoch = |seen: &Snapshot| seen.record.as_ref().map(|record| record.epoch);
-    let after =
-        stage.until("the record written anew", PATIENCE, |s| epoch(s) > epoch(&before) && s.is_settled(3)).await?;
-    let (was, is) = (before.record.as_ref(), after.record.as_ref());
-    let same = was.zip(is).is_some_and(|(was, is)| was.cluster == is.cluster && was.members == is.members);
-    must(same, format!("the record was {was:?} and is {is:?}"))?;
-    after.must_run(&before.pids_but(""), "when the record was gone")?;
+    crate::scenario::steps::await_recreated_record(stage, &before).await?;
     stage.evidence.step(
         "Lease and record deleted, claims with identities",
         begun.elapsed(),

@@ -2,8 +2,8 @@
 
 use super::{PATIENCE, Stage, StoryError, audit, cleanup, must};
 use crate::kubernetes::ModelTime;
-use crate::sandbox::client::Gap;
 use crate::sandbox::process::Signal;
+use crate::scenario::{Target, rows, steps as shared};
 use protocol::database::DatabasePhase;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -13,27 +13,12 @@ use std::time::{Duration, Instant};
 /// # Errors
 /// When it does not come to that.
 pub async fn form(stage: &mut Stage, members: usize) -> Result<(), StoryError> {
-    let begun = Instant::now();
-    let mut joining_at_once = 0usize;
-    let mut moving = Moving::default();
     stage.say("once all volumes are known to be empty, the members start one at a time");
-    stage
-        .until(&format!("{members} members"), PATIENCE, |seen| {
-            let now_moving = seen
-                .pods
-                .iter()
-                .filter(|p| matches!(seen.phase(&p.name), Some(DatabasePhase::Starting | DatabasePhase::Joining)))
-                .count();
-            joining_at_once = joining_at_once.max(now_moving);
-            moving.look(now_moving > 0);
-            seen.has_members(members)
-        })
-        .await?;
-    must(joining_at_once <= 1, format!("{joining_at_once} members were starting or joining at once"))?;
+    let change = shared::form(stage, members).await?;
     stage.evidence.step(
         &format!("form {members} members"),
-        begun.elapsed(),
-        Some(moving.total()),
+        change.took,
+        Some(change.in_database),
         format!("one initialized the cluster, {} joined, never two at once", members.saturating_sub(1)),
     );
     Ok(())
@@ -44,11 +29,10 @@ pub async fn form(stage: &mut Stage, members: usize) -> Result<(), StoryError> {
 /// # Errors
 /// When none are.
 pub async fn first_rows(stage: &mut Stage) -> Result<(), StoryError> {
-    stage
-        .until_true("the first acknowledged rows", PATIENCE, || async {
-            stage.writer.as_ref().is_none_or(|w| w.acknowledged() > 20)
-        })
-        .await
+    match &stage.writer {
+        Some(writer) => rows::await_first(writer, PATIENCE).await,
+        None => Ok(()),
+    }
 }
 
 /// Changes the size and waits until the ring has it.
@@ -59,39 +43,21 @@ pub async fn first_rows(stage: &mut Stage) -> Result<(), StoryError> {
 /// # Errors
 /// When it does not come to that, or another database is restarted.
 pub async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
-    let before = stage.until("a stable cluster", PATIENCE, |seen| seen.is_settled(seen.pods.len())).await?;
-    let from = before.replicas;
+    let size = usize::try_from(members).map_err(|error| error.to_string())?;
+    let settled = shared::settled(stage).await?;
+    let from = settled.replicas;
     let since = audit::next(stage);
-    let begun = Instant::now();
     stage.say(format!("scaling the StatefulSet to {members}, like `kubectl scale`; the pilots do the rest"));
-    stage.sandbox.scale(members)?;
-    let mut moving = Moving::default();
     let mut started: BTreeMap<String, Option<ModelTime>> = BTreeMap::new();
-    let after = stage
-        .until(&format!("{members} members"), PATIENCE, |seen| {
-            for pod in seen.pods.iter().filter(|p| before.database_pid(&p.name).is_none()) {
-                if let Some(pid) = seen.database_pid(&pod.name) {
-                    started.entry(pod.name.clone()).or_insert_with(|| audit::started(pid));
-                }
+    let note_starts = |seen: &super::Snapshot| {
+        for pod in seen.pods.iter().filter(|p| settled.database_pid(&p.name).is_none()) {
+            if let Some(pid) = seen.database_pid(&pod.name) {
+                started.entry(pod.name.clone()).or_insert_with(|| audit::started(pid));
             }
-            let now = seen.pods.iter().any(|p| {
-                matches!(
-                    seen.phase(&p.name),
-                    Some(
-                        DatabasePhase::Starting
-                            | DatabasePhase::Joining
-                            | DatabasePhase::Leaving
-                            | DatabasePhase::Draining
-                    )
-                )
-            });
-            moving.look(now);
-            seen.has_members(usize::try_from(members).unwrap_or(0))
-        })
-        .await?;
-    let stayed = before.pods.iter().filter(|p| after.pods.iter().any(|now| now.name == p.name));
-    let pids = stayed.map(|p| (p.name.clone(), before.database_pid(&p.name))).collect();
-    after.must_run(&pids, "while the cluster was scaled")?;
+        }
+    };
+    let shared::Change { before, after, took, in_database } =
+        shared::scale(stage, size, || stage.set_replicas(size), note_starts).await?;
     let writes = audit::record_writes(stage, since)?;
     let mut order: Vec<String> = Vec::new();
     for pod in after.pods.iter().filter(|p| before.database_pid(&p.name).is_none()) {
@@ -128,35 +94,11 @@ pub async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
     let word = if members > from { "scale out" } else { "scale in" };
     stage.evidence.step(
         &format!("{word} {from} -> {members}"),
-        begun.elapsed(),
-        Some(moving.total()),
+        took,
+        Some(in_database),
         format!("all members see each other up and normal; {}; no other database restarted", order.join("; ")),
     );
     cleanup::follow(stage).await
-}
-
-/// Adds up the time in which a database itself was at work: starting, streaming, stopping.
-#[derive(Default)]
-struct Moving {
-    since: Option<Instant>,
-    before: Duration,
-}
-
-impl Moving {
-    fn look(&mut self, moving: bool) {
-        match (moving, self.since) {
-            (true, None) => self.since = Some(Instant::now()),
-            (false, Some(at)) => {
-                self.before += at.elapsed();
-                self.since = None;
-            }
-            (true, Some(_)) | (false, None) => {}
-        }
-    }
-
-    fn total(&self) -> Duration {
-        self.before + self.since.map_or(Duration::ZERO, |at| at.elapsed())
-    }
 }
 
 /// A launcher starts a database that died so soon again, on a loaded machine too: the first pause is a second.
@@ -210,27 +152,11 @@ pub async fn kill_coordinator(stage: &mut Stage, label: &str) -> Result<Duration
 async fn kill_coordinator_watching(
     stage: &mut Stage,
     label: &str,
-    mut watch: impl FnMut(&super::Snapshot),
+    watch: impl FnMut(&super::Snapshot),
 ) -> Result<Duration, StoryError> {
-    let before = stage.until("a coordinator", PATIENCE, |seen| seen.coordinator().is_some()).await?;
-    let Some((name, epoch)) = before.coordinator() else {
-        return Err(StoryError::Wrong("there is no coordinator".to_owned()));
-    };
-    let begun = Instant::now();
-    stage.say(format!("SIGKILL to {name}, coordinator at epoch {epoch}; another pilot takes over"));
-    must(stage.sandbox.signal(&name, "pilot", Signal::Kill), format!("{name} runs no pilot"))?;
-    let seen = stage
-        .until("the next coordinator", Duration::from_secs(60), |seen| {
-            watch(seen);
-            seen.coordinator().is_some_and(|(_, e)| e > epoch)
-        })
-        .await?;
-    let took = begun.elapsed();
-    let Some((next, new)) = seen.coordinator() else {
-        return Err(StoryError::Wrong("the new coordinator disappeared".to_owned()));
-    };
-    stage.evidence.step(label, took, None, format!("{name} at epoch {epoch} -> {next} at epoch {new}"));
-    Ok(took)
+    let failover = shared::kill_coordinator(stage, Duration::from_secs(60), watch).await?;
+    stage.evidence.step(label, failover.took, None, failover.summary);
+    Ok(failover.took)
 }
 
 /// A ring is looked at about once a second: what is seen so long after a moment was so after that moment.
@@ -329,7 +255,7 @@ pub(super) fn has_one_coordinator(seen: &super::Snapshot) -> bool {
 /// # Errors
 /// When anything else happens.
 pub async fn api_outage(stage: &mut Stage, how_long: Duration) -> Result<(), StoryError> {
-    let before = stage.until("a stable cluster", PATIENCE, |seen| seen.is_settled(seen.pods.len())).await?;
+    let before = shared::settled(stage).await?;
     let pids = before.pids_but("");
     stage.say("databases must keep serving, with no restarts and no new operations");
     stage.sandbox.stop_api().await;
@@ -362,60 +288,12 @@ pub async fn settle_accounts(stage: &mut Stage) -> Result<(), StoryError> {
         return Ok(());
     };
     stage.note.send_replace("the client has stopped writing; reading every acknowledged row at QUORUM".to_owned());
-    writer.stop().await;
-    let acknowledged = writer.acknowledged();
+    let locate = |at: Duration| format!("starting {} s after the first row", at.as_secs());
+    rows::verify(writer, &stage.excused, locate, &mut stage.evidence).await?;
     if let Some(bulk) = &stage.bulk {
-        let back = bulk.read_back().await.map_err(|e| StoryError::Wrong(e.to_string()))?;
-        stage.evidence.fact(
-            "large rows acknowledged at QUORUM and read back",
-            format!("{} acknowledged, {} missing", back.acknowledged, back.missing.len()),
-            back.missing.is_empty(),
-        );
+        rows::read_back(bulk, "large rows acknowledged at QUORUM and read back", &mut stage.evidence).await?;
     }
-    let back = writer.read_back().await.map_err(|e| StoryError::Wrong(e.to_string()))?;
-    let missing = back.missing.len();
-    let mut seen = format!("{acknowledged} acknowledged, {missing} missing");
-    if let (Some(first), Some(last)) = (back.missing.first(), back.missing.last()) {
-        seen.push_str(&format!(", numbers {first} to {last}"));
-    }
-    stage.evidence.fact("rows acknowledged at QUORUM and read back", seen, missing == 0 && acknowledged > 0);
-    let window = Duration::from_secs(5);
-    let gaps: Vec<Gap> = writer.gaps(window).iter().flat_map(|g| unexcused(*g, &stage.excused, window)).collect();
-    let told: Vec<String> = gaps
-        .iter()
-        .map(|g| {
-            format!("{:.1} s starting at {:.0} s", g.to.saturating_sub(g.from).as_secs_f64(), g.from.as_secs_f64())
-        })
-        .collect();
-    let beside = match stage.excused.len() {
-        0 => String::new(),
-        n => format!(", not counting {n} deliberate outages"),
-    };
-    stage.evidence.fact(
-        "5-second windows without an acknowledgement",
-        if gaps.is_empty() {
-            format!("0{beside}")
-        } else {
-            format!("{}: {} after the first row{beside}", gaps.len(), told.join(", "))
-        },
-        gaps.is_empty(),
-    );
     Ok(())
-}
-
-/// What of a gap lies outside of the stretches in which nothing could be acknowledged, and is long enough to count.
-fn unexcused(gap: Gap, excused: &[(Duration, Duration)], window: Duration) -> Vec<Gap> {
-    let mut left = vec![gap];
-    for (from, to) in excused {
-        left = left
-            .into_iter()
-            .flat_map(|gap| {
-                [Gap { from: gap.from, to: gap.to.min(*from) }, Gap { from: gap.from.max(*to), to: gap.to }]
-            })
-            .filter(|gap| gap.to.saturating_sub(gap.from) >= window)
-            .collect();
-    }
-    left
 }
 
 /// Counts, in the API's audit log, writes of older epochs that were refused and such that were committed after a
@@ -437,22 +315,4 @@ pub fn judge_restarts(stage: &mut Stage, killed: u64) {
     let ends: u64 = stage.seen().unintended_ends().values().sum();
     let more = ends.saturating_sub(killed);
     stage.evidence.fact("unexpected database restarts", format!("{more} (killed on purpose: {killed})"), more == 0);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_what_lies_outside_of_an_excused_stretch_is_a_gap() {
-        let s = Duration::from_secs;
-        let gap = |from, to| Gap { from: s(from), to: s(to) };
-        let excused = [(s(100), s(150))];
-        assert_eq!(unexcused(gap(99, 149), &excused, s(5)), []);
-        assert_eq!(unexcused(gap(90, 149), &excused, s(5)), [gap(90, 100)]);
-        assert_eq!(unexcused(gap(120, 160), &excused, s(5)), [gap(150, 160)]);
-        assert_eq!(unexcused(gap(10, 16), &excused, s(5)), [gap(10, 16)]);
-        assert_eq!(unexcused(gap(10, 16), &[], s(5)), [gap(10, 16)]);
-        assert_eq!(unexcused(gap(90, 160), &excused, s(5)), [gap(90, 100), gap(150, 160)]);
-    }
 }

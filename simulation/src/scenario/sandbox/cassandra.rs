@@ -59,6 +59,12 @@ impl Table {
         Ok(table)
     }
 
+    /// Drops another keyspace, if it exists.
+    pub(super) async fn drop_keyspace(&self, keyspace: &str) -> Result<(), StoryError> {
+        let cql = format!("DROP KEYSPACE IF EXISTS {keyspace}");
+        self.session.query_unpaged(statement(cql, Consistency::Quorum), &[]).await.map(drop).map_err(failed)
+    }
+
     /// Writes one row at QUORUM.
     pub(super) async fn insert(&self, id: i32, value: &[u8]) -> Result<(), StoryError> {
         let cql = format!("INSERT INTO {}.rows (id, value) VALUES (?, ?)", self.keyspace);

@@ -5,10 +5,8 @@ mod cassandra;
 pub mod cleanup;
 pub mod coordinators;
 pub mod deaths;
-pub mod evidence;
 pub mod founding;
 pub mod membership;
-pub mod observer;
 pub mod outages;
 pub mod repair;
 pub mod replacement;
@@ -16,18 +14,20 @@ pub mod returns;
 pub mod roll;
 pub mod rows;
 pub mod steps;
+mod target;
 pub mod upgrade;
 mod volumes;
 
-use crate::sandbox::client::{Protocol, RowWriter, WriterSettings};
-use crate::sandbox::engine::{Database, PodView, Sandbox, SandboxError};
+pub use super::{ScenarioError as StoryError, Snapshot, evidence, must, observer, own_phase};
+
+use super::wait_until;
+use crate::sandbox::client::{RowWriter, WriterSettings};
+use crate::sandbox::engine::{PodView, Sandbox};
 use agent::pilot::decisions::Entry;
-use agent::pilot::state::{DecisionsDocument, StateDocument};
+use agent::pilot::state::DecisionsDocument;
 use evidence::Evidence;
 use observer::Observer;
-pub use observer::Snapshot;
 use policies::plan::Verdict;
-use protocol::database::DatabasePhase;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::time::{Duration, Instant};
@@ -35,35 +35,6 @@ use tokio::sync::watch;
 
 /// A machine under load takes its time: nothing is judged by the clock, but nothing waits for ever.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(600);
-
-/// Why a story did not end as it must.
-#[derive(Debug, thiserror::Error)]
-pub enum StoryError {
-    /// The sandbox.
-    #[error(transparent)]
-    Sandbox(#[from] SandboxError),
-    /// Something that must come did not.
-    #[error("timed out after {} s waiting for {what}; last state: {seen}", waited.as_secs())]
-    Late {
-        /// What.
-        what: String,
-        /// How long.
-        waited: Duration,
-        /// What was seen instead.
-        seen: String,
-    },
-    /// Something happened that must not.
-    #[error("{0}")]
-    Wrong(String),
-}
-
-/// Fails with this sentence unless it holds.
-///
-/// # Errors
-/// When it does not.
-pub fn must(holds: bool, sentence: impl Into<String>) -> Result<(), StoryError> {
-    if holds { Ok(()) } else { Err(StoryError::Wrong(sentence.into())) }
-}
 
 /// How often a pilot that must answer is asked: a busy machine may miss a moment.
 const PATIENT: u32 = 5;
@@ -107,12 +78,7 @@ impl Stage {
     /// Begins to write rows at QUORUM in the protocol of the database, and goes on to the end.
     pub fn start_writing(&mut self, settings: WriterSettings) {
         if self.writer.is_none() {
-            let protocol = match self.sandbox.options().database {
-                Database::Cassandra(_) => Protocol::Cql,
-                Database::Model => Protocol::Model,
-            };
-            let settings = WriterSettings { protocol, ..settings };
-            self.writer = Some(RowWriter::start(self.sandbox.contacts(), settings));
+            self.writer = Some(super::rows::start_writer(self, settings));
         }
     }
 
@@ -139,21 +105,9 @@ impl Stage {
         &self,
         what: &str,
         within: Duration,
-        mut holds: impl FnMut(&Snapshot) -> bool,
+        holds: impl FnMut(&Snapshot) -> bool,
     ) -> Result<Snapshot, StoryError> {
-        let begun = Instant::now();
-        let mut changes = self.observer.changes();
-        loop {
-            let now = changes.borrow_and_update().clone();
-            if holds(&now) {
-                return Ok(now);
-            }
-            let left = within.saturating_sub(begun.elapsed());
-            if left.is_zero() || tokio::time::timeout(left, changes.changed()).await.is_err() {
-                let late = StoryError::Late { what: what.to_owned(), waited: begun.elapsed(), seen: now.describe() };
-                return if holds(&self.seen()) { Ok(self.seen()) } else { Err(late) };
-            }
-        }
+        wait_until(self.observer.changes(), what, within, holds).await
     }
 
     /// Looks on for so long and judges every look.
@@ -273,10 +227,4 @@ pub fn acts(decided: &[(String, Entry)]) -> Vec<String> {
             format!("{who} at epoch {}, number {}: {} {}", entry.epoch, entry.number, reason.subject, reason.fact)
         })
         .collect()
-}
-
-/// A pilot's own database phase in its own document.
-pub fn own_phase(state: &StateDocument) -> Option<DatabasePhase> {
-    let me = &state.me.name;
-    state.members.iter().find(|m| &m.name == me)?.database.as_ref().map(|d| d.phase)
 }

@@ -1,11 +1,11 @@
 //! A changed template: every member's pod is made anew, one at a time, and nobody's data moves.
 
-use super::{PATIENCE, Stage, StoryError, audit, must};
+use super::{Stage, StoryError, audit, must};
 use crate::kubernetes::Method;
 use crate::sandbox::engine::{Sandbox, SandboxError};
-use protocol::database::DatabasePhase;
+use crate::scenario::steps as shared;
 use protocol::record::IntentKind;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 /// A user changes what the database's container is given.
@@ -26,33 +26,13 @@ pub async fn roll_by(
     what: &str,
     change: impl FnOnce(&Sandbox) -> Result<(), SandboxError>,
 ) -> Result<(), StoryError> {
-    let before = stage.until("a settled mesh", PATIENCE, |seen| seen.is_settled(seen.pods.len())).await?;
+    let before = shared::settled(stage).await?;
     let members = before.pods.len();
-    let uids: BTreeMap<String, String> = before.pods.iter().map(|p| (p.name.clone(), p.uid.to_string())).collect();
     let since = audit::next(stage);
     let begun = Instant::now();
     stage.say("the template of the pods is changed, as by `kubectl set`; members follow one at a time");
     change(&stage.sandbox)?;
-    let mut at_once = 0usize;
-    let after = stage
-        .until("every pod made anew", PATIENCE, |seen| {
-            let away = seen
-                .pods
-                .iter()
-                .filter(|p| p.terminating || seen.phase(&p.name).is_some_and(|ph| ph != DatabasePhase::Serving))
-                .count();
-            at_once = at_once.max(away);
-            let anew = seen.pods.iter().all(|p| uids.get(&p.name).is_some_and(|old| old != p.uid.as_str()));
-            anew && seen.is_settled(members)
-        })
-        .await?;
-    must(at_once <= 1, format!("{at_once} members were away at once"))?;
-    for pod in &before.pods {
-        must(
-            before.identity(&pod.name) == after.identity(&pod.name),
-            format!("{} came back as {:?}", pod.name, after.identity(&pod.name)),
-        )?;
-    }
+    shared::await_rollout(stage, &before, members).await?;
     let writes = audit::record_writes(stage, since)?;
     let restarts: BTreeSet<String> = writes
         .iter()
