@@ -36,7 +36,7 @@ fn run(has_passed: bool, code: &str, caught: &str, missed: &str) -> (Output, Str
         assert!(output.status.success(), "git {arguments:?}: {output:?}");
         String::from_utf8(output.stdout).expect("text")
     };
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../.ci/mutants");
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.ci/mutants");
     put(".ci/mutants", &std::fs::read_to_string(script).expect("a script"));
     put("bin/cargo", CARGO);
     put("bin/cargo-mutants", "#!/bin/sh\n");

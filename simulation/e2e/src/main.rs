@@ -71,7 +71,7 @@ const EVERYTHING: &[&[&str]] = &[&["."]];
 const PROGRAMS: &[&[&str]] = &[SOURCES];
 const SOURCES: &[&str] = &[".", ":(exclude,glob)*.md", ":(exclude,glob)docs/**/*.md", THIS];
 /// This program starts shards and is part of none. What it starts for one counts as read: see [`Shard::call`].
-const THIS: &str = ":(exclude)simulation/src/bin/e2e";
+const THIS: &str = ":(exclude)simulation/e2e";
 
 /// Likewise without the simulator and its judges.
 const OTHERS: &[&[&str]] = &[SOURCES, JUDGES];
@@ -673,7 +673,7 @@ mod tests {
 
     #[test]
     fn each_line_of_the_stories_on_kubernetes_is_a_shard() {
-        let stories = include_str!("../../../acceptance/tests/kubernetes_story/main.rs");
+        let stories = include_str!("../../acceptance/tests/kubernetes_story/main.rs");
         let lines = stories.split("Line { name: \"").skip(1).filter_map(|rest| rest.split('"').next());
         let lines: BTreeSet<String> = lines.map(|line| format!("kubernetes-{line}")).collect();
         let shards = SHARDS.iter().map(|shard| shard.name.to_owned());
@@ -691,7 +691,7 @@ mod tests {
 
     #[test]
     fn each_line_of_the_stories_reads_the_files_that_it_calls() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/acceptance/tests/kubernetes_story");
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../acceptance/tests/kubernetes_story");
         let files = std::fs::read_dir(folder).expect("a folder").map(|file| file.expect("a file").path());
         let files: BTreeMap<String, String> = files
             .map(|path| (path.file_stem().expect("a name").to_string_lossy().into_owned(), path))

@@ -19,7 +19,7 @@ impl Repository {
     /// Since the baseline, `moved.rs` was moved and then rewritten, `new.rs` was committed and `untracked.rs` was not.
     fn new() -> Self {
         let repository = Self(tempfile::tempdir().expect("a directory"));
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../.ci/lint");
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.ci/lint");
         repository.write(".ci/lint", &std::fs::read_to_string(script).expect("the script"));
         repository.write("bin/cargo", CARGO);
         repository.write("src/old.rs", "fn old() {}\n");
