@@ -38,10 +38,8 @@ impl Drop for Mounted {
     }
 }
 
-/// Not by a macro: what those print is kept back by the test runner as long as the test passes.
 fn not_shown() {
-    let line = b"NOT SHOWN: 1 test: a full disk: a tmpfs cannot be mounted here (needs root)\n";
-    std::io::stderr().write_all(line).unwrap();
+    summary::skipped(1, "a full disk", "mounting a tmpfs needs root");
 }
 
 fn fill(directory: &Path) {

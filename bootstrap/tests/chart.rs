@@ -43,13 +43,11 @@ static HELM: LazyLock<Result<PathBuf, String>> = LazyLock::new(|| {
 });
 
 /// Helm; without one it is said, past the test runner, that this test shows nothing.
-fn helm(what: &str) -> Option<Command> {
+fn helm() -> Option<Command> {
     match &*HELM {
         Ok(program) => Some(Command::new(program)),
         Err(why) => {
-            // Not by a macro: what those print is kept back by the test runner as long as the test passes.
-            let line = format!("NOT SHOWN: 1 test: the Helm chart, {what}: {why}\n");
-            std::io::stderr().write_all(line.as_bytes()).unwrap();
+            summary::skipped(1, "the Helm chart", why);
             None
         }
     }
@@ -193,8 +191,7 @@ fn same(helm: Command, document: &str) {
 
 #[test]
 fn the_chart_makes_what_pilot_render_makes_of_the_same_words() {
-    const WHAT: &str = "it makes what `pilot render` makes";
-    let Some(helm) = helm(WHAT) else { return };
+    let Some(helm) = helm() else { return };
     let again = || Command::new(helm.get_program());
     same(again(), EXAMPLE);
     same(again(), LEAST);
@@ -246,7 +243,7 @@ fn the_chart_makes_what_pilot_render_makes_of_the_same_words() {
 
 #[test]
 fn the_front_page_says_all_that_a_release_needs() {
-    let Some(mut helm) = helm("the command of the front page") else { return };
+    let Some(mut helm) = helm() else { return };
     let page = include_str!("../../README.md");
     let line = page.lines().find_map(|line| line.strip_prefix("helm install ")).unwrap();
     let words = line.split(' ').filter(|word| *word != "--create-namespace");
@@ -256,7 +253,7 @@ fn the_front_page_says_all_that_a_release_needs() {
 
 #[test]
 fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_was_made() {
-    let Some(helm) = helm("the cluster's document") else { return };
+    let Some(helm) = helm() else { return };
     let fractions = LEAST
         .replace("memory: 1Gi", "memory: 1Gi, cpu: 1.5")
         .replace("{image: p}", "{image: p, resources: {requests: {cpu: 0.1}, limits: {cpu: 2.0}}}");
@@ -292,7 +289,7 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
 
 #[test]
 fn an_upgrade_neither_hides_racks_from_their_pilots_nor_shares_out_another_size_than_it_says() {
-    let Some(helm) = helm("racks of a cluster that is there") else { return };
+    let Some(helm) = helm() else { return };
     for (spec, racks, told) in [
         (json!({ "members": 4, "racks": [{}, {}] }), "", Some("racks is not set")),
         (json!({ "members": 3 }), RACKS, Some("the existing 3 members would be redistributed")),
@@ -329,7 +326,7 @@ fn notes(mut helm: Command, arguments: &[&str]) -> String {
 /// `members` is only the initial size: any number derived from it could scale a grown cluster in.
 #[test]
 fn notes_never_suggest_a_replica_count() {
-    let Some(helm) = helm("the notes") else { return };
+    let Some(helm) = helm() else { return };
     for (arguments, kind) in [
         (&[][..], "statefulset"),
         (&["--is-upgrade"], "statefulset"),
@@ -344,14 +341,14 @@ fn notes_never_suggest_a_replica_count() {
 
 #[test]
 fn the_values_of_the_page_make_a_release() {
-    let Some(helm) = helm("the values of the page") else { return };
+    let Some(helm) = helm() else { return };
     let made = template(helm, "orders", include_str!("../../docs/examples/orders-values.yaml")).unwrap();
     assert!(made.contains("--members=3") && made.contains("storageClassName: \"fast\""), "{made}");
 }
 
 #[test]
 fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
-    let Some(helm) = helm("it refuses what is misspelt") else { return };
+    let Some(helm) = helm() else { return };
     let least = values(LEAST);
     for (values, told) in [
         (format!("{least}memebers: 3\n"), "memebers"),
@@ -409,7 +406,7 @@ fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
 
 #[test]
 fn before_native_sidecars_a_release_is_made_with_plain_ones_only() {
-    let Some(helm) = helm("an older Kubernetes") else { return };
+    let Some(helm) = helm() else { return };
     let made = |version: &str, values: &str| template_for(version, Command::new(helm.get_program()), "a", values);
     let plain = values(LEAST).replace("image: p", "image: p\n  sidecar: plain");
     for old in ["1.27.0", "v1.32.9-gke.100"] {
@@ -422,7 +419,7 @@ fn before_native_sidecars_a_release_is_made_with_plain_ones_only() {
 
 #[test]
 fn the_key_is_no_part_of_the_release_and_none_is_made_where_the_values_name_one() {
-    let Some(helm) = helm("the key of the mesh") else { return };
+    let Some(helm) = helm() else { return };
     let made = |values: &str| objects(&template(Command::new(helm.get_program()), "a", values).unwrap());
     let secrets = |objects: Vec<Value>| objects.into_iter().filter(|o| o["kind"] == "Secret").collect::<Vec<_>>();
     let least = values(LEAST);
@@ -442,7 +439,7 @@ fn the_key_is_no_part_of_the_release_and_none_is_made_where_the_values_name_one(
 
 #[test]
 fn no_set_is_made_beside_pods_that_it_would_end() {
-    let Some(helm) = helm("a set that is made anew") else { return };
+    let Some(helm) = helm() else { return };
     let set = "/apis/apps/v1/namespaces/shop/statefulsets/a";
     let pod = "/api/v1/namespaces/shop/pods/a-1";
     let made = |there: Value| template(beside(helm.get_program(), there), "a", &values(LEAST));
@@ -461,7 +458,7 @@ fn no_set_is_made_beside_pods_that_it_would_end() {
 
 #[test]
 fn every_object_is_in_the_namespace_and_every_container_passes_the_restricted_level() {
-    let Some(helm) = helm("namespaced and restricted") else { return };
+    let Some(helm) = helm() else { return };
     let limited = LEAST
         .replace("image: p", "image: p, resources: {limits: {cpu: 1}}")
         .replace("memory: 1Gi", "memory: 1Gi, cpu: 1");

@@ -347,10 +347,7 @@ async fn as_the_first_process_of_a_container_it_ends_on_a_signal_and_leaves_nobo
     bench.pid_one = true;
     let can = std::process::Command::new("unshare").args(["--pid", "--fork", "--mount-proc", "true"]).output();
     if !can.is_ok_and(|output| output.status.success()) {
-        // Not by a macro: what those print is kept back by the test runner as long as the test passes.
-        let line =
-            b"NOT SHOWN: 1 test: the launcher as PID 1: a space of process ids cannot be made here (needs root)\n";
-        std::io::stderr().write_all(line).unwrap();
+        summary::skipped(1, "the launcher as PID 1", "creating a PID namespace needs root");
         return;
     }
     let mut launcher = bench.launch("pod-1");

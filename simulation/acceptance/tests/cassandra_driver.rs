@@ -549,9 +549,7 @@ async fn judged(member: &Member) -> (Versions, Option<String>) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_older_cassandra_starts_on_the_data_of_a_newer_one_until_that_has_written_it_anew() {
     if std::env::var("PILOT_STORIES").as_deref() != Ok("upgrade") {
-        // Past the test runner, which shows nothing of a test that passed.
-        let line = "NOT SHOWN: 1 test of two versions of Cassandra (PILOT_STORIES=upgrade shows it)\n";
-        std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes()).expect("stderr is open");
+        summary::skipped(1, "two versions of Cassandra", "slow (PILOT_STORIES=upgrade shows it)");
         return;
     }
     let _alone = ONE_CLUSTER.lock().await;

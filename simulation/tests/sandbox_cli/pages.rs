@@ -1,7 +1,6 @@
 //! What the pages tell people to type beside a running sandbox, typed.
 
 use super::{Up, folder, pilots, text, wait_until};
-use std::io::Write;
 use std::path::Path;
 use std::process::Command;
 
@@ -19,9 +18,7 @@ fn told(begin: &str) -> &'static str {
 fn what_the_pages_do_with_other_programs_can_be_done() {
     let found = Command::new("sh").args(["-ec", "\"$0\"; command -v curl jq >&2", FINDER]).output().expect("sh starts");
     if !found.status.success() {
-        let line = "NOT SHOWN: 1 test: kubectl and curl beside a sandbox: needs kubectl, curl and jq\n";
-        // Not by a macro: what those print is kept back by the test runner as long as the test passes.
-        std::io::stderr().write_all(line.as_bytes()).expect("told");
+        summary::skipped(1, "documented commands for the sandbox", "install kubectl, curl and jq");
         return;
     }
     let kubectl = text(&found.stdout);

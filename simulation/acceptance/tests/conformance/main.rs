@@ -80,7 +80,10 @@ fn every_script_has_a_name_of_its_own_and_each_recorded_one_is_there() {
     assert_eq!(own.len(), names.len(), "two scripts share a name");
     let recording = Recording::read();
     let gone: Vec<&String> = recording.scripts.keys().filter(|name| !names.contains(&name.as_str())).collect();
-    assert!(gone.is_empty(), "recorded, and no script any more: {gone:?}. Record again: see docs/development/testing.md");
+    assert!(
+        gone.is_empty(),
+        "recorded, and no script any more: {gone:?}. Record again: see docs/development/testing.md"
+    );
 }
 
 #[test]
@@ -89,7 +92,7 @@ fn the_model_answers_as_the_real_one_did() {
     let (scripts, new): (Vec<_>, Vec<_>) =
         scripts().into_iter().partition(|(name, _)| recording.scripts.contains_key(*name));
     for (name, _) in new {
-        not_shown(&format!("1 script of conformance: what a real Kubernetes answers is not recorded yet: {name}"));
+        summary::skipped(1, "model conformance", &format!("no answers of a real Kubernetes are recorded for: {name}"));
     }
     let told: BTreeMap<String, Told> = scripts
         .iter()
@@ -130,7 +133,7 @@ fn a_real_cluster_answers_as_recorded() {
         .find(|name| std::env::var_os(name).is_none_or(|value| value.is_empty()));
     if let Some(missing) = missing {
         assert!(!records, "CONFORMANCE_RECORD needs a Kubernetes and two images: set {missing}");
-        not_shown(&format!("1 test: the scripts of conformance on a real Kubernetes: set {missing}"));
+        summary::skipped(1, "conformance on a real Kubernetes", &format!("set {missing}"));
         return;
     }
     let cluster = RealCluster::connect();
@@ -173,11 +176,4 @@ fn a_real_cluster_answers_as_recorded() {
         found.len(),
         found.join("\n")
     );
-}
-
-/// Loudly: the test runner keeps what a passing test prints to itself, and this must be read.
-#[allow(clippy::explicit_write, reason = "`println!` and `eprintln!` are captured, the stream itself is not")]
-fn not_shown(what: &str) {
-    use std::io::Write;
-    writeln!(std::io::stderr(), "NOT SHOWN: {what}").expect("stderr is open");
 }

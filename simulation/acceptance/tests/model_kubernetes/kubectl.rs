@@ -92,9 +92,7 @@ fn program_for(test: &str) -> Option<PathBuf> {
         Ok(program) => return Some(program),
         Err(why) => why,
     };
-    // Not by a macro: what those print is kept back by the test runner as long as the test passes.
-    let line = format!("NOT SHOWN: 1 test: {test}: {why}\n");
-    std::io::stderr().write_all(line.as_bytes()).expect("told");
+    summary::skipped(1, test, &why);
     None
 }
 
