@@ -1,5 +1,5 @@
 //! Every decoder of foreign bytes, on the inputs that are kept and on changed ones: none panics, none holds more memory
-//! than it may, and each reads back what it wrote. Real fuzzing, which sees the code, is `cargo e2e --shard fuzz`.
+//! than it may, and each reads back what it wrote. Real fuzzing, which sees the code, is `cargo soak --shard long-fuzz`.
 
 use simulation::fuzz::{Outcome, Target, mutate, targets};
 use simulation::world::chance::Chance;

@@ -225,6 +225,7 @@ fn folder() -> TempDir {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard sandbox-cli"]
 fn a_sandbox_takes_orders_leaves_no_process_and_returns_as_the_same_cluster() {
     let folder = folder();
     let dir = folder.path();
@@ -292,6 +293,7 @@ fn a_sandbox_takes_orders_leaves_no_process_and_returns_as_the_same_cluster() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard sandbox-cli"]
 fn what_can_be_broken_by_hand_is_mended_by_the_mesh_and_no_database_notices() {
     let folder = folder();
     let dir = folder.path();
@@ -379,6 +381,7 @@ fn replace_policy(dir: &Path, text: &str) {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard sandbox-cli"]
 fn six_faults_written_into_the_policy_of_a_running_mesh_are_all_told_and_the_old_one_stays_in_force() {
     const HEAD: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: play }\nspec:\n";
     let good = format!("{HEAD}  scale: {{ bounds: {{ min: 2, max: 7 }} }}\n");
@@ -425,6 +428,7 @@ fn six_faults_written_into_the_policy_of_a_running_mesh_are_all_told_and_the_old
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard sandbox-cli"]
 fn a_tour_that_is_stopped_tells_its_evidence_in_the_promised_shape_and_does_not_call_itself_good() {
     let folder = folder();
     let dir = folder.path().join("sandbox");
@@ -457,6 +461,7 @@ fn a_tour_that_is_stopped_tells_its_evidence_in_the_promised_shape_and_does_not_
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard sandbox-cli"]
 fn after_a_sandbox_was_killed_the_same_cluster_returns() {
     let folder = folder();
     let dir = folder.path();

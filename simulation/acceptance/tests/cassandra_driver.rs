@@ -184,6 +184,7 @@ fn folder() -> Folder {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: cargo e2e --shard cassandra-driver"]
 async fn the_cassandra_driver_does_what_every_driver_must() {
     let _alone = ONE_CLUSTER.lock().await;
     let folder = folder();
@@ -315,6 +316,7 @@ async fn acknowledged_rows_survive_a_death_a_move_and_a_leave_that_was_cut_off()
 /// With passwords on: what the driver sees as the stock superuser, as a role of its own with the rights that the documentation
 /// names, after that role's password has changed, and with a wrong one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: cargo e2e --shard cassandra-driver"]
 async fn a_database_that_asks_for_a_password_is_looked_at_as_the_mounted_role() {
     let _alone = ONE_CLUSTER.lock().await;
     let folder = folder();
@@ -427,6 +429,7 @@ async fn a_replacement_that_was_cut_off_goes_on_although_nobody_gossips_of_the_l
 
 /// The first two rows are those that members have kept of a replaced one, when they were started anew within a minute after that.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: cargo e2e --shard cassandra-driver"]
 async fn a_row_of_a_peer_that_owns_nothing_and_of_whom_nobody_gossips_is_no_member() {
     let _alone = ONE_CLUSTER.lock().await;
     let folder = folder();
@@ -459,6 +462,7 @@ async fn log_in(member: &Member, role: &str, password: &str) -> Result<Session, 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: cargo e2e --shard cassandra-driver"]
 async fn a_new_database_gets_its_superuser_and_the_pilots_role_and_loses_the_one_that_everybody_knows() {
     let _alone = ONE_CLUSTER.lock().await;
     let folder = folder();

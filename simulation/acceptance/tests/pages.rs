@@ -27,7 +27,7 @@ const READ_ONLY: &[&str] =
 const TYPED: &[(&str, &[&str])] = &[
     (".ci/run", &["cargo test --workspace", ".ci/lint"]),
     (".ci/kubernetes", &["cargo test -p acceptance --test conformance"]),
-    ("simulation/e2e/src/main.rs", &["cargo run --release --bin sandbox", "cargo test -p simulation --test decoders"]),
+    ("simulation/e2e/src/suites.rs", &["cargo run --release --bin sandbox", "cargo test --workspace --test decoders"]),
     // These two read the flags and run nothing: it would take half an hour, or as long as one likes.
     ("simulation/src/bench/cli.rs", &["cargo run --release --bin bench"]),
     ("simulation/src/bin/fuzz.rs", &["cargo run -p simulation --bin fuzz"]),
@@ -202,7 +202,8 @@ const HERE: &[&str] = &[
 /// Not typed as they stand, and why.
 const NOT_TYPED: &[(&str, &str)] = &[
     ("cargo build --profile dist ", "the same as with RUSTFLAGS, which is typed"),
-    ("cargo e2e", "hours, and this test is one of those that it runs"),
+    ("cargo e2e", "it takes hours"),
+    ("cargo soak", "it takes hours, and runs this test"),
     ("cargo run --release --bin sandbox -- up ", "it stays: simulation/tests/sandbox_cli.rs runs the built program"),
     ("export KUBECONFIG", "names that the reader has to fill in"),
     ("CONFORMANCE_RECORD=1 ", "it writes down anew what the others are compared with"),
@@ -368,7 +369,7 @@ fn every_command_of_every_page_is_typed_by_a_test() {
 }
 
 #[test]
-#[ignore = "takes some twenty minutes: `cargo e2e --shard pages`"]
+#[ignore = "takes some twenty minutes: `cargo soak --shard pages`"]
 fn what_only_builds_or_simulates_works_as_it_stands() {
     let commands: Vec<String> = commands().into_iter().map(|(_, command)| command).collect();
     let here = commands.iter().filter(|command| beginning(command).is_some_and(|begin| HERE.contains(&begin)));

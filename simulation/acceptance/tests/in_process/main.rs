@@ -44,9 +44,13 @@ const TESTS: &[Test] = &[
     ("three_agents_found_one_cluster_and_follow_one_coordinator", || calm(3)),
     ("five_agents_found_one_cluster_and_follow_one_coordinator", || calm(5)),
     ("one_seed_leaves_one_trace", one_seed_leaves_one_trace),
+    ("what_the_simulator_takes_for_gossip_notices_as_soon_as_chitchat_does", noticed),
+];
+
+/// Ignored unless `--ignored` or `--include-ignored` is given, as by `cargo e2e --shard in-process`.
+const SLOW_TESTS: &[Test] = &[
     ("whatever_befalls_an_await_the_mesh_is_at_rest_again_when_it_is_over", drawn),
     ("the_same_holds_where_gossip_speaks_in_chitchats_own_bytes", own_bytes),
-    ("what_the_simulator_takes_for_gossip_notices_as_soon_as_chitchat_does", noticed),
     ("every_kind_of_fault_at_every_adapter_is_reached_and_healed", matrix),
 ];
 
@@ -56,15 +60,24 @@ fn main() -> ExitCode {
         return child(options);
     }
     if arguments.iter().any(|argument| argument == "--list") {
-        for (name, _) in TESTS {
+        for (name, _) in TESTS.iter().chain(SLOW_TESTS) {
             println!("{name}: test");
         }
         return ExitCode::SUCCESS;
     }
     let filter: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with('-')).collect();
-    let chosen: Vec<&Test> =
-        TESTS.iter().filter(|(name, _)| filter.is_empty() || filter.iter().any(|part| name.contains(*part))).collect();
-    println!("\nrunning {} tests", chosen.len());
+    let matches = |(name, _): &&Test| filter.is_empty() || filter.iter().any(|part| name.contains(*part));
+    let (mut chosen, mut ignored): (Vec<&Test>, Vec<&Test>) =
+        (TESTS.iter().filter(matches).collect(), SLOW_TESTS.iter().filter(matches).collect());
+    if arguments.iter().any(|argument| argument == "--ignored") {
+        chosen = std::mem::take(&mut ignored);
+    } else if arguments.iter().any(|argument| argument == "--include-ignored") {
+        chosen.append(&mut ignored);
+    }
+    println!("\nrunning {} tests", chosen.len() + ignored.len());
+    for (name, _) in &ignored {
+        println!("test {name} ... ignored, slow: cargo e2e --shard in-process");
+    }
     let mut failed = 0;
     for (name, test) in &chosen {
         let began = Instant::now();
@@ -77,9 +90,10 @@ fn main() -> ExitCode {
         }
     }
     let word = if failed == 0 { "ok" } else { "FAILED" };
-    let (passed, left_out) = (chosen.len() - failed, TESTS.len() - chosen.len());
+    let (passed, ignored) = (chosen.len() - failed, ignored.len());
+    let left_out = TESTS.len() + SLOW_TESTS.len() - chosen.len() - ignored;
     println!(
-        "\ntest result: {word}. {passed} passed; {failed} failed; 0 ignored; 0 measured; {left_out} filtered out\n"
+        "\ntest result: {word}. {passed} passed; {failed} failed; {ignored} ignored; 0 measured; {left_out} filtered out\n"
     );
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

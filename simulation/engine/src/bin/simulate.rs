@@ -56,10 +56,10 @@ struct Arguments {
     /// Use the Elasticsearch model in every seed, or for the plans.
     #[arg(long, conflicts_with_all = ["planted", "bench", "etcd"])]
     elasticsearch: bool,
-    /// Run the required tests: 6,000 seeds derived from the commit, all plans on all databases, and large clusters.
+    /// Run the full set: 6,000 seeds derived from the commit, all plans on all databases, and large clusters.
     #[arg(long, conflicts_with_all = ["seed", "planted", "plans", "hours", "bench"])]
     gate: bool,
-    /// Run the part of `--gate` that `cargo test` runs: 2,000 seeds, the plans on the ring model, and the large
+    /// Run the part of `--gate` that `cargo e2e` runs: 2,000 seeds, the plans on the ring model, and the large
     /// clusters except for the mass restart at 1,000 members.
     #[arg(long, requires = "gate")]
     quick: bool,

@@ -89,6 +89,7 @@ fn a_volume_that_is_lost_before_the_record_is_never_started_on_and_nothing_is_ad
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn adoption_under_a_swarm_of_faults_breaks_no_rule() {
     for seed in 3_000..3_040 {
         let options = Options::adopted(seed);

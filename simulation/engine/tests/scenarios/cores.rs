@@ -140,6 +140,7 @@ fn f43_a_coordinator_on_a_machine_that_hardly_runs_is_replaced_by_nobody_but_a_c
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f58_two_hours_of_everything_at_once_and_then_only_a_core() {
     for seed in 0..4 {
         let options = Options { core: true, ..Options::long(seed, 7_200_000) };

@@ -262,6 +262,7 @@ fn the_same_seed_gives_the_same_run_on_elasticsearch() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn each_bug_that_is_planted_for_elasticsearch_is_found_by_the_rule_that_it_breaks() {
     let bugs = [
         (Planted::CopiesUncounted, Rule::LastCopy),

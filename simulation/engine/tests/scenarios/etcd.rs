@@ -177,6 +177,7 @@ fn a_voter_that_no_record_knows_yet_may_start_again_also_where_it_is_what_the_qu
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_swarm_of_faults_on_etcd_breaks_no_rule() {
     for seed in 1_000..1_020 {
         let options = Options::etcd(seed);
@@ -222,6 +223,7 @@ fn the_same_seed_gives_the_same_run_on_etcd() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn each_bug_that_is_planted_for_etcd_is_found_by_the_rule_that_it_breaks() {
     let bugs = [
         (Planted::RemovesUnasked, Rule::VoterQuorum),

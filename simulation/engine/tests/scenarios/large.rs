@@ -20,6 +20,7 @@ fn thirty_members_whose_power_was_cut_come_back_under_one_coordinator_and_bear_i
 
 /// A thousand are restarted so by `simulate --gate`.
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f54_ten_of_a_hundred_pilots_restarted_at_once_cost_the_api_little_and_are_known_again_in_seconds() {
     let came = MassRestart::of(171, 100).unwrap_or_else(|why| panic!("{why}"));
     assert_eq!((came.restarted, came.coordinators), (10, 1));

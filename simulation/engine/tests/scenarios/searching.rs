@@ -23,16 +23,19 @@ fn after_every_write(action: &Action) {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f17_f18_f19_a_coordinator_killed_after_any_of_its_writes_is_carried_on_by_the_next() {
     after_every_write(&Action::KillAgent(Whom::Writer));
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f19_reads_that_stand_still_from_any_write_on_undo_nothing_and_make_nothing_again() {
     after_every_write(&Action::StaleReads(Whom::Writer, 60_000));
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f53_whatever_write_is_done_and_its_answer_lost_is_found_done_and_not_done_twice() {
     after_every_write(&Action::LoseReply(Whom::Writer));
 }
@@ -371,6 +374,7 @@ const MENDED_ELASTICSEARCH: &[(u64, &str)] = &[
 ];
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn seeds_that_showed_a_bug_since_show_none() {
     let since = MENDED_SINCE.iter().map(|(seed, fault)| (Options::either(*seed), fault));
     let standing = MENDED_STANDING.iter().map(|(seed, fault)| (Options::standing(*seed), fault));
@@ -399,6 +403,7 @@ fn seeds_that_showed_a_bug_since_show_none() {
 
 /// Those that take more than a few runs are the shard's: `simulate --planted`.
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn planted_bugs_are_found() {
     let slow = [
         Planted::ErrorIsAbsence,

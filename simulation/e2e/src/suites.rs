@@ -1,0 +1,295 @@
+//! The test suites, and which command runs each.
+
+use crate::inputs::{self, CODE, DECISIONS, EVERYTHING, Inputs, OTHERS, REAL, REAL_AND_PAGES, SCENARIOS, SIMULATOR};
+
+/// Which command runs a suite when no suite is named.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Tier {
+    /// `cargo e2e`.
+    E2e,
+    /// `cargo soak`: open-ended searches, default timings, and whatever needs an optimized build of its own.
+    Soak,
+    /// Neither, because `cargo test --workspace` or another suite includes it.
+    ByName,
+}
+
+/// A group of tests that passes, fails and is cached as a whole.
+pub(crate) struct Suite {
+    pub(crate) name: &'static str,
+    pub(crate) tier: Tier,
+    pub(crate) about: &'static str,
+    pub(crate) inputs: Inputs,
+    /// A shell command, run in the root of the repository.
+    pub(crate) command: &'static str,
+}
+
+/// A part of `.ci/kubernetes`.
+macro_rules! kubernetes {
+    ($part:literal, $tier:ident, $about:literal) => {
+        Suite {
+            name: concat!("kubernetes-", $part),
+            tier: Tier::$tier,
+            about: $about,
+            inputs: REAL_AND_PAGES,
+            command: concat!(".ci/kubernetes show ", $part),
+        }
+    };
+}
+
+/// All suites, in the order in which they run.
+///
+/// Commands use `--workspace` so that they share the build of `cargo test --workspace`. With `-p`, cargo resolves other features
+/// and compiles the optimized crates again.
+pub(crate) const SUITES: &[Suite] = &[
+    Suite {
+        name: "documentation",
+        tier: Tier::E2e,
+        about: "rustdoc examples",
+        inputs: EVERYTHING,
+        command: "cargo test --workspace --doc",
+    },
+    Suite {
+        name: "chart",
+        tier: Tier::E2e,
+        about: "the Helm chart against `pilot render`; builds Helm if there is none",
+        inputs: EVERYTHING,
+        command: "PILOT_FETCH_HELM=1 cargo test --workspace --test chart",
+    },
+    Suite {
+        name: "sandbox-cli",
+        tier: Tier::E2e,
+        about: "the sandbox CLI, on the model database",
+        inputs: OTHERS,
+        command: "cargo test --workspace --test sandbox_cli -- --include-ignored",
+    },
+    Suite {
+        name: "in-process",
+        tier: Tier::E2e,
+        about: "the real agent on a model machine, with a delay, error or crash injected at every await",
+        inputs: CODE,
+        command: "cargo test --workspace --test in_process -- --include-ignored",
+    },
+    Suite {
+        name: "scenarios",
+        tier: Tier::E2e,
+        about: "the simulator: named scenarios, 2,000 seeds, every fault plan on the Cassandra model, large clusters",
+        inputs: SCENARIOS,
+        command: "cargo test --workspace --test scenarios --test gate -- --include-ignored",
+    },
+    Suite {
+        name: "cassandra-driver",
+        tier: Tier::E2e,
+        about: "the driver on real Cassandra",
+        inputs: REAL,
+        command: "cargo test --workspace --test cassandra_driver -- --include-ignored --skip tls:: --skip interrupted::",
+    },
+    Suite {
+        name: "cassandra-interrupted",
+        tier: Tier::E2e,
+        about: "decommissions and bootstraps of real Cassandra that are interrupted and retried",
+        inputs: REAL,
+        command: "cargo test --workspace --test cassandra_driver -- --ignored interrupted::",
+    },
+    Suite {
+        name: "cassandra-config",
+        tier: Tier::E2e,
+        about: "a mounted cassandra.yaml, localhost, metrics against nodetool and commit log modes on real Cassandra",
+        inputs: REAL,
+        command: "cargo test --workspace --test cassandra_config -- --ignored --nocapture",
+    },
+    Suite {
+        name: "cassandra-tls",
+        tier: Tier::E2e,
+        about: "real Cassandra with TLS only, and a migration to TLS under write load",
+        inputs: REAL,
+        command: "cargo test --workspace --test cassandra_driver -- --ignored tls::",
+    },
+    Suite {
+        name: "stories-first",
+        tier: Tier::E2e,
+        about: "basic operations on real Cassandra, with shortened delays",
+        inputs: REAL,
+        command: "PILOT_STORIES=first cargo test --workspace --test stories",
+    },
+    Suite {
+        name: "stories-slow",
+        tier: Tier::E2e,
+        about: "slow streaming, and a decommission interrupted by a short grace period",
+        inputs: REAL,
+        command: "PILOT_STORIES=slow cargo test --workspace --test stories",
+    },
+    Suite {
+        name: "stories-jobs",
+        tier: Tier::E2e,
+        about: "cleanup and repair on real Cassandra: deleted rows stay deleted, and interrupted jobs resume",
+        inputs: REAL,
+        command: "PILOT_STORIES=jobs cargo test --workspace --test stories",
+    },
+    Suite {
+        name: "stories-upgrade",
+        tier: Tier::E2e,
+        about: "a major upgrade and rollback of real Cassandra; an unsafe downgrade is blocked",
+        inputs: REAL,
+        command: "export PILOT_STORIES=upgrade; cargo test --workspace --test cassandra_driver an_older_cassandra && \
+                  cargo test --workspace --test stories",
+    },
+    Suite {
+        name: "tour",
+        tier: Tier::E2e,
+        about: "the README's tour, on the test build",
+        inputs: REAL,
+        command: "cargo test --workspace --test sandbox_cli --no-run && ${CARGO_TARGET_DIR:-target}/debug/sandbox",
+    },
+    kubernetes!("conformance", E2e, "a real Kubernetes responds like the model API server"),
+    kubernetes!("parallel", E2e, "installation, adoption and operations on Kubernetes, several clusters at a time"),
+    kubernetes!("disruptive", E2e, "control plane outages, concurrent failures and power loss, on one shared cluster"),
+    Suite {
+        name: "swarm",
+        tier: Tier::Soak,
+        about: "the simulator in a release build: 6,000 seeds, every fault plan on every model database, large clusters",
+        inputs: SIMULATOR,
+        command: "cargo run --release --bin simulate -- --gate",
+    },
+    Suite {
+        name: "fresh-seeds",
+        tier: Tier::Soak,
+        about: "two hours of new random simulator seeds",
+        inputs: SIMULATOR,
+        command: "cargo run --release --bin simulate -- --hours 2 --fresh",
+    },
+    Suite {
+        name: "planted",
+        tier: Tier::Soak,
+        about: "the simulator detects deliberately planted bugs",
+        inputs: SIMULATOR,
+        command: "cargo run --release --bin simulate -- --planted",
+    },
+    Suite {
+        name: "mutants",
+        tier: Tier::Soak,
+        about: "mutation testing of code changed since the last pass: 90% of mutants must be caught",
+        inputs: DECISIONS,
+        command: ".ci/mutants",
+    },
+    Suite {
+        name: "long-fuzz",
+        tier: Tier::Soak,
+        about: "every decoder of untrusted input under a coverage-guided fuzzer, 3 minutes each",
+        inputs: OTHERS,
+        command: "cargo run -p simulation --bin fuzz -- --minutes 3",
+    },
+    Suite {
+        name: "stories-stock",
+        tier: Tier::Soak,
+        about: "basic operations on real Cassandra, with its default delays",
+        inputs: REAL,
+        command: "PILOT_STORIES=first PILOT_STOCK_TIMING=1 cargo test --workspace --test stories",
+    },
+    Suite {
+        name: "release-tour",
+        tier: Tier::Soak,
+        about: "the README's tour, with the README's command",
+        inputs: REAL,
+        command: "cargo run --release --bin sandbox",
+    },
+    Suite {
+        name: "pages",
+        tier: Tier::Soak,
+        about: "documented commands: the simulator and the pilot image build",
+        inputs: EVERYTHING,
+        command: "cargo test --workspace --test pages -- --include-ignored --nocapture",
+    },
+    kubernetes!("cost", Soak, "the pilots' resource use, and failover time after the coordinator is killed"),
+    // Parts of `cargo test --workspace`.
+    Suite {
+        name: "units",
+        tier: Tier::ByName,
+        about: "unit tests of every crate",
+        inputs: EVERYTHING,
+        command: "cargo test --workspace --lib --bins",
+    },
+    Suite {
+        name: "crates",
+        tier: Tier::ByName,
+        about: "integration tests of policies, bootstrap and agent: launcher, state files, decisions, Helm chart",
+        inputs: EVERYTHING,
+        command: "PILOT_FETCH_HELM=1 cargo test -p policies -p bootstrap -p steps -p agent --test '*'",
+    },
+    Suite {
+        name: "model-kubernetes",
+        tier: Tier::ByName,
+        about: "the model API server against real clients, kubectl and recorded responses of a real Kubernetes",
+        inputs: OTHERS,
+        command: "cargo test --workspace --test model_kubernetes --test conformance -- --skip a_real_cluster_answers_as_recorded",
+    },
+    Suite {
+        name: "model-database",
+        tier: Tier::ByName,
+        about: "the model database and the driver conformance suite",
+        inputs: OTHERS,
+        command: "cargo test --workspace --test model_database",
+    },
+    Suite {
+        name: "decoders",
+        tier: Tier::ByName,
+        about: "every decoder of untrusted input, on the corpus and mutations of it",
+        inputs: OTHERS,
+        command: "cargo test --workspace --test decoders",
+    },
+    // Parts of the suites above.
+    Suite {
+        name: "fuzz",
+        tier: Tier::ByName,
+        about: "every decoder of untrusted input under a coverage-guided fuzzer, 15 s each",
+        inputs: OTHERS,
+        command: "cargo run -p simulation --bin fuzz",
+    },
+    kubernetes!("readme", ByName, "the README's Kubernetes commands, with Cassandra's default delays"),
+    kubernetes!(
+        "manifest",
+        ByName,
+        "the documented manifest: scaling, rollouts, upgrades, broken pod templates, lost PVCs"
+    ),
+    kubernetes!("adopt", ByName, "adopting a running Cassandra cluster, and removing the pilots again"),
+    kubernetes!("inject", ByName, "a new StatefulSet with pilots injected as plain containers"),
+    kubernetes!("document", ByName, "a CassandraCluster resource, with two more clusters beside it"),
+    kubernetes!("outage", ByName, "a five-minute API server outage and a one-minute etcd outage"),
+    kubernetes!("lag", ByName, "an API server that serves stale data"),
+    kubernetes!("webhook", ByName, "joins behind a slow admission webhook, in a namespace with many PVCs"),
+    kubernetes!("helm", ByName, "the Helm chart"),
+    kubernetes!("pairs", ByName, "two concurrent operations, and two members lost at once"),
+    kubernetes!("racks", ByName, "one StatefulSet per rack, and drift correction"),
+    kubernetes!("power", ByName, "temporary and permanent power loss of nodes"),
+];
+
+impl Suite {
+    /// The integration test targets that it runs.
+    pub(crate) fn targets(&self) -> Vec<&'static str> {
+        match self.command.strip_prefix(".ci/kubernetes show ") {
+            Some("conformance") => vec!["conformance"],
+            Some(_) => vec!["kubernetes_story"],
+            None => self.command.split(" --test ").skip(1).filter_map(|rest| rest.split(' ').next()).collect(),
+        }
+    }
+
+    /// The files whose change invalidates a cached result.
+    pub(crate) fn pathspecs(&self) -> Vec<String> {
+        inputs::pathspecs(self.inputs, &self.targets())
+    }
+}
+
+/// The suites that `--shard word` selects in the command for `tier`.
+///
+/// A full name selects that suite in either command. A prefix up to a dash selects the command's own suites, so that nothing runs
+/// twice, or all that match if the command has none.
+pub(crate) fn select(word: &str, tier: Tier) -> Vec<&'static Suite> {
+    if let Some(suite) = SUITES.iter().find(|suite| suite.name == word) {
+        return vec![suite];
+    }
+    let has_prefix = |suite: &&Suite| suite.name.strip_prefix(word).is_some_and(|rest| rest.starts_with('-'));
+    let (own, others): (Vec<_>, Vec<_>) = SUITES.iter().filter(has_prefix).partition(|suite| suite.tier == tier);
+    if own.is_empty() { others } else { own }
+}
+
+#[cfg(test)]
+mod tests;
