@@ -96,7 +96,7 @@ fn every_ignored_test_names_a_suite_that_runs_it() {
             Some(_) | None => sources(root) + &sources(&root.with_extension("")),
         };
         for attribute in text.lines().map(str::trim).filter(|line| line.starts_with("#[ignore")) {
-            // A subprocess of other tests, and a measurement without assertions on its result.
+            // A subprocess of other tests, and a benchmark that is run by hand.
             if attribute.contains("stands for the launcher's binary") || attribute.contains("a measurement") {
                 continue;
             }
