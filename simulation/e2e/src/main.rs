@@ -155,7 +155,10 @@ fn list(tier: Tier) {
             Tier::Soak => "soak",
             Tier::ByName => "by name",
         };
-        println!("{:<24} {command:<8} {}", suite.name, suite.about);
+        // A reader such as `head` may close the pipe early.
+        if writeln!(std::io::stdout(), "{:<24} {command:<8} {}", suite.name, suite.about).is_err() {
+            return;
+        }
     }
 }
 
