@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default `model,smoke` |
 //! | `PILOT_STORIES_BINARY` | another build of `pilot` to run, for example to see a test fail before its fix |
+//! | `PILOT_E2E_KEEP` | keep the logs and data of a line that passed |
 //! | `PILOT_STOCK_TIMING` | use Cassandra's default delays |
 //!
 //! Different lines can run at the same time in separate processes.
@@ -243,8 +244,8 @@ async fn run() -> ExitCode {
         let name = line.name;
         if stories.is_empty() {
             if asked.is_none() {
-                let count = line.stories.len();
-                println!("NOT SHOWN: {count} stories on the {name} mesh (PILOT_STORIES={name} shows them)");
+                let why = format!("too slow to run by default (PILOT_STORIES={name} shows them)");
+                summary::skipped(line.stories.len(), &format!("sandbox scenarios, {name}"), &why);
             }
         } else if let Err(error) = line.run(&stories, &mut summary).await {
             summary.failed.push(format!("{name}: cannot start the sandbox: {error}"));
@@ -284,7 +285,7 @@ impl Line {
         let passed = runner::run(self.name, &mut stage, stories, summary).await;
         println!("\n{}", stage.evidence.render());
         stage.sandbox.shutdown().await;
-        if !passed {
+        if !passed || std::env::var_os("PILOT_E2E_KEEP").is_some() {
             println!("the logs and data are kept in {}", folder.keep().display());
         }
         Ok(())

@@ -146,7 +146,7 @@ pub async fn run<F: Fixture>(
                 summary.passed += 1;
             }
             Verdict::Skipped(why) => {
-                println!("test {line}::{name} ... skipped\nNOT SHOWN: {line}::{name}: {why}");
+                println!("test {line}::{name} ... skipped: {why}");
                 summary.skipped += 1;
             }
             Verdict::Failed(error) => {

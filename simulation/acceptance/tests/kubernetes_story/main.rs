@@ -342,7 +342,7 @@ fn main() -> ExitCode {
         }
         match images.as_ref().map_err(String::clone).and_then(|_| (line.needs)()) {
             Err(missing) => {
-                println!("NOT SHOWN: {} stories of a real Kubernetes, {}: {missing}", parts.len(), line.name);
+                summary::skipped(parts.len(), &format!("real Kubernetes, {}", line.name), &missing);
                 summary.skipped += parts.len();
             }
             Ok(()) if SHARED.contains(&line.name) => shared.push((line.name, parts)),

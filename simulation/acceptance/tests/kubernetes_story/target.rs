@@ -76,7 +76,10 @@ impl Fixture for Story {
         self.part_ended(name);
         match outcome {
             Ok(Told::Shown) => Verdict::Passed,
-            Ok(Told::NotShown(why)) => Verdict::Skipped(why),
+            Ok(Told::NotShown(why)) => {
+                summary::skipped(1, name, &why);
+                Verdict::Skipped(why)
+            }
             Err(error) => Verdict::Failed(error),
         }
     }
