@@ -1,38 +1,158 @@
-//! From what is known to the one thing to do now. Pure: the same world gives the same plan, whoever asks.
+//! Turns the observed state into a plan with at most one action. The same state gives the same plan on every pilot.
 //!
-//! Level-triggered: nothing is remembered but the record, so a new coordinator carries on where the last one ended.
+//! Nothing is remembered outside the cluster state, so a new coordinator continues where the last one stopped. The lists in
+//! this file are the order of priority.
 
 pub use crate::plan::record::{JOIN_FAILING, SIZE_REFUSED};
 pub use crate::policy::{Limits, Roll};
 
 use crate::assess::racks;
 use crate::job;
-use crate::operation::join::{self, Joining};
-use crate::operation::{leave, replace, restart};
-use crate::plan::record::write;
+use crate::operation::join::{self, Joining, failures};
+use crate::operation::leave::{self, Leaving};
+use crate::operation::{form, replace, restart, termination};
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
     absence, document, drift, marks, members, pilots, pods, replicas, sets, sidecar, versions, volumes,
 };
-use crate::world::{RecordFacts, World};
+use crate::world::{Context, Outranked, RecordFacts, World};
 use protocol::record::{Intent, IntentKind};
 use protocol::report::OperationReport;
 
-/// Decides the next step of a cluster that has a record. (Founding is decided elsewhere, once.)
+/// Returns the finished plan, or `None` to let the next step have its turn. It may add reasons either way.
+type Step = fn(&Context<'_>, &mut Plan) -> Result<Option<Plan>, Outranked>;
+
+/// Run first, whether or not an operation is open.
+const ALWAYS: &[Step] = &[
+    |cx, plan| fence_cluster_state(cx, plan),
+    |cx, plan| fence_stateful_sets(cx.world, plan),
+    |cx, plan| sets::follow(plan, cx.world),
+    |cx, plan| Ok(wait_for_missing_stateful_set(cx, plan)),
+    versions::tell,
+    |cx, plan| failures::report(cx, plan),
+    |cx, plan| sidecar::upgrade(plan, cx.world),
+    replicas::refuse,
+    replicas::give,
+    |cx, plan| volumes::note(cx, plan),
+];
+
+/// Run before the open operation is advanced.
+const DURING_OPERATION: &[Step] = &[
+    |cx, plan| Ok(termination::drain_for_restart(cx, plan)),
+    |cx, plan| pods::recreate_idle(plan, cx.world),
+    |cx, plan| pods::recreate_failing(cx, plan),
+    |cx, plan| replace::unblock_operation(cx, plan),
+    |cx, plan| marks::stamp(cx, plan),
+    |cx, plan| marks::count_again(cx, plan),
+];
+
+/// Run before an operation is opened.
+const BETWEEN_OPERATIONS: &[Step] = &[
+    |cx, plan| Ok(termination::drain_for_restart(cx, plan)),
+    |cx, plan| pods::recreate_idle(plan, cx.world),
+    |cx, plan| marks::next(plan, cx.world, cx.record),
+    |cx, plan| members::record_as_member(cx, plan),
+    |cx, plan| marks::count_again(cx, plan),
+];
+
+/// The first of these that acts, or that waits and keeps its turn, ends the decision.
+const OPERATIONS: &[fn(&Context<'_>, Plan) -> Decision] =
+    &[restart::begin_if_unavailable, replace::begin, leave::begin, join::begin, restart::begin];
+
+/// Decides the next step of a cluster that has a cluster state. The `bootstrap` crate decides its initialization.
 ///
 /// # Errors
-/// When an object carries a higher epoch: the decider is not the coordinator any more.
+/// If an object carries a higher epoch: this pilot is no longer the coordinator.
 pub fn decide(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
-    tell(job::advance(step(limits, world, facts)?, limits, world, facts)?, world)
+    let cx = &Context::new(limits, world, facts);
+    let mut plan = Plan::default();
+    let plan = match (run(cx, &mut plan, ALWAYS)?, &cx.record.intent) {
+        (Some(plan), _) => plan,
+        (None, Some(intent)) => advance_operation(cx, plan, intent)?,
+        (None, None) => begin_operation(cx, plan)?,
+    };
+    housekeeping(job::advance(cx, plan)?, world)
 }
 
-/// Whoever has nothing else to do counts for how long members are away, corrects drift, and tells people how the cluster stands, and each of its pilots.
-fn tell(mut plan: Plan, world: &World) -> Decision {
+/// Decides what is safe without a majority of the voting members, or before there is a cluster state.
+///
+/// That is: keeping owned objects as rendered, giving a pilot that does not run a new image, recreating pods in which nothing
+/// runs, starting old data after an approval, counting downtime, and reporting. A majority that is lost for good is
+/// reported in the cluster state, with the remedy.
+///
+/// # Errors
+/// As [`decide`].
+pub fn without_majority(world: &World) -> Decision {
+    if let Some(plan) = sets::follow(&mut Plan::default(), world)? {
+        return Ok(plan);
+    }
+    if let Some(plan) = sidecar::mend(&Plan::default(), world)? {
+        return Ok(plan);
+    }
+    if let Some(plan) = pods::recreate_idle(&Plan::default(), world)? {
+        return Ok(plan);
+    }
+    let plan = match &world.record {
+        Some(facts) => replace::report_lost_majority(&Context::new((), world, facts))?,
+        None => Plan::default(),
+    };
+    housekeeping(plan, world)
+}
+
+fn run(cx: &Context<'_>, plan: &mut Plan, steps: &[Step]) -> Result<Option<Plan>, Outranked> {
+    steps.iter().find_map(|step| step(cx, plan).transpose()).transpose()
+}
+
+fn begin_operation(cx: &Context<'_>, mut plan: Plan) -> Decision {
+    if let Some(plan) = run(cx, &mut plan, BETWEEN_OPERATIONS)? {
+        return Ok(plan);
+    }
+    for start in OPERATIONS {
+        plan = start(cx, plan)?;
+        if plan.act.is_some() || plan.holds_others_up {
+            break;
+        }
+    }
+    Ok(plan)
+}
+
+fn advance_operation(cx: &Context<'_>, mut plan: Plan, intent: &Intent) -> Decision {
+    let operation = &intent.operation;
+    plan.operation = Some(OperationReport {
+        operation: operation.clone(),
+        kind: intent.kind.word().to_owned(),
+        subject: intent.kind.subject().name.to_string(),
+        step: String::new(),
+    });
+    if let Some(plan) = run(cx, &mut plan, DURING_OPERATION)? {
+        return Ok(plan);
+    }
+    let mut plan = match &intent.kind {
+        IntentKind::Form { founder } => form::advance(cx, plan, intent, founder),
+        IntentKind::Join { joiner, move_aside } => {
+            join::advance(cx, plan, Joining { operation, joiner, move_aside: move_aside.as_ref(), replaces: None })
+        }
+        IntentKind::Replace { joiner, identity } => {
+            join::advance(cx, plan, Joining { operation, joiner, move_aside: None, replaces: Some(identity) })
+        }
+        IntentKind::Leave { leaver, identity, granted } => {
+            leave::advance(cx, plan, Leaving { intent, leaver, identity, granted: *granted })
+        }
+        IntentKind::Restart { member, pod } => restart::advance(cx, plan, &member.name, pod),
+    }?;
+    if let (Some(operation), Some(reason)) = (&mut plan.operation, plan.reasons.last()) {
+        operation.step = reason.fact.chars().take(200).collect();
+    }
+    if plan.act.is_none() { replace::report_losses(cx, plan) } else { Ok(plan) }
+}
+
+/// If the plan has no action: counts downtime, corrects drift, or updates the status of the cluster or of a pilot.
+fn housekeeping(mut plan: Plan, world: &World) -> Decision {
     if plan.act.is_some() {
         return Ok(plan);
     }
     if let Some(facts) = &world.record
-        && let Some(counted) = absence::count(&plan, world, facts)?
+        && let Some(counted) = absence::count(&Context::new((), world, facts), &plan)?
     {
         return Ok(counted);
     }
@@ -48,162 +168,27 @@ fn tell(mut plan: Plan, world: &World) -> Decision {
     Ok(plan)
 }
 
-fn step(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
-    let mut plan = Plan::default();
-    let record = &facts.record;
-    if record.epoch < world.epoch {
-        return write(
-            plan,
-            world,
-            facts,
-            |_| {},
-            Rule::StampFirst,
-            "recording the new coordinator's epoch in the cluster state ConfigMap",
-        );
+fn fence_cluster_state(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    if cx.record.epoch >= cx.world.epoch {
+        return Ok(None);
     }
+    let fact = "recording the new coordinator's epoch in the cluster state ConfigMap";
+    cx.write(plan.clone(), |_| {}, Rule::StampFirst, fact).map(Some)
+}
+
+fn fence_stateful_sets(world: &World, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     for set in world.sets() {
         let target = set.object.target(world.epoch)?;
         if set.object.stamp < world.epoch {
-            return Ok(plan.act(
-                Act::StampSet(target),
-                &set.object.name,
-                Rule::StampFirst,
-                "recording the new coordinator's epoch on the StatefulSet",
-            ));
+            let fact = "recording the new coordinator's epoch on the StatefulSet";
+            return Ok(Some(plan.clone().act(Act::StampSet(target), &set.object.name, Rule::StampFirst, fact)));
         }
     }
-    if let Some(plan) = sets::follow(&mut plan, world)? {
-        return Ok(plan);
-    }
-    if let Some(name) = racks::without_set(world, record) {
-        return Ok(plan.wait(
-            name,
-            Rule::UnknownHolds,
-            "the StatefulSet of its rack is missing or the pilots may not read it: all operations wait",
-        ));
-    }
-    if let Some(plan) = versions::tell(&mut plan, world, facts)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = join::failures::report(&plan, world, facts)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = sidecar::upgrade(&mut plan, world)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = replicas::refuse(&mut plan, limits, world, facts)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = replicas::give(&mut plan, limits, world, facts)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = volumes::note(&plan, world, facts)? {
-        return Ok(plan);
-    }
-    match &record.intent {
-        Some(intent) => carry_on(plan, limits, world, facts, intent),
-        None => begin(plan, limits, world, facts),
-    }
+    Ok(None)
 }
 
-/// What may be done although no majority of the roster answers, or there is no record yet: nothing but making pods anew in
-/// which nothing has ever run, giving a pilot that does not run another image, letting old data start where a person has approved that,
-/// keeping owned objects as they are meant, counting for how long a member is away, and telling how things stand. That the majority
-/// is lost for good is told in the record, with what a person may do.
-///
-/// # Errors
-/// As [`decide`].
-pub fn without_majority(world: &World) -> Decision {
-    if let Some(plan) = sets::follow(&mut Plan::default(), world)? {
-        return Ok(plan);
-    }
-    let plan = Plan::default();
-    if let Some(plan) = sidecar::mend(&plan, world)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = pods::make_anew_what_never_ran(&plan, world)? {
-        return Ok(plan);
-    }
-    tell(replace::tell_without_majority(&plan, world)?.unwrap_or_default(), world)
-}
-
-fn carry_on(mut plan: Plan, limits: Limits, world: &World, facts: &RecordFacts, intent: &Intent) -> Decision {
-    plan.operation = Some(OperationReport {
-        operation: intent.operation.clone(),
-        kind: intent.kind.word().to_owned(),
-        subject: intent.kind.subject().name.to_string(),
-        step: String::new(),
-    });
-    if let Some(plan) = leave::let_the_wanted_return(&plan, limits, world, &facts.record) {
-        return Ok(plan);
-    }
-    if let Some(plan) = pods::make_anew_what_never_ran(&plan, world)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = pods::make_anew_what_crashes(&plan, world, &facts.record, intent)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = replace::give_up_under_way(&plan, world, facts)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = marks::stamp(&plan, world, &facts.record, intent)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = marks::count_again(&plan, world, facts)? {
-        return Ok(plan);
-    }
-    let mut plan = match &intent.kind {
-        IntentKind::Form { founder } => join::carry_on_forming(plan, world, facts, intent, founder),
-        IntentKind::Join { joiner, move_aside } => {
-            let joining = Joining { joiner, move_aside: move_aside.as_ref(), replaces: None };
-            join::carry_on(plan, limits, world, facts, intent, joining)
-        }
-        IntentKind::Replace { joiner, identity } => {
-            let joining = Joining { joiner, move_aside: None, replaces: Some(identity) };
-            join::carry_on(plan, limits, world, facts, intent, joining)
-        }
-        IntentKind::Leave { .. } => leave::carry_on(plan, limits, world, facts, intent),
-        IntentKind::Restart { member, pod } => restart::carry_on(plan, limits, world, facts, member, pod),
-    }?;
-    if let (Some(operation), Some(reason)) = (&mut plan.operation, plan.reasons.last()) {
-        operation.step = reason.fact.chars().take(200).collect();
-    }
-    // What it waits for may be just that.
-    if plan.act.is_none() { replace::tell_of_all(plan, world, facts) } else { Ok(plan) }
-}
-
-fn begin(plan: Plan, limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
-    if let Some(plan) = leave::let_the_wanted_return(&plan, limits, world, &facts.record) {
-        return Ok(plan);
-    }
-    if let Some(plan) = pods::make_anew_what_never_ran(&plan, world)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = marks::next(&plan, world, &facts.record)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = members::record_as_member(&plan, world, facts)? {
-        return Ok(plan);
-    }
-    if let Some(plan) = marks::count_again(&plan, world, facts)? {
-        return Ok(plan);
-    }
-    // Whoever waits for all members to serve would keep the one from being mended that does not.
-    let plan = restart::mend(plan, limits, world, facts)?;
-    if plan.act.is_some() || plan.holds_others_up {
-        return Ok(plan);
-    }
-    let plan = replace::begin(plan, world, facts)?;
-    if plan.act.is_some() || plan.holds_others_up {
-        return Ok(plan);
-    }
-    let plan = leave::begin(plan, limits, world, facts)?;
-    if plan.act.is_some() || plan.holds_others_up {
-        return Ok(plan);
-    }
-    let plan = join::begin(plan, limits, world, facts)?;
-    if plan.act.is_some() || plan.holds_others_up {
-        return Ok(plan);
-    }
-    restart::begin(plan, limits, world, facts)
+fn wait_for_missing_stateful_set(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
+    let name = racks::without_set(cx.world, cx.record)?;
+    let why = "the StatefulSet of its rack is missing or the pilots may not read it: all operations wait";
+    Some(plan.clone().wait(name, Rule::UnknownHolds, why))
 }

@@ -35,9 +35,8 @@ pub mod racks {
 
 /// Replacing a member whose data is lost.
 pub mod replace {
-    pub use crate::assess::approval::with_repairs_done;
+    pub use crate::assess::approval::{APPROVE, electorate, with_repairs_done};
     pub use crate::job::repair::repair_wanted;
-    pub use crate::operation::replace::{APPROVE, electorate};
     pub use crate::plan::record::DATA_LOST;
 }
 

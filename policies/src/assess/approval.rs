@@ -1,10 +1,10 @@
 //! By whose word a lost member is given up, and who repairs the others before.
 
-use super::{cleanup, fence};
+use super::{cleanup, fence, loss};
 use crate::assess::loss::{Lost, all_lost, names};
 use crate::assess::peers::tells_what_depends_on_it;
 use crate::world::World;
-use protocol::id::{OperationId, PilotName};
+use protocol::id::{OperationId, PilotName, Voter};
 use protocol::record::ClusterRecord;
 use std::collections::BTreeSet;
 
@@ -98,4 +98,29 @@ pub(crate) fn perhaps_approved<'a>(world: &'a World, record: &'a ClusterRecord) 
 /// Nor is one that has its data still: it may be the last to have some of it.
 pub(crate) fn may_be_given_up(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
     lost.len() < 2 || !(tells_what_depends_on_it(world, record) || lost.iter().any(|lost| lost.outlived.is_some()))
+}
+
+/// The annotation of a claim by which a person approves an operation that is about it. Its value is the operation's name, which
+/// no other operation of this cluster ever has: an approval that comes too late approves nothing.
+pub const APPROVE: &str = "pilotmesh.io/approve";
+
+/// The pilots whose promises count now: those of the roster. Where so many of them went with their volumes that the others are
+/// no majority and never will be, and a person has vouched that no process of theirs runs any more, the others alone.
+///
+/// Whoever coordinated before cannot act beside them: it would need promises of those that are gone. (The person's word is what
+/// `docs/concepts/coordination.md` builds on here, as a replacement does.)
+pub fn electorate(world: &World, record: &ClusterRecord) -> Vec<Voter> {
+    let lost: Vec<Lost<'_>> = loss::all_lost(world, record).collect();
+    if loss::can_decide(record, &lost)
+        || loss::left_to_decide(record, &lost).next().is_none()
+        || !is_approved(world, record, &lost)
+    {
+        return record.roster.clone();
+    }
+    loss::left_to_decide(record, &lost).cloned().collect()
+}
+
+/// The approval that starts a member on its old data after a long absence.
+pub(crate) fn start_operation(record: &ClusterRecord, old: &Lost<'_>) -> OperationId {
+    record.name_operation("start", old.name)
 }

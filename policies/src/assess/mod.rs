@@ -11,4 +11,5 @@ pub(crate) mod racks;
 pub(crate) mod rollout;
 pub(crate) mod size;
 pub(crate) mod stranger;
+pub(crate) mod takeover;
 pub(crate) mod upgrade;

@@ -4,7 +4,8 @@ use super::loss;
 use crate::world::World;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
-use protocol::record::ClusterRecord;
+use protocol::record::{ClusterRecord, Intent};
+use protocol::report::Report;
 use std::collections::BTreeSet;
 
 /// What peers say of one identity.
@@ -208,4 +209,9 @@ pub fn phase_word(phase: DatabasePhase) -> &'static str {
         DatabasePhase::Stopped => "stopped",
         DatabasePhase::JoinFailed => "stuck after a failed bootstrap",
     }
+}
+
+/// Whether the member's launcher has accepted this decommission. It then retries on its own, whatever its pilot remembers.
+pub(crate) fn is_asked_to_leave(report: &Report, intent: &Intent) -> bool {
+    report.database.leave.as_ref().is_some_and(|(operation, _)| *operation == intent.operation)
 }

@@ -5,8 +5,7 @@
 
 use super::{rollout, size};
 use crate::assess::size::{Shares, with_whom_is_replaced};
-use crate::policy::Limits;
-use crate::world::World;
+use crate::world::{Context, World};
 use protocol::id::PilotName;
 use protocol::record::{ClusterRecord, IntentKind};
 
@@ -39,21 +38,23 @@ pub(crate) fn is_ahead(world: &World, record: &ClusterRecord, wanted: &Shares<'_
 }
 
 /// Why nobody leaves yet: where members move from one rack to another the new ones come first, as far as the policy has room for them.
-pub(crate) fn joins_come_first(limits: Limits, world: &World, record: &ClusterRecord) -> Option<String> {
+pub(crate) fn joins_come_first(cx: &Context<'_>) -> Option<String> {
+    let Context { world, record, limits, .. } = *cx;
     if world.racks.named.is_empty() {
         return None;
     }
-    let (set, ordinal) = next_to_join(world, record, &size::wanted(limits, world, record))?;
+    let (set, ordinal) = next_to_join(world, record, &size::wanted(cx))?;
     let has_room = u32::try_from(record.members.len()).is_ok_and(|members| members < limits.max);
     has_room.then(|| format!("{set}-{ordinal} must join before a member of another rack is decommissioned"))
 }
 
 /// Whether those joins wait for a leave in their turn. They have given way to a roll, and a disruption budget keeps that back for a pod that
 /// is no member and is not wanted: it stays as long as a member above it does. (Simulator, seed 102218 with racks)
-pub(crate) fn joins_wait_for_a_leave(limits: Limits, world: &World, record: &ClusterRecord) -> bool {
+pub(crate) fn joins_wait_for_a_leave(cx: &Context<'_>) -> bool {
+    let Context { world, record, .. } = *cx;
     // That they gave way is said no more once the leave has begun.
     let begun = record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, IntentKind::Leave { .. }));
-    let wanted = size::wanted(limits, world, record);
+    let wanted = size::wanted(cx);
     let is_kept = |idle: &PilotName| {
         let is_above = |member: &PilotName| member.set() == idle.set() && member.ordinal() > idle.ordinal();
         !record.members.contains_key(idle) && wanted.exclude(world, idle) && record.members.keys().any(is_above)

@@ -2,8 +2,7 @@
 
 use crate::assess::peers::replication;
 use crate::plan::Rule;
-use crate::policy::Limits;
-use crate::world::{SetFacts, World};
+use crate::world::{Context, SetFacts, World};
 use protocol::id::PilotName;
 use protocol::record::{ClusterRecord, MemberRecord};
 use std::cmp::Ordering;
@@ -32,7 +31,8 @@ fn moves_members(world: &World, record: &ClusterRecord, size: u32) -> bool {
 }
 
 /// Why the cluster never has this size; `None` where it may have it.
-pub(crate) fn never(limits: Limits, world: &World, record: &ClusterRecord, size: u32) -> Option<Refused> {
+pub(crate) fn never(cx: &Context<'_>, size: u32) -> Option<Refused> {
+    let Context { world, record, limits, .. } = *cx;
     let members = of_members(world, record);
     let racks = world.racks.named.len();
     if usize::try_from(size).is_ok_and(|size| size < racks) {
@@ -53,7 +53,7 @@ pub(crate) fn never(limits: Limits, world: &World, record: &ClusterRecord, size:
         );
         return Some(Refused { rule: Rule::RacksBalanced, why, instead: members });
     }
-    let (rule, least) = least(limits, world, record).filter(|(_, least)| size < *least && size < members)?;
+    let (rule, least) = least(cx).filter(|(_, least)| size < *least && size < members)?;
     let limit = if rule == Rule::Bounds { "`scale.bounds.min`" } else { "the replication factor" };
     // It may be a slip, as of who applies a set without a size: nobody leaves by it.
     Some(Refused { rule, why: format!("at least {least} are required by {limit}"), instead: members })
@@ -82,17 +82,14 @@ impl Shares<'_> {
 
 /// How many members are wanted: as many as the cluster's document asks for, where it may have them; else as many as whoever set the size of
 /// the set last. Racks keep the members that they have then.
-pub(crate) fn wanted<'a>(limits: Limits, world: &'a World, record: &ClusterRecord) -> Shares<'a> {
-    wanted_or_refused(limits, world, record).0
+pub(crate) fn wanted<'a>(cx: &Context<'a>) -> Shares<'a> {
+    wanted_or_refused(cx).0
 }
 
 /// The same, and why the set's size is not what is wanted, where that decides and is refused.
-pub(crate) fn wanted_or_refused<'a>(
-    limits: Limits,
-    world: &'a World,
-    record: &ClusterRecord,
-) -> (Shares<'a>, Option<Refused>) {
-    let (allowed, racks) = (allowed(limits, world, record), &world.racks);
+pub(crate) fn wanted_or_refused<'a>(cx: &Context<'a>) -> (Shares<'a>, Option<Refused>) {
+    let Context { world, record, .. } = *cx;
+    let (allowed, racks) = (allowed(cx), &world.racks);
     if racks.are_in_use() {
         let has = |set: &'a SetFacts| {
             // The founder is no member yet.
@@ -110,7 +107,7 @@ pub(crate) fn wanted_or_refused<'a>(
         return (all(size), None);
     }
     let asked = world.set.wanted();
-    let refused = never(limits, world, record, asked);
+    let refused = never(cx, asked);
     (all(refused.as_ref().map_or(asked, |refused| refused.instead)), refused)
 }
 
@@ -122,17 +119,19 @@ pub(crate) fn with_whom_is_replaced(record: &ClusterRecord) -> impl Iterator<Ite
 }
 
 /// The size that is asked for, where the cluster may have it.
-pub(crate) fn allowed(limits: Limits, world: &World, record: &ClusterRecord) -> Option<u32> {
+pub(crate) fn allowed(cx: &Context<'_>) -> Option<u32> {
+    let Context { world, record, .. } = *cx;
     let asked = world.document.as_ref()?.size?;
     // As long as no database says how many copies there are it is not known whether fewer are allowed.
     // The sizes of racks are given one after the other: their sum would change the answer half-way.
     let present = if world.racks.are_in_use() { of_members(world, record) } else { world.wanted() };
-    let is_known = asked >= present || least(limits, world, record).is_some();
-    (is_known && never(limits, world, record, asked).is_none()).then_some(asked)
+    let is_known = asked >= present || least(cx).is_some();
+    (is_known && never(cx, asked).is_none()).then_some(asked)
 }
 
 /// The least size allowed, and why. Nothing is said where replication is not known.
-pub(crate) fn least(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, u32)> {
+pub(crate) fn least(cx: &Context<'_>) -> Option<(Rule, u32)> {
+    let Context { world, record, limits, .. } = *cx;
     let factor = replication(world, record)?;
     Some(if factor > limits.min { (Rule::ReplicasKeepHomes, factor) } else { (Rule::Bounds, limits.min) })
 }
@@ -147,6 +146,7 @@ pub(crate) fn beyond<'a>(
 }
 
 /// The member to be decommissioned next, if the cluster is being scaled in.
-pub(crate) fn next_leaver<'a>(limits: Limits, world: &World, record: &'a ClusterRecord) -> Option<&'a PilotName> {
-    beyond(world, record, &wanted(limits, world, record)).map(|(name, _)| name)
+pub(crate) fn next_leaver<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
+    let Context { world, record, .. } = *cx;
+    beyond(world, record, &wanted(cx)).map(|(name, _)| name)
 }

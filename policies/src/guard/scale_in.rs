@@ -1,60 +1,80 @@
-//! Whether the cluster may lose a member.
+//! Whether the cluster may lose a member. These guards defer, so that the join, replacement or rollout that they wait
+//! for can start.
 
+use super::{Blocked, Check, defer_if};
 use crate::assess::peers::replication;
-use crate::assess::size::next_leaver;
-use crate::assess::{cleanup, loss, racks, upgrade};
+use crate::assess::{cleanup, loss, racks, size};
+use crate::guard;
 use crate::plan::Rule;
-use crate::policy::Limits;
-use crate::world::World;
+use crate::world::{Context, World};
 use protocol::id::Voter;
 use protocol::record::ClusterRecord;
 
-/// Why one member fewer is not allowed; `None` where it is.
-fn too_few(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
-    let size = u32::try_from(record.members.len()).unwrap_or(u32::MAX);
-    let left = size.saturating_sub(1);
-    if left < limits.min {
-        return Some((Rule::Bounds, format!("{left} members would remain, but `scale.bounds.min` is {}", limits.min)));
-    }
-    match replication(world, record) {
-        Some(factor) if left < factor => Some((
-            Rule::ReplicasKeepHomes,
-            format!(
-                "{left} members would remain for a replication factor of {factor}: lower the replication factor first"
-            ),
-        )),
-        Some(_) => None,
-        None => Some((Rule::UnknownHolds, "no member has reported its replication factors".to_owned())),
-    }
+type ClusterGuard = fn(&Context<'_>) -> Check;
+
+/// Checked until the decommission is granted.
+const BEFORE_GRANT: &[ClusterGuard] = &[
+    // First, because too few members may remain until those joins are done, and that is not for the user to fix.
+    other_racks_have_grown,
+    enough_members_remain,
+    no_data_lost,
+    // With a decommission waiting for the upgrade, no other member would be restarted.
+    guard::one_release_line,
+    cleanup_finished,
+];
+
+/// Checked from the grant until the member begins to decommission.
+const AFTER_GRANT: &[ClusterGuard] = &[enough_members_remain, no_data_lost];
+
+/// Whether a decommission may be opened or granted.
+pub(crate) fn may_start(cx: &Context<'_>) -> Check {
+    BEFORE_GRANT.iter().try_for_each(|guard| guard(cx))
 }
 
-/// Why nobody may leave, not even who was allowed to and has not begun; `None` where somebody may. Who is replaced takes its part over
-/// from all others.
-pub(crate) fn needed(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
-    too_few(limits, world, record).or_else(|| Some((Rule::AllServing, loss::undecided(world, record)?)))
-}
-
-/// Why nobody may begin to leave; `None` where somebody may. Somebody who waited until all members run one version would
-/// keep them from it: with him away, nobody else is restarted.
-pub(crate) fn not_now(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
-    blocked_apart_from_cleanup(limits, world, record).or_else(|| {
-        Some((Rule::CleanupFirst, cleanup::blocks_decommission(world, record, next_leaver(limits, world, record))?))
-    })
+/// Whether a granted decommission may still begin.
+pub(crate) fn may_continue(cx: &Context<'_>) -> Check {
+    AFTER_GRANT.iter().try_for_each(|guard| guard(cx))
 }
 
 /// Whether a member is to be decommissioned as soon as the others are cleaned up.
-pub(crate) fn waits_for_cleanup(limits: Limits, world: &World, record: &ClusterRecord) -> bool {
-    next_leaver(limits, world, record).is_some()
-        && not_now(limits, world, record).is_some_and(|(rule, _)| rule == Rule::CleanupFirst)
+pub(crate) fn waits_for_cleanup(cx: &Context<'_>) -> bool {
+    size::next_leaver(cx).is_some() && may_start(cx).is_err_and(|blocked| blocked.rule == Rule::CleanupFirst)
 }
 
-fn blocked_apart_from_cleanup(limits: Limits, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
-    // This first: until those have joined too few may stay, and that is nothing for a person to mend.
-    racks::joins_come_first(limits, world, record)
-        .filter(|_| !racks::joins_wait_for_a_leave(limits, world, record) || too_few(limits, world, record).is_some())
-        .map(|why| (Rule::RacksBalanced, why))
-        .or_else(|| needed(limits, world, record))
-        .or_else(|| Some((Rule::OneVersion, upgrade::mixed(world, record)?)))
+/// If members move between racks, the new ones join first, unless those joins themselves wait for a decommission.
+fn other_racks_have_grown(cx: &Context<'_>) -> Check {
+    let Some(why) = racks::joins_come_first(cx) else { return Ok(()) };
+    if racks::joins_wait_for_a_leave(cx) && enough_members_remain(cx).is_ok() {
+        return Ok(());
+    }
+    Err(Blocked::defer(Rule::RacksBalanced, why))
+}
+
+fn enough_members_remain(cx: &Context<'_>) -> Check {
+    let left = u32::try_from(cx.record.members.len()).unwrap_or(u32::MAX).saturating_sub(1);
+    if left < cx.limits.min {
+        let why = format!("{left} members would remain, but `scale.bounds.min` is {}", cx.limits.min);
+        return Err(Blocked::defer(Rule::Bounds, why));
+    }
+    match replication(cx.world, cx.record) {
+        Some(factor) if left < factor => {
+            let why = format!(
+                "{left} members would remain for a replication factor of {factor}: lower the replication factor first"
+            );
+            Err(Blocked::defer(Rule::ReplicasKeepHomes, why))
+        }
+        Some(_) => Ok(()),
+        None => Err(Blocked::defer(Rule::UnknownHolds, "no member has reported its replication factors")),
+    }
+}
+
+/// A replacement streams from all other members, including the one that would leave.
+fn no_data_lost(cx: &Context<'_>) -> Check {
+    defer_if(Rule::AllServing, loss::undecided(cx.world, cx.record))
+}
+
+fn cleanup_finished(cx: &Context<'_>) -> Check {
+    defer_if(Rule::CleanupFirst, cleanup::blocks_decommission(cx.world, cx.record, size::next_leaver(cx)))
 }
 
 /// Whether the pods beyond the size take several members with them, or the majority of the roster, should they end before these have left.

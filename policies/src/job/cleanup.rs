@@ -10,10 +10,8 @@ use crate::assess::cleanup::{self, pending};
 use crate::assess::jobs::status;
 use crate::assess::{approval, size, upgrade};
 use crate::guard::scale_in;
-use crate::plan::record::write;
 use crate::plan::{Decision, Plan, Rule};
-use crate::policy::Limits;
-use crate::world::{RecordFacts, World};
+use crate::world::Context;
 use protocol::id::PilotName;
 use protocol::job::{JobAssignment, JobState};
 use protocol::record::ClusterRecord;
@@ -25,25 +23,26 @@ pub(crate) fn invalidate(record: &mut ClusterRecord) {
 }
 
 /// The unfinished cleanup, running or paused.
-pub(super) fn assignment(limits: Limits, world: &World, record: &ClusterRecord) -> Option<JobAssignment> {
+pub(super) fn assignment(cx: &Context<'_>) -> Option<JobAssignment> {
+    let Context { world, record, .. } = *cx;
     pending(world, record).first()?;
-    Some(cleanup::describe_job(world, record, turn(limits, world, record)))
+    Some(cleanup::describe_job(world, record, turn(cx)))
 }
 
 /// Starts a cleanup, or records that a member has finished it.
-pub(super) fn advance(plan: Plan, limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
-    let record = &facts.record;
+pub(super) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
+    let Context { world, record, .. } = *cx;
     let pending = pending(world, record);
     if pending.is_empty() {
         return Ok(plan);
     }
     let Some(cleanup) = cleanup::current(record) else {
-        if turn(limits, world, record).is_err() {
+        if turn(cx).is_err() {
             return Ok(plan);
         }
         let fact =
             format!("starting cleanup on {} members, one at a time, to remove data they no longer own", pending.len());
-        return write(plan, world, facts, |r| r.jobs.cleanup = Some(new_record(r)), Rule::CleanupFirst, fact);
+        return cx.write(plan, |r| r.jobs.cleanup = Some(new_record(r)), Rule::CleanupFirst, fact);
     };
     let is_done = |name: &&&PilotName| status(world, name, &cleanup.job).is_some_and(|s| s.state == JobState::Done);
     let Some((name, member)) = pending.iter().find(is_done).and_then(|name| record.members.get_key_value(*name)) else {
@@ -55,31 +54,26 @@ pub(super) fn advance(plan: Plan, limits: Limits, world: &World, facts: &RecordF
             cleanup.members.insert(member.identity.clone(), true);
         }
     };
-    write(
-        plan,
-        world,
-        facts,
-        change,
-        Rule::CleanupFirst,
-        format!("cleanup finished on {name} ({done} of {all} members done)"),
-    )
+    cx.write(plan, change, Rule::CleanupFirst, format!("cleanup finished on {name} ({done} of {all} members done)"))
 }
 
 /// The member whose turn it is, or why the cleanup is paused.
-fn turn<'a>(limits: Limits, world: &World, record: &'a ClusterRecord) -> Result<&'a PilotName, String> {
+fn turn<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
+    let Context { world, record, .. } = *cx;
     if let Some(lost) = approval::waiting_for_cleanup(world, record) {
         return cleanup::next_member(world, record, &lost, None);
     }
-    let next = cleanup::next_member(world, record, &BTreeSet::new(), size::next_leaver(limits, world, record))?;
-    match upcoming_operation(limits, world, record) {
-        Some(why) if !scale_in::waits_for_cleanup(limits, world, record) => Err(why),
+    let next = cleanup::next_member(world, record, &BTreeSet::new(), size::next_leaver(cx))?;
+    match upcoming_operation(cx) {
+        Some(why) if !scale_in::waits_for_cleanup(cx) => Err(why),
         Some(_) | None => Ok(next),
     }
 }
 
 /// A join would make the cleanup obsolete, and a restart would interrupt it.
-fn upcoming_operation(limits: Limits, world: &World, record: &ClusterRecord) -> Option<String> {
-    let wanted = size::wanted(limits, world, record);
+fn upcoming_operation(cx: &Context<'_>) -> Option<String> {
+    let Context { world, record, .. } = *cx;
+    let wanted = size::wanted(cx);
     let will_join = |name: &PilotName| !record.members.contains_key(name) && !wanted.exclude(world, name);
     if let Some(joiner) = world.declared().into_iter().find(will_join) {
         return Some(format!("{joiner} has yet to join"));

@@ -9,10 +9,9 @@ pub(crate) mod repair;
 pub use crate::assess::jobs::ring_digest;
 
 use crate::assess::jobs;
-use crate::plan::record::write;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::Limits;
-use crate::world::{RecordFacts, World};
+use crate::world::{Context, World};
 use protocol::job::{JobAssignment, JobKind};
 use protocol::record::{ClusterRecord, Condition};
 
@@ -22,32 +21,37 @@ pub const JOB_FAILING: &str = "JobFailing";
 /// Failed attempts in a row before the condition is raised. One or two are normal when a member restarts.
 const FAILURES_REPORTED: u32 = 3;
 
-/// The unfinished job and the member that should work on it now.
+/// The unfinished job and the member that should work on it now. `record` is the cluster state of `world`.
 pub fn assignment(limits: Limits, world: &World, record: &ClusterRecord) -> Option<JobAssignment> {
-    repair::repair_assignment(world, record).or_else(|| cleanup::assignment(limits, world, record))
+    unfinished(&Context { world, record, object: &world.record.as_ref()?.object, limits })
+}
+
+fn unfinished(cx: &Context<'_>) -> Option<JobAssignment> {
+    repair::repair_assignment(cx.world, cx.record).or_else(|| cleanup::assignment(cx))
 }
 
 /// Records the progress of jobs, if the plan has nothing more urgent to do.
-pub(crate) fn advance(plan: Plan, limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
+pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
     if plan.act.is_some() {
         return Ok(plan);
     }
-    let plan = cleanup::advance(plan, limits, world, facts)?;
+    let plan = cleanup::advance(cx, plan)?;
     if plan.act.is_some() {
         return Ok(plan);
     }
-    report_failures(plan, limits, world, facts)
+    report_failures(cx, plan)
 }
 
 /// Keeps the `JobFailing` condition in step with the member that has the job.
-fn report_failures(plan: Plan, limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
-    let job = assignment(limits, world, &facts.record);
+fn report_failures(cx: &Context<'_>, plan: Plan) -> Decision {
+    let Context { world, record, .. } = *cx;
+    let job = unfinished(cx);
     // A paused job has neither recovered nor failed again.
     if job.as_ref().is_some_and(|job| job.member.is_none()) {
         return Ok(plan);
     }
     let failing = job.as_ref().and_then(|job| failing(world, job));
-    match (failing, facts.record.condition(JOB_FAILING)) {
+    match (failing, record.condition(JOB_FAILING)) {
         (Some((rule, message)), recorded) if recorded.is_none_or(|condition| condition.message != message) => {
             let condition = Condition {
                 kind: JOB_FAILING.to_owned(),
@@ -56,11 +60,11 @@ fn report_failures(plan: Plan, limits: Limits, world: &World, facts: &RecordFact
                 message: message.clone(),
                 approval: None,
             };
-            write(plan, world, facts, |record| record.say(condition), rule, message)
+            cx.write(plan, |record| record.say(condition), rule, message)
         }
         (None, Some(recorded)) => {
             let rule = Rule::ALL.into_iter().find(|rule| rule.word() == recorded.reason).unwrap_or(Rule::CleanupFirst);
-            write(plan, world, facts, |record| record.say_no_more(JOB_FAILING), rule, "the job is no longer failing")
+            cx.write(plan, |record| record.say_no_more(JOB_FAILING), rule, "the job is no longer failing")
         }
         (Some(_), _) | (None, None) => Ok(plan),
     }

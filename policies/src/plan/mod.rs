@@ -6,7 +6,7 @@ use crate::world::{DocumentStatus, GivenImage, Kept, Outranked, Owned, PilotStat
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotName, Uid};
 use protocol::order::OrderKind;
 use protocol::record::ClusterRecord;
-use protocol::report::OperationReport;
+use protocol::report::{OperationReport, Report};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -315,6 +315,19 @@ impl Plan {
     /// Waits as everybody does who coordinates after another, before anything that destroys or changes membership.
     pub fn wait_one_old_lease(self, subject: impl ToString) -> Self {
         self.wait(subject, Rule::OneOldLease, AN_ORDER_MAY_RUN)
+    }
+
+    /// Sends a command to the pilot that made this report.
+    pub(crate) fn order(
+        self,
+        (name, report): (&PilotName, &Report),
+        operation: &OperationId,
+        kind: OrderKind,
+        rule: Rule,
+        fact: impl Into<String>,
+    ) -> Self {
+        let act = Act::Order { to: name.clone(), pod: report.about.pod.clone(), operation: operation.clone(), kind };
+        self.act(act, name, rule, fact)
     }
 
     pub(crate) fn act(mut self, act: Act, subject: impl ToString, rule: Rule, fact: impl Into<String>) -> Self {

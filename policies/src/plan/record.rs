@@ -1,9 +1,9 @@
 //! Updates of the cluster state.
 
 use super::{Act, Decision, Plan, Rule};
-use crate::world::{RecordFacts, World};
-use protocol::id::{PilotName, Voter};
-use protocol::record::{ClusterRecord, Condition, Intent, IntentKind};
+use crate::world::{Context, World};
+use protocol::id::{DatabaseIdentity, PilotName, Voter};
+use protocol::record::{ClusterRecord, Condition, Intent, IntentKind, MemberRecord};
 
 /// The type of the condition that says a size was asked for and is not carried out.
 pub const SIZE_REFUSED: &str = "SizeRefused";
@@ -14,24 +14,35 @@ pub const JOIN_FAILING: &str = "JoinFailing";
 /// The type of the condition that says that a member's data is lost, and how its replacement is approved.
 pub const DATA_LOST: &str = "DataLost";
 
-/// A plan that writes the record after `change`.
-pub(crate) fn write(
-    plan: Plan,
-    world: &World,
-    facts: &RecordFacts,
-    change: impl FnOnce(&mut ClusterRecord),
-    rule: Rule,
-    fact: impl Into<String>,
-) -> Decision {
-    let target = facts.object.target(world.epoch)?;
-    let mut record = facts.record.clone();
-    record.epoch = world.epoch;
-    change(&mut record);
-    let members = &record.members;
-    record.abandoned.retain(|name, _| !members.contains_key(name));
-    forget_the_first_retired(&mut record);
-    let subject = &world.set.object.name;
-    Ok(plan.act(Act::WriteRecord(target, Box::new(record)), subject, rule, fact))
+impl<L> Context<'_, L> {
+    /// Plans a write of the cluster state with `change` applied.
+    pub(crate) fn write(
+        &self,
+        plan: Plan,
+        change: impl FnOnce(&mut ClusterRecord),
+        rule: Rule,
+        fact: impl Into<String>,
+    ) -> Decision {
+        let target = self.object.target(self.world.epoch)?;
+        let mut record = self.record.clone();
+        record.epoch = self.world.epoch;
+        change(&mut record);
+        let members = &record.members;
+        record.abandoned.retain(|name, _| !members.contains_key(name));
+        forget_the_first_retired(&mut record);
+        let subject = &self.world.set.object.name;
+        Ok(plan.act(Act::WriteRecord(target, Box::new(record)), subject, rule, fact))
+    }
+
+    /// Plans a write that opens an operation.
+    pub(crate) fn open_operation(&self, plan: Plan, kind: IntentKind, rule: Rule, fact: String) -> Decision {
+        self.write(plan, |record| open(record, self.world, kind), rule, fact)
+    }
+
+    /// Plans a write that closes the open operation and changes nothing else.
+    pub(crate) fn close_operation(&self, plan: Plan, rule: Rule, fact: String) -> Decision {
+        self.write(plan, |record| record.intent = None, rule, fact)
+    }
 }
 
 /// Of so many that have left the identities are remembered: the record has to fit into one object for as long as a cluster lives. Data of whom
@@ -92,4 +103,11 @@ pub(crate) fn without_voter(record: &mut ClusterRecord, name: &PilotName) {
     if record.roster.len() != before {
         record.roster_revision += 1;
     }
+}
+
+/// Closes the open operation and records its subject as a member, without a vote.
+pub(crate) fn close_with_member(record: &mut ClusterRecord, subject: &Voter, identity: &DatabaseIdentity) {
+    let member = MemberRecord { claim: subject.claim.clone(), identity: identity.clone() };
+    record.members.insert(subject.name.clone(), member);
+    record.intent = None;
 }

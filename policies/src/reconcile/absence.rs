@@ -9,9 +9,8 @@
 //! has a say in it, and a cluster that was switched off as a whole has missed nothing.
 
 use crate::assess::availability::{Presence, presence};
-use crate::plan::record::write;
 use crate::plan::{Plan, Rule};
-use crate::world::{Outranked, RecordFacts, World};
+use crate::world::{Context, Outranked, World};
 use humantime::{FormattedDuration, format_duration};
 use protocol::id::DatabaseIdentity;
 use protocol::record::{ClusterRecord, Missed};
@@ -30,8 +29,8 @@ fn tombstones_kept(world: &World, record: &ClusterRecord) -> Option<Duration> {
 }
 
 /// Writes down for how long others have served without a member: now and then while one is away, and once when it is back.
-pub(crate) fn count(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<Option<Plan>, Outranked> {
-    let record = &facts.record;
+pub(crate) fn count<L>(cx: &Context<'_, L>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
     let kept = tombstones_kept(world, record);
     let mut missed: BTreeMap<DatabaseIdentity, Missed> = BTreeMap::new();
     for (name, member) in &record.members {
@@ -71,7 +70,7 @@ pub(crate) fn count(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<O
         }
         (None, None) => "clearing the recorded downtime of a former member".to_owned(),
     };
-    write(plan.clone(), world, facts, |r| r.missed = missed, Rule::TombstonesGone, fact).map(Some)
+    cx.write(plan.clone(), |r| r.missed = missed, Rule::TombstonesGone, fact).map(Some)
 }
 
 /// How long that was, in whole seconds.

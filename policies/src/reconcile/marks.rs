@@ -1,10 +1,10 @@
 //! Claims say whose data they hold, and the roster says whom to count: both follow the record.
 
-use crate::plan::record::{with_voter, write};
-use crate::plan::{Act, ClaimMarks, Plan, Rule};
-use crate::world::{Outranked, RecordFacts, World};
+use crate::plan::record::with_voter;
+use crate::plan::{Act, ClaimMarks, Decision, Plan, Rule};
+use crate::world::{ClaimFacts, Context, Outranked, World};
 use protocol::id::{PilotName, Uid, Voter};
-use protocol::record::{ClusterRecord, Intent, MemberRecord};
+use protocol::record::{ClusterRecord, MemberRecord};
 use std::collections::BTreeMap;
 
 /// The next mark that is missing, if any.
@@ -18,8 +18,8 @@ pub(crate) fn next(plan: &Plan, world: &World, record: &ClusterRecord) -> Result
         }
         let wanted =
             ClaimMarks { cluster: record.cluster.clone(), identity: Some(member.identity.clone()), retired: false };
-        if let Some(plan) = mark(plan, world, name, wanted)? {
-            return Ok(Some(plan));
+        if lacks(claim, &wanted) {
+            return annotate(plan.clone(), world, name, claim, wanted).map(Some);
         }
     }
     Ok(None)
@@ -30,12 +30,9 @@ pub(crate) fn next(plan: &Plan, world: &World, record: &ClusterRecord) -> Result
 /// A mark of an earlier coordinator may be held somewhere on its way to the API. It names the resource version it was
 /// decided on, so it is refused when the claim has changed since: by that write, or by ours. Marking a claim that is
 /// marked rightly already would change nothing and refuse nothing; hence this write of the stamp alone.
-pub(crate) fn stamp(
-    plan: &Plan,
-    world: &World,
-    record: &ClusterRecord,
-    intent: &Intent,
-) -> Result<Option<Plan>, Outranked> {
+pub(crate) fn stamp(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    let Some(intent) = &record.intent else { return Ok(None) };
     let subject = intent.kind.subject();
     let Some(claim) = world.claims.get(&subject.name) else {
         return Ok(None);
@@ -50,35 +47,35 @@ pub(crate) fn stamp(
     Ok(Some(plan.clone().act(Act::MarkClaim(target, marks), &subject.name, Rule::StampFirst, fact)))
 }
 
-/// Marks the claim of this pod unless it is marked so already.
-pub(crate) fn mark(
-    plan: &Plan,
+/// Whether this PVC has yet to get these annotations.
+pub(crate) fn lacks(claim: &ClaimFacts, wanted: &ClaimMarks) -> bool {
+    let has_them = claim.cluster.as_ref() == Some(&wanted.cluster)
+        && claim.identity == wanted.identity
+        && claim.retired == wanted.retired;
+    !claim.terminating && !has_them
+}
+
+/// Annotates the PVC of this pod.
+pub(crate) fn annotate(
+    plan: Plan,
     world: &World,
     name: &PilotName,
+    claim: &ClaimFacts,
     wanted: ClaimMarks,
-) -> Result<Option<Plan>, Outranked> {
-    let Some(claim) = world.claims.get(name).filter(|c| !c.terminating) else {
-        return Ok(None);
-    };
-    if claim.cluster.as_ref() == Some(&wanted.cluster)
-        && claim.identity == wanted.identity
-        && claim.retired == wanted.retired
-    {
-        return Ok(None);
-    }
+) -> Decision {
     let target = claim.object.target(world.epoch)?;
     let fact = match (&wanted.identity, wanted.retired) {
         (Some(identity), false) => format!("annotating its PVC with host ID {identity}"),
         (Some(identity), true) => format!("annotating its PVC: host ID {identity} is retired"),
         (None, _) => "annotating its PVC as empty".to_owned(),
     };
-    Ok(Some(plan.clone().act(Act::MarkClaim(target, wanted), name, Rule::PeersDecide, fact)))
+    Ok(plan.act(Act::MarkClaim(target, wanted), name, Rule::PeersDecide, fact))
 }
 
 /// Lets a member count that was silent, or about to go, when it became one or moved to another claim. Also during an operation on another
 /// one, which may wait for just that: for a majority, or for somebody to be let start by the word of one.
-pub(crate) fn count_again(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<Option<Plan>, Outranked> {
-    let record = &facts.record;
+pub(crate) fn count_again(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
     let counted: BTreeMap<&PilotName, &Uid> = record.roster.iter().map(|voter| (&voter.name, &voter.claim)).collect();
     let subject = record.intent.as_ref().map(|intent| &intent.kind.subject().name);
     let counts_from_now = |name: &PilotName, member: &MemberRecord| {
@@ -94,5 +91,5 @@ pub(crate) fn count_again(plan: &Plan, world: &World, facts: &RecordFacts) -> Re
     };
     let voter = Voter { name: name.clone(), claim: member.claim.clone() };
     let fact = format!("{name} is reachable: adding it to the voting members");
-    write(plan.clone(), world, facts, |r| with_voter(r, &voter), Rule::OneAtATime, fact).map(Some)
+    cx.write(plan.clone(), |r| with_voter(r, &voter), Rule::OneAtATime, fact).map(Some)
 }

@@ -1,9 +1,12 @@
 //! Corrects the recorded members from what the ring shows.
 
+use crate::assess::peers::{PeersSay, peers_say};
 use crate::assess::stranger::{may_hold, owner_that_is_down};
-use crate::plan::record::write;
+use crate::plan::record::without_voter;
 use crate::plan::{Plan, Rule};
-use crate::world::{Outranked, RecordFacts, World};
+use crate::world::{Context, Outranked};
+use protocol::database::DatabasePhase;
+use protocol::id::PilotName;
 use protocol::record::{ClusterRecord, MemberRecord};
 
 /// A stranger that is down, as the member it is, where only one claim can be the one that it has: it returns on that, or leaves like
@@ -11,8 +14,8 @@ use protocol::record::{ClusterRecord, MemberRecord};
 ///
 /// A join is given up when its pod is gone and no member sees it any more. What ran there may have been cut off only, on a node that
 /// came back: it ends its join then, whoever has given it up. (Simulator, seed 52004968)
-pub(crate) fn record_as_member(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<Option<Plan>, Outranked> {
-    let record = &facts.record;
+pub(crate) fn record_as_member(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
     if record.abandoned.is_empty() {
         return Ok(None);
     }
@@ -27,5 +30,39 @@ pub(crate) fn record_as_member(plan: &Plan, world: &World, facts: &RecordFacts) 
     let change = |r: &mut ClusterRecord| {
         r.members.insert(name.clone(), member);
     };
-    write(plan.clone(), world, facts, change, Rule::PeersDecide, fact).map(Some)
+    cx.write(plan.clone(), change, Rule::PeersDecide, fact).map(Some)
+}
+
+/// Records the new PVC of a member whose volume was rebound or restored, once its peers confirm its host ID.
+///
+/// This removes its vote on the old PVC, and a later write adds the new one. Changing both at once could create two
+/// majorities that do not overlap.
+pub(crate) fn record_new_pvc(
+    cx: &Context<'_>,
+    plan: &Plan,
+    name: &PilotName,
+    member: &MemberRecord,
+) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    let Some(report) = world.live_report(name).filter(|r| r.database.phase == DatabasePhase::Serving) else {
+        return Ok(None);
+    };
+    let present = world.claims.get(name).filter(|claim| !claim.terminating).map(|claim| &claim.object.uid);
+    let Some(claim) = present.filter(|claim| **claim != member.claim && report.about.claim.as_ref() == Some(claim))
+    else {
+        return Ok(None);
+    };
+    if report.database.identity.as_ref() != Some(&member.identity)
+        || peers_say(world, record, name, &member.identity) != PeersSay::Normal
+    {
+        return Ok(None);
+    }
+    let fact = format!("{name} is serving with host ID {} on a different PVC: recording the new PVC", member.identity);
+    let change = |r: &mut ClusterRecord| {
+        if let Some(member) = r.members.get_mut(name) {
+            member.claim = claim.clone();
+        }
+        without_voter(r, name);
+    };
+    cx.write(plan.clone(), change, Rule::PeersDecide, fact).map(Some)
 }

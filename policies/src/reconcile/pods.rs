@@ -1,99 +1,85 @@
 //! Recreates outdated pods whose database is not running. This needs no restart operation.
 
-use crate::assess::rollout::disk_would_go;
-use crate::assess::{availability, upgrade};
-use crate::plan::{Act, Plan, Rule};
-use crate::world::{Outranked, PodFacts, World};
+use crate::assess::availability::{broken_on_the_present_template, hangs, serves_nobody};
+use crate::assess::{rollout, upgrade};
+use crate::plan::{Act, Decision, Plan, Rule};
+use crate::world::{Context, Outranked, PodFacts, World};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::record::{ClusterRecord, Intent, IntentKind};
+use protocol::record::IntentKind;
 
-/// A pod that has never run, or whose database is held because its version does not fit its data, of a template that the set
-/// no longer has: what kept it from running may have been mended since, and nobody but us makes it anew. Nothing runs in it,
-/// so nothing is lost with it, whatever is under way; and as the write names the version that was read, it is still so when
-/// it is done. This alone is done without a majority of the roster too: where the majority is in such pods, nobody else could
-/// ever heal the cluster.
-pub(crate) fn make_anew_what_never_ran(plan: &Plan, world: &World) -> Result<Option<Plan>, Outranked> {
+/// Recreates an outdated pod that has never run, or whose database is blocked because its version does not fit its data.
+///
+/// The new template may fix it, and with `OnDelete` nothing else recreates it. Nothing is lost with such a pod, and the
+/// eviction names the resource version that was read, so that is still true when it happens. This is therefore also done
+/// without a majority, which may be stuck in such pods.
+pub(crate) fn recreate_idle(plan: &Plan, world: &World) -> Result<Option<Plan>, Outranked> {
     let running = upgrade::running(world);
     for name in world.declared() {
         let idle = |pod: &PodFacts| pod.untouched || upgrade::refused_beside(world, &running, &name).is_some();
         if world.pods.get(&name).is_some_and(idle)
             && !world.set_of(&name).zip(name.ordinal()).is_some_and(|(set, ordinal)| set.keeps_back(ordinal))
-            && let Some(plan) = make_anew(plan, world, &name)?
+            && let Some(pod) = recreatable(world, &name)
         {
-            return Ok(Some(plan));
+            return recreate(plan.clone(), world, &name, pod).map(Some);
         }
     }
     Ok(None)
 }
 
-/// Likewise, under an open operation, the pod of whoever crashes again and again, or whose join broke off, or who answers nobody: the
-/// operation waits for it, and it may need what the template says now. The one that is being restarted is the operation's own.
-pub(crate) fn make_anew_what_crashes(
-    plan: &Plan,
-    world: &World,
-    record: &ClusterRecord,
-    intent: &Intent,
-) -> Result<Option<Plan>, Outranked> {
-    let restarted = match &intent.kind {
-        IntentKind::Restart { member, .. } => Some(&member.name),
-        IntentKind::Form { .. } | IntentKind::Join { .. } | IntentKind::Leave { .. } | IntentKind::Replace { .. } => {
-            None
-        }
-    };
-    // Who hangs may go on one day; in a pod of a template on which others do not come up it would not.
-    let in_vain = |name: &PilotName| {
-        availability::hangs(world, name)
-            && availability::serves_nobody(world, record, name)
-            && availability::broken_on_the_present_template(world, record).is_empty()
-            && upgrade::template_refused(world, &upgrade::offered(world), name).is_none()
-    };
+/// Recreates an outdated pod whose database is in a crash loop, failed to bootstrap or hangs. The open operation waits
+/// for that member, and the new template may fix it. A restart operation handles its own member.
+pub(crate) fn recreate_failing(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    let restart = record.intent.as_ref().filter(|intent| matches!(intent.kind, IntentKind::Restart { .. }));
+    let restarted = restart.map(|intent| &intent.kind.subject().name);
     for name in world.declared() {
         let phase = world.live_report(&name).map(|report| report.database.phase);
-        let ends = matches!(phase, Some(DatabasePhase::CrashLooping | DatabasePhase::JoinFailed));
-        if (ends || in_vain(&name))
+        let crashes = matches!(phase, Some(DatabasePhase::CrashLooping | DatabasePhase::JoinFailed));
+        // A hanging database may still recover, but not in a pod whose template does not work.
+        let is_stuck = || hangs(world, &name) && serves_nobody(world, record, &name) && template_works(cx, &name);
+        if (crashes || is_stuck())
             && restarted != Some(&name)
             && !world.set.rolls_itself
-            && let Some(plan) = make_anew(plan, world, &name)?
+            && let Some(pod) = recreatable(world, &name)
         {
-            return Ok(Some(plan));
+            return recreate(plan.clone(), world, &name, pod).map(Some);
         }
     }
     Ok(None)
 }
 
-/// Likewise the pod of whoever is about to be started as a new member: it might not come up in this one, and would have to be restarted
-/// at once where it does.
-pub(crate) fn make_anew_before_a_start(
-    plan: &Plan,
-    world: &World,
-    record: &ClusterRecord,
-    name: &PilotName,
-) -> Result<Option<Plan>, Outranked> {
-    let in_vain = !availability::broken_on_the_present_template(world, record).is_empty()
-        || upgrade::template_refused(world, &upgrade::offered(world), name).is_some();
-    if world.set.rolls_itself || in_vain { Ok(None) } else { make_anew(plan, world, name) }
+/// The outdated pod of a member that is about to bootstrap, if it should be recreated first. The database might not
+/// start in it, and would be restarted at once if it did.
+pub(crate) fn outdated_before_bootstrap<'a>(cx: &Context<'a>, name: &PilotName) -> Option<&'a PodFacts> {
+    recreatable(cx.world, name).filter(|_| !cx.world.set.rolls_itself && template_works(cx, name))
 }
 
-/// Ends a pod whose database does not serve, so that another one is made from the set's present template; nothing where it is of that
-/// already, is ending, or was not let go a moment ago.
-pub(crate) fn make_anew(plan: &Plan, world: &World, name: &PilotName) -> Result<Option<Plan>, Outranked> {
-    let Some(pod) = world.pods.get(name).filter(|p| !p.terminating && world.is_outdated(p)) else {
-        return Ok(None);
-    };
-    if world.evictions_refused.contains_key(&pod.object.uid) || disk_would_go(world, name).is_some() {
-        return Ok(None);
-    }
-    let target = pod.object.target(world.epoch)?;
-    let plan = plan.clone();
+/// Whether nothing suggests that this member would fail to start with the current template.
+fn template_works(cx: &Context<'_>, name: &PilotName) -> bool {
+    broken_on_the_present_template(cx.world, cx.record).is_empty()
+        && upgrade::template_refused(cx.world, &upgrade::offered(cx.world), name).is_none()
+}
+
+/// This pod, if it is outdated and an eviction is neither under way, recently refused nor fatal for its volume.
+pub(crate) fn recreatable<'a>(world: &'a World, name: &PilotName) -> Option<&'a PodFacts> {
+    let pod = world.pods.get(name).filter(|pod| !pod.terminating && world.is_outdated(pod))?;
+    let must_stay =
+        world.evictions_refused.contains_key(&pod.object.uid) || rollout::disk_would_go(world, name).is_some();
+    if must_stay { None } else { Some(pod) }
+}
+
+/// Plans the next step of recreating a pod whose database is not running.
+pub(crate) fn recreate(plan: Plan, world: &World, name: &PilotName, pod: &PodFacts) -> Decision {
     if pod.object.stamp < world.epoch {
-        return Ok(Some(plan.act(
-            Act::StampPod(target),
-            name,
-            Rule::StampFirst,
-            "recording the current coordinator's epoch on its pod",
-        )));
+        return stamp_pod(plan, world, name, pod);
     }
     let fact = "recreating its pod: the database is not running and the pod template has changed";
-    Ok(Some(plan.act(Act::Evict(target), name, Rule::RollInBudget, fact)))
+    Ok(plan.act(Act::Evict(pod.object.target(world.epoch)?), name, Rule::RollInBudget, fact))
+}
+
+/// Writes the fencing token on a pod, so that an earlier coordinator's eviction fails.
+pub(crate) fn stamp_pod(plan: Plan, world: &World, name: &PilotName, pod: &PodFacts) -> Decision {
+    let fact = "recording the current coordinator's epoch on its pod";
+    Ok(plan.act(Act::StampPod(pod.object.target(world.epoch)?), name, Rule::StampFirst, fact))
 }

@@ -8,26 +8,20 @@ use crate::assess::peers::{PeersSay, peers_say, without_pod_beyond_the_size};
 use crate::assess::rollout::{self, not_before_the_roll};
 use crate::assess::size::{self, with_whom_is_replaced};
 use crate::guard::scale_in;
-use crate::plan::record::{SIZE_REFUSED, record_refusal, refusal_is_recorded, write};
+use crate::plan::record::{SIZE_REFUSED, record_refusal, refusal_is_recorded};
 use crate::plan::{Act, Plan, Rule, Verdict};
-use crate::policy::Limits;
-use crate::world::{Outranked, RecordFacts, SetFacts, Size, World};
+use crate::world::{Context, Outranked, SetFacts, Size, World};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::record::{ClusterRecord, Condition, IntentKind, MemberRecord};
 
 /// Tells of a size that the document asks for and the cluster never has; and no more of one when it is as the document asks.
-pub(crate) fn refuse(
-    plan: &mut Plan,
-    limits: Limits,
-    world: &World,
-    facts: &RecordFacts,
-) -> Result<Option<Plan>, Outranked> {
-    let record = &facts.record;
+pub(crate) fn refuse(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
     let Some(wanted) = world.document.as_ref().and_then(|document| document.size) else { return Ok(None) };
     let asked = format!("`spec.members` is {wanted}");
     let said = record.condition(SIZE_REFUSED);
-    if let Some(refused) = size::never(limits, world, record, wanted) {
+    if let Some(refused) = size::never(cx, wanted) {
         let message = format!("{asked}, but {}", refused.why);
         // Also where a pod that was to join or to end for another size has been answered: one refusal is told at a time.
         if said.is_some() {
@@ -35,7 +29,7 @@ pub(crate) fn refuse(
             return Ok(None);
         }
         let change = |record: &mut ClusterRecord| record_refusal(record, refused.rule, &message);
-        return write(plan.clone(), world, facts, change, refused.rule, message.clone()).map(Some);
+        return cx.write(plan.clone(), change, refused.rule, message.clone()).map(Some);
     }
     let over =
         |said: &Condition| said.reason != Rule::OneVersion.word() || not_before_the_roll(world, record).is_none();
@@ -43,10 +37,8 @@ pub(crate) fn refuse(
         return Ok(None);
     }
     let change = |record: &mut ClusterRecord| record.say_no_more(SIZE_REFUSED);
-    write(
+    cx.write(
         plan.clone(),
-        world,
-        facts,
         change,
         Rule::DocumentSize,
         format!("{asked} and the replica count matches: clearing the SizeRefused condition"),
@@ -55,13 +47,8 @@ pub(crate) fn refuse(
 }
 
 /// Gives the next set the size that it is to have now.
-pub(crate) fn give(
-    plan: &mut Plan,
-    limits: Limits,
-    world: &World,
-    facts: &RecordFacts,
-) -> Result<Option<Plan>, Outranked> {
-    let record = &facts.record;
+pub(crate) fn give(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
     for set in world.sets().filter(|set| set.start > 0) {
         let is_before = |name: &&PilotName| name.set() == set.object.name && name.ordinal() < Some(set.start);
         if let Some(first) = record.members.keys().find(is_before) {
@@ -72,32 +59,31 @@ pub(crate) fn give(
             plan.note(Verdict::Refuse, &set.object.name, Rule::Bounds, why);
         }
     }
-    let (wanted, refused) = size::wanted_or_refused(limits, world, record);
+    let (wanted, refused) = size::wanted_or_refused(cx);
     let refused = refused
         .map(|found| (found.rule, format!("cannot change the replica count to {}: {}", world.wanted(), found.why)));
     if let Some((rule, message)) = &refused
         && !refusal_is_recorded(record, message)
     {
         let change = |r: &mut ClusterRecord| record_refusal(r, *rule, message);
-        return write(plan.clone(), world, facts, change, *rule, message.clone()).map(Some);
+        return cx.write(plan.clone(), change, *rule, message.clone()).map(Some);
     }
-    let give = |set: &SetFacts| give_to(plan, limits, world, record, set, wanted.of(&set.object.name), refused.clone());
+    let give = |set: &SetFacts| give_to(cx, plan, set, wanted.of(&set.object.name), refused.clone());
     world.sets().map(give).find_map(Result::transpose).transpose()
 }
 
 fn give_to(
+    cx: &Context<'_>,
     plan: &mut Plan,
-    limits: Limits,
-    world: &World,
-    record: &ClusterRecord,
     set: &SetFacts,
     mut wanted: u32,
     refused: Option<(Rule, String)>,
 ) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
     let needed = set.including(need_pods(world, record));
     let kept = if needed <= set.replicas {
         needed.max(set.including(in_use(world, record)).min(set.replicas))
-    } else if wanted != set.replicas || have_to_stay(limits, world, record) {
+    } else if wanted != set.replicas || have_to_stay(cx) {
         needed
     } else {
         0
@@ -169,12 +155,13 @@ fn in_use<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item
 }
 
 /// Whether members beyond the size cannot be left to leave while their pods end.
-fn have_to_stay(limits: Limits, world: &World, record: &ClusterRecord) -> bool {
+fn have_to_stay(cx: &Context<'_>) -> bool {
+    let Context { world, record, .. } = *cx;
     // The size was kept before, and somebody has set it since.
     world.set.noted.is_some()
         // Another rack may have its turn before.
         || world.racks.are_in_use()
         || scale_in::more_than_one_may_end(world, record)
-        || scale_in::not_now(limits, world, record).is_some_and(|(rule, _)| rule != Rule::UnknownHolds)
+        || scale_in::may_start(cx).is_err_and(|blocked| blocked.rule != Rule::UnknownHolds)
         || need_pods(world, record).any(|name| without_pod_beyond_the_size(world, name))
 }

@@ -1,9 +1,8 @@
 //! Maintains the `VersionRefused` condition and the oldest release line in the cluster state.
 
 use crate::assess::upgrade::{self, offered, refused_beside, running, template_refused};
-use crate::plan::record::write;
 use crate::plan::{Plan, Rule, Verdict};
-use crate::world::{Outranked, RecordFacts, World};
+use crate::world::{Context, Outranked};
 use protocol::id::PilotName;
 use protocol::record::{ClusterRecord, Condition};
 
@@ -12,8 +11,8 @@ pub const VERSION_REFUSED: &str = "VersionRefused";
 
 /// Names whose start is refused, in the plan and in the record's condition; a plan to return where that has to be written, or how far
 /// behind anybody is.
-pub(crate) fn tell(plan: &mut Plan, world: &World, facts: &RecordFacts) -> Result<Option<Plan>, Outranked> {
-    let record = &facts.record;
+pub(crate) fn tell(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
     let (offered, running) = (offered(world), running(world));
     let mut found: Vec<(&PilotName, String)> = Vec::new();
     for name in record.members.keys() {
@@ -55,5 +54,5 @@ pub(crate) fn tell(plan: &mut Plan, world: &World, facts: &RecordFacts) -> Resul
             r.say(Condition { kind, status: true, reason, message, approval: None });
         }
     };
-    write(plan.clone(), world, facts, change, Rule::VersionFits, fact).map(Some)
+    cx.write(plan.clone(), change, Rule::VersionFits, fact).map(Some)
 }

@@ -1,15 +1,14 @@
 //! Records which node holds each member's local volume.
 
 use crate::assess::fence;
-use crate::plan::record::write;
 use crate::plan::{Plan, Rule};
-use crate::world::{Finding, Outranked, Question, RecordFacts, World};
+use crate::world::{Context, Finding, Outranked, Question};
 use protocol::record::ClusterRecord;
 use std::collections::BTreeMap;
 
 /// Records where volumes are, as soon as all that can be known is, and forgets those that hold no member.
-pub(crate) fn note(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<Option<Plan>, Outranked> {
-    let record = &facts.record;
+pub(crate) fn note(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
     let mut found = BTreeMap::new();
     for (claim, volume) in fence::volumes(world, record) {
         match world.outside.get(&Question::Volume(volume)) {
@@ -26,5 +25,5 @@ pub(crate) fn note(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<Op
         r.only_on.retain(|claim, _| r.members.values().any(|member| member.claim == *claim));
     };
     let fact = "recording which nodes hold the members' local volumes";
-    write(plan.clone(), world, facts, change, Rule::PeersDecide, fact).map(Some)
+    cx.write(plan.clone(), change, Rule::PeersDecide, fact).map(Some)
 }

@@ -3,6 +3,7 @@
 //! A write can only be aimed by a [`Target`], and a `Target` can only be had from a fact that was read and whose
 //! stamp is not above the writer's epoch. So a coordinator cannot build a write to something it has not read.
 
+mod context;
 pub mod digests;
 mod document;
 mod drift;
@@ -11,6 +12,7 @@ mod pilots;
 mod pool;
 pub mod version;
 
+pub(crate) use context::Context;
 pub use document::{DocumentStatus, Kept, StatusCondition, Truth};
 pub use drift::{Drift, Owned};
 pub use fence::{Finding, OUT_OF_SERVICE, Question};

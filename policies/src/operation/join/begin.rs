@@ -1,277 +1,243 @@
-//! Who may begin to join, and what has to be so before.
+//! Picks the next pod to join, and opens its operation.
 
 use super::old_data;
-use crate::assess::availability::not_all_serving;
-use crate::assess::peers::{PeersSay, peers_say, phase_word, schema_unsettled};
+use crate::assess::peers::{PeersSay, peers_say, phase_word};
+use crate::assess::size::{self, Shares};
 use crate::assess::stranger::strangers;
-use crate::assess::{racks, rollout, size, upgrade};
-use crate::guard::settling;
-use crate::plan::record::{open, record_refusal, refusal_is_recorded, with_voter, without_voter, write};
+use crate::assess::{racks, rollout};
+use crate::guard::{self, Blocked, Check, defer_if};
+use crate::operation::has_obeyed;
+use crate::plan::record::{record_refusal, refusal_is_recorded, with_voter, without_voter};
 use crate::plan::{Act, Decision, Plan, Rule, Verdict};
-use crate::policy::Limits;
-use crate::reconcile::pods;
-use crate::world::{Outranked, RecordFacts, Size, World};
+use crate::reconcile::{members, pods};
+use crate::world::{Context, PodFacts, SetFacts, Size, World};
 use protocol::database::{DatabasePhase, VolumeState};
-use protocol::id::{DatabaseIdentity, OperationId, PilotName, Voter};
-use protocol::order::{OrderKind, OrderName};
+use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
+use protocol::order::{OldData, OrderKind, OrderName};
 use protocol::record::{ClusterRecord, IntentKind, MemberRecord};
 use protocol::report::Report;
 
-/// Whether a new member may begin to join, and which.
-pub(crate) fn begin(mut plan: Plan, limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
-    let record = &facts.record;
-    let declared = world.declared();
-    let wanted = size::wanted(limits, world, record);
-    if let Some(stale) = record.roster.iter().find(|v| {
-        !record.members.contains_key(&v.name) && !declared.contains(&v.name) && !world.pods.contains_key(&v.name)
-    }) {
-        let name = stale.name.clone();
+/// A pod that requests to join.
+struct Candidate<'a> {
+    name: &'a PilotName,
+    report: &'a Report,
+    wanted: &'a Shares<'a>,
+}
+
+/// Checked before a join is opened.
+const GUARDS: &[fn(&Context<'_>, &Candidate<'_>) -> Check] = &[
+    |cx, _| guard::one_release_line(cx),
+    |cx, candidate| guard::image_matches_members(cx, candidate.report),
+    smaller_racks_have_grown,
+    |cx, _| guard::old_commands_expired(cx),
+    |cx, _| guard::settled(cx, cx.limits.settle),
+    |cx, _| guard::all_serving(cx.world, cx.record, None),
+    |cx, _| guard::schema_agreed(cx.world, cx.record, None),
+    |cx, _| ring_is_recorded(cx),
+];
+
+/// Where a pod that is not a member stands.
+enum Admission<'a> {
+    /// Something about this pod keeps it from joining. The next pod is considered.
+    Skipped(Blocked),
+    /// Its join was abandoned but succeeded unobserved. Whatever owns data is a member.
+    OwnsData { claim: &'a Uid, identity: &'a DatabaseIdentity },
+    /// It was decommissioned while its pilot was unreachable, and must stop before it can join again.
+    RunsAfterDecommission { report: &'a Report, operation: &'a OperationId },
+    /// Its pod only exists until members with higher ordinals have left.
+    NotWanted,
+    /// Nothing runs in it yet, and its old template may be one that does not work.
+    PodOutdated(&'a PodFacts),
+    /// It waits until all members run its release line.
+    AwaitsRollout(Blocked),
+    /// No pod may join now.
+    ClusterNotReady(Blocked),
+    /// Its join can be opened.
+    Ready { claim: &'a Uid, move_aside: Option<OldData> },
+}
+
+/// Opens a join for the first pod that may join, and explains why the pods before it may not.
+pub(crate) fn begin(cx: &Context<'_>, mut plan: Plan) -> Decision {
+    let declared = cx.world.declared();
+    if let Some(name) = voter_that_never_joined(cx, &declared) {
         let fact = format!("{name} was scaled in before it joined: it is no longer a voting member");
-        return write(plan, world, facts, |r| without_voter(r, &name), Rule::OneAtATime, fact);
+        return cx.write(plan, |record| without_voter(record, name), Rule::OneAtATime, fact);
     }
+    let wanted = size::wanted(cx);
     for name in &declared {
-        if let Some(member) = record.members.get(name) {
-            if let Some(plan) = follow_to_another_claim(&plan, world, facts, name, member)? {
+        if let Some(member) = cx.record.members.get(name) {
+            if let Some(plan) = members::record_new_pvc(cx, &plan, name, member)? {
                 return Ok(plan);
             }
-            if let Some(why) = rollout::disk_would_go(world, name).filter(|_| world.live_report(name).is_some()) {
-                plan.note(Verdict::Refuse, name, Rule::UnknownDataStays, why);
+            note_volume_problems(&mut plan, cx.world, name, member);
+            continue;
+        }
+        match admission(cx, &wanted, name) {
+            Admission::Skipped(blocked) => plan = blocked.explain(plan, name),
+            Admission::OwnsData { claim, identity } => {
+                let change = |record: &mut ClusterRecord| {
+                    record
+                        .members
+                        .insert(name.clone(), MemberRecord { claim: claim.clone(), identity: identity.clone() });
+                    with_voter(record, &Voter { name: name.clone(), claim: claim.clone() });
+                };
+                let fact = format!(
+                    "{name} is serving with host ID {identity} and owns data in the ring: it is recorded as a member"
+                );
+                return cx.write(plan, change, Rule::PeersDecide, fact);
             }
-            if let Some((rule, why)) = cannot_return(world, name, member) {
-                plan.note(Verdict::Refuse, name, rule, why);
+            Admission::RunsAfterDecommission { report, operation } => {
+                let fact = "it was decommissioned and is needed again: stopping its old process";
+                return Ok(plan.order((name, report), operation, OrderKind::EndAfterLeave, Rule::PeersDecide, fact));
             }
-            continue;
-        }
-        let Some(report) = world.live_report(name) else {
-            plan.note(Verdict::Wait, name, Rule::JoinByGrant, "its pilot has not reported");
-            continue;
-        };
-        let Some(claim) = report
-            .about
-            .claim
-            .clone()
-            .filter(|c| world.claims.get(name).is_some_and(|facts| &facts.object.uid == c && !facts.terminating))
-        else {
-            plan.note(Verdict::Wait, name, Rule::UnknownHolds, "its pilot has not reported the pod's current PVC yet");
-            continue;
-        };
-        if world.pods.get(name).is_some_and(|p| p.terminating) {
-            plan.note(Verdict::Wait, name, Rule::JoinByGrant, "its pod is terminating");
-            continue;
-        }
-        if let Some(identity) = owns_data_already(world, record, name, report) {
-            let member = MemberRecord { claim: claim.clone(), identity: identity.clone() };
-            let voter = Voter { name: name.clone(), claim };
-            let fact = format!(
-                "{name} is serving with host ID {identity} and owns data in the ring: it is recorded as a member"
-            );
-            return write(
-                plan,
-                world,
-                facts,
-                |r| {
-                    r.members.insert(name.clone(), member);
-                    with_voter(r, &voter);
-                },
-                Rule::PeersDecide,
-                fact,
-            );
-        }
-        if let Some(operation) = stays_after_its_leave(record, report) {
-            let (to, pod) = (name.clone(), report.about.pod.clone());
-            let act = Act::Order { to, pod, operation, kind: OrderKind::EndAfterLeave };
-            return Ok(plan.act(
-                act,
-                name,
-                Rule::PeersDecide,
-                "it was decommissioned and is needed again: stopping its old process",
-            ));
-        }
-        if !report.database.wants_start {
-            plan.note(
-                Verdict::Wait,
-                name,
-                Rule::JoinByGrant,
-                format!("it is {} and has not requested to join", phase_word(report.database.phase)),
-            );
-            continue;
-        }
-        if wanted.exclude(world, name) {
-            // Its pod is there until others have left.
-            continue;
-        }
-        let move_aside = match old_data::of_who_asks(world, record, report, &claim) {
-            Ok(move_aside) => move_aside,
-            Err((verdict, rule, why)) => {
-                plan.note(verdict, name, rule, why);
-                continue;
+            Admission::NotWanted => {}
+            Admission::PodOutdated(pod) => return pods::recreate(plan, cx.world, name, pod),
+            Admission::AwaitsRollout(blocked) => match blocks_rollout(cx, name) {
+                Some((set, size)) => return undo_scale_out(cx, plan, name, set, size, &blocked.why),
+                None => plan = blocked.explain(plan, name),
+            },
+            Admission::ClusterNotReady(blocked) => return Ok(blocked.explain(plan, name)),
+            Admission::Ready { claim, move_aside } => {
+                let joiner = Voter { name: name.clone(), claim: claim.clone() };
+                let fact = format!("{name} begins to join: the cluster should have {} members", wanted.sum());
+                return cx.open_operation(plan, IntentKind::Join { joiner, move_aside }, Rule::JoinByGrant, fact);
             }
-        };
-        let size = u32::try_from(record.members.len()).unwrap_or(u32::MAX);
-        if size >= limits.max {
-            let why = format!("it is blocked from starting: the policy allows at most {} members", limits.max);
-            plan.note(Verdict::Refuse, name, Rule::Bounds, why);
-            continue;
         }
-        // It runs nothing yet, and what its pod was made from may be what kept others from running.
-        if !world.set.rolls_itself
-            && let Some(plan) = pods::make_anew(&plan, world, name)?
-        {
-            return Ok(plan);
-        }
-        // This holds nobody up: only the roll makes them one.
-        if let Some(why) = upgrade::mixed(world, record) {
-            if let Some(plan) = give_way_to_the_roll(&plan, world, facts, name, &why)? {
-                return Ok(plan);
-            }
-            plan.note(Verdict::Wait, name, Rule::OneVersion, why);
-            continue;
-        }
-        if let Some(why) = upgrade::keeps_out(world, record, report) {
-            if let Some(plan) = give_way_to_the_roll(&plan, world, facts, name, &why)? {
-                return Ok(plan);
-            }
-            plan.note(Verdict::Wait, name, Rule::OneVersion, why);
-            continue;
-        }
-        if let Some(why) = racks::is_ahead(world, record, &wanted, name) {
-            plan.note(Verdict::Wait, name, Rule::RacksBalanced, why);
-            continue;
-        }
-        if world.patience {
-            return Ok(plan.wait_one_old_lease(name));
-        }
-        if let Some(why) = settling(limits.settle, world) {
-            return Ok(plan.wait(name, Rule::Settle, why));
-        }
-        if let Some(why) = not_all_serving(world, record, None) {
-            return Ok(plan.wait(name, Rule::AllServing, why));
-        }
-        if let Some(why) = schema_unsettled(world, record, None) {
-            return Ok(plan.wait(name, Rule::SchemaAgreed, why));
-        }
-        if let Some((identity, _)) = strangers(world, record).into_iter().next() {
-            // It may be one of the next, and a member by the word of its peers.
-            plan = plan.wait(
-                name,
-                Rule::OneAtATime,
-                format!("the ring contains host ID {identity}, which is not a recorded member"),
-            );
-            continue;
-        }
-        let joiner = Voter { name: name.clone(), claim };
-        let fact = format!("{name} begins to join: the cluster should have {} members", wanted.sum());
-        return write(
-            plan,
-            world,
-            facts,
-            |r| open(r, world, IntentKind::Join { joiner, move_aside }),
-            Rule::JoinByGrant,
-            fact,
-        );
     }
     Ok(plan)
 }
 
-/// Why a member that is held cannot start as who it was.
-fn cannot_return(world: &World, name: &PilotName, member: &MemberRecord) -> Option<(Rule, String)> {
-    let database = &world.live_report(name)?.database;
-    if !database.wants_start {
-        return None;
+fn admission<'a>(cx: &Context<'a>, wanted: &Shares<'_>, name: &PilotName) -> Admission<'a> {
+    let Context { world, record, limits, .. } = *cx;
+    let (report, claim) = match current_report(world, name) {
+        Ok(found) => found,
+        Err(blocked) => return Admission::Skipped(blocked),
+    };
+    if let Some(identity) = unrecorded_host_id(cx, name, report) {
+        return Admission::OwnsData { claim, identity };
     }
-    match database.volume.as_ref()? {
-        VolumeState::Holds(found) if *found != member.identity => Some((
-            Rule::UnknownDataStays,
-            format!("its volume holds the data of host ID {found}, but its recorded host ID is {}", member.identity),
-        )),
-        VolumeState::Empty
-        | VolumeState::Holds(_)
-        | VolumeState::HoldsUnknown
-        | VolumeState::Begun(_)
-        | VolumeState::Unreadable => None,
+    if let Some(operation) = unfinished_decommission(record, report) {
+        return Admission::RunsAfterDecommission { report, operation };
+    }
+    if !report.database.wants_start {
+        let why = format!("it is {} and has not requested to join", phase_word(report.database.phase));
+        return Admission::Skipped(Blocked::defer(Rule::JoinByGrant, why));
+    }
+    if wanted.exclude(world, name) {
+        return Admission::NotWanted;
+    }
+    let move_aside = match old_data::of_who_asks(world, record, report, claim) {
+        Ok(move_aside) => move_aside,
+        Err(blocked) => return Admission::Skipped(blocked),
+    };
+    if u32::try_from(record.members.len()).unwrap_or(u32::MAX) >= limits.max {
+        let why = format!("it is blocked from starting: the policy allows at most {} members", limits.max);
+        return Admission::Skipped(Blocked::refuse(Rule::Bounds, why));
+    }
+    if !world.set.rolls_itself
+        && let Some(pod) = pods::recreatable(world, name)
+    {
+        return Admission::PodOutdated(pod);
+    }
+    match guard::check(cx, &Candidate { name, report, wanted }, GUARDS) {
+        Ok(()) => Admission::Ready { claim, move_aside },
+        Err(blocked) if blocked.rule == Rule::OneVersion => Admission::AwaitsRollout(blocked),
+        // The unrecorded ring member may be one of the next pods, which is then recorded.
+        Err(blocked) if blocked.rule == Rule::OneAtATime => Admission::Skipped(blocked),
+        Err(blocked) if blocked.keeps_its_turn() => Admission::ClusterNotReady(blocked),
+        Err(blocked) => Admission::Skipped(blocked),
     }
 }
 
-/// The identity as which this pilot's database serves although its join was given up: nobody had seen it come to own its
-/// part, because it was cut off or ended in that moment. Whoever owns data is a member, and leaves like one.
-fn owns_data_already(
-    world: &World,
-    record: &ClusterRecord,
-    name: &PilotName,
-    report: &Report,
-) -> Option<DatabaseIdentity> {
+/// The report and PVC of a pod that stays, if its pilot and the API agree on the PVC.
+fn current_report<'a>(world: &'a World, name: &PilotName) -> Result<(&'a Report, &'a Uid), Blocked> {
+    let Some(report) = world.live_report(name) else {
+        return Err(Blocked::defer(Rule::JoinByGrant, "its pilot has not reported"));
+    };
+    let current = world.claims.get(name).filter(|claim| !claim.terminating).map(|claim| &claim.object.uid);
+    let Some(claim) = current.filter(|claim| report.about.claim.as_ref() == Some(*claim)) else {
+        return Err(Blocked::defer(Rule::UnknownHolds, "its pilot has not reported the pod's current PVC yet"));
+    };
+    if world.pods.get(name).is_some_and(|pod| pod.terminating) {
+        return Err(Blocked::defer(Rule::JoinByGrant, "its pod is terminating"));
+    }
+    Ok((report, claim))
+}
+
+fn smaller_racks_have_grown(cx: &Context<'_>, candidate: &Candidate<'_>) -> Check {
+    defer_if(Rule::RacksBalanced, racks::is_ahead(cx.world, cx.record, candidate.wanted, candidate.name))
+}
+
+fn ring_is_recorded(cx: &Context<'_>) -> Check {
+    let Some((identity, _)) = strangers(cx.world, cx.record).into_iter().next() else { return Ok(()) };
+    Err(Blocked::wait(
+        Rule::OneAtATime,
+        format!("the ring contains host ID {identity}, which is not a recorded member"),
+    ))
+}
+
+fn voter_that_never_joined<'a>(cx: &Context<'a>, declared: &[PilotName]) -> Option<&'a PilotName> {
+    let mut voters = cx.record.roster.iter().map(|voter| &voter.name);
+    voters.find(|name| {
+        !cx.record.members.contains_key(*name) && !declared.contains(name) && !cx.world.pods.contains_key(*name)
+    })
+}
+
+/// Reports a member whose PVC is being deleted, or whose volume holds another host ID's data.
+fn note_volume_problems(plan: &mut Plan, world: &World, name: &PilotName, member: &MemberRecord) {
+    let Some(report) = world.live_report(name) else { return };
+    if let Some(why) = rollout::disk_would_go(world, name) {
+        plan.note(Verdict::Refuse, name, Rule::UnknownDataStays, why);
+    }
+    if report.database.wants_start
+        && let Some(VolumeState::Holds(found)) = &report.database.volume
+        && *found != member.identity
+    {
+        let why =
+            format!("its volume holds the data of host ID {found}, but its recorded host ID is {}", member.identity);
+        plan.note(Verdict::Refuse, name, Rule::UnknownDataStays, why);
+    }
+}
+
+/// The host ID that this pod serves with, if its peers see it as a full member of this cluster.
+fn unrecorded_host_id<'a>(cx: &Context<'_>, name: &PilotName, report: &'a Report) -> Option<&'a DatabaseIdentity> {
+    let Context { world, record, .. } = *cx;
     let identity = report.database.identity.as_ref().filter(|_| report.database.phase == DatabasePhase::Serving)?;
-    // A copy of another member's volume says that it is that one.
-    let anothers = record.members.values().any(|member| member.identity == *identity);
-    let ours =
-        report.about.cluster.as_ref() == Some(&record.cluster) && !record.retired.contains_key(identity) && !anothers;
-    let seen = ours && peers_say(world, record, name, identity) == PeersSay::Normal;
-    seen.then(|| identity.clone())
+    // A copy of another member's volume reports that member's host ID.
+    let is_known =
+        record.retired.contains_key(identity) || record.members.values().any(|member| member.identity == *identity);
+    let is_ours = report.about.cluster.as_ref() == Some(&record.cluster);
+    (is_ours && !is_known && peers_say(world, record, name, identity) == PeersSay::Normal).then_some(identity)
 }
 
-/// A pod that waits to join until a roll is through is not ready, and so may be all that a disruption budget lets be away: then
-/// the roll would wait for it, too. The size is set back to the members there are, and its user asks again afterwards.
-fn give_way_to_the_roll(
-    plan: &Plan,
-    world: &World,
-    facts: &RecordFacts,
-    name: &PilotName,
-    why: &str,
-) -> Result<Option<Plan>, Outranked> {
-    let Some(set) = world.set_of(name) else { return Ok(None) };
-    let size = set.including(facts.record.members.keys());
-    let comes_after_all = name.ordinal().is_some_and(|ordinal| set.would_be_beyond(size, ordinal));
-    if !comes_after_all || world.evictions_refused.is_empty() || world.sizes_refused.contains_key(&set.object.uid) {
-        return Ok(None);
-    }
+/// The decommission after which this database was never told to stop.
+fn unfinished_decommission<'a>(record: &'a ClusterRecord, report: &Report) -> Option<&'a OperationId> {
+    let operation = &record.retired.get(report.database.identity.as_ref()?)?.operation;
+    let still_runs =
+        report.database.phase == DatabasePhase::Left && !has_obeyed(report, operation, OrderName::EndAfterLeave);
+    still_runs.then_some(operation)
+}
+
+/// The StatefulSet and the replica count to go back to, if this waiting pod may be what blocks the rollout.
+///
+/// The pod is not ready, so it can use up the PodDisruptionBudget. The rollout and the join would then wait for each other.
+fn blocks_rollout<'a>(cx: &Context<'a>, name: &PilotName) -> Option<(&'a SetFacts, u32)> {
+    let set = cx.world.set_of(name)?;
+    let size = set.including(cx.record.members.keys());
+    let would_be_removed = set.would_be_beyond(size, name.ordinal()?);
+    let may_scale = !cx.world.sizes_refused.contains_key(&set.object.uid);
+    (would_be_removed && may_scale && !cx.world.evictions_refused.is_empty()).then_some((set, size))
+}
+
+/// Records the refusal, then resets the replica count. The user scales out again after the rollout.
+fn undo_scale_out(cx: &Context<'_>, plan: Plan, name: &PilotName, set: &SetFacts, size: u32, why: &str) -> Decision {
     let message = format!(
         "{name} cannot join yet and would block the rollout through a PodDisruptionBudget: {why}; scale out again after the rollout"
     );
-    if !refusal_is_recorded(&facts.record, &message) {
-        let change = |r: &mut ClusterRecord| record_refusal(r, Rule::OneVersion, &message);
-        return write(plan.clone(), world, facts, change, Rule::OneVersion, message.clone()).map(Some);
+    if !refusal_is_recorded(cx.record, &message) {
+        let change = |record: &mut ClusterRecord| record_refusal(record, Rule::OneVersion, &message);
+        return cx.write(plan, change, Rule::OneVersion, message.clone());
     }
-    let target = set.object.target(world.epoch)?;
-    let fact = format!("{message}; the replica count is reset to {size}");
-    Ok(Some(plan.clone().act(Act::Scale(target, Size { now: size, wanted: size }), name, Rule::OneVersion, fact)))
-}
-
-/// The leave of who has left and still runs, because its pilot was not heard when that was over: it joins anew when it has ended.
-fn stays_after_its_leave(record: &ClusterRecord, report: &Report) -> Option<OperationId> {
-    let retired = record.retired.get(report.database.identity.as_ref()?)?;
-    let told = report.mesh.obeyed.as_ref() == Some(&(retired.operation.clone(), OrderName::EndAfterLeave));
-    (report.database.phase == DatabasePhase::Left && !told).then(|| retired.operation.clone())
-}
-
-/// A member that serves on another claim than the one that is recorded: its volume was bound to a new one, or restored there. It is
-/// who it was, by the word of its peers; and it counts no more where it was. That it counts here is written next: to change both at once
-/// would give two majorities that do not meet.
-fn follow_to_another_claim(
-    plan: &Plan,
-    world: &World,
-    facts: &RecordFacts,
-    name: &PilotName,
-    member: &MemberRecord,
-) -> Result<Option<Plan>, Outranked> {
-    let Some(report) = world.live_report(name).filter(|r| r.database.phase == DatabasePhase::Serving) else {
-        return Ok(None);
-    };
-    let present = world.claims.get(name).filter(|claim| !claim.terminating).map(|claim| &claim.object.uid);
-    let Some(claim) = present.filter(|claim| **claim != member.claim && report.about.claim.as_ref() == Some(claim))
-    else {
-        return Ok(None);
-    };
-    if report.database.identity.as_ref() != Some(&member.identity)
-        || peers_say(world, &facts.record, name, &member.identity) != PeersSay::Normal
-    {
-        return Ok(None);
-    }
-    let fact = format!("{name} is serving with host ID {} on a different PVC: recording the new PVC", member.identity);
-    let change = |r: &mut ClusterRecord| {
-        if let Some(member) = r.members.get_mut(name) {
-            member.claim = claim.clone();
-        }
-        without_voter(r, name);
-    };
-    write(plan.clone(), world, facts, change, Rule::PeersDecide, fact).map(Some)
+    let act = Act::Scale(set.object.target(cx.world.epoch)?, Size { now: size, wanted: size });
+    Ok(plan.act(act, name, Rule::OneVersion, format!("{message}; the replica count is reset to {size}")))
 }

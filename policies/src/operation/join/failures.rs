@@ -1,19 +1,20 @@
 //! The condition that reports a join that keeps failing. The joiner's pilot counts the failures and backs off.
 
-use crate::plan::record::{JOIN_FAILING, write};
+use crate::plan::record::JOIN_FAILING;
 use crate::plan::{Plan, Rule};
-use crate::world::{Outranked, RecordFacts, World};
+use crate::world::{Context, Outranked};
 use protocol::record::{Condition, Intent, IntentKind};
 
 /// A single failure is retried at once and is not reported.
 const REPORTED_FROM: u32 = 2;
 
 /// Sets, updates or removes the condition. Returns a plan if the cluster state has to be written.
-pub(crate) fn report(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<Option<Plan>, Outranked> {
+pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
     let mut message = None;
     if let Some(Intent {
         operation, kind: IntentKind::Join { joiner, .. } | IntentKind::Replace { joiner, .. }, ..
-    }) = &facts.record.intent
+    }) = &record.intent
     {
         // An unreachable pilot has not fixed anything.
         let Some(report) = world.live_report(&joiner.name) else { return Ok(None) };
@@ -28,12 +29,12 @@ pub(crate) fn report(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<
             ));
         }
     }
-    if facts.record.condition(JOIN_FAILING).map(|condition| &condition.message) == message.as_ref() {
+    if record.condition(JOIN_FAILING).map(|condition| &condition.message) == message.as_ref() {
         return Ok(None);
     }
     let Some(message) = message else {
         let fact = "no bootstrap is failing any more";
-        return write(plan.clone(), world, facts, |r| r.say_no_more(JOIN_FAILING), Rule::JoinByGrant, fact).map(Some);
+        return cx.write(plan.clone(), |r| r.say_no_more(JOIN_FAILING), Rule::JoinByGrant, fact).map(Some);
     };
     let condition = Condition {
         kind: JOIN_FAILING.to_owned(),
@@ -42,5 +43,5 @@ pub(crate) fn report(plan: &Plan, world: &World, facts: &RecordFacts) -> Result<
         message: message.clone(),
         approval: None,
     };
-    write(plan.clone(), world, facts, |r| r.say(condition), Rule::JoinByGrant, message).map(Some)
+    cx.write(plan.clone(), |r| r.say(condition), Rule::JoinByGrant, message).map(Some)
 }

@@ -3,12 +3,13 @@
 use super::Joining;
 use crate::assess::peers::line_of;
 use crate::assess::upgrade;
-use crate::plan::{Rule, Verdict};
+use crate::guard::Blocked;
+use crate::plan::Rule;
 use crate::world::World;
 use protocol::database::{RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, Uid, Voter};
 use protocol::order::OldData;
-use protocol::record::{ClusterRecord, Intent};
+use protocol::record::ClusterRecord;
 use protocol::report::Report;
 use std::collections::BTreeSet;
 
@@ -22,8 +23,8 @@ pub(super) fn of_who_asks(
     record: &ClusterRecord,
     report: &Report,
     claim: &Uid,
-) -> Result<Option<OldData>, (Verdict, Rule, String)> {
-    let refused = |why: &str| Err((Verdict::Refuse, Rule::UnknownDataStays, why.to_owned()));
+) -> Result<Option<OldData>, Blocked> {
+    let refused = |why: &str| Err(Blocked::refuse(Rule::UnknownDataStays, why));
     match &report.database.volume {
         Some(VolumeState::Empty) => Ok(None),
         Some(VolumeState::Holds(identity)) if record.retired.contains_key(identity) => {
@@ -46,7 +47,7 @@ pub(super) fn of_who_asks(
             refused("its volume holds data with an unknown host ID: the data is left untouched")
         }
         Some(VolumeState::Unreadable) | None => {
-            Err((Verdict::Wait, Rule::UnknownHolds, "its pilot has not read its volume yet".to_owned()))
+            Err(Blocked::defer(Rule::UnknownHolds, "its pilot has not read its volume yet"))
         }
     }
 }
@@ -62,7 +63,6 @@ pub(super) fn of_who_asks(
 pub(super) fn of_a_joiner(
     world: &World,
     record: &ClusterRecord,
-    intent: &Intent,
     joining: Joining<'_>,
     report: &Report,
     mut strange: BTreeSet<(DatabaseIdentity, RingStatus)>,
@@ -74,7 +74,7 @@ pub(super) fn of_a_joiner(
         // Its pilot has lost its memory. When the intent was written nothing lay on this claim but what was no member's, so this is
         // that, or what the join itself began; and as nobody unknown is in the ring, nothing depends on it.
         Some(VolumeState::HoldsUnknown) if strange.is_empty() => {
-            Ok(Some(OldData::BegunUnder(intent.operation.clone())))
+            Ok(Some(OldData::BegunUnder(joining.operation.clone())))
         }
         // Likewise where an older copy of its memory was put back, which names somebody from before.
         Some(VolumeState::Holds(identity))
@@ -97,7 +97,7 @@ pub(super) fn of_a_joiner(
         {
             Ok(Some(OldData::BegunUnder(operation.clone())))
         }
-        Some(VolumeState::Begun(operation)) if *operation != intent.operation && may_be_anothers => Err(format!(
+        Some(VolumeState::Begun(operation)) if operation != joining.operation && may_be_anothers => Err(format!(
             "its pilot reports data from operation {operation}, and an unrecorded host ID owns data in the ring"
         )),
         Some(VolumeState::HoldsUnknown) => {

@@ -1,0 +1,214 @@
+//! The stages of an open join or replacement.
+
+use super::{Joining, old_data};
+use crate::assess::availability::not_all_serving;
+use crate::assess::peers::{PeersSay, most_have_told, peers_say, peers_see_it_own_data};
+use crate::assess::stranger::{may_hold, owner_that_is_down, strangers};
+use crate::assess::{loss, size};
+use crate::guard::{self, Blocked, Guard};
+use crate::plan::Rule;
+use crate::reconcile::pods;
+use crate::world::{Context, PodFacts};
+use protocol::database::{DatabasePhase, RingStatus, VolumeState};
+use protocol::id::{DatabaseIdentity, PilotName, Uid, Voter};
+use protocol::order::OldData;
+use protocol::record::ClusterRecord;
+use protocol::report::Report;
+use std::collections::BTreeSet;
+
+/// Checked before every start of the new member's database.
+const GUARDS: &[Guard] = &[
+    |cx, _| guard::all_serving(cx.world, cx.record, None),
+    // The template may have changed since the operation was opened.
+    guard::version_fits,
+];
+
+/// Where a join stands, in order of precedence.
+pub(super) enum Stage<'a> {
+    /// The peers see it up and normal. If its pilot is unreachable or terminating, it could be one voter too many, so it
+    /// gets its vote later.
+    Joined { identity: DatabaseIdentity, votes: bool },
+    /// It was scaled in, its pod is gone, and no peer sees it.
+    ScaledInOutsideRing,
+    /// It came to own data as its pod was scaled in. It is a member without a pod, and has to be decommissioned.
+    ScaledInOwningData(DatabaseIdentity),
+    /// The PVC of a replacement was recreated, and no peer sees the earlier attempt.
+    ReplacementHasNewPvc { claim: &'a Uid, replaces: &'a DatabaseIdentity },
+    /// The same for a plain join.
+    JoinHasNewPvc,
+    /// Its pilot does not report from the operation's PVC.
+    Unreachable,
+    /// Its database exited after it came to own data, but before that was recorded.
+    ExitedOwningData { identity: DatabaseIdentity, volume_is_empty: bool },
+    /// Its database is running, or its pilot does not request a start.
+    Bootstrapping { report: &'a Report, identity: Option<DatabaseIdentity> },
+    /// It is to be withdrawn, but a command to start may still be in flight.
+    Withdrawing(Withdrawal),
+    /// It has not begun, and gives way.
+    Withdrawn { withdrawal: Withdrawal, volume_is_empty: bool },
+    /// A guard fails, or the data on its volume may be a member's.
+    Blocked(Blocked),
+    /// Its pod is recreated from the current template first.
+    PodOutdated(&'a PodFacts),
+    /// Its database may start.
+    Ready { report: &'a Report, move_aside: Option<OldData> },
+}
+
+/// Why a join that has not begun gives way.
+pub(super) struct Withdrawal {
+    pub(super) rule: Rule,
+    pub(super) fact: String,
+}
+
+/// The ring members that are not recorded. The joiner is one of them once it has begun.
+type Unrecorded = BTreeSet<(DatabaseIdentity, RingStatus)>;
+
+pub(super) fn stage<'a>(cx: &Context<'a>, joining: Joining<'a>) -> Stage<'a> {
+    let Context { world, record, .. } = *cx;
+    let Joining { joiner, .. } = joining;
+    let report = world.live_report(&joiner.name).filter(|report| report.about.claim.as_ref() == Some(&joiner.claim));
+    let unrecorded = strangers(world, record);
+    let identity = host_id(record, joiner, report, &unrecorded);
+    if let Some(identity) = &identity
+        && peers_say(world, record, &joiner.name, identity) == PeersSay::Normal
+    {
+        let pod_stays = world.pods.get(&joiner.name).is_some_and(|pod| !pod.terminating);
+        return Stage::Joined { identity: identity.clone(), votes: report.is_some() && pod_stays };
+    }
+    let Some(report) = report else { return without_report(cx, joining, &unrecorded) };
+    let volume_is_empty = report.database.volume == Some(VolumeState::Empty);
+    if let Some(identity) = owned_before_exit(cx, joining, report) {
+        return Stage::ExitedOwningData { identity, volume_is_empty };
+    }
+    if report.database.phase == DatabasePhase::Serving || !report.database.wants_start {
+        return Stage::Bootstrapping { report, identity };
+    }
+    if can_be_withdrawn(cx, joining, report, &unrecorded)
+        && let Some(withdrawal) = reason_to_withdraw(cx, &joiner.name, report)
+    {
+        let command_in_flight = world.patience || world.told_to_join.contains(&joiner.name);
+        return if command_in_flight {
+            Stage::Withdrawing(withdrawal)
+        } else {
+            Stage::Withdrawn { withdrawal, volume_is_empty }
+        };
+    }
+    if let Err(blocked) = guard::check(cx, &joiner.name, GUARDS) {
+        return Stage::Blocked(blocked);
+    }
+    if let Some(pod) = pods::outdated_before_bootstrap(cx, &joiner.name) {
+        return Stage::PodOutdated(pod);
+    }
+    match old_data::of_a_joiner(world, record, joining, report, unrecorded) {
+        Ok(move_aside) => Stage::Ready { report, move_aside },
+        Err(why) => Stage::Blocked(Blocked::wait(Rule::UnknownDataStays, why)),
+    }
+}
+
+fn without_report<'a>(cx: &Context<'a>, joining: Joining<'a>, unrecorded: &Unrecorded) -> Stage<'a> {
+    let Context { world, record, .. } = *cx;
+    let Joining { joiner, replaces, .. } = joining;
+    let lost = loss::all_lost_names(world, record);
+    let outside_ring = unrecorded.is_empty() && most_have_told(world, record, &lost);
+    let scaled_in = replaces.is_none()
+        && world.pod_that_ran(&joiner.name).is_none()
+        && size::wanted(cx).exclude(world, &joiner.name);
+    if scaled_in && outside_ring {
+        return Stage::ScaledInOutsideRing;
+    }
+    if scaled_in
+        && let Some((identity, _)) = only(unrecorded)
+        && peers_see_it_own_data(world, record, identity, &lost)
+    {
+        return Stage::ScaledInOwningData(identity.clone());
+    }
+    let new_claim = world.claims.get(&joiner.name).map(|claim| &claim.object.uid).filter(|uid| **uid != joiner.claim);
+    match (new_claim, replaces) {
+        (Some(claim), Some(replaces)) if outside_ring => Stage::ReplacementHasNewPvc { claim, replaces },
+        (Some(_), None) if outside_ring => Stage::JoinHasNewPvc,
+        (Some(_) | None, _) => Stage::Unreachable,
+    }
+}
+
+/// The joiner's host ID. A database may not report it before it serves, so the only unrecorded full member of the ring
+/// is taken to be the joiner, unless it could be another.
+fn host_id(
+    record: &ClusterRecord,
+    joiner: &Voter,
+    report: Option<&Report>,
+    unrecorded: &Unrecorded,
+) -> Option<DatabaseIdentity> {
+    if let Some(reported) = report.and_then(|report| report.database.identity.as_ref())
+        && !record.retired.contains_key(reported)
+    {
+        return Some(reported.clone());
+    }
+    // Another member may have finished an abandoned join. Recording it under this name would declare its data lost.
+    let may_be_another = report.is_some_and(|report| report.database.phase.is_down())
+        || record.abandoned.keys().any(|name| *name != joiner.name);
+    match only(unrecorded) {
+        Some((identity, RingStatus::Normal)) if !may_be_another => Some(identity.clone()),
+        Some(_) | None => None,
+    }
+}
+
+fn only(unrecorded: &Unrecorded) -> Option<&(DatabaseIdentity, RingStatus)> {
+    if unrecorded.len() == 1 { unrecorded.first() } else { None }
+}
+
+/// The host ID under which the joiner came to own data before its database exited.
+///
+/// It is then a member: it restarts on its data even while others are down, or is replaced if the data is lost. A second
+/// bootstrap would get a new host ID and leave this one in the ring for ever.
+fn owned_before_exit(cx: &Context<'_>, joining: Joining<'_>, report: &Report) -> Option<DatabaseIdentity> {
+    let volume = report.database.volume.as_ref().filter(|_| report.database.wants_start)?;
+    let identity = owner_that_is_down(cx.world, cx.record)?;
+    let may_be_elsewhere = || {
+        let mut others = cx.record.abandoned.iter().filter(|(name, _)| **name != joining.joiner.name);
+        others.any(|(name, claim)| may_hold(cx.world, name, claim, &identity))
+    };
+    let is_its_own = match volume {
+        VolumeState::Holds(found) => *found == identity,
+        VolumeState::Empty => !may_be_elsewhere(),
+        // The database exited before it reported its host ID.
+        VolumeState::Begun(operation) => operation == joining.operation && !may_be_elsewhere(),
+        VolumeState::HoldsUnknown | VolumeState::Unreadable => false,
+    };
+    is_its_own.then_some(identity)
+}
+
+/// Whether this is a plain join that has certainly left no trace in the ring.
+fn can_be_withdrawn(cx: &Context<'_>, joining: Joining<'_>, report: &Report, unrecorded: &Unrecorded) -> bool {
+    if !unrecorded.is_empty() || joining.replaces.is_some() {
+        return false;
+    }
+    match &report.database.volume {
+        Some(VolumeState::Empty | VolumeState::Holds(_)) => true,
+        // It may own data by now, so enough peers must have reported their ring.
+        Some(VolumeState::Begun(_)) => most_have_told(cx.world, cx.record, &loss::all_lost_names(cx.world, cx.record)),
+        Some(VolumeState::HoldsUnknown | VolumeState::Unreadable) | None => false,
+    }
+}
+
+/// A join gives way if it is no longer wanted, or waits for something that needs an operation of its own.
+fn reason_to_withdraw(cx: &Context<'_>, name: &PilotName, report: &Report) -> Option<Withdrawal> {
+    let Context { world, record, .. } = *cx;
+    let postponed =
+        |rule, why: String| Some(Withdrawal { rule, fact: format!("the join of {name} is postponed: {why}") });
+    if let Err(blocked) = guard::one_release_line(cx).and_then(|()| guard::image_matches_members(cx, report)) {
+        return postponed(blocked.rule, blocked.why);
+    }
+    if size::wanted(cx).exclude(world, name) {
+        let fact = format!("the join of {name} is cancelled: it was scaled in before it began to bootstrap");
+        return Some(Withdrawal { rule: Rule::JoinByGrant, fact });
+    }
+    if let Some(lost) = record.given_up.keys().next() {
+        return postponed(Rule::JoinByGrant, format!("{lost} must be replaced first"));
+    }
+    if let Some(why) = loss::undecided(world, record)
+        && not_all_serving(world, record, None).is_some()
+    {
+        return postponed(Rule::JoinByGrant, why);
+    }
+    None
+}

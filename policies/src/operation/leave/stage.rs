@@ -1,0 +1,210 @@
+//! The stages of an open decommission.
+
+use super::Leaving;
+use crate::assess::availability::{is_quiet, will_not_come_up};
+use crate::assess::peers::{
+    PeersSay, all_see, is_asked_to_leave, line_of, peers_say, phase_word, tells_what_depends_on_it,
+};
+use crate::assess::{loss, size, stranger};
+use crate::guard::{self, Blocked, Check, Guard, scale_in};
+use crate::operation::has_obeyed;
+use crate::plan::{ClaimMarks, Rule};
+use crate::reconcile::marks;
+use crate::world::{ClaimFacts, Context};
+use protocol::database::{DatabasePhase, RingMember, RingStatus};
+use protocol::id::{DatabaseIdentity, PilotName};
+use protocol::order::OrderName;
+use protocol::report::Report;
+
+/// Checked before the grant, and again before every command to decommission.
+const GUARDS: &[Guard] = &[leaver_serves, |cx, name| guard::all_serving(cx.world, cx.record, Some(name))];
+
+/// Where a decommission stands, from its opening to its end.
+pub(super) enum Stage<'a> {
+    /// Its pilot does not report.
+    Unreachable,
+    /// Its pod was deleted before the peers confirmed the decommission.
+    PodMissing,
+    /// A guard fails that passes again without another operation.
+    Blocked(Blocked),
+    /// The cluster can no longer spare it, but it may have begun, or too little is known.
+    OnHold(Blocked),
+    /// It must not go on and nothing irreversible has happened, so the operation is closed. Otherwise a member that is
+    /// needed could wait for ever to be started.
+    Postponed(Blocked),
+    /// The replica count was raised before the grant.
+    ScaledOutAgain,
+    /// All guards pass. The grant is recorded before the command is sent.
+    ReadyForGrant,
+    /// The command can be sent.
+    Granted(&'a Report),
+    /// It is streaming its data to its peers.
+    Decommissioning { report: &'a Report, peers: PeersSay },
+    /// It is out of the ring, and its launcher keeps restarting a database that refuses to start.
+    LeftButRestarting(&'a Report),
+    /// It is out of the ring and has stopped streaming. Its host ID can be retired.
+    Left,
+    /// Its host ID is retired, but its PVC does not say so yet.
+    PvcNotRetired { claim: &'a ClaimFacts, annotations: ClaimMarks },
+    /// It rejoined its peers after the decommission, was given data again, and is handing that over.
+    DecommissioningAgain,
+    /// Its launcher waits for the command to stop.
+    DatabaseNotStopped(&'a Report),
+    /// Its pod is terminating.
+    PodTerminating,
+    /// Its pod is above the replica count and still exists.
+    PodNotDeleted,
+    /// Nothing is left to do, and the replica count may fall.
+    Complete,
+}
+
+pub(super) fn stage<'a>(cx: &Context<'a>, leaving: Leaving<'_>) -> Stage<'a> {
+    let Context { world, record, .. } = *cx;
+    let (name, operation) = (&leaving.leaver.name, &leaving.intent.operation);
+    if !record.members.contains_key(name) {
+        return after_retirement(cx, leaving);
+    }
+    let report = world.live_report(name);
+    let peers = peers_view(cx, name, leaving.identity);
+    if peers == PeersSay::Gone && is_quiet(world, name) {
+        return Stage::Left;
+    }
+    if !world.pods.contains_key(name) {
+        return Stage::PodMissing;
+    }
+    let Some(report) = report else { return Stage::Unreachable };
+    let phase = report.database.phase;
+    if peers == PeersSay::Gone
+        && will_not_come_up(Some(phase))
+        && !has_obeyed(report, operation, OrderName::EndAfterLeave)
+    {
+        return Stage::LeftButRestarting(report);
+    }
+    // A report may lag behind the commands, so a leaving database counts as under way even without a grant.
+    if has_obeyed(report, operation, OrderName::Leave) || (phase == DatabasePhase::Leaving && !leaving.granted) {
+        return Stage::Decommissioning { report, peers };
+    }
+    if let Err(blocked) = guard::old_commands_expired(cx) {
+        return Stage::Blocked(blocked);
+    }
+    if leaving.granted { after_grant(cx, leaving, report) } else { before_grant(cx, name) }
+}
+
+fn before_grant<'a>(cx: &Context<'a>, name: &PilotName) -> Stage<'a> {
+    match scale_in::may_start(cx) {
+        Ok(()) => {}
+        Err(blocked) if blocked.rule == Rule::UnknownHolds => return Stage::OnHold(blocked),
+        Err(blocked) => return Stage::Postponed(blocked),
+    }
+    if !size::wanted(cx).exclude(cx.world, name) {
+        return Stage::ScaledOutAgain;
+    }
+    if let Err(blocked) = guard::check(cx, name, GUARDS) {
+        return Stage::Blocked(blocked);
+    }
+    // An unknown ring member is only recorded while no operation is open.
+    if let Some(why) = stranger::one_owns_data(cx.world, cx.record) {
+        return Stage::Postponed(Blocked::defer(Rule::OneAtATime, why));
+    }
+    match guard::schema_agreed(cx.world, cx.record, Some(name)) {
+        Ok(()) => Stage::ReadyForGrant,
+        Err(blocked) => Stage::Blocked(blocked),
+    }
+}
+
+fn after_grant<'a>(cx: &Context<'a>, leaving: Leaving<'_>, report: &'a Report) -> Stage<'a> {
+    match scale_in::may_continue(cx) {
+        Ok(()) => {}
+        Err(blocked) if blocked.rule != Rule::UnknownHolds && can_stay(cx, leaving, report) => {
+            return Stage::Postponed(blocked);
+        }
+        Err(blocked) => return Stage::OnHold(blocked),
+    }
+    match guard::check(cx, &leaving.leaver.name, GUARDS) {
+        Ok(()) => Stage::Granted(report),
+        Err(blocked) => Stage::Blocked(blocked),
+    }
+}
+
+fn after_retirement<'a>(cx: &Context<'a>, leaving: Leaving<'_>) -> Stage<'a> {
+    let Context { world, record, .. } = *cx;
+    let (name, operation) = (&leaving.leaver.name, &leaving.intent.operation);
+    let annotations =
+        ClaimMarks { cluster: record.cluster.clone(), identity: Some(leaving.identity.clone()), retired: true };
+    if let Some(claim) = world.claims.get(name)
+        && claim.object.uid == leaving.leaver.claim
+        && marks::lacks(claim, &annotations)
+    {
+        return Stage::PvcNotRetired { claim, annotations };
+    }
+    if let Some(report) = world.live_report(name)
+        && !has_obeyed(report, operation, OrderName::EndAfterLeave)
+    {
+        if report.database.phase == DatabasePhase::Leaving {
+            return Stage::DecommissioningAgain;
+        }
+        // The database may exit by itself, but in the pod that ran the decommission its launcher and pilot still wait for
+        // the command. A later pod has nothing to stop.
+        let in_later_pod = !report.database.terminating && !has_obeyed(report, operation, OrderName::Leave);
+        if !(report.database.phase.is_down() && in_later_pod) {
+            return Stage::DatabaseNotStopped(report);
+        }
+    }
+    match world.pods.get(name) {
+        Some(pod) if pod.terminating => Stage::PodTerminating,
+        Some(_) if !world.declares(name) => Stage::PodNotDeleted,
+        Some(_) | None => Stage::Complete,
+    }
+}
+
+fn leaver_serves(cx: &Context<'_>, name: &PilotName) -> Check {
+    let phase = cx.world.live_report(name).map_or(DatabasePhase::Unknown, |report| report.database.phase);
+    if matches!(phase, DatabasePhase::Serving | DatabasePhase::Leaving) {
+        return Ok(());
+    }
+    let why = format!("{name} is {}: it must be serving before it can be decommissioned", phase_word(phase));
+    Err(Blocked::wait(Rule::UnfinishedLeave, why))
+}
+
+/// Whether a granted decommission is certainly not running, so that the member can stay.
+fn can_stay(cx: &Context<'_>, leaving: Leaving<'_>, report: &Report) -> bool {
+    let Context { world, record, .. } = *cx;
+    let name = &leaving.leaver.name;
+    if world.told_to_leave.contains(name) || is_asked_to_leave(report, leaving.intent) {
+        return false;
+    }
+    // A database that rebalances itself keeps draining a member once it was told to.
+    if tells_what_depends_on_it(world, record) {
+        return false;
+    }
+    // If all other members were declared lost, no peer is left to see it or to have received its data.
+    let alone = record.members.keys().all(|member| member == name);
+    let seen = |so: fn(&RingMember) -> bool| alone || all_see(world, record, name, leaving.identity, so);
+    let database = &report.database;
+    let serves = database.phase == DatabasePhase::Serving
+        && seen(|line| line.status == RingStatus::Normal && line.up == Some(true));
+    // A database that waits to be started accepts no command to decommission.
+    let awaits_start = database.phase == DatabasePhase::Held && !database.terminating;
+    serves || (awaits_start && seen(|line| line.status.is_of_a_member()))
+}
+
+/// What the peers say about the leaver. Members whose data is lost are not waited for: they never report a ring again,
+/// and cannot be replaced until this operation ends.
+fn peers_view(cx: &Context<'_>, name: &PilotName, identity: &DatabaseIdentity) -> PeersSay {
+    let peers = peers_say(cx.world, cx.record, name, identity);
+    if matches!(peers, PeersSay::Unsettled(_)) && survivors_see_it_left(cx, name, identity) {
+        PeersSay::Gone
+    } else {
+        peers
+    }
+}
+
+fn survivors_see_it_left(cx: &Context<'_>, name: &PilotName, identity: &DatabaseIdentity) -> bool {
+    let lost = loss::all_lost_names(cx.world, cx.record);
+    let mut survivors = cx.record.members.keys().filter(|other| *other != name && !lost.contains(other)).peekable();
+    let sees_it_left = |other: &PilotName| {
+        let ring = cx.world.live_report(other).and_then(|report| report.ring.as_deref());
+        ring.and_then(|ring| line_of(ring, identity)).is_some_and(|line| line.status == RingStatus::Left)
+    };
+    survivors.peek().is_some() && survivors.all(sees_it_left)
+}

@@ -1,0 +1,194 @@
+//! The `DataLost` condition: what is lost, and what the user can approve.
+
+use crate::assess::approval::{self, APPROVE, Repairs, may_be_given_up, operation, repairing_operation, repairs};
+use crate::assess::availability::not_all_serving;
+use crate::assess::loss::{self, Lost};
+use crate::assess::peers::{is_asked_to_leave, tells_what_depends_on_it};
+use crate::assess::{cleanup, takeover};
+use crate::plan::record::DATA_LOST;
+use crate::plan::{Decision, Plan, Rule, Verdict};
+use crate::reconcile::absence::for_people;
+use crate::world::{Context, World};
+use protocol::database::VolumeState;
+use protocol::id::PilotName;
+use protocol::order::OrderName;
+use protocol::record::{Approval, ClusterRecord, Condition, IntentKind, Missed};
+
+/// Sets the condition for these lost members. Does nothing if there are none.
+pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> Decision {
+    let Context { world, record, .. } = *cx;
+    let Some(first) = lost.first() else { return Ok(plan) };
+    if let Some((old, missed)) = lost.iter().find_map(|lost| Some((lost, lost.outlived?))) {
+        return report_long_absence(cx, plan, lost, old, missed);
+    }
+    let all = loss::names(lost, " and ");
+    let nothing_to_approve = if lost.len() == record.members.len() {
+        Some("and no other member has a replica, so replacement is impossible. Restore a backup into a new cluster")
+    } else if !may_be_given_up(world, record, lost) {
+        Some(
+            "including any data without a replica elsewhere, and the remaining members may not form a database \
+             quorum. Restore the volumes of all but one of them; until then no member is replaced",
+        )
+    } else {
+        None
+    };
+    if let Some(why) = nothing_to_approve {
+        return set(cx, plan, first.name, format!("the data of {all} is lost, {why}"), None);
+    }
+    let claim = &first.claim.object.name;
+    let (operation, by_person, by_pilots) = match repairs(world, record, lost) {
+        Repairs::NotNeeded => (operation(record, lost), "", ""),
+        Repairs::ByPerson => (operation(record, lost), "run `nodetool repair --full` on each of them, then ", ""),
+        Repairs::ByPilots => {
+            let then = " The pilots repair the other members first.";
+            (repairing_operation(record, lost), "", then)
+        }
+    };
+    let in_the_way = takeover::in_the_way(world, record, lost);
+    let lies = match world.live_report(first.name).and_then(|report| report.database.volume.as_ref()) {
+        Some(VolumeState::Holds(found)) => format!("its volume holds the data of retired host ID {found}"),
+        Some(VolumeState::Empty | VolumeState::HoldsUnknown | VolumeState::Begun(_) | VolumeState::Unreadable)
+        | None => "its volume is empty".to_owned(),
+    };
+    let mut message = if in_the_way.is_empty() {
+        format!(
+            "the data of {all} (host ID {}) is lost: {lies}. Make sure that its old process can never run again, then \
+             approve the replacement: run `pilot approve {operation}`, or annotate PVC {claim} with \
+             {APPROVE}={operation} yourself.{by_pilots}",
+            first.member.identity
+        )
+    } else {
+        let others = in_the_way.iter().map(|lost| lost.member.identity.as_str()).collect::<Vec<_>>().join(" and ");
+        format!(
+            "the data of {all} is lost, including any data without a replica elsewhere. To continue with the \
+             remaining members, {by_person}remove {others} from the ring with `nodetool removenode`. Make sure that \
+             the old processes can never run again, then approve replacing the members one at a time: run `pilot \
+             approve {operation}`, or annotate PVC {claim} with {APPROVE}={operation} yourself.{by_pilots}"
+        )
+    };
+    message += &cleanup_hint(world, record, lost);
+    message += &blocked_decommission_hint(world, record);
+    if !loss::can_decide(record, lost) {
+        message += " The mesh has lost its voting majority with these volumes, so all other operations wait for this \
+             approval.";
+    }
+    set(cx, plan, first.name, message, Some(Approval { operation, claim: claim.clone() }))
+}
+
+/// Reports a member that was down too long to start on its data.
+fn report_long_absence<L>(
+    cx: &Context<'_, L>,
+    plan: Plan,
+    lost: &[Lost<'_>],
+    old: &Lost<'_>,
+    missed: Missed,
+) -> Decision {
+    let Context { world, record, .. } = *cx;
+    let (name, claim, start) = (old.name, &old.claim.object.name, approval::start_operation(record, old));
+    let why = format!(
+        "{name} is blocked from starting: it was down for at least {}, close to or beyond `gc_grace_seconds`, so its \
+         data could bring deleted rows back.",
+        for_people(&missed)
+    );
+    let (operation, mut message) = if may_be_given_up(world, record, lost) {
+        let replace = repairing_operation(record, lost);
+        // The replacement streams from every member in the ring.
+        let in_the_way = takeover::in_the_way(world, record, lost).first();
+        let out = in_the_way.map_or_else(String::new, |lost| {
+            format!("remove {} from the ring with `nodetool removenode`, then ", lost.member.identity)
+        });
+        let message = format!(
+            "{why} To replace it, {out}run `pilot approve {replace}`, or annotate PVC {claim} with \
+             {APPROVE}={replace} yourself. The pilots then repair the other members, move the old data aside and \
+             stream from the replicas; data without another replica remains only in the old files. If you never \
+             delete data, annotate the PVC with {APPROVE}={start} instead to start it on its old data."
+        );
+        (replace, message + &cleanup_hint(world, record, lost))
+    } else {
+        let message = format!(
+            "{why} Other members are down too, so it may hold the last replica of some data. To start it on its old \
+             data, run `pilot approve {start}`, or annotate PVC {claim} with {APPROVE}={start} yourself. Deleted rows \
+             may reappear."
+        );
+        (start, message)
+    };
+    message += &blocked_decommission_hint(world, record);
+    set(cx, plan, name, message, Some(Approval { operation, claim: claim.clone() }))
+}
+
+/// Asks for a cleanup before `nodetool removenode`. That command hands token ranges to the remaining members, as a
+/// decommission does, and no pilot can hold it back.
+fn cleanup_hint(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> String {
+    let survives = |name: &&PilotName| !lost.iter().any(|lost| lost.name == *name);
+    let stale: Vec<&str> =
+        cleanup::pending(world, record).into_iter().filter(survives).map(PilotName::as_str).collect();
+    if stale.is_empty() || takeover::in_the_way(world, record, lost).is_empty() {
+        return String::new();
+    }
+    let members = stale.join(", ");
+    format!(
+        " Before `nodetool removenode`, run `nodetool flush` and `nodetool cleanup` on {members}, or deleted rows may reappear."
+    )
+}
+
+/// Explains how to end a running decommission, which cannot finish because it streams to every other member.
+fn blocked_decommission_hint(world: &World, record: &ClusterRecord) -> String {
+    let leaver = running_decommission(world, record).filter(|_| !tells_what_depends_on_it(world, record));
+    leaver.map_or_else(String::new, |leaver| {
+        format!(
+            " The decommission of {leaver} cannot finish meanwhile: run `kubectl delete pod {leaver}` to keep it as a \
+             member."
+        )
+    })
+}
+
+/// The member that has begun to decommission. It can stay a member only in a new pod.
+fn running_decommission<'a>(world: &World, record: &'a ClusterRecord) -> Option<&'a PilotName> {
+    let intent = record.intent.as_ref()?;
+    match &intent.kind {
+        IntentKind::Leave { leaver, .. } => {
+            let report = world.live_report(&leaver.name)?;
+            let obeyed = report.mesh.obeyed == Some((intent.operation.clone(), OrderName::Leave));
+            (obeyed || is_asked_to_leave(report, intent)).then_some(&leaver.name)
+        }
+        IntentKind::Form { .. } | IntentKind::Join { .. } | IntentKind::Replace { .. } | IntentKind::Restart { .. } => {
+            None
+        }
+    }
+}
+
+/// Writes the condition, or only notes the refusal if it is already recorded.
+fn set<L>(
+    cx: &Context<'_, L>,
+    mut plan: Plan,
+    name: &PilotName,
+    message: String,
+    approval: Option<Approval>,
+) -> Decision {
+    let condition = Condition {
+        kind: DATA_LOST.to_owned(),
+        status: true,
+        reason: Rule::ReplaceByApproval.word().to_owned(),
+        message: message.clone(),
+        approval,
+    };
+    if cx.record.condition(DATA_LOST) == Some(&condition) {
+        plan.note(Verdict::Refuse, name, Rule::ReplaceByApproval, message);
+        return Ok(plan);
+    }
+    cx.write(plan, |r| r.say(condition), Rule::ReplaceByApproval, message)
+}
+
+/// Clears the condition once all members serve. A lost member that merely stops reporting does not clear it.
+pub(super) fn clear(cx: &Context<'_>, plan: Plan) -> Decision {
+    let Context { world, record, .. } = *cx;
+    if record.condition(DATA_LOST).is_none() || not_all_serving(world, record, None).is_some() {
+        return Ok(plan);
+    }
+    // Approvals and repairs for this loss must not count for a later one.
+    let change = |r: &mut ClusterRecord| {
+        r.next_operation += 1;
+        r.say_no_more(DATA_LOST);
+    };
+    cx.write(plan, change, Rule::ReplaceByApproval, "all members are serving: clearing the DataLost condition")
+}

@@ -1,0 +1,87 @@
+//! Opens the restart of the next outdated member.
+
+use super::order::{self, Outdated};
+use super::{eviction_not_refused, stops_rollout};
+use crate::assess::availability::broken_on_the_present_template;
+use crate::guard::{self, Blocked, Check, budget};
+use crate::plan::{Decision, Plan, Rule};
+use crate::world::Context;
+use humantime::format_duration;
+use protocol::id::Voter;
+use protocol::record::IntentKind;
+
+type RestartGuard = fn(&Context<'_>, &Outdated<'_>) -> Check;
+
+/// Checked before a restart is opened.
+const GUARDS: &[RestartGuard] = &[
+    |cx, next| eviction_not_refused(cx, next.pod),
+    |cx, _| rollout_not_stopped(cx),
+    |cx, _| guard::settled(cx, cx.limits.rollout.settle),
+    |cx, next| budget::within_budget(cx, next.name),
+    restarted_members_are_steady,
+    |cx, _| guard::old_commands_expired(cx),
+];
+
+/// Checked instead if the pod is broken. Nothing is lost with it.
+const GUARDS_IF_BROKEN: &[RestartGuard] =
+    &[|cx, next| eviction_not_refused(cx, next.pod), |cx, _| guard::old_commands_expired(cx)];
+
+/// Opens the restart of the next outdated member, if its guards pass.
+pub(crate) fn begin(cx: &Context<'_>, plan: Plan) -> Decision {
+    let Some(next) = order::next(cx) else { return Ok(plan) };
+    match check_guards(cx, &next) {
+        Ok(()) => open_restart(cx, plan, &next),
+        Err(blocked) => Ok(blocked.explain(plan, next.name)),
+    }
+}
+
+/// The same, but only for a broken or unavailable member. This runs before the other operations, which wait for all
+/// members to serve and would keep it from getting the pod that fixes it.
+pub(crate) fn begin_if_unavailable(cx: &Context<'_>, plan: Plan) -> Decision {
+    let Some(next) = order::next(cx) else { return Ok(plan) };
+    let is_healthy = next.health.can_start && next.health.serves;
+    if is_healthy || eviction_not_refused(cx, next.pod).is_err() {
+        return Ok(plan);
+    }
+    match check_guards(cx, &next) {
+        Ok(()) => open_restart(cx, plan, &next),
+        Err(blocked) if !next.health.can_start => Ok(blocked.explain(plan, next.name)),
+        // A member that is merely unavailable lets the other operations have their turn.
+        Err(_) => Ok(plan),
+    }
+}
+
+fn check_guards(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
+    guard::check(cx, next, if next.health.can_start { GUARDS } else { GUARDS_IF_BROKEN })
+}
+
+fn open_restart(cx: &Context<'_>, plan: Plan, next: &Outdated<'_>) -> Decision {
+    let member = Voter { name: next.name.clone(), claim: next.member.claim.clone() };
+    let kind = IntentKind::Restart { member, pod: next.pod.object.uid.clone() };
+    cx.open_operation(plan, kind, Rule::RollInBudget, format!("restarting {}: its pod template is outdated", next.name))
+}
+
+fn rollout_not_stopped(cx: &Context<'_>) -> Check {
+    let failed = broken_on_the_present_template(cx.world, cx.record);
+    if !stops_rollout(cx, failed.len()) {
+        return Ok(());
+    }
+    let names = failed.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let why =
+        format!("rollout stopped: {names} failed to start with the current pod template. Fix or revert the template");
+    Err(Blocked::refuse(Rule::RollStops, why))
+}
+
+/// A member that crashes repeatedly serves in between, so one moment of serving proves nothing. This does not apply once
+/// a failure has been tolerated, or if the next member is unavailable anyway.
+fn restarted_members_are_steady(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
+    let settle = cx.limits.rollout.settle;
+    if cx.world.steady_for >= settle
+        || !next.health.serves
+        || !broken_on_the_present_template(cx.world, cx.record).is_empty()
+    {
+        return Ok(());
+    }
+    let why = format!("waiting until restarted members have served for {} (`rollout.settle`)", format_duration(settle));
+    Err(Blocked::wait(Rule::Settle, why))
+}

@@ -1,0 +1,139 @@
+//! The stages of an open restart.
+
+use super::{eviction_not_refused, stops_rollout};
+use crate::assess::availability::{broken_on_the_present_template, is_broken};
+use crate::assess::peers::{PeersSay, peers_say};
+use crate::assess::{loss, rollout, size, upgrade};
+use crate::guard::{Blocked, budget};
+use crate::world::{Context, PodFacts};
+use protocol::database::DatabasePhase;
+use protocol::id::{PilotName, Uid};
+
+/// Where a restart stands, from its opening to its end.
+pub(super) enum Stage<'a> {
+    /// Its pod is gone or terminating, and no new one will be created.
+    ScaledIn,
+    /// The StatefulSet's current revision is unknown.
+    TemplateNotObserved,
+    /// The old pod is up to date again.
+    TemplateReverted,
+    /// Its PVC is being deleted, and would go with the pod.
+    PvcTerminating(&'static str),
+    /// The new image turned out not to fit its data.
+    VersionRefused(String),
+    /// The eviction was refused, or the budget is used up. Nothing has begun, and an open restart would block the
+    /// operation that another member may need.
+    Postponed(Blocked),
+    /// An earlier coordinator could still evict the old pod.
+    PodNotFenced(&'a PodFacts),
+    /// The old pod can be evicted.
+    ReadyToEvict(&'a PodFacts),
+    /// The old pod is terminating.
+    OldPodTerminating,
+    /// The StatefulSet controller has not created the new pod yet.
+    NewPodMissing,
+    /// It does not serve yet, or its peers do not see it up. `peers` is their view, as the end of a sentence.
+    Starting { phase: Option<DatabasePhase>, peers: String },
+    /// It has not come back, and the new pod is outdated too.
+    TemplateChangedAgain(&'a PodFacts),
+    /// Some member has lost its data. It can confirm no restart, and needs an operation of its own.
+    DataLost(String),
+    /// It failed to start, but fewer than `rollout.stopAfter` members have.
+    FailureTolerated,
+    /// It failed to start and is to be decommissioned, which an open restart would block.
+    FailedAndScaledIn,
+    /// It failed to start. The operation stays open until the template changes.
+    RolloutStopped(String),
+    /// It serves, and its peers see it up.
+    Complete,
+}
+
+pub(super) fn stage<'a>(cx: &Context<'a>, name: &PilotName, old: &Uid) -> Stage<'a> {
+    match cx.world.pods.get(name) {
+        Some(pod) if pod.object.uid != *old => in_new_pod(cx, name, pod),
+        Some(pod) if !pod.terminating => in_old_pod(cx, name, pod),
+        Some(_) | None if !cx.world.declares(name) => Stage::ScaledIn,
+        Some(_) => Stage::OldPodTerminating,
+        None => Stage::NewPodMissing,
+    }
+}
+
+fn in_old_pod<'a>(cx: &Context<'a>, name: &PilotName, pod: &'a PodFacts) -> Stage<'a> {
+    let world = cx.world;
+    if world.revision_for(pod).is_none() {
+        return Stage::TemplateNotObserved;
+    }
+    if !world.is_outdated(pod) {
+        return Stage::TemplateReverted;
+    }
+    if let Some(why) = rollout::disk_would_go(world, name) {
+        return Stage::PvcTerminating(why);
+    }
+    if let Err(blocked) = eviction_not_refused(cx, pod) {
+        return Stage::Postponed(blocked);
+    }
+    let broken = is_broken(world, name, pod);
+    if !broken && let Some(why) = upgrade::template_refused(world, &upgrade::offered(world), name) {
+        return Stage::VersionRefused(why);
+    }
+    if pod.object.stamp < world.epoch {
+        return Stage::PodNotFenced(pod);
+    }
+    if !broken && let Err(blocked) = budget::within_budget(cx, name) {
+        return Stage::Postponed(blocked);
+    }
+    Stage::ReadyToEvict(pod)
+}
+
+fn in_new_pod<'a>(cx: &Context<'a>, name: &PilotName, pod: &'a PodFacts) -> Stage<'a> {
+    let Context { world, record, .. } = *cx;
+    let phase = world.live_report(name).map(|report| report.database.phase);
+    let serves = phase == Some(DatabasePhase::Serving);
+    let peers = peers_objection(cx, name);
+    if serves && peers.is_none() {
+        return Stage::Complete;
+    }
+    let outdated = !pod.terminating && world.is_outdated(pod);
+    if outdated && (is_broken(world, name, pod) || budget::within_budget(cx, name).is_ok()) {
+        return Stage::TemplateChangedAgain(pod);
+    }
+    if let Some(why) = loss::undecided(world, record) {
+        return Stage::DataLost(why);
+    }
+    let failed = broken_on_the_present_template(world, record);
+    if failed.contains(&name) {
+        if !stops_rollout(cx, failed.len()) {
+            return Stage::FailureTolerated;
+        }
+        let why = format!(
+            "rollout stopped: {name} failed to start with the current pod template. Fix or revert the template"
+        );
+        return stopped(cx, name, why);
+    }
+    if !serves
+        && !pod.terminating
+        && let Some(why) = &pod.stuck
+    {
+        let why = format!(
+            "rollout stopped: {name} cannot start in its new pod: {why}. Fix the cause or revert the pod template"
+        );
+        return stopped(cx, name, why);
+    }
+    Stage::Starting { phase, peers: peers.unwrap_or_default() }
+}
+
+fn stopped<'a>(cx: &Context<'a>, name: &PilotName, why: String) -> Stage<'a> {
+    if size::wanted(cx).exclude(cx.world, name) { Stage::FailedAndScaledIn } else { Stage::RolloutStopped(why) }
+}
+
+/// Why the peers do not confirm that this member is back. A single member has no peers to ask.
+fn peers_objection(cx: &Context<'_>, name: &PilotName) -> Option<String> {
+    if cx.record.members.len() == 1 {
+        return None;
+    }
+    match cx.record.members.get(name).map(|member| peers_say(cx.world, cx.record, name, &member.identity)) {
+        Some(PeersSay::Normal) => None,
+        Some(PeersSay::Unsettled(views)) => Some(format!(": {views}")),
+        Some(PeersSay::Gone) | None => Some(": the other members do not see it in the ring".to_owned()),
+    }
+}

@@ -1,0 +1,63 @@
+//! Answers terminating members that are to come back. This changes no membership, so it runs beside any operation.
+
+use crate::assess::{availability, size};
+use crate::guard::scale_in;
+use crate::plan::{Plan, Rule};
+use crate::world::{Context, World};
+use protocol::database::DatabasePhase;
+use protocol::id::PilotName;
+use protocol::order::OrderKind;
+use protocol::record::IntentKind;
+use protocol::report::Report;
+
+/// Commands the next terminating member that is still wanted to drain and restart. This also applies if only its
+/// database container terminates.
+///
+/// If several terminate at once, as after a mistaken scale-in, each keeps serving until those before it are back or its
+/// grace period ends.
+pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
+    let Context { world, record, .. } = *cx;
+    let mut waiting = world.declared().into_iter().filter_map(|name| awaits_command(world, name)).peekable();
+    waiting.peek()?;
+
+    let (leaver, decommissions_proceed) = decommissions(cx);
+    let wanted = size::wanted(cx);
+    // Members that terminate together may decommission one after the other within their grace period.
+    let leaves = |name: &PilotName| leaver == Some(name) || (decommissions_proceed && wanted.exclude(world, name));
+    // Any two members may be a quorum of some range.
+    let returning = availability::returning(world, record);
+    let keeps_serving =
+        |name: &PilotName, phase| phase == DatabasePhase::Serving && returning.iter().any(|other| *other != name);
+
+    let (name, report) = waiting.find(|(name, report)| !leaves(name) && !keeps_serving(name, report.database.phase))?;
+    let operation = record.name_operation("return", &name);
+    let fact = format!(
+        "its pod is terminating and the replica count is {}: draining the database for a restart",
+        world.replicas()
+    );
+    Some(plan.clone().order((&name, report), &operation, OrderKind::EndAndReturn, Rule::ReturnOnClaim, fact))
+}
+
+/// This member and its report, if it is terminating and has not been told what to do. The database's phase counts here,
+/// because the last accepted command may belong to an earlier termination of its container.
+fn awaits_command(world: &World, name: PilotName) -> Option<(PilotName, &Report)> {
+    let report = world.live_report(&name).filter(|report| report.database.terminating)?;
+    let phase = report.database.phase;
+    let answered = phase.is_down() || phase == DatabasePhase::Draining || world.told_to_return.contains(&name);
+    if answered { None } else { Some((name, report)) }
+}
+
+/// The member being decommissioned, and whether the next one can expect its turn soon.
+fn decommissions<'a>(cx: &Context<'a>) -> (Option<&'a PilotName>, bool) {
+    match cx.record.intent.as_ref().map(|intent| &intent.kind) {
+        Some(IntentKind::Leave { leaver, .. }) => {
+            // Its own pod may be gone before the others' grace period ends.
+            let terminating = cx.world.pods.get(&leaver.name).is_some_and(|pod| pod.terminating);
+            (Some(&leaver.name), terminating || !cx.record.members.contains_key(&leaver.name))
+        }
+        None => (None, scale_in::may_start(cx).is_ok()),
+        Some(
+            IntentKind::Form { .. } | IntentKind::Join { .. } | IntentKind::Restart { .. } | IntentKind::Replace { .. },
+        ) => (None, false),
+    }
+}
