@@ -13,6 +13,7 @@ pub use figure::{Figure, FigureKind};
 pub use job::{JobContext, JobDriver};
 
 use policies::version::VersionRules;
+use policies::world::Capabilities;
 use protocol::database::{DatabaseState, Versions, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program, ToolOutcome};
@@ -118,6 +119,11 @@ pub trait Driver: Send + Sync {
         identity: &'a DatabaseIdentity,
         members: &'a [IpAddr],
     ) -> BoxFuture<'a, Result<Option<IpAddr>, String>>;
+
+    /// What this database can do by itself. The default is a token ring, which does nothing by itself.
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::default()
+    }
 
     /// How the versions of this database follow each other on the same data; `None` where no version is refused any.
     fn version_rules(&self) -> Option<VersionRules> {

@@ -239,6 +239,7 @@ impl<'a, M: Machine> Context<'a, M> {
             adopts: settings.adopts,
             document: settings.document,
             versions: settings.driver.version_rules(),
+            capabilities: settings.driver.capabilities(),
             jobs: settings.driver.jobs().map(|jobs| jobs.kinds()).unwrap_or_default(),
         }
     }

@@ -130,6 +130,7 @@ pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
         steady_for: std::time::Duration::ZERO,
         image_ignored_for: std::time::Duration::ZERO,
         versions: None,
+        capabilities: Default::default(),
         revisions: BTreeMap::new(),
         outside: BTreeMap::new(),
     };

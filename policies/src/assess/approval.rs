@@ -2,7 +2,6 @@
 
 use super::{cleanup, fence, loss};
 use crate::assess::loss::{Lost, all_lost, names};
-use crate::assess::peers::tells_what_depends_on_it;
 use crate::world::World;
 use protocol::id::{OperationId, PilotName, Voter};
 use protocol::record::ClusterRecord;
@@ -33,7 +32,7 @@ pub(crate) fn approval(world: &World, record: &ClusterRecord, lost: &[Lost<'_>])
     let (first, repairing) = (lost.first()?, repairing_operation(record, lost));
     let given = first.claim.approved.as_ref().filter(|word| **word == operation(record, lost) || **word == repairing);
     let fenced = || lost.len() == 1 && is_fenced(world, record, first) == Some(true);
-    given.cloned().or_else(|| fenced().then_some(repairing)).filter(|_| may_be_given_up(world, record, lost))
+    given.cloned().or_else(|| fenced().then_some(repairing)).filter(|_| may_be_given_up(world, lost))
 }
 
 /// Whether its old process can never run again, without a person's word; none where that is still being asked.
@@ -59,8 +58,8 @@ pub(crate) enum Repairs {
     ByPerson,
 }
 
-pub(crate) fn repairs(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> Repairs {
-    if tells_what_depends_on_it(world, record) {
+pub(crate) fn repairs(world: &World, lost: &[Lost<'_>]) -> Repairs {
+    if world.capabilities.rebalances_itself {
         Repairs::NotNeeded
     } else if lost.len() > MOST_LOST {
         Repairs::ByPerson
@@ -72,7 +71,7 @@ pub(crate) fn repairs(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) 
 /// Whether the approval leaves cleanup and repair to the pilots.
 pub(crate) fn pilots_prepare(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
     approval(world, record, lost).is_some_and(|approved| approved == repairing_operation(record, lost))
-        && repairs(world, record, lost) != Repairs::NotNeeded
+        && repairs(world, lost) != Repairs::NotNeeded
 }
 
 /// Why the approved replacement waits for cleanup, if it does.
@@ -93,11 +92,10 @@ pub(crate) fn perhaps_approved<'a>(world: &'a World, record: &'a ClusterRecord) 
     possible.then(|| all_lost(world, record).collect())
 }
 
-/// Several are given up at once only where nobody tells whether it can be spared: a database that has masters and moves its copies by
-/// itself may be unable, after such a loss, to take anybody in.
-/// Nor is one that has its data still: it may be the last to have some of it.
-pub(crate) fn may_be_given_up(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
-    lost.len() < 2 || !(tells_what_depends_on_it(world, record) || lost.iter().any(|lost| lost.outlived.is_some()))
+/// Whether these members may be declared lost together. A database that rebalances itself may have no quorum to admit
+/// their replacements, and a member that still has its data may hold the last replica.
+pub(crate) fn may_be_given_up(world: &World, lost: &[Lost<'_>]) -> bool {
+    lost.len() < 2 || !(world.capabilities.rebalances_itself || lost.iter().any(|lost| lost.outlived.is_some()))
 }
 
 /// The annotation of a claim by which a person approves an operation that is about it. Its value is the operation's name, which

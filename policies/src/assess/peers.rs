@@ -170,12 +170,6 @@ pub(crate) fn schema_unsettled(world: &World, record: &ClusterRecord, left_out: 
     })
 }
 
-/// Whether this database has a word for what data depends on one member alone: some member has said it.
-pub(crate) fn tells_what_depends_on_it(world: &World, record: &ClusterRecord) -> bool {
-    let tells = |name: &PilotName| world.live_report(name).is_some_and(|report| report.database.dispensable.is_some());
-    record.members.keys().any(tells)
-}
-
 /// The highest replication factor that any live member knows; `None` where none knows.
 pub(crate) fn replication(world: &World, record: &ClusterRecord) -> Option<u32> {
     record.members.keys().filter_map(|name| world.live_report(name)?.database.replication).max()

@@ -1,7 +1,7 @@
 //! What a joining or replacing member needs from the ring while other members are lost.
 
 use crate::assess::loss::Lost;
-use crate::assess::peers::{line_of, tells_what_depends_on_it};
+use crate::assess::peers::line_of;
 use crate::world::World;
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName};
@@ -10,7 +10,7 @@ use protocol::record::{ClusterRecord, IntentKind};
 /// Whether the open operation streams from every other member, so that it can neither finish without one of them nor
 /// be withdrawn. A database that rebalances itself needs only some of them.
 pub(crate) fn takes_from_all(world: &World, record: &ClusterRecord) -> bool {
-    takes_over(world, record) && !tells_what_depends_on_it(world, record)
+    takes_over(world, record) && !world.capabilities.rebalances_itself
 }
 
 /// Whether a new member streams data under the open operation, or must. A join that has not started gives way instead.

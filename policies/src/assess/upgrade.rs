@@ -78,8 +78,16 @@ pub(crate) fn mixed(world: &World, record: &ClusterRecord) -> Option<String> {
     (lines.len() > 1).then(|| format!("{}: all members must run the same release line first", said.join(" and ")))
 }
 
+/// The same, unless this database exchanges data across release lines.
+pub(crate) fn blocks_streaming(world: &World, record: &ClusterRecord) -> Option<String> {
+    if world.capabilities.joins_across_versions { None } else { mixed(world, record) }
+}
+
 /// Why this new member does not join: its image holds another release line than the members run.
 pub(crate) fn keeps_out(world: &World, record: &ClusterRecord, joiner: &Report) -> Option<String> {
+    if world.capabilities.joins_across_versions {
+        return None;
+    }
     let program = joiner.database.versions.program.as_ref()?;
     let line = world.versions?.line_of(program)?;
     let (other, name) = lines(world, record).into_iter().find(|(other, _)| *other != line)?;

@@ -2,7 +2,7 @@
 
 use super::{Blocked, Check, Guard, check, wait_if};
 use crate::assess::availability::{self, serves_nobody};
-use crate::assess::peers::{replication, tells_what_depends_on_it};
+use crate::assess::peers::replication;
 use crate::assess::stranger;
 use crate::plan::Rule;
 use crate::world::Context;
@@ -26,7 +26,7 @@ fn holds_no_last_replica(cx: &Context<'_>, name: &PilotName) -> Check {
         Some(false) => format!("some data is served only by {name}, or by no member: waiting for its replicas"),
         // A missing report does not mean that the member is safe to restart: a pilot that has just started has not
         // queried its database yet.
-        None if may_serve && tells_what_depends_on_it(cx.world, cx.record) => {
+        None if may_serve && cx.world.capabilities.rebalances_itself => {
             format!("{name} has not reported whether it holds the only replica of any data")
         }
         Some(true) | None => return Ok(()),

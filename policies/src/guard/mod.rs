@@ -107,14 +107,17 @@ pub(crate) fn all_serving(world: &World, record: &ClusterRecord, except: Option<
     wait_if(Rule::AllServing, not_all_serving(world, record, except))
 }
 
-/// The members of `record`, apart from `except`, have the same schema.
+/// The members of `record`, apart from `except`, have the same schema, if the database needs that.
 pub(crate) fn schema_agreed(world: &World, record: &ClusterRecord, except: Option<&PilotName>) -> Check {
+    if !world.capabilities.needs_schema_agreement {
+        return Ok(());
+    }
     wait_if(Rule::SchemaAgreed, schema_unsettled(world, record, except))
 }
 
-/// All members run the same release line. This defers, because only a rolling restart can make it true.
+/// All members run the same release line, if the database needs that. This defers, because only a rolling restart can make it true.
 pub(crate) fn one_release_line(cx: &Context<'_>) -> Check {
-    defer_if(Rule::OneVersion, upgrade::mixed(cx.world, cx.record))
+    defer_if(Rule::OneVersion, upgrade::blocks_streaming(cx.world, cx.record))
 }
 
 /// A new member's image has the release line that the members run.

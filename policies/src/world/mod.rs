@@ -3,6 +3,7 @@
 //! A write can only be aimed by a [`Target`], and a `Target` can only be had from a fact that was read and whose
 //! stamp is not above the writer's epoch. So a coordinator cannot build a write to something it has not read.
 
+mod capabilities;
 mod context;
 pub mod digests;
 mod document;
@@ -12,6 +13,7 @@ mod pilots;
 mod pool;
 pub mod version;
 
+pub use capabilities::Capabilities;
 pub(crate) use context::Context;
 pub use document::{DocumentStatus, Kept, StatusCondition, Truth};
 pub use drift::{Drift, Owned};
@@ -379,6 +381,8 @@ pub struct World {
     pub image_ignored_for: Duration,
     /// How the database's versions follow each other; none where it has no such rules.
     pub versions: Option<VersionRules>,
+    /// What the database can do by itself, as its driver declares.
+    pub capabilities: Capabilities,
     /// The templates that pods were made from, by their revisions, as far as they could be read.
     pub revisions: BTreeMap<String, Template>,
     /// What was read lately that belongs to no namespace.

@@ -217,7 +217,7 @@ fn where_nobody_is_left_who_has_any_data_there_is_nothing_to_approve() {
 #[test]
 fn a_database_that_moves_its_copies_by_itself_gives_up_no_two_at_once() {
     let mut world = with_their_claims(two_of_three(), &[1, 2]);
-    pilot(&mut world, 0).database.dispensable = Some(false);
+    world.capabilities.rebalances_itself = true;
     approves(&mut world, 1, "9-replace-c-1+c-2");
     let told = told(&world).expect("told");
     assert_eq!(told.awaited().count(), 0);
@@ -255,12 +255,12 @@ fn who_is_lost_while_another_is_replaced_is_given_up_out_of_the_ring_and_comes_n
     newcomer(&mut world, 1, VolumeState::Empty);
     marked(&mut world, 1);
     sees(&mut world, 0, 1, |line| line.up = Some(false));
-    pilot(&mut world, 0).database.dispensable = Some(true);
+    world.capabilities.rebalances_itself = true;
     written(&mut world);
     let told = record(&mut world).condition(DATA_LOST).and_then(|told| told.approval.clone()).expect("told under way");
     approves(&mut world, 1, told.operation.as_str());
     assert_eq!(rewritten(&plan(&world)), None, "a database that moves its copies by itself goes on without it");
-    pilot(&mut world, 0).database.dispensable = None;
+    world.capabilities.rebalances_itself = false;
     written(&mut world);
     let told = record(&mut world).condition(DATA_LOST).cloned().expect("told under way");
     assert!(told.message.contains(&format!("remove {} from the ring", identity(1))), "{}", told.message);

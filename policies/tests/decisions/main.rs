@@ -2,6 +2,7 @@
 
 mod absences;
 mod candidates;
+mod capabilities;
 mod cleanups;
 mod documents;
 mod failing_joins;

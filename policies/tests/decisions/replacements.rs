@@ -78,7 +78,7 @@ fn nobody_is_repaired_where_a_person_has_done_it_or_the_database_reads_no_copy_t
     approve(&mut world, "9-repair-and-replace-c-2");
     assert_eq!(repair_wanted(&world, &record(&mut world.clone()).clone()), None, "nobody is there to agree with");
     let mut world = with_a_lost_disk();
-    pilot(&mut world, 0).database.dispensable = Some(true);
+    world.capabilities.rebalances_itself = true;
     written(&mut world);
     assert!(record(&mut world).awaited().any(|(_, awaited)| awaited.operation.as_str() == "9-replace-c-2"));
 }

@@ -96,12 +96,12 @@ fn a_member_that_alone_serves_some_data_is_restarted_only_when_another_has_a_cop
 }
 
 #[test]
-fn who_has_not_told_whether_it_can_be_spared_is_not_restarted_where_others_do() {
+fn self_rebalancing_member_is_not_restarted_before_it_reports() {
     let mut world = healthy(&[0, 1, 2], 3);
     outdated(&mut world, &[2]);
     let begins = |world: &World| intent_of(&plan(world)).is_some();
     assert!(begins(&world), "this database has no word for it");
-    pilot(&mut world, 0).database.dispensable = Some(true);
+    world.capabilities.rebalances_itself = true;
     assert!(waits_for(&plan(&world), Rule::RollInBudget), "it serves, and has not been asked yet");
     pilot(&mut world, 2).database.phase = DatabasePhase::Unresponsive;
     assert!(begins(&world), "who answers nobody serves nobody");

@@ -188,6 +188,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         steady_for: Duration::from_secs(3600),
         image_ignored_for: Duration::ZERO,
         versions: Some(VersionRules { line: 2, step: 0 }),
+        capabilities: Default::default(),
         revisions: BTreeMap::new(),
         outside: BTreeMap::new(),
     };

@@ -103,6 +103,7 @@ impl Story {
             jobs: Vec::new(),
             document: Some(Kept::Object),
             versions: None,
+            capabilities: Default::default(),
         };
         let mut story = Self {
             pilot: Pilot::new(setup),

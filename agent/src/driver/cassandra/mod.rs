@@ -49,6 +49,7 @@ use cql::Node;
 use facts::{Door, Signs};
 use modes::Modes;
 use policies::version::VersionRules;
+use policies::world::Capabilities;
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program};
@@ -423,6 +424,10 @@ impl Driver for Cassandra {
                 unasked.join(", ")
             ))
         })
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::RING
     }
 
     fn version_rules(&self) -> Option<VersionRules> {

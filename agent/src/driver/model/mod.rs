@@ -13,6 +13,7 @@ pub use volume::{DATA, IDENTITY};
 use crate::driver::{
     BoxFuture, Driver, LocalStep, Look, MovedAside, RenderError, StartContext, StartKind, VolumeError,
 };
+use policies::world::Capabilities;
 use protocol::database::{DatabasePhase, DatabaseState, Disk, RingMember, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program};
@@ -209,6 +210,10 @@ fn check_name(name: &str) -> Result<(), RenderError> {
 impl Driver for Model {
     fn name(&self) -> &'static str {
         "model"
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::RING
     }
 
     fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {

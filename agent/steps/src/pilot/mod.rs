@@ -28,6 +28,7 @@ use pause::Chore;
 use policies::decide::Limits;
 use policies::document::Kept;
 use policies::version::VersionRules;
+use policies::world::Capabilities;
 use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, PilotId, PilotName, Uid};
@@ -89,6 +90,8 @@ pub struct Setup {
     pub document: Option<Kept>,
     /// How the database's versions follow each other on the same data; none where it has no such rules.
     pub versions: Option<VersionRules>,
+    /// What the database can do by itself, as its driver declares.
+    pub capabilities: Capabilities,
     /// The kinds of job that its driver runs.
     pub jobs: Vec<JobKind>,
 }

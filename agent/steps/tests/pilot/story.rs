@@ -237,6 +237,7 @@ impl Story {
             adopts: false,
             document: None,
             versions: Some(VersionRules { line: 2, step: 0 }),
+            capabilities: Default::default(),
             jobs: vec![],
         }
     }

@@ -2,9 +2,7 @@
 
 use super::Leaving;
 use crate::assess::availability::{is_quiet, will_not_come_up};
-use crate::assess::peers::{
-    PeersSay, all_see, is_asked_to_leave, line_of, peers_say, phase_word, tells_what_depends_on_it,
-};
+use crate::assess::peers::{PeersSay, all_see, is_asked_to_leave, line_of, peers_say, phase_word};
 use crate::assess::{loss, size, stranger};
 use crate::guard::{self, Blocked, Check, Guard, scale_in};
 use crate::operation::has_obeyed;
@@ -174,7 +172,7 @@ fn can_stay(cx: &Context<'_>, leaving: Leaving<'_>, report: &Report) -> bool {
         return false;
     }
     // A database that rebalances itself keeps draining a member once it was told to.
-    if tells_what_depends_on_it(world, record) {
+    if world.capabilities.rebalances_itself {
         return false;
     }
     // If all other members were declared lost, no peer is left to see it or to have received its data.

@@ -3,7 +3,7 @@
 use crate::assess::approval::{self, APPROVE, Repairs, may_be_given_up, operation, repairing_operation, repairs};
 use crate::assess::availability::not_all_serving;
 use crate::assess::loss::{self, Lost};
-use crate::assess::peers::{is_asked_to_leave, tells_what_depends_on_it};
+use crate::assess::peers::is_asked_to_leave;
 use crate::assess::{cleanup, takeover};
 use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule, Verdict};
@@ -24,7 +24,7 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
     let all = loss::names(lost, " and ");
     let nothing_to_approve = if lost.len() == record.members.len() {
         Some("and no other member has a replica, so replacement is impossible. Restore a backup into a new cluster")
-    } else if !may_be_given_up(world, record, lost) {
+    } else if !may_be_given_up(world, lost) {
         Some(
             "including any data without a replica elsewhere, and the remaining members may not form a database \
              quorum. Restore the volumes of all but one of them; until then no member is replaced",
@@ -36,7 +36,7 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
         return set(cx, plan, first.name, format!("the data of {all} is lost, {why}"), None);
     }
     let claim = &first.claim.object.name;
-    let (operation, by_person, by_pilots) = match repairs(world, record, lost) {
+    let (operation, by_person, by_pilots) = match repairs(world, lost) {
         Repairs::NotNeeded => (operation(record, lost), "", ""),
         Repairs::ByPerson => (operation(record, lost), "run `nodetool repair --full` on each of them, then ", ""),
         Repairs::ByPilots => {
@@ -90,7 +90,7 @@ fn report_long_absence<L>(
          data could bring deleted rows back.",
         for_people(&missed)
     );
-    let (operation, mut message) = if may_be_given_up(world, record, lost) {
+    let (operation, mut message) = if may_be_given_up(world, lost) {
         let replace = repairing_operation(record, lost);
         // The replacement streams from every member in the ring.
         let in_the_way = takeover::in_the_way(world, record, lost).first();
@@ -133,7 +133,7 @@ fn cleanup_hint(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> Str
 
 /// Explains how to end a running decommission, which cannot finish because it streams to every other member.
 fn blocked_decommission_hint(world: &World, record: &ClusterRecord) -> String {
-    let leaver = running_decommission(world, record).filter(|_| !tells_what_depends_on_it(world, record));
+    let leaver = running_decommission(world, record).filter(|_| !world.capabilities.rebalances_itself);
     leaver.map_or_else(String::new, |leaver| {
         format!(
             " The decommission of {leaver} cannot finish meanwhile: run `kubectl delete pod {leaver}` to keep it as a \

@@ -114,6 +114,7 @@ impl World {
             adopts: self.options.adopts,
             document: self.options.document,
             versions: self.options.versions.then_some(versions::RULES),
+            capabilities: self.options.database.capabilities(),
             jobs: if self.older.contains(&ordinal) { Vec::new() } else { self.options.job_kinds() },
         };
         self.tell(format!("{id} starts"));

@@ -133,6 +133,7 @@ impl Leadership {
             steady_for: Duration::ZERO,
             image_ignored_for: Duration::ZERO,
             versions: setup.versions,
+            capabilities: setup.capabilities,
             revisions: self
                 .revisions
                 .iter()

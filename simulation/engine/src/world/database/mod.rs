@@ -15,6 +15,7 @@ pub mod versions;
 use super::chance::Chance;
 use consensus::Directory;
 use litemap::LiteMap;
+use policies::world::Capabilities;
 use protocol::database::{DatabasePhase, DatabaseState, Progress, RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,6 +45,18 @@ pub enum Kind {
     Etcd,
     /// Nodes of Elasticsearch.
     Elasticsearch,
+}
+
+impl Kind {
+    /// What this model's driver declares. All models share the ring's simulation of schemas and versions.
+    pub fn capabilities(self) -> Capabilities {
+        match self {
+            Self::Ring => Capabilities::RING,
+            // Every member holds all data, so there is nothing to rebalance.
+            Self::Etcd => Capabilities { rebalances_itself: false, ..Capabilities::default() },
+            Self::Elasticsearch => Capabilities { rebalances_itself: true, ..Capabilities::default() },
+        }
+    }
 }
 
 /// What a database leaves on its volume.

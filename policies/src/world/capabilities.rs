@@ -1,0 +1,34 @@
+//! What a kind of database can do by itself. Its driver declares this once.
+
+/// The properties of a database that change decisions.
+///
+/// They are declared, not inferred from reports, because a cluster in an outage reports little. Build a value with
+/// `..Capabilities::default()`: fields may be added.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Capabilities {
+    /// The database moves and rebuilds replicas on its own, as a search cluster does. Default: false. If true:
+    ///
+    /// - A serving member is restarted only after it reports `dispensable`, so the driver must report that.
+    /// - A granted decommission is never withdrawn, because the database keeps draining the member.
+    /// - A join or decommission does not need every other member, and goes on when one loses its data.
+    /// - A replacement needs no cleanup or repair first.
+    /// - Several members are never declared lost at once, because the rest may have no database quorum.
+    pub rebalances_itself: bool,
+    /// Joins, decommissions and replacements wait until every member reports `schema_agreed`. Default: true.
+    pub needs_schema_agreement: bool,
+    /// Members of different release lines can exchange data, so joins and decommissions do not wait for an upgrade to
+    /// finish. The version rules still apply to each start. Default: false.
+    pub joins_across_versions: bool,
+}
+
+impl Capabilities {
+    /// A token ring, such as Cassandra's. This is the default.
+    pub const RING: Self =
+        Self { rebalances_itself: false, needs_schema_agreement: true, joins_across_versions: false };
+}
+
+impl Default for Capabilities {
+    fn default() -> Self {
+        Self::RING
+    }
+}
