@@ -8,7 +8,7 @@ use crate::names::{self, MAX_SET_CHARS};
 use crate::pod::{DATABASE, DEFAULT_RACK, PILOT, PilotParts, RACK, RACK_VARIABLE, RESTARTED, ZONE};
 use policies::drift::Drift;
 use policies::racks::{Rack, RackFacts};
-use policies::world::SetFacts;
+use policies::world::{self, PoolSize, SetFacts};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,6 +42,7 @@ impl Sets {
         if racks.refused.is_none() {
             let further = named.iter().skip(1).map(|rack| names::rack(name, &rack.name));
             racks.named = std::iter::once(name.to_owned()).chain(further).collect();
+            racks.pools = racks.named.iter().cloned().zip(named.iter().map(for_decisions)).collect();
         }
         let all: BTreeSet<&str> =
             racks.named.iter().chain(self.own.keys()).map(String::as_str).chain(needed.iter().copied()).collect();
@@ -119,6 +120,12 @@ impl Sets {
             Some(format!("{noun} {} {why}: choose another name", rack.name))
         })
     }
+}
+
+/// The part of a pool that decisions read.
+fn for_decisions(pool: &Pool) -> world::Pool {
+    let size = pool.members.map_or(PoolSize::Share, PoolSize::Fixed);
+    world::Pool { zone: pool.zone.clone(), size, ..world::Pool::default() }
 }
 
 /// Where the pilot's container is in a template, as a JSON pointer.

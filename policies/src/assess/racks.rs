@@ -4,7 +4,7 @@
 //! each rack holds a copy of every row, the members of the smallest hold the most.
 
 use super::{rollout, size};
-use crate::assess::size::{Shares, with_whom_is_replaced};
+use crate::assess::size::{PoolSizes, with_whom_is_replaced};
 use crate::world::{Context, World};
 use protocol::id::PilotName;
 use protocol::record::{ClusterRecord, IntentKind};
@@ -20,7 +20,7 @@ pub(crate) fn without_set<'a>(world: &World, record: &'a ClusterRecord) -> Optio
 }
 
 /// Of those who are wanted and are no members yet, one with the lowest ordinal: its set and that ordinal.
-fn next_to_join<'a>(world: &'a World, record: &ClusterRecord, wanted: &Shares<'_>) -> Option<(&'a str, u32)> {
+fn next_to_join<'a>(world: &'a World, record: &ClusterRecord, wanted: &PoolSizes<'_>) -> Option<(&'a str, u32)> {
     let missing = |set: &'a String| {
         let start = if *set == world.set.object.name { world.set.start } else { 0 };
         let is_member =
@@ -31,7 +31,12 @@ fn next_to_join<'a>(world: &'a World, record: &ClusterRecord, wanted: &Shares<'_
 }
 
 /// Why this one does not join yet: another rack has fewer members than its own.
-pub(crate) fn is_ahead(world: &World, record: &ClusterRecord, wanted: &Shares<'_>, name: &PilotName) -> Option<String> {
+pub(crate) fn is_ahead(
+    world: &World,
+    record: &ClusterRecord,
+    wanted: &PoolSizes<'_>,
+    name: &PilotName,
+) -> Option<String> {
     let (set, ordinal) = next_to_join(world, record, wanted)?;
     (set != name.set() && Some(ordinal) < name.ordinal())
         .then(|| format!("{set}-{ordinal} joins first: its rack has fewer members"))

@@ -25,18 +25,22 @@ pub(crate) fn of_members(world: &World, record: &ClusterRecord) -> u32 {
 
 /// Whether with this size one rack has to grow and another to shrink.
 fn moves_members(world: &World, record: &ClusterRecord, size: u32) -> bool {
-    let beside_share =
-        |set: &SetFacts| set.including(with_whom_is_replaced(record)).cmp(&world.racks.share(&set.object.name, size));
-    [Ordering::Less, Ordering::Greater].into_iter().all(|so| world.sets().any(|set| beside_share(set) == so))
+    let compared_to_desired = |set: &SetFacts| {
+        set.including(with_whom_is_replaced(record)).cmp(&world.racks.desired_size(&set.object.name, size))
+    };
+    [Ordering::Less, Ordering::Greater].into_iter().all(|so| world.sets().any(|set| compared_to_desired(set) == so))
 }
 
 /// Why the cluster never has this size; `None` where it may have it.
 pub(crate) fn never(cx: &Context<'_>, size: u32) -> Option<Refused> {
     let Context { world, record, limits, .. } = *cx;
     let members = of_members(world, record);
-    let racks = world.racks.named.len();
-    if usize::try_from(size).is_ok_and(|size| size < racks) {
-        let why = format!("each of the {racks} racks needs at least one member");
+    let (fixed, sharing) = (world.racks.fixed_members(), world.racks.sharing().count());
+    if size < fixed.saturating_add(u32::try_from(sharing).unwrap_or(u32::MAX)) {
+        let why = match fixed {
+            0 => format!("each of the {sharing} racks needs at least one member"),
+            _ => format!("the pools with their own size have {fixed} members, and every other pool needs at least one"),
+        };
         return Some(Refused { rule: Rule::RacksBalanced, why, instead: members });
     }
     // Nobody has to leave because the policy has changed.
@@ -59,10 +63,10 @@ pub(crate) fn never(cx: &Context<'_>, size: u32) -> Option<Refused> {
     Some(Refused { rule, why: format!("at least {least} are required by {limit}"), instead: members })
 }
 
-/// How many members each set is wanted to have.
-pub(crate) struct Shares<'a>(BTreeMap<&'a str, u32>);
+/// The desired size of each pool, by StatefulSet.
+pub(crate) struct PoolSizes<'a>(BTreeMap<&'a str, u32>);
 
-impl Shares<'_> {
+impl PoolSizes<'_> {
     /// That of this set.
     pub(crate) fn of(&self, set: &str) -> u32 {
         self.0.get(set).copied().unwrap_or(0)
@@ -82,12 +86,12 @@ impl Shares<'_> {
 
 /// How many members are wanted: as many as the cluster's document asks for, where it may have them; else as many as whoever set the size of
 /// the set last. Racks keep the members that they have then.
-pub(crate) fn wanted<'a>(cx: &Context<'a>) -> Shares<'a> {
+pub(crate) fn wanted<'a>(cx: &Context<'a>) -> PoolSizes<'a> {
     wanted_or_refused(cx).0
 }
 
 /// The same, and why the set's size is not what is wanted, where that decides and is refused.
-pub(crate) fn wanted_or_refused<'a>(cx: &Context<'a>) -> (Shares<'a>, Option<Refused>) {
+pub(crate) fn wanted_or_refused<'a>(cx: &Context<'a>) -> (PoolSizes<'a>, Option<Refused>) {
     let Context { world, record, .. } = *cx;
     let (allowed, racks) = (allowed(cx), &world.racks);
     if racks.are_in_use() {
@@ -97,12 +101,12 @@ pub(crate) fn wanted_or_refused<'a>(cx: &Context<'a>) -> (Shares<'a>, Option<Ref
             (set.object.name.as_str(), set.including(with_whom_is_replaced(record)).max(least))
         };
         let shares = match allowed.filter(|_| !racks.named.is_empty()) {
-            Some(size) => racks.named.iter().map(|set| (set.as_str(), racks.share(set, size))).collect(),
+            Some(size) => racks.named.iter().map(|set| (set.as_str(), racks.desired_size(set, size))).collect(),
             None => world.sets().map(has).collect(),
         };
-        return (Shares(shares), None);
+        return (PoolSizes(shares), None);
     }
-    let all = |size| Shares(BTreeMap::from([(world.set.object.name.as_str(), size)]));
+    let all = |size| PoolSizes(BTreeMap::from([(world.set.object.name.as_str(), size)]));
     if let Some(size) = allowed {
         return (all(size), None);
     }
@@ -121,7 +125,7 @@ pub(crate) fn with_whom_is_replaced(record: &ClusterRecord) -> impl Iterator<Ite
 /// The size that is asked for, where the cluster may have it.
 pub(crate) fn allowed(cx: &Context<'_>) -> Option<u32> {
     let Context { world, record, .. } = *cx;
-    let asked = world.document.as_ref()?.size?;
+    let asked = world.requested_size()?;
     // As long as no database says how many copies there are it is not known whether fewer are allowed.
     // The sizes of racks are given one after the other: their sum would change the answer half-way.
     let present = if world.racks.are_in_use() { of_members(world, record) } else { world.wanted() };
@@ -140,7 +144,7 @@ pub(crate) fn least(cx: &Context<'_>) -> Option<(Rule, u32)> {
 pub(crate) fn beyond<'a>(
     world: &World,
     record: &'a ClusterRecord,
-    wanted: &Shares<'_>,
+    wanted: &PoolSizes<'_>,
 ) -> Option<(&'a PilotName, &'a MemberRecord)> {
     record.members.iter().filter(|(name, _)| wanted.exclude(world, name)).max_by_key(|(name, _)| name.ordinal())
 }

@@ -60,7 +60,7 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
         last_transition_time: None,
     };
     let mut conditions = vec![condition(READY, ready.into(), reason, message)];
-    let wanted = document.size.unwrap_or_else(|| world.wanted());
+    let wanted = world.requested_size().unwrap_or_else(|| world.wanted());
     let restarted = intent.filter(|intent| matches!(intent.kind, IntentKind::Restart { .. }));
     let stops = restarted.and_then(|intent| roll_stops(world, &intent.kind.subject().name));
     let (moving, reason, message) = match (stops, &operation) {
@@ -134,7 +134,7 @@ fn roll_stops(world: &World, name: &PilotName) -> Option<String> {
 fn uneven(world: &World, record: &ClusterRecord, members: u32) -> Option<String> {
     world.racks.named.iter().find_map(|set| {
         let (has, share) =
-            (record.members.keys().filter(|name| name.set() == set).count(), world.racks.share(set, members));
+            (record.members.keys().filter(|name| name.set() == set).count(), world.racks.desired_size(set, members));
         (u32::try_from(has) != Ok(share))
             .then(|| format!("StatefulSet {set} has {has} members and should have {share}"))
     })

@@ -18,8 +18,11 @@ use protocol::record::{ClusterRecord, Condition, IntentKind, MemberRecord};
 /// Tells of a size that the document asks for and the cluster never has; and no more of one when it is as the document asks.
 pub(crate) fn refuse(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
-    let Some(wanted) = world.document.as_ref().and_then(|document| document.size) else { return Ok(None) };
-    let asked = format!("`spec.members` is {wanted}");
+    let Some(wanted) = world.requested_size() else { return Ok(None) };
+    let asked = match world.racks.fixed_total() {
+        Some(_) => format!("the pools have {wanted} members in total"),
+        None => format!("`spec.members` is {wanted}"),
+    };
     let said = record.condition(SIZE_REFUSED);
     if let Some(refused) = size::never(cx, wanted) {
         let message = format!("{asked}, but {}", refused.why);

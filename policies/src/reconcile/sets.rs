@@ -3,7 +3,7 @@
 use super::drift;
 use crate::assess::racks::recorded;
 use crate::plan::{Plan, Rule, Verdict};
-use crate::world::{Drift, Outranked, Owned, World};
+use crate::world::{Drift, Outranked, Owned, PoolSize, World};
 use protocol::id::PilotName;
 use serde_json::Value;
 
@@ -35,7 +35,10 @@ pub(crate) fn follow(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Out
 fn first_size(world: &World, set: &str) -> u32 {
     let known = world.record.iter().flat_map(|facts| recorded(&facts.record)).chain(world.pods.keys());
     let last = known.filter(|name| name.set() == set).filter_map(PilotName::ordinal).max();
-    let asked = world.document.as_ref().and_then(|document| document.size).unwrap_or(0);
-    let founders = if world.record.is_none() { world.racks.share(set, asked).max(1) } else { 0 };
+    let founders = match world.racks.size_of(set) {
+        _ if world.record.is_some() => 0,
+        PoolSize::Fixed(size) => size,
+        PoolSize::Share => world.racks.desired_size(set, world.requested_size().unwrap_or(0)).max(1),
+    };
     last.map_or(0, |last| last.saturating_add(1)).max(founders)
 }

@@ -19,7 +19,7 @@ pub use document::{DocumentStatus, Kept, StatusCondition, Truth};
 pub use drift::{Drift, Owned};
 pub use fence::{Finding, OUT_OF_SERVICE, Question};
 pub use pilots::{PilotObject, PilotStatus};
-pub use pool::{Rack, RackFacts, share};
+pub use pool::{Pool, PoolFacts, PoolSize, Rack, RackFacts, share};
 
 use digests::Digests;
 use protocol::database::DatabasePhase;
@@ -332,8 +332,8 @@ pub struct World {
     pub epoch: Epoch,
     /// The first set: it has the cluster's name, and most clusters have no other.
     pub set: SetFacts,
-    /// The racks.
-    pub racks: RackFacts,
+    /// The pools, which for Cassandra are its racks.
+    pub racks: PoolFacts,
     /// Services and budgets that were not as they are meant when they were read last.
     pub drift: BTreeMap<Owned, Drift>,
     /// Objects that were made or corrected a moment ago, or that the API did not let be, and what came of it: they are left alone for now.
@@ -429,6 +429,17 @@ impl World {
     /// How many pods are wanted by whoever set the sizes last.
     pub fn wanted(&self) -> u32 {
         self.sets().map(SetFacts::wanted).fold(0, u32::saturating_add)
+    }
+
+    /// The number of members that the cluster resource asks for: the sum of its pools if all have a fixed size, otherwise
+    /// its own size. `None` leaves the size to the StatefulSet.
+    pub fn requested_size(&self) -> Option<u32> {
+        self.racks.fixed_total().or_else(|| self.document.as_ref()?.size)
+    }
+
+    /// The pool of this pod, if the cluster resource describes it. Roles and zone are not stored per member.
+    pub fn pool_of(&self, name: &PilotName) -> Option<&Pool> {
+        self.racks.pools.get(name.set())
     }
 
     /// Whether this pod is beyond the size of its set.

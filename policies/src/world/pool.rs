@@ -1,9 +1,30 @@
-//! The racks of a cluster and their StatefulSets.
+//! Pools. A pool is a StatefulSet with roles and a desired size of its own. A Cassandra rack is a pool with a zone.
 
 use super::{Drift, SetFacts};
 use schemars::JsonSchema;
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What the cluster resource says about one pool.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Pool {
+    /// The zone that its pods run in, if it is bound to one.
+    pub zone: Option<String>,
+    /// The roles of its members, in the database's own terms. Empty if all members are alike.
+    pub roles: BTreeSet<String>,
+    /// How many members it should have.
+    pub size: PoolSize,
+}
+
+/// The desired size of a pool.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum PoolSize {
+    /// An even share of the cluster's members, after the pools with a fixed size have theirs. Racks are sized this way.
+    #[default]
+    Share,
+    /// This many members.
+    Fixed(u32),
+}
 
 /// A Cassandra rack and its zone.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -16,28 +37,65 @@ pub struct Rack {
     pub zone: String,
 }
 
-/// What is known of a cluster's racks; nothing where it is one set and its document names none.
+/// The pools of a cluster. Empty if it has one StatefulSet and its resource lists no pools.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RackFacts {
-    /// The sets of the racks that the document names, in its order and the first included; none where these are refused.
+pub struct PoolFacts {
+    /// The StatefulSets of the pools that the resource lists, in its order and including the first. Empty if refused.
     pub named: Vec<String>,
-    /// Why the document's racks are not followed.
+    /// What the resource says about them, by StatefulSet. A missing entry means [`Pool::default`].
+    pub pools: BTreeMap<String, Pool>,
+    /// Why the listed pools are refused.
     pub refused: Option<String>,
-    /// The sets that there are beside the first, by name.
+    /// The StatefulSets that exist besides the first, by name.
     pub sets: BTreeMap<String, SetFacts>,
-    /// Those that are not as they are meant, by name.
+    /// Those that are missing or have drifted, by name.
     pub drift: BTreeMap<String, Drift>,
 }
 
-impl RackFacts {
-    /// Whether the size is shared out among racks. Then it is the document's alone.
+/// The pools of a Cassandra cluster.
+pub type RackFacts = PoolFacts;
+
+impl PoolFacts {
+    /// Whether the cluster has pools. Only the cluster resource sets their sizes then.
     pub fn are_in_use(&self) -> bool {
         !self.named.is_empty() || !self.sets.is_empty() || self.refused.is_some()
     }
 
-    /// How many of so many members are in this set.
-    pub(crate) fn share(&self, set: &str, members: u32) -> u32 {
-        self.named.iter().position(|named| named == set).map_or(0, |place| share(members, self.named.len(), place))
+    /// The desired size of this StatefulSet in a cluster of `members`. It is 0 if the resource does not list it.
+    pub fn desired_size(&self, set: &str, members: u32) -> u32 {
+        if !self.named.iter().any(|named| named == set) {
+            return 0;
+        }
+        match self.size_of(set) {
+            PoolSize::Fixed(size) => size,
+            PoolSize::Share => {
+                let place = self.sharing().take_while(|named| *named != set).count();
+                share(members.saturating_sub(self.fixed_members()), self.sharing().count(), place)
+            }
+        }
+    }
+
+    /// The size of the cluster, if every pool has a fixed size.
+    pub fn fixed_total(&self) -> Option<u32> {
+        (!self.named.is_empty() && self.sharing().next().is_none()).then(|| self.fixed_members())
+    }
+
+    /// The members of all pools that have a fixed size.
+    pub(crate) fn fixed_members(&self) -> u32 {
+        let fixed = self.named.iter().map(|set| match self.size_of(set) {
+            PoolSize::Fixed(size) => size,
+            PoolSize::Share => 0,
+        });
+        fixed.fold(0, u32::saturating_add)
+    }
+
+    /// The StatefulSets that share the other members.
+    pub(crate) fn sharing(&self) -> impl Iterator<Item = &String> {
+        self.named.iter().filter(|set| self.size_of(set) == PoolSize::Share)
+    }
+
+    pub(crate) fn size_of(&self, set: &str) -> PoolSize {
+        self.pools.get(set).map_or(PoolSize::Share, |pool| pool.size)
     }
 }
 

@@ -7,7 +7,7 @@ use policies::decide::{Limits, SIZE_REFUSED, decide, without_majority};
 use policies::drift::{Drift, Owned};
 use policies::plan::{Act, Plan, Rule};
 use policies::racks::share;
-use policies::world::{SetFacts, World};
+use policies::world::{Pool, PoolFacts, PoolSize, SetFacts, World};
 use protocol::database::VolumeState;
 use protocol::epoch::Epoch;
 use protocol::id::PilotName;
@@ -291,4 +291,58 @@ fn drift_is_corrected_by_name_and_one_object_that_is_refused_holds_no_other_up()
         world.corrections_paused.insert(owned, "refused".to_owned());
     }
     assert_eq!(plan(&world).act, None);
+}
+
+fn fix_size(pools: &mut PoolFacts, set: &str, size: u32) {
+    pools.pools.insert(set.to_owned(), Pool { size: PoolSize::Fixed(size), ..Pool::default() });
+}
+
+#[test]
+fn other_pools_share_what_fixed_pools_leave() {
+    let mut pools = PoolFacts { named: ["a", "b", "c"].map(String::from).to_vec(), ..PoolFacts::default() };
+    fix_size(&mut pools, "b", 3);
+    fix_size(&mut pools, "unlisted", 9);
+    assert_eq!(["a", "b", "c", "unlisted"].map(|set| pools.desired_size(set, 8)), [3, 3, 2, 0]);
+    assert_eq!(pools.fixed_total(), None);
+}
+
+#[test]
+fn pool_with_fixed_size_grows_alone() {
+    let mut world = two([3, 1], [3, 1], 4);
+    fix_size(&mut world.racks, "c", 5);
+    fix_size(&mut world.racks, SECOND, 1);
+    assert_eq!(world.requested_size(), Some(6));
+    assert_eq!(sized(&mut world).0, ["c 5/5"]);
+    assert_eq!(world.pool_of(&name(4)).map(|pool| pool.size), Some(PoolSize::Fixed(5)));
+}
+
+#[test]
+fn pool_with_fixed_size_shrinks_even_if_it_is_the_smaller() {
+    let mut world = two([3, 2], [3, 2], 5);
+    fix_size(&mut world.racks, "c", 3);
+    fix_size(&mut world.racks, SECOND, 1);
+    let (sizes, plan) = sized(&mut world);
+    assert_eq!(sizes, ["c-b 2/1"]);
+    assert_eq!(begun(&plan).as_deref(), Some("leave c-b-1"));
+}
+
+#[test]
+fn size_that_leaves_a_sharing_pool_empty_is_refused() {
+    let mut world = two([3, 1], [3, 1], 4);
+    fix_size(&mut world.racks, "c", 4);
+    written(&mut world);
+    let refusal = record(&mut world).condition(SIZE_REFUSED).expect("refused").message.clone();
+    assert!(refusal.contains("their own size have 4 members"), "{refusal}");
+    assert!(sized(&mut world).0.is_empty());
+}
+
+#[test]
+fn fixed_sizes_above_the_policy_bound_are_refused() {
+    let mut world = two([3, 1], [3, 1], 4);
+    fix_size(&mut world.racks, "c", 3);
+    fix_size(&mut world.racks, SECOND, LIMITS.max);
+    written(&mut world);
+    let refusal = record(&mut world).condition(SIZE_REFUSED).expect("refused").message.clone();
+    assert!(refusal.starts_with("the pools have 103 members in total, but `scale.bounds.max`"), "{refusal}");
+    assert!(sized(&mut world).0.is_empty());
 }

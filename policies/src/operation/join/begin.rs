@@ -2,7 +2,7 @@
 
 use super::old_data;
 use crate::assess::peers::{PeersSay, peers_say, phase_word};
-use crate::assess::size::{self, Shares};
+use crate::assess::size::{self, PoolSizes};
 use crate::assess::stranger::strangers;
 use crate::assess::{racks, rollout};
 use crate::guard::{self, Blocked, Check, defer_if};
@@ -21,7 +21,7 @@ use protocol::report::Report;
 struct Candidate<'a> {
     name: &'a PilotName,
     report: &'a Report,
-    wanted: &'a Shares<'a>,
+    wanted: &'a PoolSizes<'a>,
 }
 
 /// Checked before a join is opened.
@@ -107,7 +107,7 @@ pub(crate) fn begin(cx: &Context<'_>, mut plan: Plan) -> Decision {
     Ok(plan)
 }
 
-fn admission<'a>(cx: &Context<'a>, wanted: &Shares<'_>, name: &PilotName) -> Admission<'a> {
+fn admission<'a>(cx: &Context<'a>, wanted: &PoolSizes<'_>, name: &PilotName) -> Admission<'a> {
     let Context { world, record, limits, .. } = *cx;
     let (report, claim) = match current_report(world, name) {
         Ok(found) => found,
