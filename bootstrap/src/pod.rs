@@ -2,7 +2,7 @@
 //!
 //! Made here and nowhere else: a rendered cluster and an injected StatefulSet have the same.
 
-use crate::database::Profile;
+use crate::database::{self, Profile};
 use crate::manifest::tree::{Map, list, map};
 use policies::document::Kept;
 use schemars::JsonSchema;
@@ -292,6 +292,8 @@ impl PilotParts {
             format!("--seed={}:{GOSSIP_PORT}", self.service),
             format!("{DATABASE_FLAG}={}", profile.name),
         ];
+        let port = profile.client_port.number;
+        args.extend((profile != database::DEFAULT).then(|| format!("--client-port={port}")));
         if self.settings.is_some() {
             args.push(format!("--database-settings={SETTINGS_AT}/driver.yaml"));
         } else {

@@ -36,7 +36,10 @@ pub struct RbacArgs {
     /// Bind the Role to this existing ServiceAccount instead of creating one.
     #[arg(long, value_name = "NAME")]
     pub service_account: Option<String>,
-    /// Add the permissions for a CassandraCluster resource (see `pilot render --document`).
+    /// The database, for the labels and the kind of its cluster resource.
+    #[arg(long, value_parser = databases(), default_value = database::DEFAULT.name)]
+    pub database: String,
+    /// Add the permissions for a cluster resource (see `pilot render --document`).
     #[arg(long, value_name = "KEPT", num_args = 0..=1, require_equals = true, default_missing_value = "object", value_parser = super::kept())]
     pub document: Option<Kept>,
     /// Add the permissions for racks: to list, create and patch any StatefulSet in the namespace.
@@ -62,13 +65,16 @@ pub struct CrdArgs {
 /// `pilot render`.
 #[derive(Debug, Args)]
 pub struct RenderArgs {
-    /// The CassandraCluster file; `-` reads standard input.
+    /// The file with the CassandraCluster, OpenSearchCluster or ElasticsearchCluster; `-` reads standard input.
     #[arg(short, long, value_name = "FILE", required_unless_present = "schema")]
     pub file: Option<String>,
-    /// Print the JSON schema of CassandraCluster files instead.
+    /// Print the JSON schema of such files instead.
     #[arg(long, conflicts_with = "file")]
     pub schema: bool,
-    /// Also print the CassandraCluster itself, so that the pilots follow its member count and write status to it. It is
+    /// The database whose schema --schema prints. Default: `cassandra`.
+    #[arg(long, value_parser = databases(), conflicts_with = "file")]
+    pub database: Option<String>,
+    /// Also print the resource itself, so that the pilots follow its member count and write status to it. It is
     /// stored as a custom resource (install `pilot crd` first) or, with `--document=config-map`, as a ConfigMap.
     #[arg(
         long, value_name = "KEPT", num_args = 0..=1, require_equals = true, default_missing_value = "object",
@@ -110,7 +116,7 @@ pub struct InjectArgs {
     /// Treat the image as having the layout of this database's official image, whatever its name.
     #[arg(long, value_parser = databases())]
     pub database: Option<String>,
-    /// Adopt a StatefulSet that is already running, with its data and its configuration.
+    /// Adopt a StatefulSet that is already running, with its data and its configuration. Cassandra only.
     #[arg(long, conflicts_with = "remove", group = "driver")]
     pub adopt: bool,
     /// Run the pilot as a regular container, for Kubernetes versions without native sidecars.
@@ -204,7 +210,7 @@ pub fn rbac(args: RbacArgs) -> Result<Told, String> {
     if !faults.is_empty() {
         return Err(faults.join("\n  "));
     }
-    let profile = database::DEFAULT;
+    let profile = database::named(&args.database).unwrap_or(database::DEFAULT);
     let labels = profile.labels(&args.set);
     let subject = Subject {
         set: args.set,
@@ -278,7 +284,8 @@ pub(super) fn run_render(args: RenderArgs) -> Result<Told, String> {
             render(&text, &source, args.document, args.output)
         }
         None => {
-            let schema = cluster::schema::schema_for(database::DEFAULT);
+            let profile = args.database.as_deref().and_then(database::named).unwrap_or(database::DEFAULT);
+            let schema = cluster::schema::schema_for(profile);
             let text = serde_json::to_string_pretty(&schema).map_err(|error| error.to_string())?;
             Ok(Told { out: format!("{text}\n"), remarks: Vec::new() })
         }
@@ -312,10 +319,11 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
         let account = object()?.get("spec").and_then(|spec| spec.text_at(&["template", "spec", "serviceAccountName"]));
         let own = account.filter(|account| *account != bootstrap::names::account(set));
         let to = own.map(|account| format!(" --service-account {account}")).unwrap_or_default();
+        let database = database::of_stateful_set(&serde_json::json!(object()?)).rbac_argument();
         let keys = args.keys_secret.clone().unwrap_or_else(|| bootstrap::names::keys(set));
         let policy = args.policy_configmap.clone().unwrap_or_else(|| bootstrap::names::policy(set));
         remarks.push(format!(
-            "before you apply the StatefulSet, create in its namespace: the RBAC permissions (`pilot rbac {set}{to} \
+            "before you apply the StatefulSet, create in its namespace: the RBAC permissions (`pilot rbac {set}{database}{to} \
              | kubectl apply -f -`), the Secret {keys} (`{}`) and the ConfigMap {policy} (`kubectl create configmap \
              {policy} --from-file=policy.yaml`)",
             bootstrap::names::make_keys(&keys)

@@ -75,13 +75,13 @@ pub enum Command {
     Image(image::ImageArgs),
     /// Set the initial replica count of a new StatefulSet, once. The Helm chart's Job runs this.
     FirstSize(first_size::FirstSizeArgs),
-    /// Print the Kubernetes manifests for a CassandraCluster file, ready for `kubectl apply`.
+    /// Print the Kubernetes manifests for a cluster resource in a file, ready for `kubectl apply`.
     Render(deploy::RenderArgs),
     /// Add pilots to an existing StatefulSet manifest, or remove them.
     Inject(Box<deploy::InjectArgs>),
     /// Print the ServiceAccount, Role and RoleBinding for a StatefulSet's pilots.
     Rbac(deploy::RbacArgs),
-    /// Print the CassandraCluster and Pilot CRDs and their ClusterRoles. Install them once per Kubernetes cluster.
+    /// Print the CRDs of all cluster resources and of Pilot, and their ClusterRoles. Install them once per Kubernetes cluster.
     Crd(deploy::CrdArgs),
     /// Show the coordinator, the current operation and the state of every member.
     Status(StatusArgs),

@@ -66,7 +66,11 @@ impl Account {
         // A Role without the document's rights, or a binding of another account, would take rights away.
         let document = self.document.map(|kept| format!(" --document={}", kept.word())).unwrap_or_default();
         let racks = if self.racks { " --racks" } else { "" };
-        let rbac = format!("pilot rbac {} -n {}{document}{racks} --service-account ACCOUNT", self.set, self.namespace);
+        let database = self.profile.rbac_argument();
+        let rbac = format!(
+            "pilot rbac {} -n {}{database}{document}{racks} --service-account ACCOUNT",
+            self.set, self.namespace
+        );
         Ok((!told.is_empty()).then(|| {
             format!(
                 "the pilot's ServiceAccount lacks RBAC permissions. To grant them, pipe `{rbac}` to `kubectl apply -f -`, \

@@ -9,6 +9,8 @@ versions:
   default: "5.0"
 user: 999
 group: 999
+readOnlyRoot: true
+grace: 300
 dataDir: /var/lib/cassandra
 clientPort:
   name: cql
@@ -16,6 +18,27 @@ clientPort:
 peerPort:
   name: intra
   number: 7000
+reservedSettings:
+- auto_bootstrap
+- broadcast_address
+- broadcast_rpc_address
+- cdc_raw_directory
+- cluster_name
+- commitlog_directory
+- data_file_directories
+- endpoint_snitch
+- hints_directory
+- initial_token
+- listen_address
+- listen_interface
+- local_system_data_file_directory
+- native_transport_port
+- rpc_address
+- rpc_interface
+- saved_caches_directory
+- seed_provider
+- start_native_transport
+- storage_port
 poolNoun: rack
 poolsField: racks
 poolsGuide: docs/cassandra/racks.md

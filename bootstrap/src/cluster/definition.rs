@@ -1,7 +1,7 @@
 //! The cluster document as a kind of the Kubernetes API: its `CustomResourceDefinition`, and how its content is compared with what was
 //! rendered from it.
 
-use super::schema::spec_schema;
+use super::schema::{article, spec_schema};
 use super::{API_VERSION, GROUP, PILOTS};
 use crate::database::{self, Profile};
 use policies::digests::Digests;
@@ -108,7 +108,7 @@ pub(crate) fn documents(profile: &Profile) -> Value {
     let names = json!({ "kind": profile.kind, "plural": profile.plural, "shortNames": [profile.short_name], "categories": ["all"] });
     let schema = json!({
         "type": "object",
-        "description": format!("{} cluster managed by pilots.", with_article(profile.title)),
+        "description": format!("{} {} cluster managed by pilots.", article(profile).replace('a', "A"), profile.title),
         "required": ["spec"],
         "properties": { "spec": spec, "status": status() },
     });
@@ -170,11 +170,6 @@ pub(crate) fn pilots() -> Value {
             column("Version", "string", ".status.version", "The running database version"),
         ],
     )
-}
-
-/// "A" or "An", and the name.
-fn with_article(name: &str) -> String {
-    format!("{} {name}", if name.starts_with(['A', 'E', 'I', 'O', 'U']) { "An" } else { "A" })
 }
 
 fn column(name: &str, kind: &str, path: &str, about: &str) -> Value {

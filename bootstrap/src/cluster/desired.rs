@@ -4,6 +4,7 @@ use super::{Apart, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Stor
 use crate::database::{self, DatabaseSpec, Profile};
 use crate::manifest::{Map, Value};
 use policies::fault::Faults;
+use policies::policy::nearest;
 use policies::racks::{Rack, share};
 
 /// A validated cluster resource.
@@ -99,7 +100,10 @@ impl Cluster {
     pub fn parse(text: &str, source: &str) -> Result<Self, Faults> {
         let root = policies::file::read(text).ok().map(|root| Value::from(&root));
         let kind = root.as_ref().and_then(|root| root.text_at(&["kind"]));
-        let profile = kind.and_then(database::of_kind).unwrap_or(database::DEFAULT);
+        // A misspelled kind is an error, but the other fields are still checked for the database that was meant.
+        let kinds: Vec<&str> = database::ALL.iter().map(|profile| profile.kind).collect();
+        let profile =
+            kind.and_then(|kind| nearest(kind, &kinds)).and_then(database::of_kind).unwrap_or(database::DEFAULT);
         profile.resource.parse(profile, text, source)
     }
 }

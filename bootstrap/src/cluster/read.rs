@@ -3,7 +3,7 @@
 use super::reader::{Found, Reader, Section};
 use super::spec::{Amounts, Apart, Clients, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
 use super::{API_VERSION, Quantity};
-use crate::database::Profile;
+use crate::database::{self, Profile};
 use crate::manifest::Map;
 use crate::names::{MAX_SET_CHARS, is_image, is_label, is_service};
 use crate::pod::Sidecar;
@@ -61,7 +61,11 @@ impl Reader {
         let top = self.section(&root, &["apiVersion", "kind", "metadata", "spec"])?;
         for (name, only) in [("apiVersion", API_VERSION), ("kind", self.profile.kind)] {
             if let Some(found) = self.needed(&top, name, &format!("add the line \"{name}: {only}\"")) {
-                let rule = format!("be {only}");
+                let others = database::ALL.iter().map(|profile| profile.kind).filter(|kind| *kind != only);
+                let rule = match name {
+                    "kind" => format!("be {only} (other databases: {})", others.collect::<Vec<_>>().join(", ")),
+                    _ => format!("be {only}"),
+                };
                 self.text_like(&found, |text| text == only, &rule, &format!("write \"{name}: {only}\""));
             }
         }
@@ -134,7 +138,8 @@ impl Reader {
         let size = self.needed(&s, "size", "add the line \"size: 100Gi\"").and_then(|found| {
             let size = self.quantity(&found, "100Gi")?;
             if size.units() < 1 << 30 {
-                self.beyond(&found, "be at least 1Gi, which the commit log and hints alone can fill", "raise it");
+                let rule = format!("be at least 1Gi, which the {} alone can fill", self.profile.volume_contents);
+                self.beyond(&found, &rule, "raise it");
             }
             Some(size)
         });

@@ -85,6 +85,16 @@ impl Reader {
         Some(Section { at: found.node.at, path: found.path.clone(), entries: distinct })
     }
 
+    /// If the field at `path` was reported as unknown, reports it as unsupported instead, with this remedy.
+    pub(crate) fn explain_unsupported(&mut self, path: &str, remedy: &str) {
+        for fault in self.faults.iter_mut().filter(|fault| fault.kind == FaultKind::Unknown && fault.path == path) {
+            fault.kind = FaultKind::Unsupported;
+            fault.found = "not supported".into();
+            fault.rule = "be omitted".into();
+            fault.remedy = remedy.into();
+        }
+    }
+
     /// What a name is given; that it is not there is a fault.
     pub(crate) fn needed<'n>(&mut self, section: &Section<'n>, name: &str, remedy: &str) -> Option<Found<'n>> {
         let found = section.get(name);
@@ -135,12 +145,24 @@ impl Reader {
     }
 
     pub(crate) fn texts(&mut self, found: &Found<'_>) -> Option<Vec<String>> {
+        self.texts_like(found, |_| true, "", "")
+    }
+
+    /// A list of strings that each keep a rule.
+    pub(crate) fn texts_like(
+        &mut self,
+        found: &Found<'_>,
+        keeps: impl Fn(&str) -> bool,
+        rule: &str,
+        remedy: &str,
+    ) -> Option<Vec<String>> {
         let Written::List(items) = &found.node.value else {
             self.wrong_type(found, "be a list of strings", "write one per line, starting with a dash");
             return None;
         };
-        let read =
-            |(number, node): (usize, &Node)| self.text(&Found { path: format!("{}.{number}", found.path), node });
+        let read = |(number, node): (usize, &Node)| {
+            self.text_like(&Found { path: format!("{}.{number}", found.path), node }, &keeps, rule, remedy)
+        };
         Some(items.iter().enumerate().filter_map(read).collect())
     }
 

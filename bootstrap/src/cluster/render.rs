@@ -1,6 +1,6 @@
 //! Every object of a cluster, from its document: ready for `kubectl apply`.
 
-use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, Seconds, SharedSpec, Storage};
+use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, SharedSpec, Storage};
 use crate::labels::Labels;
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, Value, list, map};
@@ -12,8 +12,6 @@ use policies::document::Kept;
 
 /// The claim template of the data.
 const DATA: &str = "data";
-/// The grace period where the document does not say: a leave on little data, and the policy's time to drain many times.
-const GRACE: Seconds = Seconds(300);
 /// The label in which a node's name is told.
 const NODE: &str = "kubernetes.io/hostname";
 /// The label that pods carry which may connect under `clients: labelled`.
@@ -149,7 +147,7 @@ impl Render<'_> {
     }
 
     fn grace(&self) -> u64 {
-        self.spec().grace.unwrap_or(GRACE).0
+        self.spec().grace.map_or(self.cluster.profile.grace, |grace| grace.0)
     }
 
     fn object(&self, api: &str, kind: &str, name: &str) -> Map {
@@ -391,7 +389,7 @@ impl Render<'_> {
             .with("env", Some(list![parts.launch_env()]))
 .with("ports", Some(ports.to_vec()))
             .with("resources", Some(resources(amounts)))
-            .with("securityContext", Some(pod::restricted()))
+            .with("securityContext", Some(pod::restricted().with("readOnlyRootFilesystem", Some(profile.read_only_root))))
             .with("volumeMounts", Some(mounts))
             .about(
                 "An unmodified image. The launcher runs as PID 1 and starts the database when the pilot allows it.\n\

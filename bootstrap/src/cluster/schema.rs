@@ -16,6 +16,7 @@ pub fn schema_for(profile: &Profile) -> Value {
     name_database(&mut schema, profile);
     close(&mut schema);
     if let Some(root) = schema.as_object_mut() {
+        root.insert("title".to_owned(), json!(profile.kind));
         root.insert("$id".to_owned(), json!(format!("https://pilotmesh.io/schemas/v1alpha1/{}", file_name(profile))));
     }
     if let Some(properties) = schema["properties"].as_object_mut() {
@@ -24,6 +25,11 @@ pub fn schema_for(profile: &Profile) -> Value {
     }
     schema["required"] = json!(["apiVersion", "kind", "metadata", "spec"]);
     schema
+}
+
+/// The indefinite article before the database's name or kind.
+pub(crate) fn article(profile: &Profile) -> &'static str {
+    if profile.title.starts_with(['A', 'E', 'I', 'O', 'U']) { "an" } else { "a" }
 }
 
 fn file_name(profile: &Profile) -> String {
@@ -37,12 +43,23 @@ pub(crate) fn spec_schema(profile: &Profile, settings: SchemaSettings) -> Value 
     schema
 }
 
-/// Replaces `{database}` in descriptions, so that databases can share a type.
+/// Fills in the placeholders of descriptions, so that databases can share a type.
 fn name_database(schema: &mut Value, profile: &Profile) {
     match schema {
         Value::Object(object) => object.values_mut().for_each(|value| name_database(value, profile)),
         Value::Array(items) => items.iter_mut().for_each(|value| name_database(value, profile)),
-        Value::String(text) => *text = text.replace("{database}", profile.title),
+        Value::String(text) => {
+            for (placeholder, words) in [
+                ("{database}", profile.title),
+                ("{versions}", profile.versions.description),
+                ("{version}", profile.versions.default),
+                ("{image}", profile.image),
+                ("{config}", profile.config_file),
+                ("{contents}", profile.volume_contents),
+            ] {
+                *text = text.replace(placeholder, words);
+            }
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
@@ -62,13 +79,13 @@ pub(crate) fn close(schema: &mut Value) {
 }
 
 fn introduction(profile: &Profile) -> String {
-    let (kind, file) = (profile.kind, file_name(profile));
+    let (a, kind, file) = (article(profile), profile.kind, file_name(profile));
     format!(
         "\
 # {kind} reference
 
 Generated from the Rust types by `bootstrap/src/cluster/schema.rs`. `{file}` describes the same fields as
-JSON Schema 2020-12. `pilot render` turns a {kind} into manifests, and the Helm chart takes its `spec` as values:
+JSON Schema 2020-12. `pilot render` turns {a} {kind} into manifests, and the Helm chart takes its `spec` as values:
 see [Install](../tasks/install.md).
 
 Fields in **bold** are required if their parent is present. Unknown fields are rejected. `apiVersion` is

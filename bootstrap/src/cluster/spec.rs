@@ -32,7 +32,8 @@ pub struct Pilot {
 /// A member's PVC.
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 pub struct Storage {
-    /// The volume size, for data, commit log and hints. At least 1Gi.
+    /// The volume size. At least 1Gi.
+    #[schemars(description = "The volume size, for data, {contents}. At least 1Gi.")]
     pub size: Quantity,
     /// The StorageClass. Default: the Kubernetes cluster's default class.
     pub class: Option<String>,

@@ -4,6 +4,7 @@
 
 pub mod cassandra;
 mod profile;
+pub mod search;
 pub(crate) mod unprofiled;
 
 pub(crate) use profile::{DatabaseSpec, Injection, Resource};
@@ -13,7 +14,7 @@ use crate::pod::{DATABASE_FLAG, PILOT};
 use serde_json::Value;
 
 /// Every supported database.
-pub static ALL: &[&Profile] = &[&cassandra::PROFILE];
+pub static ALL: &[&Profile] = &[&cassandra::PROFILE, &search::OPENSEARCH, &search::ELASTICSEARCH];
 
 /// The database of a command, chart release or StatefulSet that names none.
 pub static DEFAULT: &Profile = &cassandra::PROFILE;

@@ -45,8 +45,15 @@ pub struct Profile {
     pub user: u32,
     /// The official image's group.
     pub group: u32,
+    /// Whether the database runs with a read-only root file system.
+    pub read_only_root: bool,
+    /// The default termination grace period in seconds, and the shortest that injection keeps.
+    pub grace: u64,
     /// Where the data volume is mounted.
     pub data_dir: &'static str,
+    /// What that volume holds besides data.
+    #[serde(skip)]
+    pub volume_contents: &'static str,
     /// The port for clients.
     pub client_port: Port,
     /// The name of the client protocol.
@@ -58,8 +65,10 @@ pub struct Profile {
     #[serde(skip)]
     pub config_file: &'static str,
     /// The settings that the pilot manages, which `spec.settings` must not contain.
-    #[serde(skip)]
     pub reserved_settings: &'static [&'static str],
+    /// Whether pilots can adopt a cluster that runs without them.
+    #[serde(skip)]
+    pub adopts: bool,
     /// What the spec calls a pool.
     pub pool_noun: &'static str,
     /// The field of the spec that lists the pools.
@@ -99,6 +108,11 @@ impl Profile {
     pub fn labels(&self, cluster: &str) -> Labels {
         Labels { database: self.name.to_owned(), instance: cluster.to_owned() }
     }
+
+    /// What selects this database in a suggested `pilot rbac` command, with a leading space. Empty for the default database.
+    pub fn rbac_argument(&self) -> String {
+        if self == super::DEFAULT { String::new() } else { format!(" --database={}", self.name) }
+    }
 }
 
 impl PartialEq for Profile {
@@ -120,7 +134,7 @@ pub(crate) trait Resource: Sync {
     /// Reads and validates a resource, and reports every error.
     fn parse(&self, profile: &'static Profile, text: &str, source: &str) -> Result<Cluster, Faults>;
 
-    /// The JSON schema of `metadata` and `spec`. In descriptions, `{database}` stands for [`Profile::title`].
+    /// The JSON schema of `metadata` and `spec`. Placeholders in descriptions, such as `{database}`, are filled in later.
     fn schema(&self, settings: SchemaSettings) -> Value;
 
     /// The same for `spec` alone.
@@ -152,7 +166,7 @@ pub(crate) trait Injection: Sync {
     /// Whether the image's name is this database's, even if its version or layout is not supported.
     fn recognizes(&self, image: &Image<'_>) -> bool;
 
-    /// Rejects an image whose name does not show a supported version with the official layout.
+    /// Rejects a recognized image whose name shows an unsupported version or another layout than the official one.
     fn check_image(&self, judge: &mut Judge<'_>, container: &str, image: &Image<'_>);
 
     /// Rejects what would keep the pilot from starting or reaching the database. `data` is the data volume's mount path.

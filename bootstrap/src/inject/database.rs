@@ -90,8 +90,16 @@ impl Judge<'_> {
 
     fn known(&mut self, (container, name): &(String, String), options: &Options) -> bool {
         let (profile, before) = (self.profile, self.faults.len());
-        if !options.known_layout {
-            profile.injection.check_image(self, container, &Image::parse(name));
+        let image = Image::parse(name);
+        if options.known_layout {
+            return true;
+        } else if profile.injection.recognizes(&image) {
+            profile.injection.check_image(self, container, &image);
+        } else {
+            let known: Vec<&str> = database::ALL.iter().map(|profile| profile.name).collect();
+            let rule = format!("be a known database image ({})", known.join(", "));
+            let remedy = format!("if it has the layout of an official image, pass --database {}", known.join("|"));
+            self.conflict(&in_container(container, &["image"]), &quoted(name), &rule, &remedy);
         }
         self.faults.len() == before
     }

@@ -107,7 +107,9 @@ impl Judge<'_> {
             (in_pod(&["initContainers"]), Shape::List),
             (in_pod(&["volumes"]), Shape::List),
         ]);
-        if !options.adopt {
+        if !self.profile.adopts {
+            self.refuse_adoption(options);
+        } else if !options.adopt {
             self.running();
         }
         if options.adopt && options.settings.is_some() {
@@ -186,6 +188,18 @@ impl Judge<'_> {
                 self.missing(&at, "be set, because the pilots' objects are named after it", "name the StatefulSet");
                 None
             }
+        }
+    }
+
+    /// For a database whose driver starts only on data that pilots have initialized.
+    fn refuse_adoption(&mut self, options: &Options) {
+        let exists = !self.had_pilots && find(self.set, &keys(&["metadata", "uid"])).is_some();
+        if options.adopt || exists {
+            let found = if exists { "that of an existing StatefulSet" } else { "to be adopted (--adopt)" };
+            let rule =
+                format!("describe a new one, because pilots cannot adopt a running {} cluster", self.profile.title);
+            let remedy = "create a new cluster with pilots, and migrate the data to it";
+            self.refuse(&keys(&["metadata"]), FaultKind::Unsupported, found, &rule, remedy);
         }
     }
 

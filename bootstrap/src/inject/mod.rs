@@ -250,9 +250,9 @@ impl Work {
         {
             self.notes.push(format!(
                 "spec.podManagementPolicy becomes Parallel, and the field is immutable. If StatefulSet {} exists, \
-                 run `kubectl delete statefulset {0} --cascade=orphan` first. Its PVCs must be empty; to keep \
-                 existing data, use --adopt",
-                facts.set
+                 run `kubectl delete statefulset {0} --cascade=orphan` first. Its PVCs must be empty{}",
+                facts.set,
+                if profile.adopts { "; to keep existing data, use --adopt" } else { "" }
             ));
         }
         for entry in PilotParts::set_rules().entries() {
@@ -330,7 +330,7 @@ impl Work {
             claim_template: facts.claim_template.clone(),
             data: facts.data.clone(),
             sub_path: facts.sub_path.clone(),
-            grace: facts.grace.unwrap_or_default().max(GRACE),
+            grace: facts.grace.unwrap_or_default().max(self.profile.grace),
             policy: options.policy.clone().unwrap_or_else(|| names::policy(&facts.set)),
             settings: options.settings.clone(),
             keys: options.keys.clone().unwrap_or_else(|| names::keys(&facts.set)),

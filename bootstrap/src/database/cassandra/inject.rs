@@ -34,11 +34,7 @@ impl Injection for Cassandra {
 
     fn check_image(&self, judge: &mut Judge<'_>, container: &str, image: &Image<'_>) {
         let (at, found) = (in_container(container, &["image"]), quoted(image.whole));
-        if !self.recognizes(image) {
-            let remedy = "if it has the official image's layout (`cassandra` and `nodetool` in PATH, /etc/cassandra), pass \
-                          --database cassandra";
-            judge.conflict(&at, &found, "be a known database image (cassandra)", remedy);
-        } else if image.repository.contains("bitnami") {
+        if image.repository.contains("bitnami") {
             let rule = "have the official image's layout, with its configuration in /etc/cassandra";
             judge.conflict(&at, &found, rule, "use cassandra:5.0");
         } else if let Some(tag) = image.tag.filter(|tag| is_other_version(tag)) {

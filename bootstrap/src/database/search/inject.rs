@@ -1,0 +1,175 @@
+//! The steps of `pilot inject` that are specific to OpenSearch and Elasticsearch.
+//!
+//! The driver drops the variables of settings that it manages, and runs a server without security unless `driver.yaml` configures it.
+//! So a manifest that depends on either is rejected here, before it is applied.
+
+use super::Product;
+use super::settings::{flatten, is_owned};
+use crate::database::Injection;
+use crate::inject::database::Image;
+use crate::inject::edit::{Step, find};
+use crate::inject::facts::{Judge, in_container, in_env, in_pod};
+use crate::inject::{Options, Work};
+use crate::manifest::Value;
+use crate::pod::PilotParts;
+use policies::fault::quoted;
+
+/// Settings that take effect from a configuration file although the pilot manages them, because it sets no variable in their place.
+const NOT_OVERRIDDEN: [&str; 6] = [
+    "cluster.initial_cluster_manager_nodes",
+    "cluster.initial_master_nodes",
+    "discovery.type",
+    "node.data",
+    "node.master",
+    "node.roles",
+];
+
+/// A setting in a configuration file that the pod mounts from a ConfigMap of the same manifest.
+struct FileSetting {
+    /// The volume.
+    at: Vec<Step>,
+    name: String,
+    value: Value,
+}
+
+impl Injection for Product {
+    fn recognizes(&self, image: &Image<'_>) -> bool {
+        image.name() == self.profile.name
+    }
+
+    fn check_image(&self, judge: &mut Judge<'_>, container: &str, image: &Image<'_>) {
+        let (at, profile) = (in_container(container, &["image"]), self.profile);
+        let remedy = format!("use {}:{}", profile.image, profile.versions.default);
+        if image.repository.contains("bitnami") {
+            let rule = format!("have the official image's layout, with the server in /usr/share/{}", profile.name);
+            judge.conflict(&at, &quoted(image.whole), &rule, &remedy);
+        } else if let Some(tag) = image.tag.filter(|tag| self.is_other_version(tag)) {
+            judge.conflict(&at, &quoted(tag), &format!("be {}", profile.versions.description), &remedy);
+        }
+    }
+
+    fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, _: &Options) {
+        let at = in_container(container, &["securityContext", "readOnlyRootFilesystem"]);
+        if find(judge.set, &at) == Some(&Value::Flag(true)) {
+            let rule = "be false, because the pilot and the server write to the image's configuration directory";
+            judge.conflict(&at, "true", rule, "remove it; the restricted Pod Security level does not require it");
+        }
+        for part in ["command", "args"] {
+            let mut words = judge.in_database(container, part).iter().filter_map(Value::text);
+            if words.any(|word| word.contains("-plugin install") || word.contains("-keystore add")) {
+                let rule = "be removed (it is not run, so the server would start without them)";
+                let remedy = "install plugins in your own image, and build the keystore in an init container";
+                judge.conflict(&in_container(container, &[part]), "a command that adds plugins or keys", rule, remedy);
+            }
+        }
+        check_roles(judge, container);
+        let file = self.file_settings(judge);
+        for setting in file.iter().filter(|setting| NOT_OVERRIDDEN.contains(&setting.name.as_str())) {
+            let found = format!("a ConfigMap whose {} sets {}", self.profile.config_file, setting.name);
+            let rule = "leave that setting to the pilot, which forms the cluster once and gives every member all roles";
+            judge.conflict(&setting.at, &found, rule, "remove the setting from the file");
+        }
+        self.check_security(judge, container, &file);
+    }
+
+    fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, _: &Options) -> Vec<String> {
+        let variables = judge.in_database(container, "env").iter().filter_map(Value::name);
+        let dropped: Vec<&str> = variables.filter(|name| is_owned(&setting_of(name))).collect();
+        let mut notes = Vec::new();
+        if !dropped.is_empty() {
+            notes.push(format!("the pilot overrides or removes these variables: {}", dropped.join(", ")));
+        }
+        if !judge.had_pilots {
+            notes.push(format!(
+                "the pilots initialize a new {} cluster and start no member on existing data: do not apply this to a \
+                 StatefulSet whose PVCs hold data",
+                self.profile.title
+            ));
+        }
+        notes
+    }
+
+    fn take_over(&self, work: &mut Work, parts: &mut PilotParts) {
+        let name = find(work.editor.root(), &in_env(&work.container, "cluster.name"));
+        parts.cluster_name = name.and_then(|variable| variable.text_at(&["value"])).map(str::to_owned);
+    }
+
+    fn instead_of_command(&self) -> &'static str {
+        "the launcher runs the image's entrypoint. Move any settings to variables, or to driver.yaml (--settings-configmap)"
+    }
+
+    fn finish(&self, _: &mut Work, _: &PilotParts) {}
+
+    fn removal_note(&self) -> &'static str {
+        "the pilots appended the cluster ID to the cluster name. Before you apply this, set cluster.name to the \
+         `cluster_name` that `GET /` reports, so that restarted members rejoin the others, and remove \
+         cluster.initial_master_nodes or cluster.initial_cluster_manager_nodes"
+    }
+}
+
+impl Product {
+    /// Whether an image tag names an unsupported version. A tag such as `latest` or `2` does not tell.
+    fn is_other_version(&self, tag: &str) -> bool {
+        let mut numbers = tag.split(['.', '-']).map(str::parse::<u32>);
+        let Some(Ok(major)) = numbers.next() else { return false };
+        !self.supports(major, numbers.next().and_then(Result::ok).unwrap_or(self.oldest.1))
+    }
+
+    /// The official OpenSearch chart copies its file through an emptyDir, so every ConfigMap volume of the pod counts.
+    fn file_settings(&self, judge: &Judge<'_>) -> Vec<FileSetting> {
+        let mut settings = Vec::new();
+        for volume in judge.set.list_at(&["spec", "template", "spec", "volumes"]) {
+            let content = judge.config_map_entry(volume, self.profile.config_file);
+            let Some(Ok(file)) = content.map(policies::file::read_object) else { continue };
+            let mut at = in_pod(&["volumes"]);
+            at.push(Step::named(volume.name().unwrap_or_default()));
+            for setting in flatten(&file) {
+                settings.push(FileSetting { at: at.clone(), name: setting.name, value: Value::from(setting.value) });
+            }
+        }
+        settings
+    }
+
+    /// Injection must never disable security silently.
+    fn check_security(&self, judge: &mut Judge<'_>, container: &str, file: &[FileSetting]) {
+        // A variable overrides the file.
+        let variables = judge.in_database(container, "env");
+        let variable = |name: &str| variables.iter().find(|one| one.name().is_some_and(|one| setting_of(one) == name));
+        let is_off = |&(name, off): &(&str, &str)| match variable(name) {
+            Some(variable) => variable.text_at(&["value"]) == Some(off),
+            None => file.iter().any(|setting| {
+                setting.name == name
+                    && (setting.value.text() == Some(off) || setting.value == Value::Flag(off == "true"))
+            }),
+        };
+        if let Some((name, off)) = self.security_off.first().filter(|_| !self.security_off.iter().any(is_off)) {
+            let found = "a configuration with security enabled, which is the image's default,";
+            let rule = "disable it explicitly, because the pilot would run the server without security";
+            let remedy = format!("set the variable {name} to \"{off}\"");
+            judge.conflict(&in_container(container, &["env"]), found, rule, &remedy);
+        }
+    }
+}
+
+/// A StatefulSet with only some roles is one group of a larger cluster. With pilots, it would form a cluster of its own.
+fn check_roles(judge: &mut Judge<'_>, container: &str) {
+    for variable in judge.in_database(container, "env") {
+        let Some(name) = variable.name().filter(|name| setting_of(name) == "node.roles") else { continue };
+        let value = variable.text_at(&["value"]).unwrap_or_default();
+        let has = |role: &str| value.split(',').any(|one| one.trim_matches([' ', '[', ']', '"']) == role);
+        if !(has("data") && (has("master") || has("cluster_manager"))) {
+            let rule =
+                "include data, and master or cluster_manager, because pilots manage one StatefulSet with all roles";
+            let remedy = "inject pilots only if this StatefulSet is the whole cluster, and then remove the variable";
+            judge.conflict(&in_env(container, name), &quoted(value), rule, remedy);
+        }
+    }
+}
+
+/// The setting that a variable stands for. In `ES_SETTING_*`, one underscore is a dot and two are an underscore.
+fn setting_of(variable: &str) -> String {
+    match variable.strip_prefix("ES_SETTING_") {
+        Some(encoded) => encoded.to_lowercase().replace('_', ".").replace("..", "_"),
+        None => variable.to_owned(),
+    }
+}

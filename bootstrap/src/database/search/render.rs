@@ -1,0 +1,89 @@
+//! What an `OpenSearchCluster` or `ElasticsearchCluster` adds to the rendered objects.
+//!
+//! The driver computes the heap and the server's configuration at each start, so `driver.yaml` only passes the user's input on.
+
+use super::spec::{SearchCluster, Spec};
+use crate::cluster::{Cluster, Quantity, SharedSpec};
+use crate::database::{DatabaseSpec, Profile};
+use crate::manifest::print::{self, PrintError};
+use crate::manifest::tree::{Map, list, map};
+use crate::names;
+use crate::pod::{self, PilotParts};
+
+impl SearchCluster {
+    pub(super) fn into_cluster(self, profile: &'static Profile) -> Cluster {
+        let Self { metadata, spec } = self;
+        let database = Box::new(Driver { profile, service: names::members(&metadata.name), spec: spec.clone() });
+        let spread = spec.spread.unwrap_or_default();
+        let spec = SharedSpec {
+            members: spec.members,
+            version: spec.version,
+            image: spec.image,
+            image_pull_policy: spec.image_pull_policy,
+            image_pull_secrets: spec.image_pull_secrets,
+            pilot: spec.pilot,
+            storage: spec.storage,
+            resources: spec.resources,
+            pools: Vec::new(),
+            grace: spec.grace,
+            spread_nodes: spread.nodes,
+            spread_zones: spread.zones,
+            policy: spec.policy,
+            keys: spec.keys,
+            network: spec.network,
+            pod: spec.pod,
+        };
+        Cluster { profile, metadata, spec, database }
+    }
+}
+
+/// The input of `driver.yaml`.
+#[derive(Debug)]
+struct Driver {
+    profile: &'static Profile,
+    /// The headless Service.
+    service: String,
+    spec: Spec,
+}
+
+impl Driver {
+    fn heap(&self) -> Option<&str> {
+        self.spec.heap.as_ref().map(Quantity::as_str)
+    }
+
+    fn jvm_options(&self) -> Option<Vec<String>> {
+        self.spec.jvm_options.clone().filter(|options| !options.is_empty())
+    }
+
+    fn settings(&self) -> Option<&Map> {
+        self.spec.settings.as_ref().filter(|settings| !settings.is_empty())
+    }
+}
+
+impl DatabaseSpec for Driver {
+    fn driver_settings(&self) -> Result<Map, PrintError> {
+        let driver = map! {
+            "volume": self.profile.data_dir,
+            "config": format!("{}/config", pod::RUN_AT),
+            "seed_hosts": list![&self.service],
+        };
+        Ok(driver
+            .with("heap", self.heap())
+            .with("jvm_options", self.jvm_options())
+            .with("overrides", self.settings().map(print::document).transpose()?))
+    }
+
+    fn driver_comment(&self) -> &'static str {
+        "How the server is run. `overrides` holds your own server settings. A change is read when a pilot starts and takes\n\
+         effect at the server's next start."
+    }
+
+    fn restart_on(&self) -> Map {
+        Map::default()
+            .with("heap", self.heap())
+            .with("jvmOptions", self.jvm_options())
+            .with("settings", self.settings().cloned())
+    }
+
+    fn configure(&self, _: &mut PilotParts) {}
+}

@@ -1,0 +1,111 @@
+//! Server settings: which of them the pilot manages, and the validation of the user's.
+
+use crate::cluster::reader::{Found, Reader};
+use crate::manifest::Map;
+use policies::fault::{FaultKind, Position};
+use policies::file::{Node, Written, path_of};
+use std::collections::BTreeMap;
+
+/// The server settings that the pilot manages. A name also covers everything below it, and one that ends in a dot covers only that.
+pub const OWNED: [&str; 31] = [
+    "cluster.initial_cluster_manager_nodes",
+    "cluster.initial_master_nodes",
+    "cluster.metadata.pilotmesh.",
+    "cluster.name",
+    "cluster.routing.allocation.exclude._id",
+    "cluster.routing.allocation.include._id",
+    "discovery.seed_hosts",
+    "discovery.seed_providers",
+    "discovery.type",
+    "http.host",
+    "http.port",
+    "network.bind_host",
+    "network.host",
+    "network.publish_host",
+    "node.attr.zone",
+    "node.data",
+    "node.master",
+    "node.name",
+    "node.roles",
+    "path.data",
+    "path.home",
+    "plugins.security.allow_default_init_securityindex",
+    "plugins.security.disabled",
+    "plugins.security.nodes_dn",
+    "plugins.security.ssl.",
+    "transport.host",
+    "transport.port",
+    "xpack.security.autoconfiguration.enabled",
+    "xpack.security.enabled",
+    "xpack.security.http.ssl.",
+    "xpack.security.transport.ssl.",
+];
+
+/// Whether the pilot manages the setting with this dotted name.
+pub fn is_owned(name: &str) -> bool {
+    OWNED.iter().any(|owned| {
+        name.strip_prefix(owned).is_some_and(|rest| owned.ends_with('.') || rest.is_empty() || rest.starts_with('.'))
+    })
+}
+
+/// A setting under its dotted name, whether it was written dotted or nested.
+pub(super) struct Setting<'n> {
+    pub(super) name: String,
+    at: Position,
+    pub(super) value: &'n Node,
+}
+
+/// The settings of a configuration file.
+pub(super) fn flatten(root: &Node) -> Vec<Setting<'_>> {
+    let Written::Map(entries) = &root.value else { return Vec::new() };
+    let mut settings = Vec::new();
+    for entry in entries {
+        let name = entry.name();
+        if matches!(entry.value.value, Written::Map(_)) {
+            let below = flatten(&entry.value).into_iter();
+            settings.extend(below.map(|setting| Setting { name: format!("{name}.{}", setting.name), ..setting }));
+        } else {
+            settings.push(Setting { name, at: entry.key.at, value: &entry.value });
+        }
+    }
+    settings
+}
+
+/// Reads `spec.settings`.
+pub(super) fn read(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
+    let map = reader.map(found, &format!("{} settings", reader.profile.config_file))?;
+    let mut seen: BTreeMap<String, Position> = BTreeMap::new();
+    for Setting { name, at, .. } in flatten(found.node) {
+        let path = if is_name(&name) { format!("{}.{name}", found.path) } else { path_of(&found.path, &name) };
+        if is_owned(&name) {
+            reader.fault(at, &path, FaultKind::Unsupported, "managed by the pilot".into(), "be omitted", remedy(&name));
+        } else if !is_name(&name) {
+            let rule = "be lower-case words that are joined by dots, because the image receives it as a variable";
+            reader.fault(at, &path, FaultKind::Unknown, "not a setting name".into(), rule, "correct the name");
+        } else if let Some(first) = seen.insert(name, at)
+            // The reader reports a repeated key itself. This finds a name that is written both dotted and nested.
+            && !reader.faults.iter().any(|fault| fault.at == at)
+        {
+            let again = format!("set again (first at line {})", first.line);
+            reader.fault(at, &path, FaultKind::Duplicate, again, "be set only once", "remove one of the two");
+        }
+    }
+    Some(map)
+}
+
+fn is_name(name: &str) -> bool {
+    let is_letter = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '_' | '-');
+    name.contains('.') && name.split('.').all(|word| !word.is_empty() && word.chars().all(is_letter))
+}
+
+fn remedy(owned: &str) -> &'static str {
+    if owned.contains(".security.") {
+        "remove it; the pilot configures security"
+    } else if ["node.roles", "node.master", "node.data"].iter().any(|role| owned.starts_with(role)) {
+        "remove it; every member has all roles"
+    } else if owned.starts_with("cluster.routing.") {
+        "remove it; the pilot uses it to move shards off a member that is scaled in"
+    } else {
+        "remove it; the pilot sets each member's names, addresses, directories and discovery"
+    }
+}

@@ -1,0 +1,76 @@
+//! The `OpenSearchCluster` and `ElasticsearchCluster` resources.
+//!
+//! The comments here are the reference that people read. Words in braces are filled in from the profile.
+
+use crate::cluster::{Apart, Keys, Metadata, Network, Pilot, Pod, Quantity, Resources, Seconds, Storage};
+use crate::manifest::Map;
+use schemars::JsonSchema;
+
+/// An {database} cluster managed by pilots, in one namespace.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+pub(super) struct SearchCluster {
+    /// The cluster's name and namespace.
+    pub(super) metadata: Metadata,
+    /// The desired state.
+    pub(super) spec: Spec,
+}
+
+/// The desired state of the cluster.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub(super) struct Spec {
+    /// The initial number of members, 1 to 1000 and within the policy's `scale.bounds`. Every member has all roles, so
+    /// it takes three to tolerate the loss of one. Use `kubectl scale` afterwards. Applying a rendered manifest again
+    /// resets the replica count to this value.
+    #[schemars(range(min = 1, max = 1000))]
+    pub(super) members: u32,
+    /// The {database} version: {versions}. Default: `{version}`.
+    pub(super) version: Option<String>,
+    /// The {database} image: the official one, or one built from it. To add plugins, install them in your own image.
+    /// Default: `{image}:VERSION`.
+    pub(super) image: Option<String>,
+    /// The image pull policy: `Always`, `IfNotPresent` or `Never`. Default: the Kubernetes default.
+    pub(super) image_pull_policy: Option<String>,
+    /// The names of image pull Secrets.
+    pub(super) image_pull_secrets: Option<Vec<String>>,
+    /// The pilot sidecar.
+    pub(super) pilot: Pilot,
+    /// Each member's PVC. Kubernetes does not allow changing this on an existing StatefulSet.
+    pub(super) storage: Storage,
+    /// The {database} container's resources. `limits.memory` is required because the heap size is derived from it.
+    pub(super) resources: Resources,
+    /// The Java heap size (minimum and maximum) in `M` or `G`, where `4G` is 4 GiB. At most three quarters of the
+    /// memory limit. Default: about half the limit, computed when the server starts.
+    #[schemars(with = "Option<String>", regex(pattern = r"^[0-9]{1,6}[MG]$"))]
+    pub(super) heap: Option<Quantity>,
+    /// Extra JVM options, one per item and without whitespace.
+    #[schemars(inner(regex(pattern = r"^\S+$")))]
+    pub(super) jvm_options: Option<Vec<String>>,
+    /// Your own `{config}` settings, with dotted or nested names. A change starts a rolling restart. Settings that the
+    /// pilot manages (names, roles, addresses, discovery, data path, TLS) are rejected.
+    pub(super) settings: Option<Map>,
+    /// The pods' termination grace period, in which a member that is scaled in moves its shards away. If it runs out,
+    /// that resumes in a new pod. 60 s to 24 h, in whole seconds. Default: `600s`.
+    pub(super) grace: Option<Seconds>,
+    /// How members are spread over nodes and zones.
+    pub(super) spread: Option<Spread>,
+    /// What the pilots may do automatically: the `spec` of a policy (docs/reference/policy.md). Default: the `balanced`
+    /// preset.
+    pub(super) policy: Option<Map>,
+    /// The mesh keys.
+    pub(super) keys: Option<Keys>,
+    /// Which clients the NetworkPolicy admits. Default: all pods in the namespace.
+    pub(super) network: Option<Network>,
+    /// Pod scheduling: node selector, tolerations and priority.
+    pub(super) pod: Option<Pod>,
+}
+
+/// How members are spread.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, JsonSchema)]
+pub(super) struct Spread {
+    /// Spreading over nodes. Default: `preferred`.
+    pub(super) nodes: Option<Apart>,
+    /// Spreading over zones. It places pods only: a shard's copies may still share a zone. With `required`, a pod whose
+    /// volume is bound to one zone stays Pending while another zone has too few members. Default: `preferred`.
+    pub(super) zones: Option<Apart>,
+}

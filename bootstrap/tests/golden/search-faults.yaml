@@ -1,0 +1,25 @@
+apiVersion: pilotmesh.io/v1alpha1
+kind: OpensearchCluster
+metadata:
+  name: orders
+spec:
+  members: 0
+  version: "1.3.20"
+  storage: { size: 100Mi }
+  resources: { limits: { memory: 2Gi } }
+  heap: 2G
+  jvmOptions: ["-Da=b -Dc=d"]
+  settings:
+    cluster:
+      initial_master_nodes: [orders-0]
+    node.roles: [data]
+    cluster.routing.allocation.exclude._id: abc
+    plugins.security.ssl.http.enabled: true
+    PATH: /bin
+    action.auto_create_index: false
+    action: { auto_create_index: true }
+  pools: [{ name: hot }]
+  plugins: [repository-s3]
+  keystore: [s3]
+  dataCenter: dc1
+  spread: { racks: zones }

@@ -1,0 +1,230 @@
+//! Rendering, validation and injection for OpenSearch and Elasticsearch.
+
+#![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
+
+use bootstrap::cluster::{Cluster, SETTINGS, all_definitions, roles, schema};
+use bootstrap::database::search::{ELASTICSEARCH, OPENSEARCH, OWNED};
+use bootstrap::inject::{Options, inject_file, inject_file_for, remove_file};
+use bootstrap::manifest::{print, read};
+use bootstrap::owned::rendered;
+use bootstrap::pod::Sidecar;
+use policies::document::Kept;
+use serde_json::{Value, json};
+use std::path::Path;
+
+mod support;
+use support::{golden, pinned};
+
+const EXAMPLE: &str = include_str!("../../docs/examples/opensearch.yaml");
+const EVERYTHING: &str = include_str!("golden/search-everything.yaml");
+const UNINJECTED: &str = include_str!("golden/search-uninjected.yaml");
+const SECURITY_OFF: &str = "{ name: DISABLE_SECURITY_PLUGIN, value: \"true\" }";
+
+fn manifest(text: &str) -> String {
+    let cluster = Cluster::parse(text, "orders.yaml").unwrap_or_else(|errors| panic!("{errors}"));
+    print::yaml(&cluster.render().unwrap()).unwrap()
+}
+
+fn errors(text: &str) -> String {
+    Cluster::parse(text, "orders.yaml").unwrap_err().to_string()
+}
+
+fn stateful_set(manifest: &str) -> Value {
+    let objects = read::objects(manifest, "orders.yaml").unwrap().into_iter().map(|document| json!(document.object));
+    objects.into_iter().find(|object| object["kind"] == "StatefulSet").unwrap()
+}
+
+#[test]
+fn manifests_are_the_committed_ones() {
+    pinned(Path::new("../docs/examples/opensearch-statefulset.yaml"), &manifest(EXAMPLE));
+    golden("search-everything.rendered.yaml", &manifest(EVERYTHING));
+    for text in [EXAMPLE, EVERYTHING] {
+        assert!(!manifest(text).to_lowercase().contains("cassandra"));
+    }
+}
+
+#[test]
+fn references_and_schemas_are_the_committed_ones() {
+    for profile in [&OPENSEARCH, &ELASTICSEARCH] {
+        let (page, schema) = (schema::markdown_for(profile), format!("{:#}\n", schema::schema_for(profile)));
+        assert!(!page.contains('{') && !page.contains("Cassandra"), "{page}");
+        let stem = format!("../docs/reference/{}", profile.kind.to_lowercase());
+        pinned(Path::new(&format!("{stem}.md")), &page);
+        pinned(Path::new(&format!("{stem}.schema.json")), &schema);
+    }
+}
+
+#[test]
+fn schema_has_exactly_the_fields_that_are_read() {
+    let names = |fields: &Value| fields.as_object().unwrap().keys().cloned().collect::<std::collections::BTreeSet<_>>();
+    let written: Value = serde_saphyr::from_str(EVERYTHING).unwrap();
+    assert_eq!(names(&schema::schema_for(&ELASTICSEARCH)["$defs"]["Spec"]["properties"]), names(&written["spec"]));
+}
+
+#[test]
+fn every_optional_field_changes_the_manifest() {
+    let optional: Vec<&str> = EVERYTHING.lines().filter(|line| line.ends_with("# may be left out")).collect();
+    assert!(optional.len() > 15);
+    for line in optional {
+        assert_ne!(manifest(&EVERYTHING.replace(line, "")), manifest(EVERYTHING), "{line}");
+    }
+}
+
+#[test]
+fn only_server_settings_change_the_restart_annotation() {
+    let digest =
+        |text: &str| stateful_set(&manifest(text))["spec"]["template"]["metadata"]["annotations"][SETTINGS].clone();
+    for (from, to, restarts) in [
+        ("heap: 6G", "heap: 7G", true),
+        ("AlwaysPreTouch", "UseZGC", true),
+        ("queue_size: 2000", "queue_size: 3000", true),
+        ("members: 5", "members: 6", false),
+        ("settle: 1m", "settle: 2m", false),
+    ] {
+        assert_eq!(digest(&EVERYTHING.replace(from, to)) != digest(EVERYTHING), restarts, "{to}");
+    }
+}
+
+#[test]
+fn pods_pass_the_restricted_level_and_only_the_server_writes_to_its_image() {
+    for text in [EXAMPLE, EVERYTHING] {
+        let pod = &stateful_set(&manifest(text))["spec"]["template"]["spec"];
+        assert_eq!(pod["securityContext"]["runAsNonRoot"], true);
+        assert_eq!(pod["securityContext"]["runAsUser"], 1000);
+        assert_eq!(pod["securityContext"]["seccompProfile"]["type"], "RuntimeDefault");
+        let containers: Vec<_> =
+            ["initContainers", "containers"].iter().flat_map(|list| pod[list].as_array().unwrap()).collect();
+        assert_eq!(containers.len(), 3);
+        for container in containers {
+            let expected = json!({
+                "allowPrivilegeEscalation": false,
+                "readOnlyRootFilesystem": container["name"] != "database",
+                "capabilities": { "drop": ["ALL"] },
+            });
+            assert_eq!(container["securityContext"], expected);
+        }
+    }
+}
+
+#[test]
+fn all_errors_are_reported_with_line_and_remedy() {
+    golden("search-faults.txt", &format!("{}\n", errors(include_str!("golden/search-faults.yaml"))));
+}
+
+#[test]
+fn managed_settings_are_rejected_by_name_dotted_or_nested() {
+    let with = |setting: &str| EXAMPLE.replace("indices.query.bool.max_clause_count: 2048", setting);
+    for owned in OWNED {
+        let name = if owned.ends_with('.') { format!("{owned}key") } else { owned.to_owned() };
+        let (first, rest) = name.split_once('.').unwrap();
+        for setting in [format!("{name}: x"), format!("{first}: {{ {rest}: x }}")] {
+            assert!(
+                errors(&with(&setting)).contains(&format!("spec.settings.{name} is managed by the pilot")),
+                "{setting}"
+            );
+        }
+    }
+    assert!(manifest(&with("node.attr.zone_group: a")).contains("node.attr.zone_group: a"));
+}
+
+#[test]
+fn only_whole_supported_versions_are_accepted() {
+    for (version, is_accepted) in
+        [("2.19.0", true), ("3.8.0", true), ("2.18.0", false), ("2.19", false), ("4.0.0", false), ("8.19.1", false)]
+    {
+        assert_eq!(Cluster::parse(&EXAMPLE.replace("2.19.6", version), "").is_ok(), is_accepted, "{version}");
+    }
+}
+
+#[test]
+fn stored_resource_has_a_crd_and_permissions_for_its_own_kind() {
+    let cluster = Cluster::parse(EXAMPLE, "orders.yaml").unwrap();
+    let written = read::objects(EXAMPLE, "orders.yaml").unwrap().remove(0).object.unwrap();
+    let text = print::yaml(&cluster.render_with_document(written, Kept::Object).unwrap()).unwrap();
+    assert!(text.contains("opensearchclusters/status") && !text.to_lowercase().contains("cassandra"), "{text}");
+    for profile in [&OPENSEARCH, &ELASTICSEARCH] {
+        let crd = all_definitions().into_iter().find(|crd| crd["spec"]["names"]["kind"] == profile.kind).unwrap();
+        assert_eq!(crd["metadata"]["name"], format!("{}.pilotmesh.io", profile.plural));
+        assert_eq!(crd["spec"]["versions"][0]["subresources"]["scale"]["specReplicasPath"], ".spec.members");
+        assert!(roles().iter().all(|role| role.to_string().contains(profile.status_resource)));
+        let [_, (_, service), _] = rendered::objects_for(profile, "orders", None);
+        assert_eq!(json!(service)["spec"]["ports"], json!([{ "name": "http", "port": 9200, "targetPort": "http" }]));
+    }
+}
+
+fn options() -> Options {
+    Options {
+        image: "registry.example/pilot:0.1.0".into(),
+        pull_policy: None,
+        set: None,
+        container: None,
+        claim_template: None,
+        known_layout: false,
+        adopt: false,
+        sidecar: Sidecar::Native,
+        policy: None,
+        settings: None,
+        keys: None,
+        credentials: None,
+        tls: None,
+    }
+}
+
+fn injected(text: &str) -> Result<String, String> {
+    inject_file(text, "orders.yaml", &options()).map(|done| done.after).map_err(|errors| errors.to_string())
+}
+
+#[test]
+fn injection_is_idempotent_and_reversible() {
+    let done = inject_file(UNINJECTED, "orders.yaml", &options()).unwrap();
+    golden("search-injected.yaml", &done.after);
+    golden("search-injected.notes.txt", &format!("{}\n", done.notes.join("\n")));
+    assert_eq!(injected(&done.after).unwrap(), done.after);
+    let removed = remove_file(&done.after, "orders.yaml", None).unwrap();
+    assert_eq!(stateful_set(&removed.after), stateful_set(UNINJECTED));
+    assert!(removed.notes.concat().contains("set cluster.name"), "{:?}", removed.notes);
+}
+
+#[test]
+fn image_name_or_flag_selects_the_database() {
+    let elasticsearch = UNINJECTED
+        .replace("opensearchproject/opensearch:2.19.6", "docker.elastic.co/elasticsearch/elasticsearch:9.2.4")
+        .replace("opensearch", "elasticsearch")
+        .replace(SECURITY_OFF, "{ name: xpack.security.enabled, value: \"false\" }");
+    assert!(injected(&elasticsearch).unwrap().contains("- --database=elasticsearch\n"));
+    let own = UNINJECTED.replace("opensearchproject/opensearch:2.19.6", "registry.example/search:7");
+    assert!(injected(&own).unwrap_err().contains("(cassandra, opensearch, elasticsearch)"));
+    let named = inject_file_for(Some(&OPENSEARCH), &own, "orders.yaml", &Options { known_layout: true, ..options() });
+    assert!(named.unwrap().after.contains("- --database=opensearch\n"));
+}
+
+#[test]
+fn injection_never_disables_security_silently() {
+    let secure = UNINJECTED.replace(SECURITY_OFF, "{ name: OTHER, value: x }");
+    assert!(injected(&secure).unwrap_err().contains("security enabled"));
+    let off_in_file = secure.replace("network.host: 0.0.0.0", "plugins: { security.disabled: true }");
+    injected(&off_in_file).unwrap();
+    let overridden =
+        off_in_file.replace("{ name: OTHER, value: x }", "{ name: plugins.security.disabled, value: \"false\" }");
+    assert!(injected(&overridden).unwrap_err().contains("security enabled"));
+}
+
+#[test]
+fn injection_rejects_what_the_driver_cannot_run() {
+    let context = "securityContext: { runAsUser: 1000 }";
+    for (from, to, error) in [
+        ("master,ingest,data,", "data,", "one StatefulSet with all roles"),
+        ("master,ingest,data,", "master,", "one StatefulSet with all roles"),
+        ("network.host: 0.0.0.0", "discovery: { type: single-node }", "opensearch.yml sets discovery.type"),
+        (":2.19.6", ":1.3.20", "must be a 2.19 or 3.x release"),
+        ("opensearchproject/", "bitnami/", "official image's layout"),
+        (context, "securityContext: { readOnlyRootFilesystem: true }", "readOnlyRootFilesystem is true"),
+        (context, "command: [sh, -c, bin/opensearch-plugin install x]", "adds plugins"),
+        ("metadata: { name: orders }\nspec", "metadata: { name: orders, uid: u }\nspec", "cannot adopt"),
+    ] {
+        let errors = injected(&UNINJECTED.replace(from, to)).expect_err(to);
+        assert!(errors.contains(error), "{to}: {errors}");
+    }
+    let adopted = inject_file(UNINJECTED, "orders.yaml", &Options { adopt: true, ..options() });
+    assert!(adopted.unwrap_err().to_string().contains("cannot adopt"));
+}
