@@ -1,5 +1,6 @@
-# These values are the `spec` of a CassandraCluster. docs/reference/cassandracluster.md lists every field with its
-# limits and default. Unknown fields are rejected.
+# These values are the `spec` of a CassandraCluster, or with `database` that of an OpenSearchCluster or
+# ElasticsearchCluster. The comments here describe Cassandra. The pages in docs/reference list every field of each
+# resource with its limits and default. Unknown fields are rejected.
 #
 # Three values are required: pilot.image, storage.size and resources.limits.memory.
 
@@ -98,6 +99,9 @@ resources: {}
 #   priorityClass: database
 
 # The remaining values exist only in the chart.
+
+# The database (cassandra, opensearch or elasticsearch). It cannot be changed after the installation.
+# database: cassandra
 
 # The StatefulSet's name, and the prefix of all other names. Default: the release name. Do not change it, because a
 # different name is a different cluster.

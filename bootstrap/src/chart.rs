@@ -15,21 +15,60 @@ use serde_json::{Value, json};
 /// # Errors
 /// Where a part of it is not where it is expected: a fault of this program.
 pub fn values_schema() -> Result<Value, SchemaFault> {
-    let profile = database::DEFAULT;
+    let policy: Value = serde_json::from_str(&policies::reference::schema()).map_err(|_| SchemaFault("policy"))?;
+    let policy = policy.pointer("/properties/spec").ok_or(SchemaFault("policy.properties.spec"))?;
+    let mut root = json!({
+        "$schema": "http://json-schema.org/draft-07/schema#",
+        "$comment": format!("Generated. Regenerate: {REGENERATE}"),
+        "title": format!("Values of the pilotmesh-{} chart", database::DEFAULT.name),
+        "type": "object",
+        "definitions": { "Policy": policy },
+    });
+    let mut branches = Vec::new();
+    for &profile in database::ALL {
+        let schema = database_schema(profile)?;
+        // Editors complete the names that the root lists. The rules for them are in the database's own schema.
+        for name in schema["properties"].as_object().into_iter().flat_map(|properties| properties.keys()) {
+            root["properties"][name] = json!({});
+        }
+        root["definitions"][profile.name] = schema;
+        let required: &[&str] = if profile == database::DEFAULT { &[] } else { &["database"] };
+        branches.push(json!({
+            "if": { "properties": { "database": { "const": profile.name } }, "required": required },
+            "then": { "$ref": format!("#/definitions/{}", profile.name) },
+        }));
+    }
+    root["allOf"] = branches.into();
+    root["properties"]["database"] = json!({
+        "description": format!("The database. Do not change it. Default: {}.", database::DEFAULT.name),
+        "enum": database::ALL.iter().map(|profile| profile.name).collect::<Vec<_>>(),
+    });
+    Ok(root)
+}
+
+/// Points the references of a schema at its own definitions, once it is nested in `#/definitions/NAME`.
+fn nest_references(schema: &mut Value, name: &str) {
+    match schema {
+        Value::Object(object) => object.values_mut().for_each(|value| nest_references(value, name)),
+        Value::Array(items) => items.iter_mut().for_each(|value| nest_references(value, name)),
+        Value::String(text) if text.starts_with("#/") => text.insert_str(1, &format!("/definitions/{name}")),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+/// The values of a release of this database.
+fn database_schema(profile: &Profile) -> Result<Value, SchemaFault> {
     let mut schema = spec_schema(profile, SchemaSettings::draft07());
     close(&mut schema);
-    let policy: Value = serde_json::from_str(&policies::reference::schema()).map_err(|_| SchemaFault("policy"))?;
-    let policy = policy.pointer("/properties/spec").cloned().ok_or(SchemaFault("policy.properties.spec"))?;
-
     let words = part(&mut schema, "/definitions/Apart/oneOf")?.as_array_mut().ok_or(SchemaFault("Apart.oneOf"))?;
     // YAML as Helm reads it takes `off` without quotes for this.
     words.push(json!({ "const": false, "description": "The same as off." }));
 
     let root = schema.as_object_mut().ok_or(SchemaFault("the root"))?;
-    root.insert("$comment".to_owned(), json!(format!("Generated. Regenerate: {}", REGENERATE)));
-    root.insert("title".to_owned(), json!(format!("Values of the pilotmesh-{} chart", database::DEFAULT.name)));
+    root.remove("$schema");
+    root.insert("title".to_owned(), json!(format!("Values for {}", profile.title)));
     let properties = part(&mut schema, "/properties")?.as_object_mut().ok_or(SchemaFault("properties"))?;
-    properties.insert("policy".to_owned(), policy);
+    properties.insert("database".to_owned(), json!({ "const": profile.name }));
     let limits = json!({
         "allOf": [
             { "$ref": "#/definitions/Resources" },
@@ -55,7 +94,10 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     properties.insert(
         "grace".to_owned(),
         json!({
-            "description": "The pods' termination grace period in hours, minutes and seconds, from 60s to 24h. Default: 300s.",
+            "description": format!(
+                "The pods' termination grace period in hours, minutes and seconds, from 60s to 24h. Default: {}s.",
+                profile.grace
+            ),
             "type": "string",
             "pattern": "^(?:[0-9]{1,5}[hms])(?: ?[0-9]{1,5}[ms])?(?: ?[0-9]{1,5}s)?$",
         }),
@@ -88,7 +130,7 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     properties.insert(
         "document".to_owned(),
         json!({
-            "description": format!("Whether to create a {} resource, which then holds the member count.", profile.kind),
+            "description": format!("Whether to create the {} resource, which then holds the member count.", profile.kind),
             "type": "boolean",
         }),
     );
@@ -98,6 +140,8 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
     );
     // What Helm itself hands to a chart that another one contains.
     properties.insert("global".to_owned(), json!({ "description": "Not used.", "type": "object" }));
+    nest_references(&mut schema, profile.name);
+    schema["properties"]["policy"] = json!({ "$ref": "#/definitions/Policy" });
     Ok(schema)
 }
 

@@ -5,7 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
 use bootstrap::chart::values_schema;
-use bootstrap::cluster::{CassandraCluster, DOCUMENT, digests, render, render_with_document};
+use bootstrap::cluster::{CassandraCluster, Cluster, DOCUMENT, digests, render_with_document};
 use bootstrap::manifest::print;
 use bootstrap::rights::rules;
 use policies::document::Kept;
@@ -18,6 +18,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 
+#[path = "chart/search.rs"]
+mod search;
 mod support;
 use support::pinned;
 
@@ -166,10 +168,14 @@ fn values(document: &str) -> String {
 
 /// Helm's objects and the program's, of the same words, are the same but for what this tells.
 fn same(helm: Command, document: &str) {
-    let mut cluster = CassandraCluster::parse(document, "document").unwrap_or_else(|faults| panic!("{faults}"));
+    let mut cluster = Cluster::parse(document, "document").unwrap_or_else(|faults| panic!("{faults}"));
     cluster.metadata.namespace = Some(NAMESPACE.to_owned());
-    let rendered = named(objects(&print::yaml(&render(&cluster).unwrap()).unwrap()));
-    let text = template(helm, &cluster.metadata.name, &values(document)).unwrap_or_else(|e| panic!("{e}\n{document}"));
+    let rendered = named(objects(&print::yaml(&cluster.render().unwrap()).unwrap()));
+    let mut values = values(document);
+    if cluster.profile != bootstrap::database::DEFAULT {
+        values.push_str(&format!("database: {}\n", cluster.profile.name));
+    }
+    let text = template(helm, &cluster.metadata.name, &values).unwrap_or_else(|e| panic!("{e}\n{document}"));
     let mut made = named(objects(&text).into_iter().filter(|object| !is_hook(object)));
     for (name, object) in &mut made {
         let labels = object["metadata"]["labels"].as_object_mut().unwrap();

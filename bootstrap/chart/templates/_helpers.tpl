@@ -3,8 +3,12 @@ The profile of the release's database, as YAML. Templates take what they know ab
 named pilotmesh.FAMILY.*, which are in _FAMILY.tpl.
 */}}
 {{- define "pilotmesh.profile" -}}
+{{- if .Values.database -}}
+{{- .Files.Get (printf "profiles/%s.yaml" .Values.database) | required (printf "database %s is not supported: see values.yaml" .Values.database) -}}
+{{- else -}}
 {{- range $path, $_ := .Files.Glob "profiles/*.yaml" -}}
-{{- if ($.Files.Get $path | fromYaml).isDefault }}{{ $.Files.Get $path }}{{ end -}}
+{{- if contains "\nisDefault: true" ($.Files.Get $path) }}{{ $.Files.Get $path }}{{ end -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 
@@ -48,7 +52,7 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 
 {{/* The `spec` of the cluster's document, as JSON: the values that are its own. */}}
 {{- define "pilotmesh.document" -}}
-{{- $spec := omit .Values "members" "name" "networkPolicy" "document" "global" | deepCopy -}}
+{{- $spec := omit .Values "database" "members" "name" "networkPolicy" "document" "global" | deepCopy -}}
 {{- /* The Kubernetes API takes an amount as a text or as a whole number, and nothing else. */ -}}
 {{- range $of := list $spec $spec.pilot -}}
 {{- range $amounts := $of.resources -}}
@@ -136,7 +140,7 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 
 {{/* The grace period in seconds. */}}
 {{- define "pilotmesh.grace" -}}
-{{- $text := .Values.grace | default "300s" -}}
+{{- $text := .Values.grace | default (printf "%vs" (include "pilotmesh.profile" . | fromYaml).grace) -}}
 {{- $part := dict "h" 3600 "m" 60 "s" 1 -}}
 {{- $seconds := 0 -}}
 {{- range $unit, $factor := $part -}}
@@ -164,6 +168,11 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- fail (printf "members is %d but must lie within policy.scale.bounds (%d to %d): change it, or the bounds" $members $min $max) -}}
 {{- end -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- with dig "spec" "selector" "matchLabels" "app.kubernetes.io/name" "" (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pilotmesh.name" .)) -}}
+{{- if and (ne . $db.name) ($.Files.Get (printf "profiles/%s.yaml" .)) -}}
+{{- fail (printf "database is %s but StatefulSet %s runs %s: set database to %[3]s, or install a release with another name" $db.name (include "pilotmesh.name" $) .) -}}
+{{- end -}}
+{{- end -}}
 {{- include (printf "pilotmesh.%s.check" $db.family) . -}}
 {{- include "pilotmesh.checkHeap" . -}}
 {{- end -}}
@@ -184,10 +193,10 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- end }}
 {{- end -}}
 
-{{/* What the restricted Pod Security level asks of a container, and a root file system that nobody writes to. */}}
+{{/* What the restricted Pod Security level asks of a container. The argument says whether the root file system is read-only. */}}
 {{- define "pilotmesh.restricted" -}}
 allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
+readOnlyRootFilesystem: {{ . }}
 capabilities:
   drop:
     - ALL
@@ -248,6 +257,9 @@ tolerations:
     - --keys=/etc/pilot/keys
     - --seed={{ include "pilotmesh.name" . }}-members:7302
     - --database={{ $db.name }}
+    {{- if not $db.isDefault }}
+    - --client-port={{ $db.clientPort.number }}
+    {{- end }}
     - --database-settings=/etc/pilot/settings/driver.yaml
     {{- if .Values.document }}
     - --document=object
@@ -290,7 +302,7 @@ tolerations:
   resources:
     {{- include "pilotmesh.pilotResources" . | nindent 4 }}
   securityContext:
-    {{- include "pilotmesh.restricted" . | nindent 4 }}
+    {{- include "pilotmesh.restricted" true | nindent 4 }}
   volumeMounts:
     - { name: data, mountPath: {{ $db.dataDir }} }
     - { name: pilot-run, mountPath: /var/run/pilot }

@@ -58,4 +58,4 @@ spec:
           resources:
             {{- include "pilotmesh.pilotResources" . | nindent 12 }}
           securityContext:
-            {{- include "pilotmesh.restricted" . | nindent 12 }}
+            {{- include "pilotmesh.restricted" true | nindent 12 }}

@@ -97,7 +97,7 @@ spec:
           resources:
             {{- include "pilotmesh.pilotResources" . | nindent 12 }}
           securityContext:
-            {{- include "pilotmesh.restricted" . | nindent 12 }}
+            {{- include "pilotmesh.restricted" true | nindent 12 }}
           volumeMounts:
             - name: pilot-bin
               mountPath: /pilot-bin
@@ -128,7 +128,7 @@ spec:
           resources:
             {{- include "pilotmesh.resources" .Values.resources | nindent 12 }}
           securityContext:
-            {{- include "pilotmesh.restricted" . | nindent 12 }}
+            {{- include "pilotmesh.restricted" $db.readOnlyRoot | nindent 12 }}
           volumeMounts:
             - { name: pilot-bin, mountPath: /pilot-bin, readOnly: true }
             - { name: pilot-run, mountPath: /var/run/pilot }

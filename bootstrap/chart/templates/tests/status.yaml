@@ -36,4 +36,4 @@ spec:
       resources:
         {{- include "pilotmesh.pilotResources" . | nindent 8 }}
       securityContext:
-        {{- include "pilotmesh.restricted" . | nindent 8 }}
+        {{- include "pilotmesh.restricted" true | nindent 8 }}
