@@ -205,8 +205,29 @@ impl PilotParts {
         security
     }
 
-    fn has_tls(&self) -> bool {
-        self.client_tls.is_some() || self.internode_tls.is_some()
+    /// Whether the pilot converts certificates for the database, in a volume of their own.
+    fn converts_tls(&self, profile: &Profile) -> bool {
+        profile.tls_dir.is_none() && (self.client_tls.is_some() || self.internode_tls.is_some())
+    }
+
+    /// Where the client and the internode certificate are mounted.
+    pub(crate) fn tls_paths(profile: &Profile) -> (String, String) {
+        match profile.tls_dir {
+            Some(directory) => (format!("{directory}/client"), format!("{directory}/internode")),
+            None => (CLIENT_TLS_AT.to_owned(), INTERNODE_TLS_AT.to_owned()),
+        }
+    }
+
+    /// The mounts of the Secrets with passwords and certificates.
+    fn secret_mounts(&self, profile: &Profile) -> Vec<Map> {
+        let (client, internode) = Self::tls_paths(profile);
+        let mounts = [
+            self.credentials.as_ref().map(|_| reads(CREDENTIALS, CREDENTIALS_AT)),
+            self.superuser.as_ref().map(|_| reads(SUPERUSER, SUPERUSER_AT)),
+            self.client_tls.as_ref().map(|_| reads(CLIENT_TLS, &client)),
+            self.internode_tls.as_ref().map(|_| reads(INTERNODE_TLS, &internode)),
+        ];
+        mounts.into_iter().flatten().collect()
     }
 
     /// The init container that hands the binary to the database's container.
@@ -259,11 +280,8 @@ impl PilotParts {
         ];
         mounts.extend(self.settings.as_ref().map(|_| reads(SETTINGS, SETTINGS_AT)));
         mounts.push(reads(KEYS, KEYS_AT));
-        mounts.extend(self.credentials.as_ref().map(|_| reads(CREDENTIALS, CREDENTIALS_AT)));
-        mounts.extend(self.superuser.as_ref().map(|_| reads(SUPERUSER, SUPERUSER_AT)));
-        mounts.extend(self.client_tls.as_ref().map(|_| reads(CLIENT_TLS, CLIENT_TLS_AT)));
-        mounts.extend(self.internode_tls.as_ref().map(|_| reads(INTERNODE_TLS, INTERNODE_TLS_AT)));
-        mounts.extend(self.has_tls().then(|| mount(TLS, TLS_AT)));
+        mounts.extend(self.secret_mounts(profile));
+        mounts.extend(self.converts_tls(profile).then(|| mount(TLS, TLS_AT)));
         mounts.push(reads(TOKEN, TOKEN_AT));
         container.set("volumeMounts", mounts);
         container
@@ -336,9 +354,12 @@ impl PilotParts {
     }
 
     /// What the launcher mounts, beside the data.
-    pub fn launch_mounts(&self) -> Vec<Map> {
+    pub fn launch_mounts_for(&self, profile: &Profile) -> Vec<Map> {
         let mut mounts = vec![reads(BIN, BIN_AT), mount(RUN, RUN_AT)];
-        mounts.extend(self.has_tls().then(|| reads(TLS, TLS_AT)));
+        mounts.extend(self.converts_tls(profile).then(|| reads(TLS, TLS_AT)));
+        if profile.tls_dir.is_some() {
+            mounts.extend(self.secret_mounts(profile));
+        }
         mounts
     }
 
@@ -364,7 +385,7 @@ impl PilotParts {
                 profile.title
             ))
         };
-        volumes.extend(self.has_tls().then(in_memory));
+        volumes.extend(self.converts_tls(profile).then(in_memory));
         volumes.push(map! {
             "name": TOKEN,
             "projected": map! {

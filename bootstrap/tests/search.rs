@@ -4,7 +4,7 @@
 
 use bootstrap::cluster::{Cluster, SETTINGS, all_definitions, roles, schema};
 use bootstrap::database::search::{ELASTICSEARCH, OPENSEARCH, OWNED};
-use bootstrap::inject::{Options, inject_file, inject_file_for, remove_file};
+use bootstrap::inject::{Extras, Options, inject_file, inject_file_for, inject_file_with, remove_file};
 use bootstrap::manifest::{print, read};
 use bootstrap::owned::rendered;
 use bootstrap::pod::Sidecar;
@@ -227,4 +227,58 @@ fn injection_rejects_what_the_driver_cannot_run() {
     }
     let adopted = inject_file(UNINJECTED, "orders.yaml", &Options { adopt: true, ..options() });
     assert!(adopted.unwrap_err().to_string().contains("cannot adopt"));
+}
+
+/// Checks that both containers mount every Secret that `driver.yaml` names, whole and read-only.
+fn assert_mounted(set: &Value, driver: &Value) {
+    let pod = &set["spec"]["template"]["spec"];
+    let all = ["initContainers", "containers"].iter().flat_map(|list| pod[list].as_array().unwrap());
+    let containers: Vec<_> =
+        all.filter(|one| ["pilot", "database", "server"].iter().any(|name| one["name"] == *name)).collect();
+    assert_eq!(containers.len(), 2);
+    for pointer in ["/credentials", "/superuser", "/tls/internode/secret", "/tls/client/secret"] {
+        let path = driver.pointer(pointer).unwrap();
+        for container in &containers {
+            let mount = container["volumeMounts"].as_array().unwrap().iter().find(|mount| mount["mountPath"] == *path);
+            let mount = mount.unwrap_or_else(|| panic!("{path} is not mounted in {}", container["name"]));
+            assert_eq!((&mount["readOnly"], mount.get("subPath")), (&json!(true), None));
+            let is_secret = |volume: &Value| volume["name"] == mount["name"] && volume["secret"].is_object();
+            assert!(pod["volumes"].as_array().unwrap().iter().any(is_secret), "{mount}");
+        }
+    }
+}
+
+#[test]
+fn rendered_containers_mount_the_secrets_that_the_driver_reads() {
+    let objects = json!(Cluster::parse(EVERYTHING, "").unwrap().render().unwrap());
+    let driver = objects.as_array().unwrap().iter().find_map(|object| object["data"]["driver.yaml"].as_str()).unwrap();
+    assert_mounted(&stateful_set(&manifest(EVERYTHING)), &serde_saphyr::from_str(driver).unwrap());
+}
+
+#[test]
+fn incomplete_security_is_rejected() {
+    for (security, error) in [
+        ("authentication: { secret: a, superuser: b }", "spec.tls is missing"),
+        ("tls: { internode: { secret: a } }", "spec.authentication is missing"),
+        ("authentication: { secret: a }", "spec.authentication.superuser is missing"),
+        ("authentication: { secret: a, superuser: a }", "must differ"),
+    ] {
+        assert!(errors(&format!("{EXAMPLE}  {security}\n")).contains(error), "{security}");
+    }
+}
+
+#[test]
+fn injection_with_all_secrets_keeps_security() {
+    let secure = UNINJECTED.replace(SECURITY_OFF, "{ name: OTHER, value: x }");
+    let some = |name: &str| Some(name.to_owned());
+    let options = Options { credentials: some("user"), tls: some("certs"), settings: some("driver"), ..options() };
+    let mut extras = Extras::default();
+    let incomplete = inject_file_with(&secure, "orders.yaml", &options, &extras).unwrap_err();
+    assert!(incomplete.to_string().contains("--superuser-secret"), "{incomplete}");
+    extras.superuser = some("admin");
+    let done = inject_file_with(&secure, "orders.yaml", &options, &extras).unwrap();
+    let note = done.notes.iter().find(|note| note.contains("ConfigMap driver")).unwrap();
+    let driver = serde_json::from_str(&note[note.find('{').unwrap()..=note.rfind('}').unwrap()]).unwrap();
+    assert_mounted(&stateful_set(&done.after), &driver);
+    assert_eq!(stateful_set(&remove_file(&done.after, "orders.yaml", None).unwrap().after), stateful_set(&secure));
 }

@@ -4,7 +4,7 @@
 use super::{Done, say};
 use bootstrap::cluster::{self, Cluster};
 use bootstrap::database::{self, Profile};
-use bootstrap::inject::{Options, component, inject_file_for, remove_file};
+use bootstrap::inject::{Extras, Options, component, inject_file_with, remove_file};
 use bootstrap::manifest::{self, Map, Value, print};
 use bootstrap::pod::Sidecar;
 use bootstrap::rbac::{self, Subject};
@@ -136,8 +136,13 @@ pub struct InjectArgs {
     /// `/etc/pilot/credentials`. With --settings-configmap, `driver.yaml` must name that directory.
     #[arg(long, value_name = "NAME")]
     pub credentials_secret: Option<String>,
-    /// The Secret with the database's TLS certificates. It is mounted at `/etc/pilot/tls/client`, with an in-memory
-    /// directory at `/var/run/pilot-tls`. `driver.yaml` must name both.
+    /// The Secret with the `username` and `password` of the superuser that the pilots create. It is mounted at
+    /// `/etc/pilot/superuser`, which `driver.yaml` must name.
+    #[arg(long, value_name = "NAME", requires_all = ["settings_configmap", "credentials_secret"])]
+    pub superuser_secret: Option<String>,
+    /// The Secret with the database's TLS certificates. For Cassandra, it is mounted at `/etc/pilot/tls/client`, with an
+    /// in-memory directory at `/var/run/pilot-tls`, and `driver.yaml` must name both. For OpenSearch and Elasticsearch,
+    /// the command prints the `driver.yaml` to use.
     #[arg(long, value_name = "NAME", requires = "settings_configmap")]
     pub tls_secret: Option<String>,
     /// The pull policy of the pilot image.
@@ -305,7 +310,10 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
     let done = if args.remove {
         remove_file(text, source, args.set.as_deref())
     } else {
-        inject_file_for(args.database.as_deref().and_then(database::named), text, source, &options(args))
+        let mut extras = Extras::default();
+        extras.profile = args.database.as_deref().and_then(database::named);
+        extras.superuser = args.superuser_secret.clone();
+        inject_file_with(text, source, &options(args), &extras)
     };
     let done = done.map_err(|faults| faults.to_string())?;
     let mut remarks = done.notes;

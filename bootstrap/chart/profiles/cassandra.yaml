@@ -12,6 +12,7 @@ group: 999
 readOnlyRoot: true
 grace: 300
 dataDir: /var/lib/cassandra
+tlsDir: null
 clientPort:
   name: cql
   number: 9042

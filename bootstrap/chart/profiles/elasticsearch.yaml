@@ -12,6 +12,7 @@ group: 0
 readOnlyRoot: false
 grace: 600
 dataDir: /usr/share/elasticsearch/data
+tlsDir: /usr/share/elasticsearch/config/pilot-tls
 clientPort:
   name: http
   number: 9200

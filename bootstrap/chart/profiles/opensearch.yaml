@@ -12,6 +12,7 @@ group: 1000
 readOnlyRoot: false
 grace: 600
 dataDir: /usr/share/opensearch/data
+tlsDir: /usr/share/opensearch/config/pilot-tls
 clientPort:
   name: http
   number: 9200

@@ -236,6 +236,28 @@ tolerations:
 {{- end }}
 {{- end -}}
 
+{{/* The mounts of the Secrets with passwords and certificates. */}}
+{{- define "pilotmesh.secretMounts" -}}
+{{- $tlsDir := (include "pilotmesh.profile" . | fromYaml).tlsDir | default "/etc/pilot/tls" -}}
+{{- if .Values.authentication }}
+- { name: pilot-credentials, mountPath: /etc/pilot/credentials, readOnly: true }
+{{- end }}
+{{- if (.Values.authentication).superuser }}
+- { name: pilot-superuser, mountPath: /etc/pilot/superuser, readOnly: true }
+{{- end }}
+{{- if (.Values.tls).client }}
+- { name: pilot-client-tls, mountPath: {{ $tlsDir }}/client, readOnly: true }
+{{- end }}
+{{- if (.Values.tls).internode }}
+- { name: pilot-internode-tls, mountPath: {{ $tlsDir }}/internode, readOnly: true }
+{{- end }}
+{{- end -}}
+
+{{/* Not empty if the pilot converts certificates for the database, in a volume of their own. */}}
+{{- define "pilotmesh.convertsTls" -}}
+{{- if and (or (.Values.tls).client (.Values.tls).internode) (not (include "pilotmesh.profile" . | fromYaml).tlsDir) }}true{{ end -}}
+{{- end -}}
+
 {{/* The container of the pilot's agent, among the init containers or beside the database. */}}
 {{- define "pilotmesh.pilot" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
@@ -309,19 +331,10 @@ tolerations:
     - { name: pilot-policy, mountPath: /etc/pilot/policy, readOnly: true }
     - { name: pilot-settings, mountPath: /etc/pilot/settings, readOnly: true }
     - { name: pilot-keys, mountPath: /etc/pilot/keys, readOnly: true }
-    {{- if .Values.authentication }}
-    - { name: pilot-credentials, mountPath: /etc/pilot/credentials, readOnly: true }
+    {{- with include "pilotmesh.secretMounts" . }}
+    {{- . | trim | nindent 4 }}
     {{- end }}
-    {{- if (.Values.authentication).superuser }}
-    - { name: pilot-superuser, mountPath: /etc/pilot/superuser, readOnly: true }
-    {{- end }}
-    {{- if (.Values.tls).client }}
-    - { name: pilot-client-tls, mountPath: /etc/pilot/tls/client, readOnly: true }
-    {{- end }}
-    {{- if (.Values.tls).internode }}
-    - { name: pilot-internode-tls, mountPath: /etc/pilot/tls/internode, readOnly: true }
-    {{- end }}
-    {{- if or (.Values.tls).client (.Values.tls).internode }}
+    {{- if include "pilotmesh.convertsTls" . }}
     - { name: pilot-tls, mountPath: /var/run/pilot-tls }
     {{- end }}
     - { name: pilot-token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }

@@ -8,10 +8,22 @@
 
 {{/* The content of driver.yaml. */}}
 {{- define "pilotmesh.search.driver" -}}
-volume: {{ (include "pilotmesh.profile" . | fromYaml).dataDir }}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+volume: {{ $db.dataDir }}
 config: /var/run/pilot/config
 seed_hosts:
   - {{ include "pilotmesh.name" . }}-members
+{{- with .Values.tls }}
+credentials: /etc/pilot/credentials
+superuser: /etc/pilot/superuser
+tls:
+  internode:
+    secret: {{ $db.tlsDir }}/internode
+  {{- if .client }}
+  client:
+    secret: {{ $db.tlsDir }}/client
+  {{- end }}
+{{- end }}
 {{- with .Values.heap }}
 heap: {{ . }}
 {{- end }}
@@ -51,6 +63,21 @@ overrides: |
 {{- define "pilotmesh.search.check" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- $errors := list -}}
+{{- if ne (empty .Values.authentication) (empty .Values.tls) -}}
+{{- $errors = append $errors "authentication and tls must be set together, because the server enables both at once: set both, or remove both" -}}
+{{- end -}}
+{{- with .Values.authentication -}}
+{{- if eq .secret .superuser -}}
+{{- $errors = append $errors "authentication.superuser must differ from authentication.secret: create a second Secret" -}}
+{{- end -}}
+{{- end -}}
+{{- with dig "spec" "template" "spec" "volumes" list (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pilotmesh.name" .)) -}}
+{{- $isSecure := false -}}
+{{- range . }}{{ $isSecure = or $isSecure (eq .name "pilot-internode-tls") }}{{ end -}}
+{{- if eq $isSecure (empty $.Values.tls) -}}
+{{- $errors = append $errors "security cannot be enabled or disabled in an existing cluster, because members with and without TLS cannot communicate: restore authentication and tls, or install a new cluster and migrate the data" -}}
+{{- end -}}
+{{- end -}}
 {{- $seen := list -}}
 {{- range $name := include "pilotmesh.search.settingNames" (dict "prefix" "" "settings" .Values.settings) | splitList "\n" | compact -}}
 {{- range $db.reservedSettings -}}

@@ -132,8 +132,11 @@ spec:
           volumeMounts:
             - { name: pilot-bin, mountPath: /pilot-bin, readOnly: true }
             - { name: pilot-run, mountPath: /var/run/pilot }
-            {{- if or (.Values.tls).client (.Values.tls).internode }}
+            {{- if include "pilotmesh.convertsTls" . }}
             - { name: pilot-tls, mountPath: /var/run/pilot-tls, readOnly: true }
+            {{- end }}
+            {{- with and $db.tlsDir (include "pilotmesh.secretMounts" .) }}
+            {{- . | trim | nindent 12 }}
             {{- end }}
             - { name: data, mountPath: {{ $db.dataDir }} }
             - { name: tmp, mountPath: /tmp }
@@ -168,7 +171,7 @@ spec:
         - name: pilot-internode-tls
           secret: { secretName: {{ .secret | quote }}, defaultMode: 288 }
         {{- end }}
-        {{- if or (.Values.tls).client (.Values.tls).internode }}
+        {{- if include "pilotmesh.convertsTls" . }}
         # The certificates in {{ $db.title }}'s format. In memory, so that private keys never reach the node's disk.
         - name: pilot-tls
           emptyDir: { medium: Memory, sizeLimit: 1Mi }

@@ -265,7 +265,7 @@ impl Reader {
     }
 
     /// A section that names a Secret and nothing else.
-    fn secret(&mut self, found: &Found<'_>) -> Option<String> {
+    pub(crate) fn secret(&mut self, found: &Found<'_>) -> Option<String> {
         let s = self.section(found, &["secret"])?;
         self.secret_of(&s)
     }

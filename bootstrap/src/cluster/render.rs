@@ -379,7 +379,7 @@ impl Render<'_> {
         let amounts = self.first_pool().and_then(|pool| pool.resources.as_ref()).unwrap_or(&spec.resources);
         let ports = [profile.client_port, profile.peer_port]
             .map(|port| map! { "name": port.name, "containerPort": port.number });
-        let mut mounts = parts.launch_mounts();
+        let mut mounts = parts.launch_mounts_for(self.cluster.profile);
         mounts.push(map! { "name": DATA, "mountPath": profile.data_dir });
         mounts.push(map! { "name": "tmp", "mountPath": "/tmp" });
         map! { "name": DATABASE, "image": image }

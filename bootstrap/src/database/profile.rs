@@ -54,6 +54,9 @@ pub struct Profile {
     /// What that volume holds besides data.
     #[serde(skip)]
     pub volume_contents: &'static str,
+    /// Where the TLS Secrets are mounted, if the database container reads all Secrets itself. Otherwise only the pilot mounts them, and
+    /// converts the certificates for the database.
+    pub tls_dir: Option<&'static str>,
     /// The port for clients.
     pub client_port: Port,
     /// The name of the client protocol.

@@ -47,6 +47,11 @@ impl PilotParts {
         self.agent_for(DEFAULT)
     }
 
+    /// [`Self::launch_mounts_for`] the default database.
+    pub fn launch_mounts(&self) -> Vec<Map> {
+        self.launch_mounts_for(DEFAULT)
+    }
+
     /// [`Self::volumes_for`] the default database.
     pub fn volumes(&self) -> Vec<Map> {
         self.volumes_for(DEFAULT)

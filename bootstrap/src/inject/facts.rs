@@ -36,6 +36,8 @@ pub(crate) struct Facts {
 pub(crate) struct Judge<'a> {
     /// The database that the set runs.
     pub(crate) profile: &'static Profile,
+    /// [`super::Extras::superuser`].
+    pub(crate) superuser: Option<&'a str>,
     pub(crate) set: &'a Value,
     /// The objects in the same file.
     pub(crate) others: &'a [&'a Map],

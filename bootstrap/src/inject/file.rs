@@ -1,7 +1,7 @@
 //! Injection into a file: one StatefulSet of it is changed, all other documents pass as they were written.
 
 use super::edit::Step;
-use super::{Fault, INJECTED, Options, inject_for, remove};
+use super::{Extras, Fault, INJECTED, Options, inject_with, remove};
 use crate::database::{self, Profile};
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::read::{self, Document};
@@ -42,11 +42,19 @@ pub fn inject_file_for(
     source: &str,
     options: &Options,
 ) -> Result<Done, Faults> {
+    inject_file_with(text, source, options, &Extras { profile, ..Extras::default() })
+}
+
+/// The same with further options.
+///
+/// # Errors
+/// As [`inject_file`].
+pub fn inject_file_with(text: &str, source: &str, options: &Options, extras: &Extras) -> Result<Done, Faults> {
     let documents = read_file(text, source)?;
     let (number, object) = choose(&documents, options.set.as_deref()).map_err(|fault| faults(source, vec![fault]))?;
     let others: Vec<&Map> = documents.iter().filter_map(|document| document.object.as_ref()).collect();
     let place = |at: &[Step]| place(&documents[number], at);
-    let done = inject_for(profile, object, &others, &place, options).map_err(|found| faults(source, found))?;
+    let done = inject_with(extras, object, &others, &place, options).map_err(|found| faults(source, found))?;
     finish(&documents, number, done.object, done.notes).map_err(|error| faults(source, vec![super::unwritable(&error)]))
 }
 

@@ -11,7 +11,7 @@ pub(crate) mod facts;
 mod file;
 
 pub use component::component;
-pub use file::{Done, inject_file, inject_file_for, remove_file};
+pub use file::{Done, inject_file, inject_file_for, inject_file_with, remove_file};
 
 use crate::database::Profile;
 use crate::manifest::print::PrintError;
@@ -60,6 +60,16 @@ pub struct Options {
     pub tls: Option<String>,
 }
 
+/// Further options. Start from the default, because fields may be added.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Extras {
+    /// The database. Without one, the image's name decides.
+    pub profile: Option<&'static Profile>,
+    /// The Secret with the superuser that the pilots create.
+    pub superuser: Option<String>,
+}
+
 /// A set with pilots.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Injected {
@@ -92,12 +102,11 @@ pub fn inject(
     place: &dyn Fn(&[Step]) -> Position,
     options: &Options,
 ) -> Result<Injected, Vec<Fault>> {
-    inject_for(None, object, others, place, options)
+    inject_with(&Extras::default(), object, others, place, options)
 }
 
-/// The same for this database. Without one, the image's name decides.
-fn inject_for(
-    profile: Option<&'static Profile>,
+fn inject_with(
+    extras: &Extras,
     object: &Map,
     others: &[&Map],
     place: &dyn Fn(&[Step]) -> Position,
@@ -109,8 +118,16 @@ fn inject_for(
     let options = &Options { adopt: options.adopt || adopted, ..options.clone() };
     let Removed { object, mut notes } = remove(object, place)?;
     let root = Value::Map(object);
-    let profile = profile.unwrap_or_else(|| database::detect(&root, options));
-    let mut judge = Judge { profile, set: &root, others, place, faults: Vec::new(), had_pilots };
+    let profile = extras.profile.unwrap_or_else(|| database::detect(&root, options));
+    let mut judge = Judge {
+        profile,
+        superuser: extras.superuser.as_deref(),
+        set: &root,
+        others,
+        place,
+        faults: Vec::new(),
+        had_pilots,
+    };
     if options.adopt && had_pilots && !adopted {
         judge.founded();
     }
@@ -122,7 +139,7 @@ fn inject_for(
     let Value::Map(object) = root else { return Err(Vec::new()) };
     let mut work =
         Work { profile, editor: Editor::new(object), notes: Vec::new(), container: facts.container.clone(), earlier };
-    work.bring(&facts, options, had_pilots);
+    work.bring(&facts, options, extras, had_pilots);
     notes.extend(work.notes);
     let (mut object, log) = work.editor.finish();
     if let Some(annotations) = object
@@ -241,8 +258,8 @@ pub(crate) struct Work {
 }
 
 impl Work {
-    fn bring(&mut self, facts: &Facts, options: &Options, had_pilots: bool) {
-        let (profile, mut parts) = (self.profile, self.parts(facts, options));
+    fn bring(&mut self, facts: &Facts, options: &Options, extras: &Extras, had_pilots: bool) {
+        let (profile, mut parts) = (self.profile, self.parts(facts, options, extras));
         profile.injection.take_over(self, &mut parts);
         self.editor.make(&keys(&["metadata", "annotations"]), &Value::Map(Map::default()));
         let manages = keys(&["spec", "podManagementPolicy"]);
@@ -320,7 +337,7 @@ impl Work {
         self.editor.append_as(&in_pod(&["volumes"]), "name", volume, Some(wrote));
     }
 
-    fn parts(&self, facts: &Facts, options: &Options) -> PilotParts {
+    fn parts(&self, facts: &Facts, options: &Options, extras: &Extras) -> PilotParts {
         PilotParts {
             set: facts.set.clone(),
             image: options.image.clone(),
@@ -335,7 +352,7 @@ impl Work {
             settings: options.settings.clone(),
             keys: options.keys.clone().unwrap_or_else(|| names::keys(&facts.set)),
             credentials: options.credentials.clone(),
-            superuser: None,
+            superuser: extras.superuser.clone(),
             client_tls: options.tls.clone(),
             // The settings name one folder for both.
             internode_tls: None,
@@ -438,7 +455,7 @@ impl Work {
         for entry in facts.run_as.entries() {
             self.editor.set(&in_container(container, &["securityContext", &entry.key]), entry.value.clone());
         }
-        for mount in parts.launch_mounts() {
+        for mount in parts.launch_mounts_for(profile) {
             self.editor.append(&in_container(container, &["volumeMounts"]), "mountPath", mount);
         }
     }

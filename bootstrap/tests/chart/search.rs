@@ -9,6 +9,7 @@ use std::process::Command;
 
 const EXAMPLE: &str = include_str!("../../../docs/examples/opensearch.yaml");
 const EVERYTHING: &str = include_str!("../golden/search-everything.yaml");
+const SECURITY: &str = "authentication: {secret: a, superuser: b}\ntls: {internode: {secret: c}}";
 
 #[test]
 fn chart_matches_pilot_render() {
@@ -18,6 +19,7 @@ fn chart_matches_pilot_render() {
         EXAMPLE,
         EVERYTHING,
         &smallest,
+        &format!("{smallest}  {}\n", SECURITY.replace('\n', "\n  ")),
         &LEAST.replace("Cassandra", "Elasticsearch"),
         &format!("{smallest}  settings: {{}}\n  jvmOptions: []\n"),
         &format!("{smallest}  settings: {{a.b: 1048576, c: {{d: \"off\", e: [1, x]}}, f.g: 0.1}}\n"),
@@ -50,6 +52,8 @@ fn invalid_values_are_rejected_by_name() {
         ("dataCenter: dc1\nspread: {racks: zones}", &["dataCenter", "racks"]),
         ("version: \"5.0\"", &["/version"]),
         ("jvmOptions: [-Da -Db]", &["/jvmOptions/0"]),
+        ("tls: {internode: {secret: c}}", &["must be set together"]),
+        ("authentication: {secret: a, superuser: a}", &["must be set together", "must differ"]),
         ("heap: 1G", &["three quarters"]),
         ("settings: {node.roles: [data]}", &["node.roles"]),
         (
@@ -78,4 +82,21 @@ fn upgrade_cannot_change_the_database() {
     let running = json!({ "selector": { "matchLabels": { "app.kubernetes.io/name": "opensearch" } } });
     assert!(upgrade(&helm, &running, "").unwrap_err().contains("set database to opensearch"));
     upgrade(&helm, &running, "database: opensearch").unwrap();
+}
+
+#[test]
+fn upgrade_cannot_enable_or_disable_security() {
+    let Some(helm) = helm() else { return };
+    for (volume, security, is_accepted) in [
+        ("tmp", "", true),
+        ("tmp", SECURITY, false),
+        ("pilot-internode-tls", "", false),
+        ("pilot-internode-tls", SECURITY, true),
+    ] {
+        let running = json!({ "template": { "spec": { "volumes": [{ "name": volume }, { "name": "pilot-run" }] } } });
+        match upgrade(&helm, &running, &format!("database: opensearch\n{security}")) {
+            Ok(_) => assert!(is_accepted, "{volume}: {security}"),
+            Err(error) => assert!(!is_accepted && error.contains("cannot be enabled or disabled"), "{error}"),
+        }
+    }
 }

@@ -169,6 +169,13 @@ data:
     config: /var/run/pilot/config
     seed_hosts:
       - orders-members
+    credentials: /etc/pilot/credentials
+    superuser: /etc/pilot/superuser
+    tls:
+      internode:
+        secret: /usr/share/elasticsearch/config/pilot-tls/internode
+      client:
+        secret: /usr/share/elasticsearch/config/pilot-tls/client
     heap: 6G
     jvm_options:
       - -XX:+AlwaysPreTouch
@@ -415,6 +422,18 @@ spec:
               readOnly: true
             - name: pilot-run
               mountPath: /var/run/pilot
+            - name: pilot-credentials
+              mountPath: /etc/pilot/credentials
+              readOnly: true
+            - name: pilot-superuser
+              mountPath: /etc/pilot/superuser
+              readOnly: true
+            - name: pilot-client-tls
+              mountPath: /usr/share/elasticsearch/config/pilot-tls/client
+              readOnly: true
+            - name: pilot-internode-tls
+              mountPath: /usr/share/elasticsearch/config/pilot-tls/internode
+              readOnly: true
             - name: data
               mountPath: /usr/share/elasticsearch/data
             - name: tmp
@@ -509,6 +528,18 @@ spec:
             - name: pilot-keys
               mountPath: /etc/pilot/keys
               readOnly: true
+            - name: pilot-credentials
+              mountPath: /etc/pilot/credentials
+              readOnly: true
+            - name: pilot-superuser
+              mountPath: /etc/pilot/superuser
+              readOnly: true
+            - name: pilot-client-tls
+              mountPath: /usr/share/elasticsearch/config/pilot-tls/client
+              readOnly: true
+            - name: pilot-internode-tls
+              mountPath: /usr/share/elasticsearch/config/pilot-tls/internode
+              readOnly: true
             - name: pilot-token
               mountPath: /var/run/secrets/kubernetes.io/serviceaccount
               readOnly: true
@@ -526,6 +557,22 @@ spec:
         - name: pilot-keys
           secret:
             secretName: orders-keys
+            defaultMode: 288
+        - name: pilot-credentials
+          secret:
+            secretName: orders-pilot-user
+            defaultMode: 288
+        - name: pilot-superuser
+          secret:
+            secretName: orders-admin
+            defaultMode: 288
+        - name: pilot-client-tls
+          secret:
+            secretName: orders-tls
+            defaultMode: 288
+        - name: pilot-internode-tls
+          secret:
+            secretName: orders-members-tls
             defaultMode: 288
         - name: pilot-token
           projected:

@@ -23,6 +23,10 @@ spec:
   heap: 6G # may be left out
   jvmOptions: [-XX:+AlwaysPreTouch] # may be left out
   settings: { action.auto_create_index: false, thread_pool: { write: { queue_size: 2000 } } } # may be left out
+  authentication: { secret: orders-pilot-user, superuser: orders-admin }
+  tls:
+    internode: { secret: orders-members-tls }
+    client: { secret: orders-tls } # may be left out
   grace: 30m # may be left out
   spread: { nodes: required, zones: off } # may be left out
   policy: { scale: { bounds: { min: 3, max: 9 } }, rollout: { settle: 1m } } # may be left out

@@ -23,3 +23,4 @@ spec:
   keystore: [s3]
   dataCenter: dc1
   spread: { racks: zones }
+  tls: { client: { secret: orders-tls, optional: true } }

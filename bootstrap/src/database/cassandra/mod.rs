@@ -46,6 +46,7 @@ pub static PROFILE: Profile = Profile {
     grace: crate::inject::GRACE,
     data_dir: DATA_DIR,
     volume_contents: "commit log and hints",
+    tls_dir: None,
     client_port: Port { name: "cql", number: CQL_PORT },
     client_protocol: "CQL",
     peer_port: Port { name: "intra", number: 7000 },

@@ -3,15 +3,15 @@
 //! The driver drops the variables of settings that it manages, and runs a server without security unless `driver.yaml` configures it.
 //! So a manifest that depends on either is rejected here, before it is applied.
 
-use super::Product;
 use super::settings::{flatten, is_owned};
+use super::{Product, security};
 use crate::database::Injection;
 use crate::inject::database::Image;
 use crate::inject::edit::{Step, find};
 use crate::inject::facts::{Judge, in_container, in_env, in_pod};
 use crate::inject::{Options, Work};
 use crate::manifest::Value;
-use crate::pod::PilotParts;
+use crate::pod::{self, PilotParts};
 use policies::fault::quoted;
 
 /// Settings that take effect from a configuration file although the pilot manages them, because it sets no variable in their place.
@@ -23,6 +23,8 @@ const NOT_OVERRIDDEN: [&str; 6] = [
     "node.master",
     "node.roles",
 ];
+
+const SECURITY_FLAGS: &str = "--credentials-secret, --superuser-secret, --tls-secret and --settings-configmap";
 
 /// A setting in a configuration file that the pod mounts from a ConfigMap of the same manifest.
 struct FileSetting {
@@ -48,7 +50,7 @@ impl Injection for Product {
         }
     }
 
-    fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, _: &Options) {
+    fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, options: &Options) {
         let at = in_container(container, &["securityContext", "readOnlyRootFilesystem"]);
         if find(judge.set, &at) == Some(&Value::Flag(true)) {
             let rule = "be false, because the pilot and the server write to the image's configuration directory";
@@ -69,7 +71,14 @@ impl Injection for Product {
             let rule = "leave that setting to the pilot, which forms the cluster once and gives every member all roles";
             judge.conflict(&setting.at, &found, rule, "remove the setting from the file");
         }
-        self.check_security(judge, container, &file);
+        let secrets = [options.credentials.as_deref(), judge.superuser, options.tls.as_deref()];
+        if secrets.iter().all(Option::is_none) {
+            self.check_security_is_off(judge, container, &file);
+        } else if secrets.contains(&None) || options.settings.is_none() {
+            let rule = "get all of them, because the server enables passwords and TLS at once";
+            let found = "to get only some of the Secrets for security";
+            judge.conflict(&in_container(container, &[]), found, rule, &format!("pass {SECURITY_FLAGS}"));
+        }
     }
 
     fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, _: &Options) -> Vec<String> {
@@ -92,18 +101,31 @@ impl Injection for Product {
     fn take_over(&self, work: &mut Work, parts: &mut PilotParts) {
         let name = find(work.editor.root(), &in_env(&work.container, "cluster.name"));
         parts.cluster_name = name.and_then(|variable| variable.text_at(&["value"])).map(str::to_owned);
+        parts.internode_tls = parts.client_tls.clone();
     }
 
     fn instead_of_command(&self) -> &'static str {
         "the launcher runs the image's entrypoint. Move any settings to variables, or to driver.yaml (--settings-configmap)"
     }
 
-    fn finish(&self, _: &mut Work, _: &PilotParts) {}
+    fn finish(&self, work: &mut Work, parts: &PilotParts) {
+        if let (Some(config_map), Some(_)) = (&parts.settings, &parts.internode_tls) {
+            let settings = security::driver_settings(self.profile, true)
+                .with("volume", Some(&parts.data))
+                .with("config", Some(format!("{}/config", pod::RUN_AT)));
+            work.notes.push(format!(
+                "the server runs without security unless driver.yaml in ConfigMap {config_map} contains {}. The pilot \
+                 creates the users of its two Secrets in place of the image's own users",
+                serde_json::json!(settings)
+            ));
+        }
+    }
 
     fn removal_note(&self) -> &'static str {
         "the pilots appended the cluster ID to the cluster name. Before you apply this, set cluster.name to the \
          `cluster_name` that `GET /` reports, so that restarted members rejoin the others, and remove \
-         cluster.initial_master_nodes or cluster.initial_cluster_manager_nodes"
+         cluster.initial_master_nodes or cluster.initial_cluster_manager_nodes. If the pilots configured security, \
+         configure the same certificates and users yourself"
     }
 }
 
@@ -131,7 +153,7 @@ impl Product {
     }
 
     /// Injection must never disable security silently.
-    fn check_security(&self, judge: &mut Judge<'_>, container: &str, file: &[FileSetting]) {
+    fn check_security_is_off(&self, judge: &mut Judge<'_>, container: &str, file: &[FileSetting]) {
         // A variable overrides the file.
         let variables = judge.in_database(container, "env");
         let variable = |name: &str| variables.iter().find(|one| one.name().is_some_and(|one| setting_of(one) == name));
@@ -144,8 +166,9 @@ impl Product {
         };
         if let Some((name, off)) = self.security_off.first().filter(|_| !self.security_off.iter().any(is_off)) {
             let found = "a configuration with security enabled, which is the image's default,";
-            let rule = "disable it explicitly, because the pilot would run the server without security";
-            let remedy = format!("set the variable {name} to \"{off}\"");
+            let rule = "come with Secrets for the pilot, which would otherwise run the server without security";
+            let remedy =
+                format!("pass {SECURITY_FLAGS}; or to run without security, set the variable {name} to \"{off}\"");
             judge.conflict(&in_container(container, &["env"]), found, rule, &remedy);
         }
     }

@@ -3,6 +3,7 @@
 mod inject;
 mod read;
 mod render;
+mod security;
 mod settings;
 mod spec;
 
@@ -35,6 +36,8 @@ pub static OPENSEARCH: Profile = Profile {
     read_only_root: false,
     grace: GRACE,
     data_dir: "/usr/share/opensearch/data",
+    // The server reads files only below its configuration directory.
+    tls_dir: Some("/usr/share/opensearch/config/pilot-tls"),
     volume_contents: "translog and cluster metadata",
     client_port: HTTP,
     client_protocol: "HTTP",
@@ -69,6 +72,8 @@ pub static ELASTICSEARCH: Profile = Profile {
     read_only_root: false,
     grace: GRACE,
     data_dir: "/usr/share/elasticsearch/data",
+    // The server reads files only below its configuration directory.
+    tls_dir: Some("/usr/share/elasticsearch/config/pilot-tls"),
     volume_contents: "translog and cluster metadata",
     client_port: HTTP,
     client_protocol: "HTTP",

@@ -1,7 +1,7 @@
 //! Parsing, validation and schemas of an `OpenSearchCluster` or `ElasticsearchCluster`.
 
 use super::spec::{SearchCluster, Spec, Spread};
-use super::{Product, settings};
+use super::{Product, security, settings};
 use crate::cluster::Cluster;
 use crate::cluster::read::{ADD_MEMORY_LIMIT, all, parse};
 use crate::cluster::reader::{Found, Reader};
@@ -22,6 +22,8 @@ const FIELDS: &[&str] = &[
     "heap",
     "jvmOptions",
     "settings",
+    "authentication",
+    "tls",
     "grace",
     "spread",
     "policy",
@@ -54,6 +56,7 @@ impl Resource for Product {
 
     fn add_validations(&self, spec: &mut Value) {
         spec["properties"]["version"]["pattern"] = self.profile.versions.pattern.into();
+        spec["x-kubernetes-validations"] = security::validations();
     }
 }
 
@@ -78,6 +81,9 @@ impl Product {
         let heap = s.get("heap").map(|found| reader.heap(&found, resources.as_ref()));
         let jvm_options = s.get("jvmOptions").map(|found| read_jvm_options(reader, &found));
         let settings = s.get("settings").map(|found| settings::read(reader, &found));
+        let authentication = s.get("authentication").map(|found| security::read_authentication(reader, &found));
+        let tls = s.get("tls").map(|found| security::read_tls(reader, &found));
+        security::check_both_or_neither(reader, &s);
         let grace = s.get("grace").map(|found| reader.grace(&found));
         let spread = s.get("spread").map(|found| read_spread(reader, &found));
         let policy = s.get("policy").map(|found| reader.policy(&found));
@@ -97,6 +103,8 @@ impl Product {
             heap: all(heap)?,
             jvm_options: all(jvm_options)?,
             settings: all(settings)?,
+            authentication: all(authentication)?,
+            tls: all(tls)?,
             grace: all(grace)?,
             spread: all(spread)?,
             policy: all(policy)?.map(|(map, _)| map),

@@ -2,6 +2,7 @@
 //!
 //! The driver computes the heap and the server's configuration at each start, so `driver.yaml` only passes the user's input on.
 
+use super::security;
 use super::spec::{SearchCluster, Spec};
 use crate::cluster::{Cluster, Quantity, SharedSpec};
 use crate::database::{DatabaseSpec, Profile};
@@ -62,11 +63,16 @@ impl Driver {
 
 impl DatabaseSpec for Driver {
     fn driver_settings(&self) -> Result<Map, PrintError> {
-        let driver = map! {
+        let mut driver = map! {
             "volume": self.profile.data_dir,
             "config": format!("{}/config", pod::RUN_AT),
             "seed_hosts": list![&self.service],
         };
+        if let Some(tls) = &self.spec.tls {
+            for entry in security::driver_settings(self.profile, tls.client.is_some()).entries() {
+                driver.set(&entry.key, entry.value.clone());
+            }
+        }
         Ok(driver
             .with("heap", self.heap())
             .with("jvm_options", self.jvm_options())
@@ -85,5 +91,12 @@ impl DatabaseSpec for Driver {
             .with("settings", self.settings().cloned())
     }
 
-    fn configure(&self, _: &mut PilotParts) {}
+    fn configure(&self, parts: &mut PilotParts) {
+        if let (Some(users), Some(tls)) = (&self.spec.authentication, &self.spec.tls) {
+            parts.credentials = Some(users.secret.clone());
+            parts.superuser = Some(users.superuser.clone());
+            parts.internode_tls = Some(tls.internode.secret.clone());
+            parts.client_tls = tls.client.as_ref().map(|client| client.secret.clone());
+        }
+    }
 }

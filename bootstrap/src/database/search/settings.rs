@@ -100,7 +100,7 @@ fn is_name(name: &str) -> bool {
 
 fn remedy(owned: &str) -> &'static str {
     if owned.contains(".security.") {
-        "remove it; the pilot configures security"
+        "remove it, and use spec.authentication and spec.tls"
     } else if ["node.roles", "node.master", "node.data"].iter().any(|role| owned.starts_with(role)) {
         "remove it; every member has all roles"
     } else if owned.starts_with("cluster.routing.") {

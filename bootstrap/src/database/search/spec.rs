@@ -2,6 +2,7 @@
 //!
 //! The comments here are the reference that people read. Words in braces are filled in from the profile.
 
+use super::security::{Authentication, Tls};
 use crate::cluster::{Apart, Keys, Metadata, Network, Pilot, Pod, Quantity, Resources, Seconds, Storage};
 use crate::manifest::Map;
 use schemars::JsonSchema;
@@ -49,6 +50,11 @@ pub(super) struct Spec {
     /// Your own `{config}` settings, with dotted or nested names. A change starts a rolling restart. Settings that the
     /// pilot manages (names, roles, addresses, discovery, data path, TLS) are rejected.
     pub(super) settings: Option<Map>,
+    /// Password authentication. Requires `tls`. Without both, any client that can connect has full access. Choose at
+    /// creation: security cannot be enabled or disabled later.
+    pub(super) authentication: Option<Authentication>,
+    /// Internode and client TLS. Requires `authentication`.
+    pub(super) tls: Option<Tls>,
     /// The pods' termination grace period, in which a member that is scaled in moves its shards away. If it runs out,
     /// that resumes in a new pod. 60 s to 24 h, in whole seconds. Default: `600s`.
     pub(super) grace: Option<Seconds>,
