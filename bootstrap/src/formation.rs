@@ -11,6 +11,7 @@ pub use adoption::adopt;
 pub use restoration::restore;
 
 use policies::plan::{Act, Plan, Reason, Rule, Verdict};
+use policies::racks::pool_noun;
 use policies::world::{ClaimFacts, World};
 use protocol::database::VolumeState;
 use protocol::id::{ClusterId, OperationId, PilotName, Voter};
@@ -31,7 +32,12 @@ pub fn found(world: &World, mint: &ClusterId) -> Plan {
         note(&mut plan, Verdict::Refuse, set, format!("cannot initialize a new cluster: {why}"));
     }
     for rack in world.racks.named.iter().filter(|rack| world.sets().all(|set| set.object.name != **rack)) {
-        note(&mut plan, Verdict::Wait, rack, "waiting for the StatefulSet of this rack to be created".to_owned());
+        note(
+            &mut plan,
+            Verdict::Wait,
+            rack,
+            format!("waiting for the StatefulSet of this {} to be created", pool_noun(world)),
+        );
     }
     let declared = world.declared();
     if declared.is_empty() {
@@ -109,7 +115,12 @@ fn answer(world: &World, name: &PilotName) -> Result<Voter, (Verdict, String)> {
     let wait = |fact: &str| Err((Verdict::Wait, fact.to_owned()));
     let Some(report) = world.live_report(name) else {
         let given_up = !world.racks.named.is_empty() && world.racks.named.iter().all(|set| set != name.set());
-        let remedy = if given_up { "; its rack is no longer in `spec.racks`: delete its StatefulSet" } else { "" };
+        let noun = pool_noun(world);
+        let remedy = if given_up {
+            format!("; its {noun} is no longer in `spec.{noun}s`: delete its StatefulSet")
+        } else {
+            String::new()
+        };
         return wait(&format!("waiting for its pilot to report{remedy}"));
     };
     let Some(claim) = world.claims.get(name) else {

@@ -7,13 +7,14 @@ pub use crate::plan::record::{JOIN_FAILING, SIZE_REFUSED};
 pub use crate::policy::{Limits, Roll};
 
 use crate::assess::racks;
+use crate::assess::search::pool_noun;
 use crate::job;
 use crate::operation::join::{self, Joining, failures};
 use crate::operation::leave::{self, Leaving};
-use crate::operation::{form, replace, restart, termination};
+use crate::operation::{admin, form, replace, restart, termination};
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
-    absence, document, drift, marks, members, pilots, pods, replicas, sets, sidecar, versions, volumes,
+    absence, document, drift, marks, members, pilots, pods, replicas, search, sets, sidecar, versions, volumes,
 };
 use crate::world::{Context, Outranked, RecordFacts, World};
 use protocol::record::{Intent, IntentKind};
@@ -71,6 +72,7 @@ pub fn decide(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
         (None, Some(intent)) => advance_operation(cx, plan, intent)?,
         (None, None) => begin_operation(cx, plan)?,
     };
+    let plan = search::report(cx, admin::maintain(cx, plan))?;
     housekeeping(job::advance(cx, plan)?, world)
 }
 
@@ -95,6 +97,10 @@ pub fn without_majority(world: &World) -> Decision {
     let plan = match &world.record {
         Some(facts) => replace::report_lost_majority(&Context::new((), world, facts))?,
         None => Plan::default(),
+    };
+    let plan = match &world.record {
+        Some(facts) => search::report(&Context::new((), world, facts), plan)?,
+        None => plan,
     };
     housekeeping(plan, world)
 }
@@ -189,6 +195,9 @@ fn fence_stateful_sets(world: &World, plan: &Plan) -> Result<Option<Plan>, Outra
 
 fn wait_for_missing_stateful_set(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     let name = racks::without_set(cx.world, cx.record)?;
-    let why = "the StatefulSet of its rack is missing or the pilots may not read it: all operations wait";
+    let why = format!(
+        "the StatefulSet of its {} is missing or the pilots may not read it: all operations wait",
+        pool_noun(cx.world)
+    );
     Some(plan.clone().wait(name, Rule::UnknownHolds, why))
 }

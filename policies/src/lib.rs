@@ -31,6 +31,6 @@ mod reconcile;
 pub mod world;
 
 pub use assess::peers::{line_of, phase_word};
-pub use paths::{absence, document, drift, fence, pilots, racks, replace, sidecar, upgrade};
+pub use paths::{absence, document, drift, fence, pilots, racks, replace, search, sidecar, upgrade};
 pub use policy::{fault, file, reference, setting};
 pub use world::{digests, version};

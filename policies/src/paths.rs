@@ -30,6 +30,7 @@ pub mod pilots {
 /// Racks, and how members are spread across them.
 pub mod racks {
     pub use crate::assess::racks::recorded;
+    pub use crate::assess::search::pool_noun;
     pub use crate::world::{Rack, RackFacts, share};
 }
 
@@ -38,6 +39,15 @@ pub mod replace {
     pub use crate::assess::approval::{APPROVE, electorate, with_repairs_done};
     pub use crate::job::repair::repair_wanted;
     pub use crate::plan::record::DATA_LOST;
+}
+
+/// The conditions and the status of an OpenSearch or Elasticsearch cluster.
+pub mod search {
+    pub use crate::reconcile::search::{
+        CONDITIONS, DISK_PRESSURE, DRAIN_BLOCKED, FOREIGN_VOLUME, HEALTHY, NO_MANAGER, SETTINGS_REJECTED,
+        SHARDS_UNAVAILABLE,
+    };
+    pub use crate::world::{SearchMemberStatus, SearchStatus};
 }
 
 /// In-place updates of the pilot image.

@@ -92,6 +92,7 @@ mod tests {
     use crate::message::Message;
     use crate::order::{OldData, Order, OrderKind, Outcome};
     use crate::promise::{Promise, Refusal};
+    use crate::search::Goal;
     use crate::time::Millis;
     use proptest::prelude::*;
 
@@ -180,6 +181,7 @@ mod tests {
         golden(&deliver(OrderKind::Leave { identity }), "010509fbb80b070103312d780170020169");
         golden(&deliver(OrderKind::EndAfterLeave), "010509fbb80b070103312d78017003");
         golden(&deliver(OrderKind::EndAndReturn), "010509fbb80b070103312d78017004");
+        golden(&deliver(OrderKind::Administer { goal: Goal::Configure }), "010509fbb80b070103312d7801700608");
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! What a driver sees of its own database process and, through it, of the others.
 
 use crate::id::{DatabaseIdentity, OperationId};
+use crate::search::SearchReport;
 use crate::shared::Shared;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -158,6 +159,9 @@ pub struct DatabaseState {
     pub load: Option<u64>,
     /// Its file system.
     pub disk: Option<Disk>,
+    /// What only OpenSearch and Elasticsearch report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub search: Option<Box<SearchReport>>,
 }
 
 impl DatabaseState {
@@ -176,6 +180,7 @@ impl DatabaseState {
             streaming: None,
             load: None,
             disk: None,
+            search: None,
         }
     }
 }

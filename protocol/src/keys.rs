@@ -16,6 +16,8 @@ pub const OPERATION: &str = "operation";
 pub const WHY: &str = "why";
 /// Its jobs: [`crate::job::JobsReport`] as JSON. Absent if the pilot runs none.
 pub const JOBS: &str = "jobs";
+/// Its search node: [`crate::search::SearchReport`] as JSON. Absent for other databases.
+pub const SEARCH: &str = "search";
 
 /// Longest key and value together, in bytes. A value that fits no datagram is never sent, and everything after it waits behind it.
 pub const LONGEST_VALUE: usize = 1024;

@@ -16,6 +16,7 @@ pub mod promise;
 pub mod record;
 pub mod repair;
 pub mod report;
+pub mod search;
 pub mod shared;
 pub mod time;
 pub mod view;

@@ -2,6 +2,7 @@
 
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, Uid};
+use crate::search::Goal;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -55,6 +56,11 @@ pub enum OrderKind {
         /// As for [`OrderKind::Join`].
         move_aside: Option<OldData>,
     },
+    /// Make one admin call towards a goal. Only pilots that report such a call as due receive this.
+    Administer {
+        /// The goal.
+        goal: Goal,
+    },
 }
 
 /// Data on a new member's volume that nobody needs any more. It is moved aside, never deleted.
@@ -90,6 +96,8 @@ pub enum OrderName {
     EndAfterLeave,
     /// Drain and stop the database for a restart.
     EndAndReturn,
+    /// Make one admin call. This is never persisted or reported as the last accepted command.
+    Administer,
 }
 
 impl OrderKind {
@@ -101,6 +109,7 @@ impl OrderKind {
             Self::Leave { .. } => OrderName::Leave,
             Self::EndAfterLeave => OrderName::EndAfterLeave,
             Self::EndAndReturn => OrderName::EndAndReturn,
+            Self::Administer { .. } => OrderName::Administer,
         }
     }
 }
@@ -113,6 +122,7 @@ impl fmt::Display for OrderName {
             Self::Leave => "leave",
             Self::EndAfterLeave => "end-after-leave",
             Self::EndAndReturn => "end-and-return",
+            Self::Administer => "administer",
         })
     }
 }

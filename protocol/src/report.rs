@@ -13,6 +13,7 @@ use crate::keys;
 use crate::order::OrderName;
 use crate::promise::Promise;
 use crate::repair::{RepairState, RepairWish};
+use crate::search::SearchReport;
 use crate::shared::Shared;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -139,6 +140,9 @@ pub struct DatabaseReport {
     /// The versions of the database and of its data, as far as known.
     #[serde(default)]
     pub versions: Versions,
+    /// The cluster's health and this node's part in it. Only OpenSearch and Elasticsearch report this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub search: Option<Box<SearchReport>>,
 }
 
 impl DatabaseReport {
@@ -248,7 +252,12 @@ impl Report {
     pub fn to_values(&self) -> Result<BTreeMap<String, String>, ReportError> {
         let mut values = BTreeMap::new();
         put(&mut values, keys::ABOUT, &self.about)?;
-        put(&mut values, keys::DATABASE, &self.database)?;
+        // Both together may not fit one value.
+        let mut database = self.database.clone();
+        if let Some(search) = database.search.take() {
+            budget::put_shortened(&mut values, keys::SEARCH, *search, budget::shorten_search)?;
+        }
+        put(&mut values, keys::DATABASE, &database)?;
         budget::put_shortened(&mut values, keys::MESH, self.mesh.clone(), budget::shorten_mesh)?;
         budget::put_shortened(&mut values, keys::OPERATION, self.operation.clone(), budget::shorten_operation)?;
         budget::put_shortened(&mut values, keys::WHY, self.why.clone(), budget::shorten_list)?;
@@ -283,9 +292,10 @@ impl Report {
                 (ring.len() == lines).then(|| RingMember::in_order(ring))
             }
         };
+        let search = values.get(keys::SEARCH).map(|text| parse(keys::SEARCH, text)).transpose()?;
         Ok(Self {
             about: get(values, keys::ABOUT)?,
-            database: get(values, keys::DATABASE)?,
+            database: DatabaseReport { search, ..get(values, keys::DATABASE)? },
             ring,
             mesh: get(values, keys::MESH)?,
             operation: get(values, keys::OPERATION)?,
@@ -356,6 +366,7 @@ pub(crate) mod tests {
                 failed_joins: None,
                 repair: None,
                 versions: Versions::default(),
+                search: None,
             },
             ring: Some(
                 (0..members)
@@ -509,6 +520,26 @@ pub(crate) mod tests {
         let read = Report::from_values(&report.to_values().expect("fits")).expect("reads").jobs;
         assert_eq!(read.own.map(|own| (own.pieces_done, own.failures)), Some((1, 2)));
         assert_eq!(read.coordinated.and_then(|job| job.member), Some(life(1).name));
+    }
+
+    #[test]
+    fn long_search_texts_are_cut_but_the_facts_are_kept() {
+        use crate::search::{Goal, Health, HealthStatus};
+        let (mut report, long) = (sample(3), || "\u{fffd}".repeat(400));
+        let red_indices = vec![long(), long(), long()];
+        let health = Health { status: HealthStatus::Red, unassigned: 7, initializing: 0, relocating: 0, red_indices };
+        report.database.search = Some(Box::new(SearchReport {
+            health: Some(health),
+            due: vec![Goal::Tidy],
+            drain_blocked: Some(long()),
+            needed_by: Some(long()),
+            settings_rejected: Some(long()),
+            ..SearchReport::default()
+        }));
+        let read =
+            Report::from_values(&report.to_values().expect("fits")).expect("reads").database.search.expect("kept");
+        assert_eq!((read.health.map(|health| health.unassigned), read.due), (Some(7), vec![Goal::Tidy]));
+        assert!(read.needed_by.is_some() && read.drain_blocked.is_some_and(|why| !why.is_empty()));
     }
 
     #[test]

@@ -173,5 +173,12 @@ fn meaning(rule: Rule) -> &'static str {
         Rule::PodReplaced => "the database in a pod is stopped if a newer pod has taken the pod's name",
         Rule::PilotsInPlace => "a new pilot image is rolled out in place, one pod at a time",
         Rule::CleanupFirst => "members are cleaned up after a join, and before a decommission or replacement",
+        Rule::DrainFirst => "a member's shards move away before its decommission is granted",
+        Rule::AllocationHeld => "replica allocation is held while a member restarts, and resumes before the next does",
+        Rule::ExclusionsCleared => "the server's member list and exclusions follow the recorded members",
+        Rule::ClusterHealth => "red indices, a missing cluster manager and full disks are reported as conditions",
+        Rule::RolesKept => "a quorum of managers and a member for each role that writes need always remain",
+        Rule::ReplaceFromCopies => "a lost member is replaced without approval if every shard has another copy",
+        Rule::SettingsApplied => "dynamic cluster settings are applied without a restart",
     }
 }

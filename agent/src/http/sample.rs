@@ -59,6 +59,7 @@ fn database(ordinal: usize) -> DatabaseReport {
         terminating: false,
         leave: None,
         versions: Versions::default(),
+        search: None,
         wants_start: false,
         failed_joins: None,
     }

@@ -217,6 +217,7 @@ impl<M: Machine> Executor<M> {
             | LocalAct::Stop
             | LocalAct::Restart
             | LocalAct::CleanUpJoin(_)
+            | LocalAct::Administer(_)
             | LocalAct::Deadline(_)
             | LocalAct::MoveAside { .. } => Vec::new(),
         }

@@ -36,6 +36,7 @@ pub(super) fn action(act: &LocalAct) -> String {
         LocalAct::CleanUpJoin(JoinCleanup::Stop) => "stop before retrying the bootstrap".to_owned(),
         LocalAct::CleanUpJoin(JoinCleanup::Discard) => "delete the data of an unfinished bootstrap, if any".to_owned(),
         LocalAct::TellSeeds { .. } => "reload seeds".to_owned(),
+        LocalAct::Administer(goal) => format!("admin call ({goal})"),
         LocalAct::Deadline(left) => {
             format!("set the shutdown deadline: {} s of the grace period remain", Duration::from(*left).as_secs())
         }

@@ -264,6 +264,7 @@ pub async fn act(
         }
         LocalAct::Restart => Ask::Restart,
         LocalAct::Deadline(left) => Ask::Deadline { left },
+        LocalAct::Administer(_) => return Err("this driver makes no admin calls".to_owned()),
         LocalAct::TellSeeds { cluster } => {
             let cluster_name = database_cluster_name(&place.cluster_name, &cluster);
             // Not prepared: what would block the next start must not keep the seeds from the running process.

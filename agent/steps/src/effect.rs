@@ -9,6 +9,7 @@ use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotName};
 use protocol::message::Message;
 use protocol::order::OldData;
 use protocol::report::Report;
+use protocol::search::Goal;
 use protocol::time::Millis;
 use std::collections::BTreeSet;
 
@@ -99,6 +100,8 @@ pub enum LocalAct {
         /// The cluster it belongs to.
         cluster: ClusterId,
     },
+    /// Make the next admin call towards this goal, if there is one: see [`crate::database::search::next`].
+    Administer(Goal),
     /// Tell the launcher how long the pod still has.
     Deadline(Millis),
     /// Move data that nobody needs any more aside; nothing is deleted.

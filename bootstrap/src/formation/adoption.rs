@@ -48,7 +48,7 @@ pub fn adopt(world: &World, mint: &ClusterId) -> Plan {
         return plan;
     }
     for (name, report, ring) in &rings {
-        if let Some((verdict, fact)) = disagrees(&by_identity, name, report, ring) {
+        if let Some((verdict, fact)) = disagrees(world, &by_identity, name, report, ring) {
             note(&mut plan, verdict, name.as_str(), fact);
         }
     }
@@ -114,12 +114,21 @@ fn serves<'w>(
 
 /// Why what this member sees is not just these members, all of them up and with one schema; nothing where it is.
 fn disagrees(
+    world: &World,
     members: &BTreeMap<&DatabaseIdentity, &PilotName>,
     name: &PilotName,
     report: &Report,
     ring: &[RingMember],
 ) -> Option<(Verdict, String)> {
     let stranger = ring.iter().find(|line| line.status != RingStatus::Left && !members.contains_key(&line.identity));
+    if let Some(line) = stranger.filter(|_| world.capabilities.administered) {
+        let fact = format!(
+            "it sees node {}, which belongs to no pod of this StatefulSet (see `GET _cat/nodes?h=id,name&full_id`). Only \
+             a cluster of one StatefulSet can be adopted",
+            line.identity
+        );
+        return Some((Verdict::Refuse, fact));
+    }
     if let Some(line) = stranger {
         return Some((
             Verdict::Refuse,
@@ -136,7 +145,7 @@ fn disagrees(
             return Some((Verdict::Wait, format!("it does not see {other} up and normal")));
         }
     }
-    (report.database.schema_agreed != Some(true))
+    (world.capabilities.needs_schema_agreement && report.database.schema_agreed != Some(true))
         .then(|| (Verdict::Wait, "it does not report schema agreement".to_owned()))
 }
 

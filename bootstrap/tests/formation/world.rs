@@ -73,6 +73,7 @@ pub(crate) fn report(ordinal: u32) -> Report {
             wants_start: true,
             failed_joins: None,
             versions: Versions::default(),
+            search: None,
         },
         ring: None,
         mesh: MeshReport {
@@ -119,6 +120,7 @@ pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
         lease_cluster: None,
         told_to_return: BTreeSet::new(),
         told_to_join: BTreeSet::new(),
+        told_to_administer: BTreeSet::new(),
         told_to_leave: BTreeSet::new(),
         told: Told::default(),
         uncounted: BTreeMap::new(),

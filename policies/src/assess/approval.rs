@@ -1,6 +1,6 @@
 //! By whose word a lost member is given up, and who repairs the others before.
 
-use super::{cleanup, fence, loss};
+use super::{cleanup, fence, loss, search};
 use crate::assess::loss::{Lost, all_lost, names};
 use crate::world::World;
 use protocol::id::{OperationId, PilotName, Voter};
@@ -33,6 +33,14 @@ pub(crate) fn approval(world: &World, record: &ClusterRecord, lost: &[Lost<'_>])
     let given = first.claim.approved.as_ref().filter(|word| **word == operation(record, lost) || **word == repairing);
     let fenced = || lost.len() == 1 && is_fenced(world, record, first) == Some(true);
     given.cloned().or_else(|| fenced().then_some(repairing)).filter(|_| may_be_given_up(world, lost))
+}
+
+/// Whether these members are replaced without approval, because every shard has another copy.
+///
+/// An old process that still runs somewhere does no harm: once its replacement is admitted, it is allocated no shards. A mesh that
+/// has lost its majority needs the approval all the same, see [`electorate`].
+pub(crate) fn is_not_needed(world: &World, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
+    search::serves_all_shards(world) && loss::can_decide(record, lost)
 }
 
 /// Whether its old process can never run again, without a person's word; none where that is still being asked.
@@ -95,6 +103,9 @@ pub(crate) fn perhaps_approved<'a>(world: &'a World, record: &'a ClusterRecord) 
 /// Whether these members may be declared lost together. A database that rebalances itself may have no quorum to admit
 /// their replacements, and a member that still has its data may hold the last replica.
 pub(crate) fn may_be_given_up(world: &World, lost: &[Lost<'_>]) -> bool {
+    if world.capabilities.administered {
+        return search::health(world).is_some();
+    }
     lost.len() < 2 || !(world.capabilities.rebalances_itself || lost.iter().any(|lost| lost.outlived.is_some()))
 }
 

@@ -83,6 +83,9 @@ pub(crate) fn all_lost<'a>(world: &'a World, record: &'a ClusterRecord) -> impl 
 /// way where nothing has begun.
 pub(crate) fn undecided(world: &World, record: &ClusterRecord) -> Option<String> {
     let lost = all_lost(world, record).next()?;
+    if world.capabilities.administered {
+        return Some(format!("{} has lost its data and must be replaced first", lost.name));
+    }
     Some(format!("{} needs manual intervention (condition {DATA_LOST}): run `pilot approve` for details", lost.name))
 }
 

@@ -3,7 +3,7 @@
 //! The document's size is shared out evenly among them. Members join and leave so that no rack is ahead of another by more than one: where
 //! each rack holds a copy of every row, the members of the smallest hold the most.
 
-use super::{rollout, size};
+use super::{rollout, search, size};
 use crate::assess::size::{PoolSizes, with_whom_is_replaced};
 use crate::world::{Context, World};
 use protocol::id::PilotName;
@@ -37,7 +37,8 @@ pub(crate) fn is_ahead(
     wanted: &PoolSizes<'_>,
     name: &PilotName,
 ) -> Option<String> {
-    let (set, ordinal) = next_to_join(world, record, wanted)?;
+    // Search pools are not balanced against each other, and a Pending pod in one must not hold the others back.
+    let (set, ordinal) = next_to_join(world, record, wanted).filter(|_| !world.capabilities.administered)?;
     (set != name.set() && Some(ordinal) < name.ordinal())
         .then(|| format!("{set}-{ordinal} joins first: its rack has fewer members"))
 }
@@ -50,7 +51,8 @@ pub(crate) fn joins_come_first(cx: &Context<'_>) -> Option<String> {
     }
     let (set, ordinal) = next_to_join(world, record, &size::wanted(cx))?;
     let has_room = u32::try_from(record.members.len()).is_ok_and(|members| members < limits.max);
-    has_room.then(|| format!("{set}-{ordinal} must join before a member of another rack is decommissioned"))
+    let noun = search::pool_noun(world);
+    has_room.then(|| format!("{set}-{ordinal} must join before a member of another {noun} is decommissioned"))
 }
 
 /// Whether those joins wait for a leave in their turn. They have given way to a roll, and a disruption budget keeps that back for a pod that

@@ -1,6 +1,7 @@
 //! The desired size of each StatefulSet, and the sizes that are refused.
 
 use crate::assess::peers::replication;
+use crate::assess::{roles, search};
 use crate::plan::Rule;
 use crate::world::{Context, SetFacts, World};
 use protocol::id::PilotName;
@@ -51,11 +52,16 @@ pub(crate) fn never(cx: &Context<'_>, size: u32) -> Option<Refused> {
     }
     if size >= limits.max && moves_members(world, record, size) {
         let why = format!(
-            "moving a member to another rack adds the new member first, and the policy allows at most {}: raise \
+            "moving a member to another {} adds the new member first, and the policy allows at most {}: raise \
              `scale.bounds.max`",
+            search::pool_noun(world),
             limits.max
         );
         return Some(Refused { rule: Rule::RacksBalanced, why, instead: members });
+    }
+    let of_set = |set: &str| if world.racks.are_in_use() { world.racks.desired_size(set, size) } else { size };
+    if let Some((rule, why)) = roles::shortfall(world, record, of_set) {
+        return Some(Refused { rule, why, instead: members });
     }
     let (rule, least) = least(cx).filter(|(_, least)| size < *least && size < members)?;
     let limit = if rule == Rule::Bounds { "`scale.bounds.min`" } else { "the replication factor" };
@@ -137,7 +143,12 @@ pub(crate) fn allowed(cx: &Context<'_>) -> Option<u32> {
 pub(crate) fn least(cx: &Context<'_>) -> Option<(Rule, u32)> {
     let Context { world, record, limits, .. } = *cx;
     let factor = replication(world, record)?;
-    Some(if factor > limits.min { (Rule::ReplicasKeepHomes, factor) } else { (Rule::Bounds, limits.min) })
+    // In a search cluster only the data nodes count against the copies: see `roles::shortfall`.
+    Some(if factor > limits.min && !world.capabilities.administered {
+        (Rule::ReplicasKeepHomes, factor)
+    } else {
+        (Rule::Bounds, limits.min)
+    })
 }
 
 /// The member with the highest ordinal beyond these sizes: one of the rack that has the most.

@@ -1,6 +1,6 @@
 //! Whoever is in the ring and in no record: a joiner whose join was given up, and that came to own data after all.
 
-use super::loss;
+use super::{loss, search};
 use crate::assess::peers::{line_of, peers_see_it_own_data};
 use crate::world::World;
 use protocol::database::{RingMember, RingStatus, VolumeState};
@@ -29,7 +29,7 @@ pub(crate) fn strangers(world: &World, record: &ClusterRecord) -> BTreeSet<(Data
 /// Why nobody who serves may be taken away: copies of their data may be where nobody is heard.
 pub(crate) fn one_owns_data(world: &World, record: &ClusterRecord) -> Option<String> {
     let (identity, _) = strangers(world, record).into_iter().find(|(_, status)| status.is_of_a_member())?;
-    Some(format!("unknown host ID {identity} owns data in the ring: check `nodetool status`"))
+    Some(format!("unknown host ID {identity} owns data in the ring: check `{}`", search::list_members(world)))
 }
 
 /// The only stranger there is, where members see it own data and none sees it up, or cannot tell.

@@ -33,6 +33,9 @@ pub(crate) fn takes_over(world: &World, record: &ClusterRecord) -> bool {
 /// Cassandra 5.0, two lost members are enough, because `system_traces` has two replicas. It also refuses while a member
 /// is leaving, which a member may have been when its disk was lost.
 pub(crate) fn in_the_way<'a, 'b>(world: &World, record: &ClusterRecord, lost: &'b [Lost<'a>]) -> &'b [Lost<'a>] {
+    if world.capabilities.administered {
+        return &[];
+    }
     let leaves = |lost: &Lost<'_>| {
         let rings = record.members.keys().filter_map(|name| world.live_report(name)?.ring.as_deref());
         let mut lines = rings.filter_map(|ring| line_of(ring, &lost.member.identity));
@@ -45,7 +48,8 @@ pub(crate) fn in_the_way<'a, 'b>(world: &World, record: &ClusterRecord, lost: &'
 /// Names a member that was declared lost and removed, but is in the ring again. A peer that was down during the removal
 /// can bring it back, and a joining member then tries to stream from it.
 pub(crate) fn is_back_in_the_ring(world: &World, record: &ClusterRecord) -> Option<String> {
-    record.given_up.iter().find_map(|(name, identity)| still_in_the_ring(world, record, name, identity))
+    let mut given_up = record.given_up.iter().filter(|_| !world.capabilities.administered);
+    given_up.find_map(|(name, identity)| still_in_the_ring(world, record, name, identity))
 }
 
 /// Names one of `others` that still has this lost member in its ring, or has not reported its ring.

@@ -1,6 +1,6 @@
 //! Members of different versions, and those that are held because theirs does not fit their data.
 
-use crate::world::version::{Version, to_keep_up_with};
+use crate::world::version::{Version, skips_gate, to_keep_up_with};
 use crate::world::{PodFacts, World};
 use protocol::database::Versions;
 use protocol::id::PilotName;
@@ -21,7 +21,9 @@ pub(crate) fn refused_beside(world: &World, running: &Running<'_>, name: &PilotN
     if !database.phase.is_down() {
         return None;
     }
-    world.versions?.refuse_beside(&database.versions, running.iter().map(|(runs, who)| (*who, *runs)))
+    let others = || running.iter().map(|(runs, who)| (*who, *runs));
+    let refused = world.versions?.refuse_beside(&database.versions, others());
+    refused.or_else(|| skips_gate(world.capabilities.upgrade_gates, &database.versions, others()))
 }
 
 /// The versions that run, or ran last where nothing runs, each with one of those who run it.
@@ -31,8 +33,9 @@ pub(crate) type Running<'a> = BTreeMap<&'a str, &'a PilotName>;
 pub(crate) fn goes_too_far(world: &World, name: &PilotName) -> Option<String> {
     let program = world.live_report(name)?.database.versions.program.clone();
     let without_data = Versions { program, ..Versions::default() };
-    let others = who_runs_what(world).filter(|(_, who)| *who != name);
-    world.versions?.refuse_beside(&without_data, others.map(|(runs, who)| (who, runs)))
+    let others = || who_runs_what(world).filter(|(_, who)| *who != name).map(|(runs, who)| (who, runs));
+    let refused = world.versions?.refuse_beside(&without_data, others());
+    refused.or_else(|| skips_gate(world.capabilities.upgrade_gates, &without_data, others()))
 }
 
 /// Finds that out; nothing where versions have no rules.
@@ -58,7 +61,10 @@ pub(crate) fn offered(world: &World) -> BTreeSet<&str> {
 pub(crate) fn template_refused(world: &World, offered: &BTreeSet<&str>, name: &PilotName) -> Option<String> {
     let (rules, now) = (world.versions?, &world.live_report(name)?.database.versions);
     let in_new_pod = |program: &&str| Versions { program: Some((*program).to_owned()), ..now.clone() };
-    offered.iter().find_map(|program| rules.refuse(&in_new_pod(program)))
+    let others = || who_runs_what(world).map(|(runs, who)| (who, runs));
+    let refused =
+        |new: Versions| rules.refuse(&new).or_else(|| skips_gate(world.capabilities.upgrade_gates, &new, others()));
+    offered.iter().map(in_new_pod).find_map(refused)
 }
 
 /// The release line that this member runs; `None` where that is not known.

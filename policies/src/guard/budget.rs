@@ -3,13 +3,13 @@
 use super::{Blocked, Check, Guard, check, wait_if};
 use crate::assess::availability::{self, serves_nobody};
 use crate::assess::peers::replication;
-use crate::assess::stranger;
+use crate::assess::{roles, search, stranger};
 use crate::plan::Rule;
 use crate::world::Context;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 
-const GUARDS: &[Guard] = &[holds_no_last_replica, no_unknown_data_owner, few_enough_unavailable];
+const GUARDS: &[Guard] = &[holds_no_last_replica, no_unknown_data_owner, few_enough_unavailable, managers_keep_quorum];
 
 /// Whether this member may be taken down now. A member that is already down always may.
 pub(crate) fn within_budget(cx: &Context<'_>, name: &PilotName) -> Check {
@@ -23,6 +23,10 @@ fn holds_no_last_replica(cx: &Context<'_>, name: &PilotName) -> Check {
     let phase = database.map_or(DatabasePhase::Unknown, |database| database.phase);
     let may_serve = matches!(phase, DatabasePhase::Unknown | DatabasePhase::Serving);
     let why = match database.and_then(|database| database.dispensable) {
+        Some(false) if cx.world.capabilities.administered => match search::needed_by(cx.world, name) {
+            Some(index) => format!("index {index} needs its copy on {name}: waiting for its replicas"),
+            None => "the cluster is red or has no elected manager: no serving member is restarted".to_owned(),
+        },
         Some(false) => format!("some data is served only by {name}, or by no member: waiting for its replicas"),
         // A missing report does not mean that the member is safe to restart: a pilot that has just started has not
         // queried its database yet.
@@ -58,4 +62,15 @@ fn few_enough_unavailable(cx: &Context<'_>, name: &PilotName) -> Check {
         return Err(Blocked::wait(Rule::RollInBudget, why));
     }
     Ok(())
+}
+
+/// Of a search cluster's manager-eligible members, only one is down at a time, whatever `rollout.maxUnavailable` allows.
+fn managers_keep_quorum(cx: &Context<'_>, name: &PilotName) -> Check {
+    let managers = || roles::managers(cx.world, cx.record);
+    if !cx.world.capabilities.administered || managers().all(|manager| manager != name) {
+        return Ok(());
+    }
+    let unavailable = availability::away(cx.world, cx.record, Some(name));
+    let why = managers().find_map(|other| unavailable.get(other));
+    wait_if(Rule::RolesKept, why.map(|why| format!("{why}, and only one manager-eligible member is down at a time")))
 }

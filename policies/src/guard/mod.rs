@@ -10,7 +10,7 @@ pub(crate) mod scale_in;
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::stranger::strangers;
-use crate::assess::upgrade;
+use crate::assess::{search, upgrade};
 use crate::plan::{AN_ORDER_MAY_RUN, Plan, Rule, Verdict};
 use crate::world::{Context, World};
 use humantime::format_duration;
@@ -135,6 +135,16 @@ pub(crate) fn no_unknown_ring_member(cx: &Context<'_>) -> Check {
     let Some((identity, _)) = strangers(cx.world, cx.record).into_iter().next() else { return Ok(()) };
     Err(Blocked::wait(
         Rule::OneAtATime,
-        format!("the ring contains unknown host ID {identity}: check `nodetool status`"),
+        format!("the ring contains unknown host ID {identity}: check `{}`", search::list_members(cx.world)),
     ))
+}
+
+/// A search cluster has its list of members, without which a new node would get shards before it is recorded.
+pub(crate) fn members_listed(cx: &Context<'_>) -> Check {
+    let unlisted =
+        search::reports(cx.world).any(|(name, _, search)| search.unlisted && cx.record.members.contains_key(name));
+    wait_if(
+        Rule::ExclusionsCleared,
+        unlisted.then(|| "waiting for the list of members to be written to the cluster settings".to_owned()),
+    )
 }

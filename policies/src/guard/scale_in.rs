@@ -3,12 +3,12 @@
 
 use super::{Blocked, Check, defer_if};
 use crate::assess::peers::replication;
-use crate::assess::{cleanup, loss, racks, size};
+use crate::assess::{cleanup, loss, racks, roles, size};
 use crate::guard;
 use crate::plan::Rule;
 use crate::world::{Context, World};
 use protocol::id::Voter;
-use protocol::record::ClusterRecord;
+use protocol::record::{ClusterRecord, IntentKind};
 
 type ClusterGuard = fn(&Context<'_>) -> Check;
 
@@ -57,6 +57,7 @@ fn enough_members_remain(cx: &Context<'_>) -> Check {
         return Err(Blocked::defer(Rule::Bounds, why));
     }
     match replication(cx.world, cx.record) {
+        Some(_) if cx.world.capabilities.administered => roles_remain(cx),
         Some(factor) if left < factor => {
             let why = format!(
                 "{left} members would remain for a replication factor of {factor}: lower the replication factor first"
@@ -66,6 +67,15 @@ fn enough_members_remain(cx: &Context<'_>) -> Check {
         Some(_) => Ok(()),
         None => Err(Blocked::defer(Rule::UnknownHolds, "no member has reported its replication factors")),
     }
+}
+
+/// The final size has been checked already. This checks the next step, because new members may not have joined yet.
+fn roles_remain(cx: &Context<'_>) -> Check {
+    let open = cx.record.intent.as_ref().filter(|intent| matches!(intent.kind, IntentKind::Leave { .. }));
+    let leaver = open.map(|intent| &intent.kind.subject().name).or_else(|| size::next_leaver(cx));
+    let leaves = |set: &str| u32::from(leaver.is_some_and(|name| name.set() == set));
+    let remaining = |set: &str| roles::members_of(cx.record, set).saturating_sub(leaves(set));
+    roles::shortfall(cx.world, cx.record, remaining).map_or(Ok(()), |(rule, why)| Err(Blocked::defer(rule, why)))
 }
 
 /// A replacement streams from all other members, including the one that would leave.

@@ -9,6 +9,7 @@
 //!
 //! An opened replacement runs through the stages of a join.
 
+pub(crate) mod admin;
 pub(crate) mod form;
 pub(crate) mod join;
 pub(crate) mod leave;

@@ -1,6 +1,6 @@
 //! Answers terminating members that are to come back. This changes no membership, so it runs beside any operation.
 
-use crate::assess::{availability, size};
+use crate::assess::{availability, search, size};
 use crate::guard::scale_in;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, World};
@@ -26,8 +26,9 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     let leaves = |name: &PilotName| leaver == Some(name) || (decommissions_proceed && wanted.exclude(world, name));
     // Any two members may be a quorum of some range.
     let returning = availability::returning(world, record);
-    let keeps_serving =
-        |name: &PilotName, phase| phase == DatabasePhase::Serving && returning.iter().any(|other| *other != name);
+    let is_needed =
+        |name: &PilotName| returning.iter().any(|other| *other != name) || search::needed_by(world, name).is_some();
+    let keeps_serving = |name: &PilotName, phase| phase == DatabasePhase::Serving && is_needed(name);
 
     let (name, report) = waiting.find(|(name, report)| !leaves(name) && !keeps_serving(name, report.database.phase))?;
     let operation = record.name_operation("return", &name);

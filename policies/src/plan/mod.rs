@@ -208,11 +208,25 @@ pub enum Rule {
     DriftCorrected,
     /// Members are cleaned up after a join, and before any decommission or replacement.
     CleanupFirst,
+    /// A search node's shards move to other members before its decommission is granted. Raising the size cancels this.
+    DrainFirst,
+    /// Replica allocation is held while a search node restarts, and resumes before the next one does.
+    AllocationHeld,
+    /// A search cluster's member list, allocation exclusions and voting exclusions follow the recorded members.
+    ExclusionsCleared,
+    /// A search cluster's health, missing manager and disk usage are reported as conditions.
+    ClusterHealth,
+    /// A search cluster keeps a quorum of manager-eligible members, and a member for each role that writes need.
+    RolesKept,
+    /// A search node whose data is lost is replaced without approval if every shard has another copy.
+    ReplaceFromCopies,
+    /// A search cluster's dynamic settings are applied without a restart.
+    SettingsApplied,
 }
 
 impl Rule {
     /// All of them.
-    pub const ALL: [Self; 31] = [
+    pub const ALL: [Self; 38] = [
         Self::FoundOnce,
         Self::AdoptWhole,
         Self::OneAtATime,
@@ -244,6 +258,13 @@ impl Rule {
         Self::RacksBalanced,
         Self::DriftCorrected,
         Self::CleanupFirst,
+        Self::DrainFirst,
+        Self::AllocationHeld,
+        Self::ExclusionsCleared,
+        Self::ClusterHealth,
+        Self::RolesKept,
+        Self::ReplaceFromCopies,
+        Self::SettingsApplied,
     ];
 
     /// The reason word of conditions and events, in PascalCase.
@@ -280,6 +301,13 @@ impl Rule {
             Self::RacksBalanced => "RacksBalanced",
             Self::DriftCorrected => "DriftCorrected",
             Self::CleanupFirst => "CleanupFirst",
+            Self::DrainFirst => "DrainFirst",
+            Self::AllocationHeld => "AllocationHeld",
+            Self::ExclusionsCleared => "ExclusionsCleared",
+            Self::ClusterHealth => "ClusterHealth",
+            Self::RolesKept => "RolesKept",
+            Self::ReplaceFromCopies => "ReplaceFromCopies",
+            Self::SettingsApplied => "SettingsApplied",
         }
     }
 }

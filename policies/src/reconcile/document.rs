@@ -1,5 +1,7 @@
 //! The cluster document in the Kubernetes API: the size that is asked for there, and what people are told there.
 
+use super::search;
+use crate::assess::search::serves_all_shards;
 use crate::plan::Rule;
 use crate::world::digests::Digests;
 use crate::world::{DocumentFacts, DocumentStatus, StatusCondition, Truth, World};
@@ -41,7 +43,8 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
     let intent = record.and_then(|record| record.intent.as_ref());
     let operation = intent.map(|intent| format!("{} of {}", intent.kind.word(), intent.kind.subject().name));
 
-    let ready = members > 0 && serving == members;
+    let all_serve = members > 0 && serving == members;
+    let ready = all_serve && (!world.capabilities.administered || serves_all_shards(world));
     let why = |name: &PilotName| Some((name.clone(), away_for_a_reason(world, name)?));
     let away = record.into_iter().flat_map(|record| record.members.keys()).filter(|name| !serves(name)).find_map(why);
     let why = away.map_or(String::new(), |(name, why)| format!("; {name}: {why}"));
@@ -49,6 +52,7 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
     let (reason, message) = match record {
         None => ("NotFounded", "the cluster is not initialized yet".to_owned()),
         Some(_) if ready => ("AllServing", counted),
+        Some(_) if all_serve => ("Unhealthy", format!("{counted}, but the cluster is red or has no elected manager")),
         Some(_) => ("MembersAway", counted),
     };
     let condition = |kind: &str, status: Truth, reason: &str, message: String| StatusCondition {
@@ -75,6 +79,9 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
         },
     };
     conditions.push(condition(PROGRESSING, moving.into(), reason, message));
+    if let Some((holds, reason, message)) = search::healthy(world) {
+        conditions.push(condition(search::HEALTHY, holds, reason, message.to_owned()));
+    }
     if let Some(faults) = &document.faults {
         conditions.push(condition(RENDERED, Truth::False, "Unreadable", faults.clone()));
     } else if let Some(made_of) = &world.set.document {
@@ -93,6 +100,7 @@ fn status(world: &World, document: &DocumentFacts) -> DocumentStatus {
         coordinator: coordinator.map(ToString::to_string),
         operation,
         conditions,
+        search: search::status(world),
     }
 }
 

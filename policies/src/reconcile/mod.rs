@@ -8,6 +8,7 @@ pub(crate) mod members;
 pub(crate) mod pilots;
 pub(crate) mod pods;
 pub(crate) mod replicas;
+pub(crate) mod search;
 pub(crate) mod sets;
 pub(crate) mod sidecar;
 pub(crate) mod versions;

@@ -1,5 +1,7 @@
 //! What a kind of database can do by itself. Its driver declares this once.
 
+use super::version::UpgradeGate;
+
 /// The properties of a database that change decisions.
 ///
 /// They are declared, not inferred from reports, because a cluster in an outage reports little. Build a value with
@@ -19,12 +21,42 @@ pub struct Capabilities {
     /// Members of different release lines can exchange data, so joins and decommissions do not wait for an upgrade to
     /// finish. The version rules still apply to each start. Default: false.
     pub joins_across_versions: bool,
+    /// Membership changes through admin calls that the coordinator commands, and the driver reports `search`. Default: false. If true:
+    ///
+    /// - A member is drained before its decommission is granted, and replica allocation is held while it restarts.
+    /// - Sizes and the restart order depend on the members' roles.
+    /// - Lost members are replaced without approval if every shard has another copy. Several may be, while a manager is elected.
+    pub administered: bool,
+    /// The versions that an upgrade has to pass through, besides one of each major version. Default: none.
+    pub upgrade_gates: &'static [UpgradeGate],
 }
 
 impl Capabilities {
     /// A token ring, such as Cassandra's. This is the default.
-    pub const RING: Self =
-        Self { rebalances_itself: false, needs_schema_agreement: true, joins_across_versions: false };
+    pub const RING: Self = Self {
+        rebalances_itself: false,
+        needs_schema_agreement: true,
+        joins_across_versions: false,
+        administered: false,
+        upgrade_gates: &[],
+    };
+
+    /// What OpenSearch and Elasticsearch have in common.
+    pub const SEARCH: Self =
+        Self { rebalances_itself: true, needs_schema_agreement: false, administered: true, ..Self::RING };
+
+    /// OpenSearch.
+    pub const OPENSEARCH: Self = Self { upgrade_gates: &[UpgradeGate { to: (3, 0), from: (2, 19) }], ..Self::SEARCH };
+
+    /// Elasticsearch.
+    pub const ELASTICSEARCH: Self = Self {
+        upgrade_gates: &[
+            UpgradeGate { to: (9, 1), from: (8, 19) },
+            UpgradeGate { to: (9, 0), from: (8, 18) },
+            UpgradeGate { to: (8, 0), from: (7, 17) },
+        ],
+        ..Self::SEARCH
+    };
 }
 
 impl Default for Capabilities {

@@ -1,5 +1,6 @@
 //! The cluster resource's location and status.
 
+use protocol::search::Roles;
 use serde::{Deserialize, Serialize};
 
 /// Where a cluster's document is kept for its pilots to follow.
@@ -40,6 +41,41 @@ pub struct DocumentStatus {
     pub operation: Option<String>,
     /// What holds, after the Kubernetes convention.
     pub conditions: Vec<StatusCondition>,
+    /// The health of an OpenSearch or Elasticsearch cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub search: Option<SearchStatus>,
+}
+
+/// `status.search`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SearchStatus {
+    /// `green`, `yellow`, `red`, or `unknown` if no node has an elected cluster manager.
+    pub health: String,
+    /// Shard copies that are not allocated.
+    pub unassigned_shards: u32,
+    /// Shard copies that are moving.
+    pub relocating_shards: u32,
+    /// The members, in order of name.
+    pub members: Vec<SearchMemberStatus>,
+}
+
+/// One entry of `status.search.members`.
+///
+/// A merge patch replaces a list as a whole, so an omitted field does not keep its old value.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SearchMemberStatus {
+    /// The pod's name.
+    pub name: String,
+    /// The node's roles. Empty if it has the server's default roles.
+    pub roles: Roles,
+    /// The shard copies on it, if known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shards: Option<u32>,
+    /// How full its volume is, if known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk_percent: Option<u64>,
 }
 
 impl DocumentStatus {

@@ -15,7 +15,7 @@ pub mod version;
 
 pub use capabilities::Capabilities;
 pub(crate) use context::Context;
-pub use document::{DocumentStatus, Kept, StatusCondition, Truth};
+pub use document::{DocumentStatus, Kept, SearchMemberStatus, SearchStatus, StatusCondition, Truth};
 pub use drift::{Drift, Owned};
 pub use fence::{Finding, OUT_OF_SERVICE, Question};
 pub use pilots::{PilotObject, PilotStatus};
@@ -27,6 +27,7 @@ use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotName, Uid};
 use protocol::record::ClusterRecord;
 use protocol::report::Report;
+use protocol::search::Goal;
 use protocol::view::Liveness;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -360,6 +361,8 @@ pub struct World {
     pub told_to_leave: BTreeSet<PilotName>,
     /// Likewise pilots that were told to join: that they have not begun says nothing yet.
     pub told_to_join: BTreeSet<PilotName>,
+    /// The admin calls that were commanded a moment ago. Reports may not show their results yet.
+    pub told_to_administer: BTreeSet<(PilotName, Goal)>,
     /// For how long the decider has seen the others serve without these, since the record counted that last.
     pub uncounted: BTreeMap<DatabaseIdentity, Duration>,
     /// What people were told a moment ago. An API server that does not keep all of it is not told the same again at once.

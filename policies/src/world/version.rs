@@ -46,6 +46,36 @@ pub fn to_keep_up_with<'a>(
     counts.then(|| database.runs_or_ran()).flatten()
 }
 
+/// A version that all members must have reached before any starts a certain later one. Both are a major and a minor number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UpgradeGate {
+    /// The gate applies to this version and later ones.
+    pub to: (u32, u32),
+    /// The oldest version that they accept, in their data and in their cluster.
+    pub from: (u32, u32),
+}
+
+/// Why this program must not start yet: its data, or one of the `others`, has not reached the version that a gate requires.
+pub fn skips_gate<'a>(
+    gates: &[UpgradeGate],
+    versions: &Versions,
+    others: impl IntoIterator<Item = (&'a PilotName, &'a str)>,
+) -> Option<String> {
+    let minor = |text: &str| Version::parse(text).map(|version| (version.number(0), version.number(1)));
+    let program = versions.program.as_ref()?;
+    let new = minor(program)?;
+    let needed = gates.iter().filter(|gate| gate.to <= new).map(|gate| gate.from).max()?;
+    let is_behind = |version: &str| minor(version).is_some_and(|version| version < needed);
+    let behind = match versions.last.as_deref().filter(|last| is_behind(last)) {
+        Some(last) => format!("it last ran {last}"),
+        None => {
+            others.into_iter().find(|(_, runs)| is_behind(runs)).map(|(name, runs)| format!("{name} runs {runs}"))?
+        }
+    };
+    let (major, minor) = needed;
+    Some(format!("its image has version {program}, but {behind}. Upgrade all members to {major}.{minor} first"))
+}
+
 /// How the versions of one database follow each other on the same data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VersionRules {

@@ -14,6 +14,7 @@ mod pilots;
 mod racks;
 mod replacements;
 mod restarts;
+mod search;
 mod strangers;
 mod versions;
 mod world;

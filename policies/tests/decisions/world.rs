@@ -95,6 +95,7 @@ pub(crate) fn report(ordinal: u32, ring: Vec<RingMember>) -> Report {
             wants_start: false,
             failed_joins: None,
             versions: Versions::default(),
+            search: None,
         },
         ring: Some(ring.into()),
         mesh: MeshReport {
@@ -177,6 +178,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         lease_cluster: Some(ClusterId::new("k")),
         told_to_return: BTreeSet::new(),
         told_to_join: BTreeSet::new(),
+        told_to_administer: BTreeSet::new(),
         told_to_leave: BTreeSet::new(),
         told: Told::default(),
         uncounted: BTreeMap::new(),

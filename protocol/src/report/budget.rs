@@ -6,6 +6,7 @@ use crate::database::{RingMember, RingStatus};
 use crate::id::DatabaseIdentity;
 use crate::job::JobsReport;
 use crate::keys;
+use crate::search::SearchReport;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -62,6 +63,13 @@ pub(super) fn shorten_operation(operation: &mut Option<OperationReport>) -> bool
 pub(super) fn shorten_jobs(jobs: &mut JobsReport) -> bool {
     let own = jobs.own.iter_mut().flat_map(|own| own.piece.iter_mut().chain(&mut own.error));
     own.chain(jobs.coordinated.iter_mut().map(|job| &mut job.step)).max_by_key(|text| text.len()).is_some_and(halve)
+}
+
+/// Halves the longest of the explanations and index names.
+pub(super) fn shorten_search(search: &mut SearchReport) -> bool {
+    let red = search.health.iter_mut().flat_map(|health| &mut health.red_indices);
+    let texts = [&mut search.drain_blocked, &mut search.needed_by, &mut search.settings_rejected];
+    texts.into_iter().flatten().chain(red).max_by_key(|text| text.len()).is_some_and(halve)
 }
 
 /// Takes the oldest out.

@@ -263,6 +263,7 @@ pub(super) fn sample(number: u32) -> Report {
             terminating: false,
             leave: None,
             versions: Versions::default(),
+            search: None,
             wants_start: false,
             failed_joins: None,
         },

@@ -169,7 +169,15 @@ fn of_a_pilot() -> PilotStatus {
 
 fn told() -> DocumentStatus {
     let coordinator = Some("c-0".to_owned());
-    DocumentStatus { observed_generation: 1, members: 3, serving: 3, coordinator, operation: None, conditions: vec![] }
+    DocumentStatus {
+        observed_generation: 1,
+        members: 3,
+        serving: 3,
+        coordinator,
+        operation: None,
+        conditions: vec![],
+        search: None,
+    }
 }
 
 fn record() -> ClusterRecord {

@@ -57,6 +57,7 @@ fn calls() -> Vec<Call> {
         coordinator: None,
         operation: None,
         conditions: vec![],
+        search: None,
     };
     let tells = |read| Call::TellPilot {
         read,

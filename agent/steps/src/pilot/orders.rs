@@ -179,6 +179,9 @@ impl Pilot {
             self.out.push(answer(Outcome::Refused(why)));
             return;
         }
+        if let OrderKind::Administer { goal } = order.kind {
+            return self.administer(now, asked, goal, answer(Outcome::Obeyed));
+        }
         if self.durable.has_obeyed(&order.operation, name, &order.pod) && !self.is_to_be_done_again(now, &order.kind) {
             self.out.push(answer(Outcome::Obeyed));
             return;
@@ -214,6 +217,7 @@ impl Pilot {
                 self.local.return_in = self.launcher.as_ref().map(|s| s.life);
                 effects.push(self.local_effect(LocalAct::DrainAndStop));
             }
+            OrderKind::Administer { .. } => {}
         }
         self.local.forget_looks();
         self.keep_then(effects);
@@ -255,7 +259,7 @@ impl Pilot {
         match kind {
             OrderKind::Found { .. } | OrderKind::Join { .. } | OrderKind::Replace { .. } => self.may_try_to_start(now),
             OrderKind::EndAndReturn => self.may_try_to_drain(now),
-            OrderKind::Leave { .. } | OrderKind::EndAfterLeave => false,
+            OrderKind::Leave { .. } | OrderKind::EndAfterLeave | OrderKind::Administer { .. } => false,
         }
     }
 
@@ -340,7 +344,7 @@ impl Pilot {
             OrderKind::EndAfterLeave if self.launcher.is_none() && !self.durable.left => {
                 Err("the launcher is unreachable".to_owned())
             }
-            OrderKind::EndAfterLeave | OrderKind::EndAndReturn => Ok(()),
+            OrderKind::EndAfterLeave | OrderKind::EndAndReturn | OrderKind::Administer { .. } => Ok(()),
         }
     }
 

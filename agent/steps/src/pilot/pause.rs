@@ -45,6 +45,8 @@ pub(crate) enum Chore {
     Memory,
     /// Repairing.
     Repair,
+    /// Making an admin call.
+    Administer,
 }
 
 impl From<&LocalAct> for Chore {
@@ -58,6 +60,7 @@ impl From<&LocalAct> for Chore {
             LocalAct::TellSeeds { .. } => Self::TellSeeds,
             LocalAct::Deadline(_) => Self::Deadline,
             LocalAct::MoveAside { .. } => Self::MoveAside,
+            LocalAct::Administer(_) => Self::Administer,
         }
     }
 }
@@ -91,6 +94,8 @@ impl Pauses {
         let pause = match chore {
             Chore::Restart => JOINS_ANEW,
             Chore::TellSeeds => FINDS_THEM,
+            // The coordinator paces these.
+            Chore::Administer => Duration::ZERO,
             Chore::Start
             | Chore::Leave
             | Chore::EndAfterLeave

@@ -192,6 +192,7 @@ fn builds_that_follow_each_other_read_each_others_reports() {
         wants_start: true,
         failed_joins: Some((operation(), 2)),
         repair: Some(RepairState::Done(operation())),
+        search: None,
         versions: Versions {
             program: Some("5.0.9".to_owned()),
             last: Some("5.0.8".to_owned()),

@@ -34,6 +34,7 @@ const GUARDS: &[fn(&Context<'_>, &Candidate<'_>) -> Check] = &[
     |cx, _| guard::all_serving(cx.world, cx.record, None),
     |cx, _| guard::schema_agreed(cx.world, cx.record, None),
     |cx, _| ring_is_recorded(cx),
+    |cx, _| guard::members_listed(cx),
 ];
 
 /// Where a pod that is not a member stands.

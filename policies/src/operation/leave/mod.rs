@@ -5,7 +5,7 @@ mod stage;
 
 pub(crate) use begin::begin;
 
-use super::streaming_status;
+use super::{admin, streaming_status};
 use crate::assess::peers::PeersSay;
 use crate::guard::Blocked;
 use crate::job::cleanup;
@@ -58,6 +58,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
             let fact = format!("decommission of {name} cancelled: the replica count was raised before it started");
             cx.close_operation(plan, Rule::LeaveByGrant, fact)
         }
+        Stage::Draining => Ok(admin::drain(cx, plan, name)),
         Stage::ReadyForGrant => {
             let fact = "enough members remain and all are serving: recording that the decommission may start";
             cx.write(plan, grant, Rule::LeaveByGrant, fact)

@@ -5,7 +5,7 @@ use crate::assess::availability::{is_quiet, will_not_come_up};
 use crate::assess::peers::{PeersSay, all_see, is_asked_to_leave, line_of, peers_say, phase_word};
 use crate::assess::{loss, size, stranger};
 use crate::guard::{self, Blocked, Check, Guard, scale_in};
-use crate::operation::has_obeyed;
+use crate::operation::{admin, has_obeyed};
 use crate::plan::{ClaimMarks, Rule};
 use crate::reconcile::marks;
 use crate::world::{ClaimFacts, Context};
@@ -32,6 +32,8 @@ pub(super) enum Stage<'a> {
     Postponed(Blocked),
     /// The replica count was raised before the grant.
     ScaledOutAgain,
+    /// Its shards have not all moved to other members. This can still be cancelled.
+    Draining,
     /// All guards pass. The grant is recorded before the command is sent.
     ReadyForGrant,
     /// The command can be sent.
@@ -105,6 +107,7 @@ fn before_grant<'a>(cx: &Context<'a>, name: &PilotName) -> Stage<'a> {
         return Stage::Postponed(Blocked::defer(Rule::OneAtATime, why));
     }
     match guard::schema_agreed(cx.world, cx.record, Some(name)) {
+        Ok(()) if admin::needs_drain(cx.world, name) => Stage::Draining,
         Ok(()) => Stage::ReadyForGrant,
         Err(blocked) => Stage::Blocked(blocked),
     }

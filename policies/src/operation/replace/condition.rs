@@ -4,7 +4,7 @@ use crate::assess::approval::{self, APPROVE, Repairs, may_be_given_up, operation
 use crate::assess::availability::not_all_serving;
 use crate::assess::loss::{self, Lost};
 use crate::assess::peers::is_asked_to_leave;
-use crate::assess::{cleanup, takeover};
+use crate::assess::{cleanup, roles, search, takeover};
 use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::reconcile::absence::for_people;
@@ -20,6 +20,9 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
     let Some(first) = lost.first() else { return Ok(plan) };
     if let Some((old, missed)) = lost.iter().find_map(|lost| Some((lost, lost.outlived?))) {
         return report_long_absence(cx, plan, lost, old, missed);
+    }
+    if world.capabilities.administered {
+        return report_for_search(cx, plan, first, lost);
     }
     let all = loss::names(lost, " and ");
     let nothing_to_approve = if lost.len() == record.members.len() {
@@ -72,6 +75,54 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
         message += " The mesh has lost its voting majority with these volumes, so all other operations wait for this \
              approval.";
     }
+    set(cx, plan, first.name, message, Some(Approval { operation, claim: claim.clone() }))
+}
+
+/// Reports lost members of a search cluster, unless they are going to be replaced without approval.
+fn report_for_search<L>(cx: &Context<'_, L>, mut plan: Plan, first: &Lost<'_>, lost: &[Lost<'_>]) -> Decision {
+    let Context { world, record, .. } = *cx;
+    let all = loss::names(lost, " and ");
+    let Some(health) = search::health(world) else {
+        let is_lost = |name: &&PilotName| lost.iter().any(|lost| lost.name == *name);
+        let (gone, remaining): (Vec<_>, Vec<_>) = roles::managers(world, record).partition(is_lost);
+        if gone.len() < remaining.len() {
+            plan.note(
+                Verdict::Wait,
+                first.name,
+                Rule::UnknownHolds,
+                "its data is lost: waiting for a cluster manager to be elected",
+            );
+            return Ok(plan);
+        }
+        let message = format!(
+            "the data of {all} is lost, and with it the majority of the manager-eligible members, so no member can be \
+             replaced. Restore the volumes, or restore a snapshot into a new cluster. The pilots never force a new \
+             cluster from a minority"
+        );
+        return set(cx, plan, first.name, message, None);
+    };
+    if approval::is_not_needed(world, record, lost) {
+        let why = "its data is lost, and every shard has another copy: it is replaced after the current operation";
+        plan.note(Verdict::Wait, first.name, Rule::ReplaceFromCopies, why);
+        return Ok(plan);
+    }
+    let why = if search::serves_all_shards(world) {
+        "Every shard has another copy, but the mesh has lost its voting majority with these volumes. Make sure that the \
+         old processes can never run again, then approve the replacement"
+            .to_owned()
+    } else {
+        format!(
+            "Indices without an active copy of some shard include [{}]. Restore the volume, or bring back the other \
+             members that hold them. Otherwise restore or delete these indices, and the replacement starts by itself. \
+             To replace it now and leave them red, approve the replacement",
+            health.red_indices.join(", ")
+        )
+    };
+    let (operation, claim) = (operation(record, lost), &first.claim.object.name);
+    let message = format!(
+        "the data of {all} is lost. {why}: run `pilot approve {operation}`, or annotate PVC {claim} with \
+         {APPROVE}={operation} yourself."
+    );
     set(cx, plan, first.name, message, Some(Approval { operation, claim: claim.clone() }))
 }
 

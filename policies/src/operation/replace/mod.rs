@@ -4,6 +4,8 @@
 //! node, and would take its token ranges back from the replacement. The mesh cannot rule that out, so the user confirms it
 //! on the PVC that the new member will use.
 //!
+//! A search cluster needs no approval if every shard has another copy.
+//!
 //! This module covers the time until the operation is opened. The other members are repaired during it (`job/repair.rs`).
 //! The new member then bootstraps as in a join.
 
@@ -111,7 +113,8 @@ fn advance(cx: &Context<'_>, plan: Plan, lost: &[Lost<'_>]) -> Decision {
                     Some(_) => {}
                 }
             };
-            cx.write(plan, change, Rule::ReplaceByApproval, fact)
+            let approves = is_approved(cx.world, cx.record, lost);
+            cx.write(plan, change, if approves { Rule::ReplaceByApproval } else { Rule::ReplaceFromCopies }, fact)
         }
     }
 }
@@ -120,7 +123,8 @@ fn stage<'a>(cx: &Context<'_>, first: &Lost<'_>, lost: &'a [Lost<'a>]) -> Stage<
     if let Some(member) = approved_for_old_data(cx.record, lost) {
         return Stage::OldDataApproved(member);
     }
-    match approval::approval(cx.world, cx.record, lost) {
+    let automatic = approval::is_not_needed(cx.world, cx.record, lost).then(|| approval::operation(cx.record, lost));
+    match approval::approval(cx.world, cx.record, lost).or(automatic) {
         None if lost.len() == 1 && approval::is_fenced(cx.world, cx.record, first).is_none() => Stage::CheckingNode,
         None => Stage::NotApproved,
         Some(approved) => match guards::may_replace(cx, first, lost) {

@@ -4,6 +4,7 @@ use super::order::{self, Outdated};
 use super::{eviction_not_refused, stops_rollout};
 use crate::assess::availability::broken_on_the_present_template;
 use crate::guard::{self, Blocked, Check, budget};
+use crate::operation::admin;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
 use humantime::format_duration;
@@ -18,6 +19,8 @@ const GUARDS: &[RestartGuard] = &[
     |cx, _| rollout_not_stopped(cx),
     |cx, _| guard::settled(cx, cx.limits.rollout.settle),
     |cx, next| budget::within_budget(cx, next.name),
+    |cx, _| admin::hold_ended(cx),
+    |cx, next| if next.health.serves { admin::recoveries_finished(cx) } else { Ok(()) },
     restarted_members_are_steady,
     |cx, _| guard::old_commands_expired(cx),
 ];

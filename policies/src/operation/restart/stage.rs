@@ -5,6 +5,7 @@ use crate::assess::availability::{broken_on_the_present_template, is_broken};
 use crate::assess::peers::{PeersSay, peers_say};
 use crate::assess::{loss, rollout, size, upgrade};
 use crate::guard::{Blocked, budget};
+use crate::operation::admin;
 use crate::world::{Context, PodFacts};
 use protocol::database::DatabasePhase;
 use protocol::id::{PilotName, Uid};
@@ -26,6 +27,8 @@ pub(super) enum Stage<'a> {
     Postponed(Blocked),
     /// An earlier coordinator could still evict the old pod.
     PodNotFenced(&'a PodFacts),
+    /// A search cluster would start rebuilding its replicas on other members.
+    AllocationNotHeld,
     /// The old pod can be evicted.
     ReadyToEvict(&'a PodFacts),
     /// The old pod is terminating.
@@ -81,6 +84,9 @@ fn in_old_pod<'a>(cx: &Context<'a>, name: &PilotName, pod: &'a PodFacts) -> Stag
     }
     if !broken && let Err(blocked) = budget::within_budget(cx, name) {
         return Stage::Postponed(blocked);
+    }
+    if !broken && admin::needs_hold(world, name) {
+        return Stage::AllocationNotHeld;
     }
     Stage::ReadyToEvict(pod)
 }

@@ -375,6 +375,7 @@ impl World {
                 return self.after(5, Happening::Hear(life, Box::new(Event::Local { id: number, result })));
             }
             LocalAct::Restart => Ask::Restart,
+            LocalAct::Administer(_) => return,
             LocalAct::TellSeeds { .. } => {
                 // The model's databases find each other wherever they are.
                 self.after(1_000, Happening::Hear(life, Box::new(Event::Local { id: number, result: Ok(()) })));

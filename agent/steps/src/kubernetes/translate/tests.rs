@@ -155,6 +155,7 @@ fn a_document_in_a_config_map_is_followed_and_told_in_as_an_object_is() {
         coordinator: Some("orders-1".into()),
         operation: None,
         conditions: vec![],
+        search: None,
     };
     let target = mapped.object.target(Epoch(9)).expect("not outranked");
     let call = Call::TellDocument(Kept::ConfigMap, target, Box::new(status.clone()));
@@ -200,6 +201,7 @@ fn status() -> DocumentStatus {
         coordinator: None,
         operation: None,
         conditions: vec![condition("Ready", Some("before")), condition("Progressing", None)],
+        search: None,
     }
 }
 

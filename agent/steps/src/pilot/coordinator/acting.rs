@@ -67,6 +67,10 @@ impl Pilot {
                     OrderKind::EndAndReturn => Some(&mut leading.told_to_return),
                     OrderKind::Leave { .. } => Some(&mut leading.told_to_leave),
                     OrderKind::Join { .. } | OrderKind::Replace { .. } => Some(&mut leading.told_to_join),
+                    OrderKind::Administer { goal } => {
+                        leading.told_to_administer.insert((to.clone(), goal), now);
+                        None
+                    }
                     OrderKind::Found { .. } | OrderKind::EndAfterLeave => None,
                 };
                 if let Some(told) = told {

@@ -19,6 +19,7 @@ use protocol::order::Outcome;
 use protocol::record::ClusterRecord;
 use protocol::repair::RepairWish;
 use protocol::report::OperationReport;
+use protocol::search::Goal;
 use protocol::time::Timestamp;
 use protocol::view::View;
 use std::collections::BTreeMap;
@@ -110,6 +111,8 @@ pub(crate) struct Leadership {
     pub(crate) told_to_leave: BTreeMap<PilotName, Timestamp>,
     /// Whom it told to join, and when.
     pub(crate) told_to_join: BTreeMap<PilotName, Timestamp>,
+    /// The admin calls that it commanded, and when.
+    pub(crate) told_to_administer: BTreeMap<(PilotName, Goal), Timestamp>,
     /// What it told people in the cluster's document, and when.
     pub(crate) told_document: Option<(Timestamp, DocumentStatus)>,
     /// Likewise in the pilots' objects.
@@ -251,6 +254,7 @@ impl Leadership {
             harmless: Plan::default(),
             told_to_return: BTreeMap::new(),
             told_to_join: BTreeMap::new(),
+            told_to_administer: BTreeMap::new(),
             told_to_leave: BTreeMap::new(),
             told_document: None,
             told_pilots: BTreeMap::new(),

@@ -19,6 +19,8 @@ const RESTART_COMMAND_TTL: Duration = Duration::from_secs(5);
 /// How long a command to join or decommission may take effect unnoticed. The command waits to be fetched and is then valid, for
 /// [`FRESH_ORDER`](crate::pilot::FRESH_ORDER) each, and a silent pilot still counts as live for a while.
 const MEMBERSHIP_COMMAND_TTL: Duration = Duration::from_secs(12);
+/// How long the coordinator waits for a report to show the result of an admin call before it commands the next for that goal.
+const ADMIN_COMMAND_TTL: Duration = Duration::from_secs(2);
 /// How long a node is assumed to be as it was last read.
 const NODE_TTL: Duration = Duration::from_secs(30);
 /// How long the coordinator waits before it repeats a status write that later reads do not show.
@@ -75,6 +77,7 @@ impl Leadership {
         self.told_to_return.retain(|_, at| now.since(*at) < RESTART_COMMAND_TTL);
         self.told_to_leave.retain(|_, at| now.since(*at) < MEMBERSHIP_COMMAND_TTL);
         self.told_to_join.retain(|_, at| now.since(*at) < MEMBERSHIP_COMMAND_TTL);
+        self.told_to_administer.retain(|_, at| now.since(*at) < ADMIN_COMMAND_TTL);
         self.told_document.take_if(|(at, _)| now.since(*at) >= STATUS_TTL);
         self.told_pilots.retain(|_, (at, _)| now.since(*at) < STATUS_TTL);
     }
@@ -120,6 +123,7 @@ impl Leadership {
             told_to_return: self.told_to_return.keys().cloned().collect(),
             told_to_join: self.told_to_join.keys().cloned().collect(),
             told_to_leave,
+            told_to_administer: self.told_to_administer.keys().cloned().collect(),
             told: Told {
                 document: self.told_document.as_ref().map(|(_, status)| status.clone()),
                 pilots: self.told_pilots.iter().map(|(name, (_, status))| (name.clone(), status.clone())).collect(),

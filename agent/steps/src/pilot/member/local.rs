@@ -308,7 +308,7 @@ impl Pilot {
                 (still && runs_or_will).then_some(LocalAct::DrainAndStop)
             }
             // Whether a start is still wanted is for the coordinator to say again.
-            Some((_, OrderName::Found | OrderName::Join)) | None => None,
+            Some((_, OrderName::Found | OrderName::Join | OrderName::Administer)) | None => None,
         };
         if let Some(act) = act
             && self.local.pauses.over(Chore::from(&act), now)
@@ -698,6 +698,7 @@ impl Pilot {
                     | LocalAct::Stop
                     | LocalAct::Restart
                     | LocalAct::CleanUpJoin(_)
+                    | LocalAct::Administer(_)
                     | LocalAct::TellSeeds { .. } => {}
                 }
             }
@@ -722,6 +723,7 @@ impl Pilot {
                 | LocalAct::Stop
                 | LocalAct::Restart
                 | LocalAct::TellSeeds { .. }
+                | LocalAct::Administer(_)
                 | LocalAct::Deadline(_)),
             ) => {
                 self.local.trouble = None;
@@ -766,6 +768,7 @@ fn act_word(act: &LocalAct) -> &'static str {
         LocalAct::Restart => "restarting the database",
         LocalAct::CleanUpJoin(_) => "deleting the data of an unfinished bootstrap",
         LocalAct::TellSeeds { .. } => "reloading seeds",
+        LocalAct::Administer(_) => "making an admin call",
         LocalAct::Deadline(_) => "setting the shutdown deadline",
         LocalAct::MoveAside { .. } => "moving old data aside",
     }

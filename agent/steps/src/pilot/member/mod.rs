@@ -1,5 +1,6 @@
 //! What a pilot does for its own member: the start gate, supervision, termination and jobs.
 
+pub(super) mod admin;
 pub(super) mod adoption;
 pub(super) mod jobs;
 pub(super) mod join_retry;

@@ -2,7 +2,7 @@
 
 use crate::pilot::durable::Obeyed;
 use crate::pilot::{CALL, Pilot};
-use policies::version::to_keep_up_with;
+use policies::version::{skips_gate, to_keep_up_with};
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::order::OrderName;
@@ -81,7 +81,7 @@ impl Pilot {
     fn may_have_left(&self, record: &ClusterRecord, identity: &DatabaseIdentity) -> bool {
         let came_or_went = |obeyed: &&Obeyed| match obeyed.order {
             OrderName::Found | OrderName::Join | OrderName::Leave => true,
-            OrderName::EndAfterLeave | OrderName::EndAndReturn => false,
+            OrderName::EndAfterLeave | OrderName::EndAndReturn | OrderName::Administer => false,
         };
         let last = self.durable.obeyed.iter().rev().find(came_or_went);
         let leave = last.filter(|last| last.order == OrderName::Leave).map(|last| &last.operation);
@@ -124,11 +124,13 @@ impl Pilot {
             return None;
         }
         let record = self.learning.record.as_ref().and_then(|facts| Some(&facts.as_ref()?.record));
-        let others = self
-            .view
-            .live()
-            .filter_map(|(name, _, report)| Some((name, to_keep_up_with(record, name, &report.database)?)));
-        self.setup.versions?.refuse_beside(&self.versions, others)
+        let others = || {
+            self.view
+                .live()
+                .filter_map(|(name, _, report)| Some((name, to_keep_up_with(record, name, &report.database)?)))
+        };
+        let refused = self.setup.versions?.refuse_beside(&self.versions, others());
+        refused.or_else(|| skips_gate(self.setup.capabilities.upgrade_gates, &self.versions, others()))
     }
 
     /// Why it does not go on to the next major version: what runs elsewhere is not heard of all, and the record says that one is

@@ -85,6 +85,7 @@ impl Pilot {
                 wants_start: self.wants_start(now),
                 repair: self.repair_state().or_else(|| self.repairing.state.clone()),
                 versions: self.versions.clone(),
+                search: self.search_report(now),
             },
             ring: self.database.ring.clone(),
             mesh: MeshReport {

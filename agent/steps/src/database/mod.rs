@@ -1,0 +1,4 @@
+//! Membership procedures of databases that are changed through admin calls. Production drivers and the simulator run the same
+//! functions.
+
+pub mod search;

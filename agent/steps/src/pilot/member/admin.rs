@@ -1,0 +1,41 @@
+//! Admin calls that the coordinator commands.
+//!
+//! Unlike other commands, these are not persisted. Each allows one idempotent call, and the coordinator repeats it for as long as
+//! the report shows a call as due.
+
+use crate::effect::{Effect, LocalAct};
+use crate::pilot::Pilot;
+use crate::pilot::pause::Chore;
+use protocol::promise::Promise;
+use protocol::search::{Goal, SearchReport};
+use protocol::time::Timestamp;
+
+impl Pilot {
+    /// Obeys a command of the coordinator that `vote` is for, and then sends `answer`.
+    pub(crate) fn administer(&mut self, now: Timestamp, vote: Promise, goal: Goal, answer: Effect) {
+        let mut effects = vec![answer];
+        if self.runs() && self.local.is_idle() && self.local.pauses.over(Chore::Administer, now) {
+            effects.push(self.local_effect(LocalAct::Administer(goal)));
+        }
+        if self.on_disk.promise.as_ref() == Some(&vote) {
+            self.out.extend(effects);
+        } else {
+            self.raise_floor(vote.epoch);
+            self.durable.promise = Some(vote);
+            self.keep_then(effects);
+        }
+    }
+
+    /// The driver's report. While a failed call backs off none is due, so that the coordinator backs off too.
+    pub(crate) fn search_report(&self, now: Timestamp) -> Option<Box<SearchReport>> {
+        let mut report = self.database.search.clone()?;
+        if self.launcher.is_none() {
+            // The database is not being probed, and may have exited with its launcher.
+            let SearchReport { cluster_uuid, roles, .. } = *report;
+            *report = SearchReport { cluster_uuid, roles, ..SearchReport::default() };
+        } else if !self.local.pauses.over(Chore::Administer, now) {
+            report.due.clear();
+        }
+        Some(report)
+    }
+}

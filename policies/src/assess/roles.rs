@@ -1,0 +1,86 @@
+//! The roles of a search cluster's members, and the sizes that they rule out.
+
+use crate::assess::peers::replication;
+use crate::plan::Rule;
+use crate::world::World;
+use protocol::id::PilotName;
+use protocol::record::ClusterRecord;
+use protocol::search::{Roles, holds_data, is_manager_eligible};
+
+/// Three manager-eligible members tolerate the loss of one. More are never required.
+const RESILIENT_MANAGERS: u32 = 3;
+
+/// Without a node for one of these, pipelines or new indices fail. Other roles may go with their last pool.
+const NEEDED_FOR_WRITES: [&str; 3] = ["ingest", "data_content", "data_hot"];
+
+/// Elasticsearch's data tiers, in the order in which they are upgraded. Lifecycle policies move shards the other way, and a shard
+/// cannot move to an older version.
+const TIERS: [&str; 4] = ["data_frozen", "data_cold", "data_warm", "data_hot"];
+
+/// The roles of this StatefulSet's members: as the resource lists them, or else as their pilots report them.
+pub(crate) fn of_set<'a>(world: &'a World, set: &str) -> &'a Roles {
+    static DEFAULT: Roles = Roles::new();
+    let reported = || {
+        let mut pilots = world.pilots.iter().filter(|(name, _)| name.set() == set);
+        pilots.find_map(|(_, pilot)| Some(&pilot.report.database.search.as_ref()?.roles))
+    };
+    world.racks.pools.get(set).map(|pool| &pool.roles).or_else(reported).unwrap_or(&DEFAULT)
+}
+
+/// The members that can be elected cluster manager.
+pub(crate) fn managers<'a>(world: &'a World, record: &'a ClusterRecord) -> impl Iterator<Item = &'a PilotName> {
+    record.members.keys().filter(|name| is_manager_eligible(of_set(world, name.set())))
+}
+
+/// A member's place in a rolling restart: data tiers from cold to hot, other members, and then the manager-eligible ones.
+pub(crate) fn restart_rank(world: &World, name: &PilotName) -> usize {
+    let roles = of_set(world, name.set());
+    let hottest = TIERS.iter().rposition(|tier| roles.contains(*tier));
+    if is_manager_eligible(roles) { TIERS.len() + 1 } else { hottest.unwrap_or(TIERS.len()) }
+}
+
+/// Why the cluster cannot shrink to `size(set)` members in each StatefulSet. `None` if it can, and for other databases.
+pub(crate) fn shortfall(world: &World, record: &ClusterRecord, size: impl Fn(&str) -> u32) -> Option<(Rule, String)> {
+    if !world.capabilities.administered {
+        return None;
+    }
+    let mut sets: Vec<&str> = world.sets().map(|set| set.object.name.as_str()).collect();
+    sets.extend(world.racks.named.iter().map(String::as_str).filter(|set| world.sets().all(|s| s.object.name != *set)));
+    // The number of members with a role: now, and afterwards.
+    let count = |has: &dyn Fn(&Roles) -> bool| {
+        let with_role = sets.iter().filter(|set| has(of_set(world, set)));
+        with_role.fold((0u32, 0u32), |(now, then), set| (now + members_of(record, set), then.saturating_add(size(set))))
+    };
+    let (managers, remaining) = count(&is_manager_eligible);
+    let quorum = managers.div_ceil(2).min(RESILIENT_MANAGERS);
+    if remaining < quorum {
+        let why =
+            format!("{remaining} of {managers} manager-eligible members would remain, and their quorum needs {quorum}");
+        return Some((Rule::RolesKept, why));
+    }
+    let (data, remaining) = count(&holds_data);
+    let copies = replication(world, record).unwrap_or(1).max(1);
+    if remaining < data.min(copies) {
+        let why = format!(
+            "{remaining} data nodes would remain, and an index has {copies} copies of each shard: keep more data nodes, \
+             or lower its `number_of_replicas` first"
+        );
+        return Some((Rule::ReplicasKeepHomes, why));
+    }
+    NEEDED_FOR_WRITES.into_iter().find_map(|role| {
+        let (now, remaining) = count(&|roles| has_role(roles, role));
+        // Plain `data` stands in for the tiers, but only a cluster that uses tiers needs them.
+        let in_use = role == "ingest" || count(&|roles| roles.contains(role)).0 > 0;
+        let why = format!("no member with the role `{role}` would remain: add a pool with that role first");
+        (in_use && now > 0 && remaining == 0).then_some((Rule::RolesKept, why))
+    })
+}
+
+/// The number of recorded members in this StatefulSet.
+pub(crate) fn members_of(record: &ClusterRecord, set: &str) -> u32 {
+    record.members.keys().filter(|name| name.set() == set).count().try_into().unwrap_or(u32::MAX)
+}
+
+fn has_role(roles: &Roles, role: &str) -> bool {
+    roles.is_empty() || roles.contains(role) || (role.starts_with("data_") && roles.contains("data"))
+}
