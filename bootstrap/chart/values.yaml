@@ -67,6 +67,14 @@ resources: {}
 #   - { name: b, zone: eu-west-1b }
 #   - { name: c, zone: eu-west-1c }
 
+# For OpenSearch and Elasticsearch only (docs/search/install.md). Pools replace `members`, and require `document: true`.
+# pools:
+#   - { name: managers, members: 3, roles: [cluster_manager], resources: { limits: { memory: 2Gi } } }
+#   - { name: data, members: 5, roles: [data, ingest] }
+# clusterSettings: { indices.recovery.max_bytes_per_sec: 80mb }
+# plugins: [repository-s3]
+# keystore: [orders-s3-keys]
+
 # The pods' termination grace period, from 60s to 24h, such as 300s, 10m or 1h.
 # grace: 300s
 

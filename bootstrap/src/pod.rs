@@ -54,6 +54,8 @@ pub const SUPERUSER_AT: &str = "/etc/pilot/superuser";
 pub const CLIENT_TLS_AT: &str = "/etc/pilot/tls/client";
 /// Where the certificate for members is.
 pub const INTERNODE_TLS_AT: &str = "/etc/pilot/tls/internode";
+/// Where the keystore's Secrets are mounted, each in a directory of its name.
+pub const KEYSTORE_AT: &str = "/etc/pilot/keystore";
 /// Where the database reads keys and certificates.
 pub const TLS_AT: &str = "/var/run/pilot-tls";
 /// Where every client of the Kubernetes API looks for its token.
@@ -77,7 +79,11 @@ pub const DATABASE_FLAG: &str = "--database";
 
 /// The agent's argument that names its member's rack.
 pub const RACK: &str = "--rack";
-/// The variable that does so where there is no such argument.
+/// The agent's argument that lists its member's roles, separated by commas.
+pub const ROLES: &str = "--roles";
+/// The agent's argument that names the zone of its member's pool.
+pub const POOL_ZONE: &str = "--zone";
+/// The variable that names the rack where there is no such argument.
 pub const RACK_VARIABLE: &str = "PILOT_RACK";
 /// The rack where neither names one.
 pub const DEFAULT_RACK: &str = "rack1";
@@ -184,8 +190,13 @@ fn mount(name: &str, path: &str) -> Map {
     map! { "name": name, "mountPath": path }
 }
 
-fn reads(name: &str, path: &str) -> Map {
+pub(crate) fn reads(name: &str, path: &str) -> Map {
     map! { "name": name, "mountPath": path, "readOnly": true }
+}
+
+/// A Secret's volume with mode 0440, so that only its owner and group can read it.
+pub(crate) fn secret_volume(volume: &str, name: &str) -> Map {
+    map! { "name": volume, "secret": map! { "secretName": name, "defaultMode": 288 } }
 }
 
 fn asks(path: &str) -> Map {
@@ -317,6 +328,8 @@ impl PilotParts {
         } else {
             args.push(format!("--config-dir={RUN_AT}/config"));
             args.extend(self.credentials.as_ref().map(|_| format!("--database-credentials={CREDENTIALS_AT}")));
+            let has_ca = self.adopt && self.client_tls.is_some();
+            args.extend(has_ca.then(|| format!("--database-tls={}", Self::tls_paths(profile).0)));
         }
         args.extend(self.adopt.then(|| ADOPT.to_owned()));
         args.extend(self.document.map(|kept| format!("{DOCUMENT}={}", kept.word())));
@@ -372,13 +385,11 @@ impl PilotParts {
             config(POLICY, &self.policy),
         ];
         volumes.extend(self.settings.as_ref().map(|name| config(SETTINGS, name)));
-        // Read by owner and group only: 0440.
-        let secret = |volume: &str, name: &str| map! { "name": volume, "secret": map! { "secretName": name, "defaultMode": 288 } };
-        volumes.push(secret(KEYS, &self.keys));
-        volumes.extend(self.credentials.as_ref().map(|name| secret(CREDENTIALS, name)));
-        volumes.extend(self.superuser.as_ref().map(|name| secret(SUPERUSER, name)));
-        volumes.extend(self.client_tls.as_ref().map(|name| secret(CLIENT_TLS, name)));
-        volumes.extend(self.internode_tls.as_ref().map(|name| secret(INTERNODE_TLS, name)));
+        volumes.push(secret_volume(KEYS, &self.keys));
+        volumes.extend(self.credentials.as_ref().map(|name| secret_volume(CREDENTIALS, name)));
+        volumes.extend(self.superuser.as_ref().map(|name| secret_volume(SUPERUSER, name)));
+        volumes.extend(self.client_tls.as_ref().map(|name| secret_volume(CLIENT_TLS, name)));
+        volumes.extend(self.internode_tls.as_ref().map(|name| secret_volume(INTERNODE_TLS, name)));
         let in_memory = || {
             map! { "name": TLS, "emptyDir": map! { "medium": "Memory", "sizeLimit": "1Mi" } }.about(&format!(
                 "The certificates in {}'s format. In memory, so that private keys never reach the node's disk.",

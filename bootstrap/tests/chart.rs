@@ -92,7 +92,7 @@ fn beside(program: &OsStr, mut there: Value) -> Command {
         ("policy/v1", &["PodDisruptionBudget"]),
         ("networking.k8s.io/v1", &["NetworkPolicy"]),
         ("rbac.authorization.k8s.io/v1", &["Role", "RoleBinding"]),
-        ("pilotmesh.io/v1alpha1", &["CassandraCluster"]),
+        ("pilotmesh.io/v1alpha1", &["CassandraCluster", "OpenSearchCluster"]),
     ] {
         let resource =
             |kind: &&str| json!({ "kind": kind, "name": format!("{}s", kind.to_lowercase()), "namespaced": true });
@@ -142,8 +142,10 @@ fn named(objects: impl IntoIterator<Item = Value>) -> BTreeMap<String, Value> {
         if object["kind"] == "ConfigMap" {
             for text in object["data"].as_object_mut().unwrap().values_mut() {
                 *text = serde_saphyr::from_str(text.as_str().unwrap()).unwrap();
-                if let Some(overrides) = text.get_mut("overrides") {
-                    *overrides = serde_saphyr::from_str(overrides.as_str().unwrap()).unwrap();
+                for key in ["overrides", "cluster_settings"] {
+                    if let Some(settings) = text.get_mut(key) {
+                        *settings = serde_saphyr::from_str(settings.as_str().unwrap()).unwrap();
+                    }
                 }
             }
         }

@@ -263,6 +263,7 @@ fn large(name: &str) -> Pool {
     Pool {
         name: name.into(),
         members: Some(4),
+        roles: Vec::new(),
         zone: None,
         resources: Some(Resources { requests: Some(Amounts::default()), limits: Some(limits) }),
         storage: Some(Storage { size: Quantity::parse("9Gi").unwrap(), class: Some("fast".into()) }),

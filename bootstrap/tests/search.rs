@@ -12,6 +12,10 @@ use policies::document::Kept;
 use serde_json::{Value, json};
 use std::path::Path;
 
+#[path = "search/adoption.rs"]
+mod adoption;
+#[path = "search/pools.rs"]
+mod pools;
 mod support;
 use support::{golden, pinned};
 
@@ -57,7 +61,8 @@ fn references_and_schemas_are_the_committed_ones() {
 #[test]
 fn schema_has_exactly_the_fields_that_are_read() {
     let names = |fields: &Value| fields.as_object().unwrap().keys().cloned().collect::<std::collections::BTreeSet<_>>();
-    let written: Value = serde_saphyr::from_str(EVERYTHING).unwrap();
+    let mut written: Value = serde_saphyr::from_str(EVERYTHING).unwrap();
+    written["spec"]["pools"] = json!([]);
     assert_eq!(names(&schema::schema_for(&ELASTICSEARCH)["$defs"]["Spec"]["properties"]), names(&written["spec"]));
 }
 
@@ -78,6 +83,8 @@ fn only_server_settings_change_the_restart_annotation() {
         ("heap: 6G", "heap: 7G", true),
         ("AlwaysPreTouch", "UseZGC", true),
         ("queue_size: 2000", "queue_size: 3000", true),
+        ("analysis-icu", "analysis-nori", true),
+        ("80mb", "90mb", false),
         ("members: 5", "members: 6", false),
         ("settle: 1m", "settle: 2m", false),
     ] {
@@ -220,13 +227,11 @@ fn injection_rejects_what_the_driver_cannot_run() {
         ("opensearchproject/", "bitnami/", "official image's layout"),
         (context, "securityContext: { readOnlyRootFilesystem: true }", "readOnlyRootFilesystem is true"),
         (context, "command: [sh, -c, bin/opensearch-plugin install x]", "adds plugins"),
-        ("metadata: { name: orders }\nspec", "metadata: { name: orders, uid: u }\nspec", "cannot adopt"),
+        ("metadata: { name: orders }\nspec", "metadata: { name: orders, uid: u }\nspec", "pass --adopt"),
     ] {
         let errors = injected(&UNINJECTED.replace(from, to)).expect_err(to);
         assert!(errors.contains(error), "{to}: {errors}");
     }
-    let adopted = inject_file(UNINJECTED, "orders.yaml", &Options { adopt: true, ..options() });
-    assert!(adopted.unwrap_err().to_string().contains("cannot adopt"));
 }
 
 /// Checks that both containers mount every Secret that `driver.yaml` names, whole and read-only.
@@ -253,6 +258,23 @@ fn rendered_containers_mount_the_secrets_that_the_driver_reads() {
     let objects = json!(Cluster::parse(EVERYTHING, "").unwrap().render().unwrap());
     let driver = objects.as_array().unwrap().iter().find_map(|object| object["data"]["driver.yaml"].as_str()).unwrap();
     assert_mounted(&stateful_set(&manifest(EVERYTHING)), &serde_saphyr::from_str(driver).unwrap());
+}
+
+#[test]
+fn only_the_database_container_mounts_the_keystore_secrets() {
+    let objects = json!(Cluster::parse(EVERYTHING, "").unwrap().render().unwrap());
+    let driver = objects.as_array().unwrap().iter().find_map(|object| object["data"]["driver.yaml"].as_str()).unwrap();
+    let driver: Value = serde_saphyr::from_str(driver).unwrap();
+    let pod = &stateful_set(&manifest(EVERYTHING))["spec"]["template"]["spec"];
+    let find =
+        |list: &Value, key: &str, is: &Value| list.as_array().unwrap().iter().find(|one| one[key] == *is).cloned();
+    for (number, secret) in ["orders-s3", "orders.mail"].into_iter().enumerate() {
+        let mount = |container: usize| {
+            find(&pod["containers"][container]["volumeMounts"], "mountPath", &driver["keystore"][number])
+        };
+        assert_eq!(find(&pod["volumes"], "name", &mount(0).unwrap()["name"]).unwrap()["secret"]["secretName"], secret);
+        assert_eq!(mount(1), None);
+    }
 }
 
 #[test]

@@ -145,8 +145,8 @@ data:
           min: 3
           max: 12
 ---
-# How the server is run. `overrides` holds your own server settings. A change is read when a pilot starts and takes
-# effect at the server's next start.
+# How the server is run. `overrides` holds your own server settings. A change takes effect in a new pod, except
+# for `cluster_settings`, which the pilots apply at once.
 apiVersion: v1
 kind: ConfigMap
 metadata:

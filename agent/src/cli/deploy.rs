@@ -42,7 +42,7 @@ pub struct RbacArgs {
     /// Add the permissions for a cluster resource (see `pilot render --document`).
     #[arg(long, value_name = "KEPT", num_args = 0..=1, require_equals = true, default_missing_value = "object", value_parser = super::kept())]
     pub document: Option<Kept>,
-    /// Add the permissions for racks: to list, create and patch any StatefulSet in the namespace.
+    /// Add the permissions for racks or pools: to list, create and patch any StatefulSet in the namespace.
     #[arg(long, requires = "document")]
     pub racks: bool,
     /// Print only the cluster-wide permission to read PersistentVolumes and Nodes. With it, a member on a node tainted
@@ -116,7 +116,7 @@ pub struct InjectArgs {
     /// Treat the image as having the layout of this database's official image, whatever its name.
     #[arg(long, value_parser = databases())]
     pub database: Option<String>,
-    /// Adopt a StatefulSet that is already running, with its data and its configuration. Cassandra only.
+    /// Adopt a StatefulSet that is already running, with its data and its configuration.
     #[arg(long, conflicts_with = "remove", group = "driver")]
     pub adopt: bool,
     /// Run the pilot as a regular container, for Kubernetes versions without native sidecars.
@@ -142,8 +142,8 @@ pub struct InjectArgs {
     pub superuser_secret: Option<String>,
     /// The Secret with the database's TLS certificates. For Cassandra, it is mounted at `/etc/pilot/tls/client`, with an
     /// in-memory directory at `/var/run/pilot-tls`, and `driver.yaml` must name both. For OpenSearch and Elasticsearch,
-    /// the command prints the `driver.yaml` to use.
-    #[arg(long, value_name = "NAME", requires = "settings_configmap")]
+    /// the command prints the `driver.yaml` to use; with --adopt, the pilot needs only the Secret's `ca.crt`.
+    #[arg(long, value_name = "NAME", requires = "driver")]
     pub tls_secret: Option<String>,
     /// The pull policy of the pilot image.
     #[arg(long, value_parser = ["Always", "IfNotPresent", "Never"])]

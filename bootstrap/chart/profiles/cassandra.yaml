@@ -40,6 +40,7 @@ reservedSettings:
 - seed_provider
 - start_native_transport
 - storage_port
+roles: []
 poolNoun: rack
 poolsField: racks
 poolsGuide: docs/cassandra/racks.md

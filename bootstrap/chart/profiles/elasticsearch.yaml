@@ -24,6 +24,7 @@ reservedSettings:
 - cluster.initial_master_nodes
 - cluster.metadata.pilotmesh.
 - cluster.name
+- cluster.routing.allocation.enable
 - cluster.routing.allocation.exclude._id
 - cluster.routing.allocation.include._id
 - discovery.seed_hosts
@@ -34,6 +35,7 @@ reservedSettings:
 - network.bind_host
 - network.host
 - network.publish_host
+- node.attr.pool
 - node.attr.zone
 - node.data
 - node.master
@@ -51,7 +53,20 @@ reservedSettings:
 - xpack.security.enabled
 - xpack.security.http.ssl.
 - xpack.security.transport.ssl.
+roles:
+- master
+- data
+- data_content
+- data_hot
+- data_warm
+- data_cold
+- data_frozen
+- ingest
+- ml
+- remote_cluster_client
+- transform
+- coordinating
 poolNoun: pool
 poolsField: pools
-poolsGuide: docs/reference/elasticsearchcluster.md
+poolsGuide: docs/search/install.md
 isDefault: false

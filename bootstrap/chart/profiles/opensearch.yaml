@@ -24,6 +24,7 @@ reservedSettings:
 - cluster.initial_master_nodes
 - cluster.metadata.pilotmesh.
 - cluster.name
+- cluster.routing.allocation.enable
 - cluster.routing.allocation.exclude._id
 - cluster.routing.allocation.include._id
 - discovery.seed_hosts
@@ -34,6 +35,7 @@ reservedSettings:
 - network.bind_host
 - network.host
 - network.publish_host
+- node.attr.pool
 - node.attr.zone
 - node.data
 - node.master
@@ -51,7 +53,16 @@ reservedSettings:
 - xpack.security.enabled
 - xpack.security.http.ssl.
 - xpack.security.transport.ssl.
+roles:
+- cluster_manager
+- data
+- ingest
+- ml
+- remote_cluster_client
+- search
+- warm
+- coordinating
 poolNoun: pool
 poolsField: pools
-poolsGuide: docs/reference/opensearchcluster.md
+poolsGuide: docs/search/install.md
 isDefault: false

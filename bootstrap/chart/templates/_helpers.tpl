@@ -54,7 +54,7 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- define "pilotmesh.document" -}}
 {{- $spec := omit .Values "database" "members" "name" "networkPolicy" "document" "global" | deepCopy -}}
 {{- /* The Kubernetes API takes an amount as a text or as a whole number, and nothing else. */ -}}
-{{- range $of := list $spec $spec.pilot -}}
+{{- range $of := concat (list $spec $spec.pilot) ($spec.pools | default list) -}}
 {{- range $amounts := $of.resources -}}
 {{- range $name, $amount := $amounts -}}
 {{- if and (kindIs "float64" $amount) (ne (floor $amount) $amount) }}{{ $_ := set $amounts $name (toString $amount) }}{{ end -}}
@@ -73,12 +73,19 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- define "pilotmesh.documentDigests" -}}
 {{- $spec := include "pilotmesh.document" . | fromJson -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
-{{- with get $spec $db.poolsField }}{{ $_ := set $spec $db.poolsField (first .) }}{{ end -}}
+{{- with get $spec $db.poolsField }}{{ $_ := set $spec $db.poolsField (omit (first .) "members") }}{{ end -}}
 {{- $digests := list -}}
 {{- range $name, $value := $spec -}}
 {{- $digests = append $digests (printf "%s=%s" $name (toJson $value | sha256sum | trunc 16)) -}}
 {{- end -}}
 {{- join "," $digests -}}
+{{- end -}}
+
+{{/* The first pool, as JSON: the chart renders its StatefulSet. Fields that it lacks come from the top-level values. */}}
+{{- define "pilotmesh.firstPool" -}}
+{{- $pool := pick .Values "members" "resources" "storage" -}}
+{{- range $field, $value := .Values.pools | default (list dict) | first }}{{ $_ := set $pool $field $value }}{{ end -}}
+{{- toJson $pool -}}
 {{- end -}}
 
 {{- define "pilotmesh.account" -}}
@@ -130,10 +137,12 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 
 {{/* Fails if `heap` leaves too little of the memory limit. */}}
 {{- define "pilotmesh.checkHeap" -}}
-{{- $limit := .Values.resources.limits.memory -}}
-{{- with .Values.heap -}}
+{{- range $of := concat (list .Values) (.Values.pools | default list) -}}
+{{- $limit := (($of.resources).limits).memory -}}
+{{- with and $limit $.Values.heap -}}
 {{- if gt (mul 4 (include "pilotmesh.bytes" (printf "%si" .) | int64)) (mul 3 (include "pilotmesh.bytes" $limit | int64)) -}}
 {{- fail (printf "heap is %s but must be at most three quarters of the memory limit (%v): lower it, or raise resources.limits.memory" . $limit) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -161,6 +170,10 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- fail (printf "Kubernetes is %s but must be 1.33 or later for pilots as native sidecars: set pilot.sidecar to plain" $kubernetes) -}}
 {{- end -}}
 {{- $members := int64 .Values.members -}}
+{{- with .Values.pools -}}
+{{- $members = 0 -}}
+{{- range . }}{{ $members = add $members (int64 .members) }}{{ end -}}
+{{- end -}}
 {{- $bounds := ((.Values.policy).scale).bounds | default dict -}}
 {{- $min := get $bounds "min" | default 1 | int64 -}}
 {{- $max := get $bounds "max" | default 50 | int64 -}}

@@ -2,8 +2,8 @@
 
 {{/* The comment above the ConfigMap with driver.yaml. */}}
 {{- define "pilotmesh.search.driverComment" -}}
-# How the server is run. `overrides` holds your own server settings. A change is read when a pilot starts and takes
-# effect at the server's next start.
+# How the server is run. `overrides` holds your own server settings. A change takes effect in a new pod, except
+# for `cluster_settings`, which the pilots apply at once.
 {{- end -}}
 
 {{/* The content of driver.yaml. */}}
@@ -31,20 +31,43 @@ heap: {{ . }}
 jvm_options:
   {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- with .Values.plugins }}
+plugins:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.keystore }}
+keystore:
+  {{- range . }}
+  - {{ printf "/etc/pilot/keystore/%s" . | quote }}
+  {{- end }}
+{{- end }}
 {{- with .Values.settings }}
 overrides: |
   {{- toYaml . | nindent 2 }}
 {{- end }}
+{{- with .Values.clusterSettings }}
+cluster_settings: |
+  {{- toYaml . | nindent 2 }}
+{{- end }}
 {{- end -}}
 
-{{/* The agent needs no additional arguments. */}}
+{{/* The agent's arguments that describe the first pool. */}}
 {{- define "pilotmesh.search.agentArgs" -}}
+{{- with .Values.pools | default (list dict) | first }}
+- --rack={{ .name }}
+{{- with .roles }}
+- --roles={{ join "," . }}
+{{- end }}
+{{- with .zone }}
+- --zone={{ . }}
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{/* A digest of the values that reach the server only through driver.yaml, so that changing them starts a rolling restart. */}}
 {{- define "pilotmesh.search.settingsDigest" -}}
 {{- $values := dict -}}
-{{- range $key := list "heap" "jvmOptions" "settings" }}{{ with get $.Values $key }}{{ $_ := set $values $key . }}{{ end }}{{ end -}}
+{{- range $key := list "heap" "jvmOptions" "plugins" "settings" }}{{ with get $.Values $key }}{{ $_ := set $values $key . }}{{ end }}{{ end -}}
 {{- if $values }}{{ toJson $values | sha256sum | trunc 16 }}{{ end -}}
 {{- end -}}
 
@@ -57,6 +80,77 @@ overrides: |
 {{- printf "%s%s\n" $.prefix $key -}}
 {{- end -}}
 {{- end -}}
+{{- end -}}
+
+{{/* The errors in `pools`, one per line. */}}
+{{- define "pilotmesh.search.poolErrors" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- $name := include "pilotmesh.name" . -}}
+{{- $manager := first $db.roles -}}
+{{- if not .Values.document }}
+pools requires document: true, because the pilots read the pools from the {{ $db.kind }}: set it, and install the CRDs with `pilot crd`
+{{- end }}
+{{- if hasKey ((.Values.pod).nodeSelector | default dict) "topology.kubernetes.io/zone" }}
+pod.nodeSelector must not select a zone if pools is set: set each pool's zone instead
+{{- end }}
+{{- $names := list }}
+{{- $hasData := false }}
+{{- range $number, $pool := .Values.pools }}
+{{- $roles := .roles | default (list $manager "data") }}
+{{- $hasData = or $hasData (regexMatch "(^|,)data" (join "," $roles)) }}
+{{- if has .name $names }}
+pool {{ .name }} is listed twice: choose another name
+{{- end }}
+{{- $names = append $names .name }}
+{{- if and $number (gt (len (printf "%s-%s" $name .name)) 52) }}
+pool {{ .name }} would need StatefulSet {{ $name }}-{{ .name }}, which is longer than 52 characters: choose a shorter name
+{{- end }}
+{{- range $roles }}
+{{- if not (has . $db.roles) }}
+pool {{ $pool.name }} has the role {{ quote . }}, which must be one of {{ join ", " $db.roles }}: correct it
+{{- end }}
+{{- end }}
+{{- if or (ne (len $roles) (len (uniq $roles))) (and (has "coordinating" $roles) (gt (len $roles) 1)) }}
+pool {{ .name }} must list different roles, or only coordinating: remove the extra role
+{{- end }}
+{{- if and (hasKey . "resources") (not ((.resources).limits).memory) }}
+pool {{ .name }} has resources without limits.memory, from which the heap size is derived: set it
+{{- end }}
+{{- if and (not $number) (not (has $manager $roles)) }}
+pool {{ .name }} must have the role {{ $manager }}, because the first pool initializes the cluster: add the role, or list a pool that has it first
+{{- end }}
+{{- end }}
+{{- if not $hasData }}
+pools must include a pool that stores shards: add the role data to a pool
+{{- end }}
+{{- end -}}
+
+{{/* The changes of `pools` that the CRD rejects, one per line. Helm would change the StatefulSet before it gets that answer. */}}
+{{- define "pilotmesh.search.poolChanges" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- $name := include "pilotmesh.name" . -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $before := list -}}
+{{- if dig "metadata" "annotations" "pilotmesh.io/document" "" $set -}}
+{{- $before = dig "spec" "pools" list (lookup "pilotmesh.io/v1alpha1" $db.kind .Release.Namespace $name) -}}
+{{- end -}}
+{{- $pools := (include "pilotmesh.document" . | fromJson).pools | default list -}}
+{{- $first := $pools | default (list dict) | first -}}
+{{- if and $before (ne (first $before).name ($first.name | toString)) }}
+the first pool must remain {{ (first $before).name }}, because it is the cluster's own StatefulSet: list it first
+{{- end }}
+{{- if and $set (not $before) (or $first.roles $first.zone $first.storage) (not (contains "pools=" (dig "metadata" "annotations" "pilotmesh.io/document" "" $set))) }}
+the existing members become the first pool: omit its roles, zone and storage
+{{- end }}
+{{- range $old := $before }}
+{{- range $new := $pools }}
+{{- range $field := list "roles" "zone" "storage" }}
+{{- if and (eq $old.name $new.name) (ne (get $old $field | toJson) (get $new $field | toJson)) }}
+the {{ $field }} of pool {{ $new.name }} cannot be changed: add a new pool, then remove this one
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{/* The rules that the schema cannot express. */}}
@@ -78,20 +172,31 @@ overrides: |
 {{- $errors = append $errors "security cannot be enabled or disabled in an existing cluster, because members with and without TLS cannot communicate: restore authentication and tls, or install a new cluster and migrate the data" -}}
 {{- end -}}
 {{- end -}}
+{{- if .Values.pools -}}
+{{- $errors = concat $errors (include "pilotmesh.search.poolErrors" . | splitList "\n" | compact) -}}
+{{- end -}}
+{{- $errors = concat $errors (include "pilotmesh.search.poolChanges" . | splitList "\n" | compact) -}}
+{{- range $field := list "plugins" "keystore" -}}
+{{- with get $.Values $field -}}
+{{- if ne (len .) (len (uniq .)) }}{{ $errors = append $errors (printf "%s repeats an item: list each only once" $field) }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- range $field := list "settings" "clusterSettings" -}}
 {{- $seen := list -}}
-{{- range $name := include "pilotmesh.search.settingNames" (dict "prefix" "" "settings" .Values.settings) | splitList "\n" | compact -}}
+{{- range $name := include "pilotmesh.search.settingNames" (dict "prefix" "" "settings" (get $.Values $field | default dict)) | splitList "\n" | compact -}}
 {{- range $db.reservedSettings -}}
 {{- if or (eq $name .) (hasPrefix (printf "%s." (trimSuffix "." .)) $name) -}}
-{{- $errors = append $errors (printf "settings.%s is managed by the pilot: remove it" $name) -}}
+{{- $errors = append $errors (printf "%s.%s is managed by the pilot: remove it" $field $name) -}}
 {{- end -}}
 {{- end -}}
 {{- if not (regexMatch "^[-a-z0-9_]+(\\.[-a-z0-9_]+)+$" $name) -}}
-{{- $errors = append $errors (printf "settings.%s is not a setting name: use lower-case words that are joined by dots" $name) -}}
+{{- $errors = append $errors (printf "%s.%s is not a setting name: use lower-case words that are joined by dots" $field $name) -}}
 {{- end -}}
 {{- if has $name $seen -}}
-{{- $errors = append $errors (printf "settings.%s is set both dotted and nested: remove one of the two" $name) -}}
+{{- $errors = append $errors (printf "%s.%s is set both dotted and nested: remove one of the two" $field $name) -}}
 {{- end -}}
 {{- $seen = append $seen $name -}}
+{{- end -}}
 {{- end -}}
 {{- with $errors }}{{ fail (join "\n" .) }}{{ end -}}
 {{- end -}}

@@ -6,12 +6,14 @@
 {{- if and (gt $had 1) (not $pools) }}
 {{- fail (printf "%[1]s is not set but the cluster has several %[1]s: the pilots would lose their RBAC permissions for them; list them in the values" $db.poolsField) }}
 {{- end }}
-{{- if and .members (ne $had ($pools | len | max 1)) (ne (int64 .members) (int64 $.Values.members)) }}
+{{- if and .members (not $.Values.pools) (ne $had ($pools | len | max 1)) (ne (int64 .members) (int64 $.Values.members)) }}
 {{- fail (printf "this upgrade changes the number of %[1]s with members set to %[2]d, but upgrades never change the member count: the existing %[3]d members would be redistributed. Set members: %[3]d if you intend that, or change %[1]s and members in the %[4]s first (%[5]s)" $db.poolsField (int64 $.Values.members) (int64 .members) $db.kind $db.poolsGuide) }}
 {{- end }}
 {{- end }}
+{{- if not .Values.pools }}
 # `members` is omitted so that upgrades and rollbacks cannot reset it. The Job in first-size.yaml sets it once;
 # afterwards, `kubectl scale` and autoscalers own it.
+{{- end }}
 apiVersion: pilotmesh.io/v1alpha1
 kind: {{ $db.kind }}
 metadata:

@@ -45,8 +45,8 @@ spec:
           args:
             - first-size
             - {{ include "pilotmesh.name" . | quote }}
-            - --members={{ int64 .Values.members }}
-            {{- if .Values.document }}
+            - --members={{ int64 (include "pilotmesh.firstPool" . | fromJson).members }}
+            {{- if and .Values.document (not .Values.pools) }}
             - --document
             {{- end }}
             {{- with .Values.racks }}

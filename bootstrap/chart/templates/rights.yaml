@@ -65,11 +65,13 @@ rules:
     verbs: [create]
   {{- if .Values.document }}
   # Read the desired member count from the {{ $db.kind }}.
+  {{- if not .Values.pools }}
   # The Job in first-size.yaml uses `patch` to set the initial member count.
+  {{- end }}
   - apiGroups: [pilotmesh.io]
     resources: [{{ $db.plural }}]
     resourceNames: [{{ include "pilotmesh.name" . | quote }}]
-    verbs: [get, patch]
+    verbs: [get{{ if not .Values.pools }}, patch{{ end }}]
   # Write the {{ $db.kind }}'s status.
   - apiGroups: [pilotmesh.io]
     resources: [{{ $db.plural }}/status]

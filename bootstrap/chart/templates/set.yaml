@@ -5,6 +5,7 @@ end all but the first, before the Job of first-size.yaml can give it their numbe
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- $version := .Values.version | default $db.versions.default -}}
 {{- $name := include "pilotmesh.name" . -}}
+{{- $pool := include "pilotmesh.firstPool" . | fromJson -}}
 {{- if not (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
 {{- with lookup "v1" "Pod" .Release.Namespace (printf "%s-1" $name) -}}
 {{- if not (or .metadata.ownerReferences .metadata.deletionTimestamp) -}}
@@ -65,8 +66,8 @@ spec:
       {{- . | trim | nindent 6 }}
       {{- end }}
       {{- $where := .Values.pod | default dict | deepCopy }}
-      {{- with get .Values $db.poolsField }}
-      {{- $where = merge $where (dict "nodeSelector" (dict "topology.kubernetes.io/zone" (first .).zone)) }}
+      {{- with (get .Values $db.poolsField | default (list dict) | first).zone }}
+      {{- $where = merge $where (dict "nodeSelector" (dict "topology.kubernetes.io/zone" .)) }}
       {{- end }}
       {{- with include "pilotmesh.where" $where }}
       {{- . | trim | nindent 6 }}
@@ -126,7 +127,7 @@ spec:
             - { name: {{ $db.clientPort.name }}, containerPort: {{ $db.clientPort.number }} }
             - { name: {{ $db.peerPort.name }}, containerPort: {{ $db.peerPort.number }} }
           resources:
-            {{- include "pilotmesh.resources" .Values.resources | nindent 12 }}
+            {{- include "pilotmesh.resources" $pool.resources | nindent 12 }}
           securityContext:
             {{- include "pilotmesh.restricted" $db.readOnlyRoot | nindent 12 }}
           volumeMounts:
@@ -140,6 +141,9 @@ spec:
             {{- end }}
             - { name: data, mountPath: {{ $db.dataDir }} }
             - { name: tmp, mountPath: /tmp }
+            {{- range $number, $secret := .Values.keystore }}
+            - { name: pilot-keystore-{{ $number }}, mountPath: {{ printf "/etc/pilot/keystore/%s" $secret | quote }}, readOnly: true }
+            {{- end }}
         {{- if $plain }}
         {{- include "pilotmesh.pilot" . | nindent 8 }}
         {{- end }}
@@ -189,14 +193,18 @@ spec:
                       fieldRef: { fieldPath: metadata.namespace }
         - name: tmp
           emptyDir: {}
+        {{- range $number, $secret := .Values.keystore }}
+        - name: pilot-keystore-{{ $number }}
+          secret: { secretName: {{ $secret | quote }}, defaultMode: 288 }
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.class }}
+        {{- with $pool.storage.class }}
         storageClassName: {{ . | quote }}
         {{- end }}
         resources:
           requests:
-            storage: {{ include "pilotmesh.amount" .Values.storage.size }}
+            storage: {{ include "pilotmesh.amount" $pool.storage.size }}

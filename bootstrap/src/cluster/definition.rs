@@ -14,7 +14,11 @@ pub fn digests(spec: &Value) -> Digests {
     let fields = spec.as_object().into_iter().flatten().filter(|(name, _)| *name != "members");
     let of = |(name, value): (&String, &Value)| {
         let first = value.get(0).filter(|_| database::ALL.iter().any(|profile| profile.pools_field == name));
-        (name.clone(), digest(first.unwrap_or(value)))
+        let mut rendered = first.unwrap_or(value).clone();
+        if let (Some(_), Some(pool)) = (first, rendered.as_object_mut()) {
+            pool.remove("members");
+        }
+        (name.clone(), digest(&rendered))
     };
     Digests(fields.map(of).collect())
 }
@@ -120,7 +124,7 @@ pub(crate) fn documents(profile: &Profile) -> Value {
             "labelSelectorPath": ".status.selector",
         },
     });
-    define(
+    let mut definition = define(
         names,
         schema,
         subresources,
@@ -136,7 +140,9 @@ pub(crate) fn documents(profile: &Profile) -> Value {
             column("Coordinator", "string", ".status.coordinator", "The pilot that coordinates the cluster"),
             column("Operation", "string", ".status.operation", "The operation in progress"),
         ],
-    )
+    );
+    profile.resource.add_status(&mut definition["spec"]["versions"][0]);
+    definition
 }
 
 /// What the coordinator tells of each pilot: `policies::pilots::PilotStatus`.

@@ -3,6 +3,7 @@
 use super::{Apart, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
 use crate::database::{self, DatabaseSpec, Profile};
 use crate::manifest::{Map, Value};
+use crate::pod::{POOL_ZONE, ROLES};
 use policies::fault::Faults;
 use policies::policy::nearest;
 use policies::racks::{Rack, share};
@@ -64,6 +65,8 @@ pub struct Pool {
     pub name: String,
     /// The desired number of members, if the pool has its own. Otherwise, it has an even share of the cluster's.
     pub members: Option<u32>,
+    /// The roles of its members. Empty for the database's default.
+    pub roles: Vec<String>,
     /// The zone in which its pods run.
     pub zone: Option<String>,
     /// The database container's resources, if the pool has its own.
@@ -74,7 +77,14 @@ pub struct Pool {
 
 impl From<&Rack> for Pool {
     fn from(rack: &Rack) -> Self {
-        Self { name: rack.name.clone(), members: None, zone: Some(rack.zone.clone()), resources: None, storage: None }
+        Self {
+            name: rack.name.clone(),
+            members: None,
+            roles: Vec::new(),
+            zone: Some(rack.zone.clone()),
+            resources: None,
+            storage: None,
+        }
     }
 }
 
@@ -83,6 +93,22 @@ impl Pool {
     pub fn rack(&self) -> Option<Rack> {
         Some(Rack { name: self.name.clone(), zone: self.zone.clone()? })
     }
+
+    /// The agent's arguments with the pool's roles and zone, for a database that has roles.
+    pub fn arguments(&self, profile: &Profile) -> Vec<String> {
+        let roles = (!self.roles.is_empty()).then(|| format!("{ROLES}={}", self.roles.join(",")));
+        let zone = self.zone.as_ref().filter(|_| !profile.roles.is_empty());
+        roles.into_iter().chain(zone.map(|zone| format!("{POOL_ZONE}={zone}"))).collect()
+    }
+}
+
+/// The fields of a stored `spec` from which the pilots derive its pools. Null if it has no `pools`.
+pub fn pool_fields(spec: &serde_json::Value) -> serde_json::Value {
+    if spec["pools"].is_null() {
+        return serde_json::Value::Null;
+    }
+    let fields = ["pools", "resources", "storage", "heap"].into_iter();
+    fields.filter_map(|name| Some((name, spec.get(name)?.clone()))).collect()
 }
 
 impl SharedSpec {

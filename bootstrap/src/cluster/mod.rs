@@ -13,7 +13,7 @@ pub use crate::database::cassandra::{Authentication, CassandraCluster, KIND, PLU
 pub use crate::database::cassandra::{ClientTls, InternodeTls, PlainText, Tls, render, render_with_document};
 pub use crate::database::unprofiled::definitions;
 pub use definition::{all_definitions, digests, roles};
-pub use desired::{Cluster, Pool, SharedSpec};
+pub use desired::{Cluster, Pool, SharedSpec, pool_fields};
 pub use quantity::Quantity;
 pub use spec::*;
 

@@ -251,12 +251,14 @@ impl Reader {
             Some(Some((_, policy))) => policy,
             Some(None) => return,
         };
-        let (Some(members), Some(found)) = (members, section.get("members")) else { return };
+        let found = section.get("members").or_else(|| section.get("pools"));
+        let (Some(members), Some(found)) = (members, found) else { return };
         let bounds = &policy.scale.bounds;
         if members < bounds.min || members > bounds.max {
             let rule = format!("be within the policy's scale.bounds ({} to {})", bounds.min, bounds.max);
             let (kind, remedy) = (FaultKind::Conflict, "change it, or spec.policy.scale.bounds");
-            self.fault(found.node.at, &found.path, kind, members.to_string(), &rule, remedy);
+            let unit = if section.get("members").is_some() { "" } else { " members in all" };
+            self.fault(found.node.at, &found.path, kind, format!("{members}{unit}"), &rule, remedy);
         }
     }
 

@@ -85,16 +85,6 @@ impl Reader {
         Some(Section { at: found.node.at, path: found.path.clone(), entries: distinct })
     }
 
-    /// If the field at `path` was reported as unknown, reports it as unsupported instead, with this remedy.
-    pub(crate) fn explain_unsupported(&mut self, path: &str, remedy: &str) {
-        for fault in self.faults.iter_mut().filter(|fault| fault.kind == FaultKind::Unknown && fault.path == path) {
-            fault.kind = FaultKind::Unsupported;
-            fault.found = "not supported".into();
-            fault.rule = "be omitted".into();
-            fault.remedy = remedy.into();
-        }
-    }
-
     /// What a name is given; that it is not there is a fault.
     pub(crate) fn needed<'n>(&mut self, section: &Section<'n>, name: &str, remedy: &str) -> Option<Found<'n>> {
         let found = section.get(name);

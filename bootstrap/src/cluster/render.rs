@@ -33,7 +33,7 @@ impl Cluster {
     /// As [`Self::render`].
     pub fn render_with_document(&self, mut document: Map, kept: Kept) -> Result<Vec<Map>, PrintError> {
         name_what_is_off(&mut document);
-        for part in ["resources", "storage", "pilot"] {
+        for part in ["resources", "storage", "pilot", "pools"] {
             let part = document.get_mut("spec").and_then(Value::map_mut).and_then(|spec| spec.get_mut(part));
             part.into_iter().for_each(write_fractions_out);
         }
@@ -78,7 +78,8 @@ fn write_fractions_out(value: &mut Value) {
             *value = text.parse().map_or(Value::Text(text), Value::Whole);
         }
         Value::Map(map) => map.values_mut().for_each(write_fractions_out),
-        Value::Nothing | Value::Flag(_) | Value::Whole(_) | Value::Text(_) | Value::List(_) => {}
+        Value::List(items) => items.iter_mut().for_each(write_fractions_out),
+        Value::Nothing | Value::Flag(_) | Value::Whole(_) | Value::Text(_) => {}
     }
 }
 
@@ -304,10 +305,11 @@ impl Render<'_> {
         }
         let mut volumes = parts.volumes_for(profile);
         volumes.push(map! { "name": "tmp", "emptyDir": map! {} });
+        volumes.extend(self.keystore().map(|(volume, secret)| pod::secret_volume(&volume, secret)));
         let (mut before, mut beside) = (vec![parts.install()], vec![self.database(parts)]);
         match parts.sidecar {
-            Sidecar::Native => before.push(parts.agent_for(profile)),
-            Sidecar::Plain => beside.push(parts.agent_for(profile)),
+            Sidecar::Native => before.push(self.agent(parts)),
+            Sidecar::Plain => beside.push(self.agent(parts)),
         }
         map! {
             "serviceAccountName": names::account(self.name()),
@@ -337,6 +339,20 @@ impl Render<'_> {
         .with("initContainers", Some(before))
         .with("containers", Some(beside))
         .with("volumes", Some(volumes))
+    }
+
+    fn agent(&self, parts: &PilotParts) -> Map {
+        let mut agent = parts.agent_for(self.cluster.profile);
+        if let (Some(pool), Some(Value::List(args))) = (self.first_pool(), agent.get_mut("args")) {
+            args.extend(pool.arguments(self.cluster.profile).into_iter().map(Value::from));
+        }
+        agent
+    }
+
+    /// The keystore's volumes with their Secrets. A Secret's name may be too long for a volume, or contain dots.
+    fn keystore(&self) -> impl Iterator<Item = (String, &String)> {
+        let secrets = self.cluster.database.keystore().iter().enumerate();
+        secrets.map(|(number, secret)| (format!("pilot-keystore-{number}"), secret))
     }
 
     /// One member per node. A topology spread constraint would let two share a node if there are too few nodes.
@@ -382,6 +398,9 @@ impl Render<'_> {
         let mut mounts = parts.launch_mounts_for(self.cluster.profile);
         mounts.push(map! { "name": DATA, "mountPath": profile.data_dir });
         mounts.push(map! { "name": "tmp", "mountPath": "/tmp" });
+        mounts.extend(
+            self.keystore().map(|(volume, secret)| pod::reads(&volume, &format!("{}/{secret}", pod::KEYSTORE_AT))),
+        );
         map! { "name": DATABASE, "image": image }
             .with("imagePullPolicy", spec.image_pull_policy.as_ref())
             .with("command", Some(parts.launch_command()))

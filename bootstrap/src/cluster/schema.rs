@@ -49,7 +49,9 @@ fn name_database(schema: &mut Value, profile: &Profile) {
         Value::Object(object) => object.values_mut().for_each(|value| name_database(value, profile)),
         Value::Array(items) => items.iter_mut().for_each(|value| name_database(value, profile)),
         Value::String(text) => {
+            let roles = format!("`{}`", profile.roles.join("`, `"));
             for (placeholder, words) in [
+                ("{roles}", roles.as_str()),
                 ("{database}", profile.title),
                 ("{versions}", profile.versions.description),
                 ("{version}", profile.versions.default),

@@ -1,6 +1,6 @@
 //! What shared code knows about a database.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Pool};
 use crate::inject::Options;
 use crate::inject::Work;
 use crate::inject::database::Image;
@@ -69,9 +69,8 @@ pub struct Profile {
     pub config_file: &'static str,
     /// The settings that the pilot manages, which `spec.settings` must not contain.
     pub reserved_settings: &'static [&'static str],
-    /// Whether pilots can adopt a cluster that runs without them.
-    #[serde(skip)]
-    pub adopts: bool,
+    /// The roles that a pool can have, beginning with the one that the first pool needs. Empty if all members are alike.
+    pub roles: &'static [&'static str],
     /// What the spec calls a pool.
     pub pool_noun: &'static str,
     /// The field of the spec that lists the pools.
@@ -145,6 +144,14 @@ pub(crate) trait Resource: Sync {
 
     /// Adds the CEL rules of the database's own fields to the CRD's schema of `spec`.
     fn add_validations(&self, spec: &mut Value);
+
+    /// Adds the database's own status fields and printer columns to a version of the CRD.
+    fn add_status(&self, _version: &mut Value) {}
+
+    /// Reads the [`crate::cluster::pool_fields`] of the stored resource with this name. The error lists every problem.
+    fn stored_pools(&self, _cluster: &str, _fields: &Value) -> Result<Vec<Pool>, String> {
+        Err("this database has no spec.pools: remove the field".to_owned())
+    }
 }
 
 /// The fields of a spec that only one database has, as rendering needs them.
@@ -162,6 +169,11 @@ pub(crate) trait DatabaseSpec: fmt::Debug + Send + Sync {
 
     /// Sets the Secrets that the pilot mounts and the member's place in the topology.
     fn configure(&self, parts: &mut PilotParts);
+
+    /// The Secrets with the entries of the database's keystore. Only the database container mounts them.
+    fn keystore(&self) -> &[String] {
+        &[]
+    }
 }
 
 /// The steps of `pilot inject` that depend on the database, in the order in which they run.
@@ -189,4 +201,14 @@ pub(crate) trait Injection: Sync {
 
     /// What to do before a cluster that pilots initialized runs without them.
     fn removal_note(&self) -> &'static str;
+
+    /// The same for an adopted cluster.
+    fn adopted_removal_note(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Whether Kubernetes may roll the pilots into a running cluster, which is safe only if a ready pod lets the next one stop.
+    fn adopts_by_rolling_update(&self) -> bool {
+        true
+    }
 }

@@ -109,15 +109,18 @@ impl Judge<'_> {
             (in_pod(&["initContainers"]), Shape::List),
             (in_pod(&["volumes"]), Shape::List),
         ]);
-        if !self.profile.adopts {
-            self.refuse_adoption(options);
-        } else if !options.adopt {
+        if !options.adopt {
             self.running();
         }
         if options.adopt && options.settings.is_some() {
             let rule = "have no driver settings, because an adopted cluster keeps its own configuration";
             let remedy = "omit --settings-configmap and change the StatefulSet's own configuration";
             self.conflict(&keys(&["metadata", "annotations", INJECTED]), "from an adopted cluster", rule, remedy);
+        }
+        if options.adopt && options.tls.is_some() && self.profile.tls_dir.is_none() {
+            let found = "to be adopted with --tls-secret";
+            let rule = format!("be adopted without it, which is all that pilots support for {}", self.profile.title);
+            self.refuse(&keys(&["metadata"]), FaultKind::Unsupported, found, &rule, "omit --tls-secret");
         }
         self.foreign_names();
         self.network();
@@ -190,18 +193,6 @@ impl Judge<'_> {
                 self.missing(&at, "be set, because the pilots' objects are named after it", "name the StatefulSet");
                 None
             }
-        }
-    }
-
-    /// For a database whose driver starts only on data that pilots have initialized.
-    fn refuse_adoption(&mut self, options: &Options) {
-        let exists = !self.had_pilots && find(self.set, &keys(&["metadata", "uid"])).is_some();
-        if options.adopt || exists {
-            let found = if exists { "that of an existing StatefulSet" } else { "to be adopted (--adopt)" };
-            let rule =
-                format!("describe a new one, because pilots cannot adopt a running {} cluster", self.profile.title);
-            let remedy = "create a new cluster with pilots, and migrate the data to it";
-            self.refuse(&keys(&["metadata"]), FaultKind::Unsupported, found, &rule, remedy);
         }
     }
 

@@ -69,9 +69,11 @@ pub fn remove_file(text: &str, source: &str, set: Option<&str>) -> Result<Done, 
     let mut done = remove(object, &place).map_err(|found| faults(source, found))?;
     if super::annotation(object).is_none() {
         done.notes.push(format!("the StatefulSet has no {INJECTED} annotation, so there is nothing to remove"));
-    } else if !super::was_adopted(object) {
-        let profile = database::of_stateful_set(&serde_json::json!(object));
-        done.notes.push(profile.injection.removal_note().to_owned());
+    } else {
+        let injection = database::of_stateful_set(&serde_json::json!(object)).injection;
+        let note =
+            if super::was_adopted(object) { injection.adopted_removal_note() } else { Some(injection.removal_note()) };
+        done.notes.extend(note.map(str::to_owned));
     }
     let policy =
         |object: &Map| object.get("spec").and_then(|spec| spec.text_at(&["podManagementPolicy"]).map(str::to_owned));

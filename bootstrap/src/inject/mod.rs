@@ -15,7 +15,7 @@ pub use file::{Done, inject_file, inject_file_for, inject_file_with, remove_file
 
 use crate::database::Profile;
 use crate::manifest::print::PrintError;
-use crate::manifest::tree::{Map, Value};
+use crate::manifest::tree::{Map, Value, map};
 use crate::names;
 use crate::pod::{self, PilotParts, Sidecar};
 use edit::{Change, Editor, Step, alike, find, keys, merged, record, recorded, undo};
@@ -267,9 +267,8 @@ impl Work {
         {
             self.notes.push(format!(
                 "spec.podManagementPolicy becomes Parallel, and the field is immutable. If StatefulSet {} exists, \
-                 run `kubectl delete statefulset {0} --cascade=orphan` first. Its PVCs must be empty{}",
+                 run `kubectl delete statefulset {0} --cascade=orphan` first. Its PVCs must be empty; to keep existing data, use --adopt",
                 facts.set,
-                if profile.adopts { "; to keep existing data, use --adopt" } else { "" }
             ));
         }
         for entry in PilotParts::set_rules().entries() {
@@ -369,7 +368,17 @@ impl Work {
     /// How the pods of a set that runs get their pilots.
     fn roll(&mut self) {
         let strategy = keys(&["spec", "updateStrategy", "type"]);
-        if find(self.editor.root(), &strategy).and_then(Value::text) == Some("OnDelete") {
+        let rolls = self.profile.injection.adopts_by_rolling_update();
+        if !rolls {
+            // The API server adds `rollingUpdate`, which is invalid beside OnDelete. Only a null removes it in `kubectl apply`.
+            let on_delete = map! { "type": "OnDelete", "rollingUpdate": Value::Nothing };
+            self.editor.set(&keys(&["spec", "updateStrategy"]), on_delete);
+            self.notes.push(
+                "spec.updateStrategy becomes OnDelete. After you apply this, delete the pods one at a time, and wait \
+                 until each is ready and the cluster is green again"
+                    .to_owned(),
+            );
+        } else if find(self.editor.root(), &strategy).and_then(Value::text) == Some("OnDelete") {
             self.notes.push(
                 "spec.updateStrategy is OnDelete: delete the pods yourself, one at a time, and wait until each is \
                  ready again"
@@ -383,7 +392,7 @@ impl Work {
             ));
         }
         let ready = keys(&["spec", "minReadySeconds"]);
-        if find(self.editor.root(), &ready).and_then(Value::whole).is_none_or(|seconds| seconds < SEEN_AGAIN) {
+        if rolls && find(self.editor.root(), &ready).and_then(Value::whole).is_none_or(|seconds| seconds < SEEN_AGAIN) {
             self.editor.set(&ready, Value::Whole(SEEN_AGAIN));
         }
     }

@@ -5,10 +5,10 @@ use crate::cluster::render::{claim_template, resources};
 use crate::cluster::{Pool, Quantity};
 use crate::database::{self, Profile};
 use crate::names::{self, MAX_SET_CHARS};
-use crate::pod::{DATABASE, DEFAULT_RACK, PILOT, PilotParts, RACK, RACK_VARIABLE, RESTARTED, ZONE};
+use crate::pod::{DATABASE, DEFAULT_RACK, PILOT, POOL_ZONE, PilotParts, RACK, RACK_VARIABLE, RESTARTED, ROLES, ZONE};
 use policies::drift::Drift;
 use policies::racks::{Rack, RackFacts};
-use policies::world::{self, PoolSize, SetFacts};
+use policies::world::{self, DocumentFacts, PoolSize, SetFacts};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,10 +35,31 @@ impl Sets {
         self.pool_facts(name, &named.iter().map(Pool::from).collect::<Vec<_>>(), needed)
     }
 
+    /// The same for the racks or pools of a stored resource.
+    pub fn document_facts(
+        &self,
+        name: &str,
+        document: Option<&DocumentFacts>,
+        needed: &BTreeSet<&str>,
+    ) -> Option<(SetFacts, RackFacts)> {
+        let Some(document) = document.filter(|document| !document.pools.is_null()) else {
+            return self.facts(name, document.map_or(&[], |document| &document.racks), needed);
+        };
+        let profile = database::of_stateful_set(&self.own.get(name)?.1);
+        match profile.resource.stored_pools(name, &document.pools) {
+            Ok(pools) => self.pool_facts(name, &pools, needed),
+            Err(errors) => {
+                let (first, pools) = self.pool_facts(name, &[], needed)?;
+                Some((first, RackFacts { refused: Some(errors), ..pools }))
+            }
+        }
+    }
+
     /// The same for any pools.
     pub fn pool_facts(&self, name: &str, named: &[Pool], needed: &BTreeSet<&str>) -> Option<(SetFacts, RackFacts)> {
         let (first, written) = self.own.get(name)?;
-        let mut racks = RackFacts { refused: self.refuse(first, written, named), ..RackFacts::default() };
+        let refused = self.refuse(first, written, named).or_else(|| self.changed_roles(name, named));
+        let mut racks = RackFacts { refused, ..RackFacts::default() };
         if racks.refused.is_none() {
             let further = named.iter().skip(1).map(|rack| names::rack(name, &rack.name));
             racks.named = std::iter::once(name.to_owned()).chain(further).collect();
@@ -52,12 +73,14 @@ impl Sets {
             let Some(rack) = names::rack_of(name, set) else { continue };
             let found = self.own.get(set);
             // A pool that is no longer listed stays as it is: its volumes hold its pods in their zone.
-            let pool = named.iter().find(|one| one.name == rack && racks.refused.is_none());
+            // If its StatefulSet is gone, only the spec knows the roles of its members.
+            let applies = |pool: &Pool| racks.refused.is_none() || (found.is_none() && !pool.roles.is_empty());
+            let pool = named.iter().find(|one| one.name == rack && applies(one));
             let zone = match pool {
                 Some(pool) => pool.zone.as_deref(),
                 None => found.and_then(|(_, found)| found["spec"]["template"]["spec"]["nodeSelector"][ZONE].as_str()),
             };
-            let further = Further { first, written, rack, zone, pool };
+            let further = Further { first, written, rack, zone, pool, found: found.map(|(_, found)| found) };
             let drift = match found {
                 Some((facts, found)) => further.drift(facts, found),
                 None => Some(Drift::Missing(further.whole())),
@@ -69,6 +92,24 @@ impl Sets {
             racks.drift.extend(drift.filter(|_| !ends).map(|drift| (set.to_owned(), drift)));
         }
         Some((first.clone(), racks))
+    }
+
+    /// A server refuses to start without a role for which it holds data, and a manager's vote must be withdrawn first.
+    fn changed_roles(&self, name: &str, named: &[Pool]) -> Option<String> {
+        named.iter().enumerate().find_map(|(place, pool)| {
+            let set = if place == 0 { name.to_owned() } else { names::rack(name, &pool.name) };
+            let has = pilot_arguments(&self.own.get(&set)?.1).find_map(|argument| value_of(ROLES, argument));
+            let is_same = has.into_iter().flat_map(|roles| roles.split(',')).collect::<BTreeSet<_>>()
+                == pool.roles.iter().map(String::as_str).collect();
+            (!is_same).then(|| {
+                format!(
+                    "the roles of pool {} differ from those of StatefulSet {set} ({}): restore them; to change roles, \
+                     add a new pool and then remove this one",
+                    pool.name,
+                    has.unwrap_or("the default roles")
+                )
+            })
+        })
     }
 
     /// Why these racks cannot be had.
@@ -125,7 +166,7 @@ impl Sets {
 /// The part of a pool that decisions read.
 fn for_decisions(pool: &Pool) -> world::Pool {
     let size = pool.members.map_or(PoolSize::Share, PoolSize::Fixed);
-    world::Pool { zone: pool.zone.clone(), size, ..world::Pool::default() }
+    world::Pool { zone: pool.zone.clone(), roles: pool.roles.iter().cloned().collect(), size }
 }
 
 /// Where the pilot's container is in a template, as a JSON pointer.
@@ -140,8 +181,22 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
+fn value_of<'a>(flag: &str, argument: &'a Value) -> Option<&'a str> {
+    argument.as_str()?.strip_prefix(flag)?.strip_prefix('=')
+}
+
 fn rack_in(argument: &Value) -> Option<&str> {
-    argument.as_str()?.strip_prefix(RACK)?.strip_prefix('=')
+    value_of(RACK, argument)
+}
+
+/// Whether this is one of [`Pool::arguments`].
+fn describes_pool(argument: &Value) -> bool {
+    [ROLES, POOL_ZONE].iter().any(|flag| value_of(flag, argument).is_some())
+}
+
+fn pilot_arguments(set: &Value) -> impl Iterator<Item = &Value> {
+    let template = &set["spec"]["template"];
+    pilot_in(template).and_then(|at| template.pointer(&at)).into_iter().flat_map(|pilot| items(&pilot["args"]))
 }
 
 /// The rack that the pilots of this set are told; none where it is not the same for all.
@@ -173,6 +228,8 @@ struct Further<'a> {
     zone: Option<&'a str>,
     /// Its entry in the spec, if it has one.
     pool: Option<&'a Pool>,
+    /// Its StatefulSet, if that exists.
+    found: Option<&'a Value>,
 }
 
 impl Further<'_> {
@@ -196,16 +253,39 @@ impl Further<'_> {
             remove(&mut template, "/spec", "nodeSelector");
         }
         if let Some(pilot) = pilot_in(of_first).and_then(|at| template.pointer_mut(&at)) {
-            let others = items(&pilot["args"]).filter(|argument| rack_in(argument).is_none()).cloned();
-            pilot["args"] = others.chain([json!(format!("{RACK}={}", self.rack))]).collect();
+            let others = items(&pilot["args"]).filter(|one| rack_in(one).is_none() && !describes_pool(one)).cloned();
+            pilot["args"] = others.chain([json!(format!("{RACK}={}", self.rack))]).chain(self.arguments()).collect();
         }
         let containers = template.pointer_mut("/spec/containers").and_then(Value::as_array_mut);
-        if let Some(own) = self.pool.and_then(|pool| pool.resources.as_ref())
+        if let Some(own) = self.resources()
             && let Some(database) = containers.into_iter().flatten().find(|container| container["name"] == DATABASE)
         {
-            database["resources"] = as_stored(&json!(resources(own)));
+            database["resources"] = own;
         }
         template
+    }
+
+    /// A pool that is no longer listed keeps its roles until its members are decommissioned.
+    fn arguments(&self) -> Vec<Value> {
+        match self.pool {
+            Some(pool) => {
+                pool.arguments(database::of_stateful_set(self.written)).into_iter().map(Value::from).collect()
+            }
+            None => {
+                self.found.into_iter().flat_map(pilot_arguments).filter(|one| describes_pool(one)).cloned().collect()
+            }
+        }
+    }
+
+    /// The database container's resources, unless they are those of the first StatefulSet. A pool that is no longer listed
+    /// keeps its own, which a rack never has.
+    fn resources(&self) -> Option<Value> {
+        if let Some(pool) = self.pool {
+            return pool.resources.as_ref().map(|own| as_stored(&json!(resources(own))));
+        }
+        let found = self.found.filter(|_| !database::of_stateful_set(self.written).roles.is_empty())?;
+        let mut containers = items(&found["spec"]["template"]["spec"]["containers"]);
+        containers.find(|container| container["name"] == DATABASE)?.get("resources").cloned()
     }
 
     /// What is kept in step.

@@ -1,7 +1,7 @@
 //! The chart with `database: opensearch` or `database: elasticsearch`.
 
-use super::{LEAST, beside, helm, objects, same, template, values};
-use bootstrap::cluster::{Cluster, DOCUMENT};
+use super::{LEAST, beside, helm, is_hook, named, objects, same, template, values};
+use bootstrap::cluster::{API_VERSION, Cluster, DOCUMENT, digests};
 use bootstrap::manifest::read;
 use policies::document::Kept;
 use serde_json::{Value, json};
@@ -9,6 +9,7 @@ use std::process::Command;
 
 const EXAMPLE: &str = include_str!("../../../docs/examples/opensearch.yaml");
 const EVERYTHING: &str = include_str!("../golden/search-everything.yaml");
+const POOLS: &str = include_str!("../../../docs/examples/opensearch-pools.yaml");
 const SECURITY: &str = "authentication: {secret: a, superuser: b}\ntls: {internode: {secret: c}}";
 
 #[test]
@@ -45,10 +46,84 @@ fn resource_has_the_databases_kind_and_no_chart_values() {
 }
 
 #[test]
+fn chart_matches_pilot_render_with_pools() {
+    let Some(helm) = helm() else { return };
+    for text in [POOLS, &POOLS.replace("roles: [cluster_manager]", "zone: eu-west-1c")] {
+        let text = text.replace("  name: orders\n", "  name: orders\n  namespace: shop\n");
+        let written = read::objects(&text, "").unwrap().remove(0).object.unwrap();
+        let rendered = Cluster::parse(&text, "").unwrap().render_with_document(written, Kept::Object).unwrap();
+        let mut rendered = named(rendered.iter().map(|object| json!(object)));
+        rendered.get_mut("StatefulSet orders").unwrap()["spec"].as_object_mut().unwrap().remove("replicas");
+        let values = format!("{}database: opensearch\ndocument: true\n", values(&text));
+        let (hooks, installed): (Vec<_>, Vec<_>) =
+            objects(&template(Command::new(helm.get_program()), "orders", &values).unwrap())
+                .into_iter()
+                .partition(is_hook);
+        let installed = named(installed);
+        assert_eq!(installed.keys().collect::<Vec<_>>(), rendered.keys().collect::<Vec<_>>());
+        for (name, object) in &rendered {
+            for part in ["/spec", "/rules", "/data", "/metadata/annotations"] {
+                assert_eq!(installed[name].pointer(part), object.pointer(part), "{name}: {part}");
+            }
+        }
+        let job = hooks.iter().find(|hook| hook["kind"] == "Job").unwrap();
+        assert_eq!(
+            job["spec"]["template"]["spec"]["containers"][0]["args"],
+            json!(["first-size", "orders", "--members=3"])
+        );
+    }
+}
+
+#[test]
+fn upgrade_cannot_change_what_a_pool_is() {
+    let Some(helm) = helm() else { return };
+    let with_pools =
+        json!({ "pools": [{ "name": "main", "members": 3 }, { "name": "b", "members": 1, "roles": ["data"] }] });
+    for (stored, pools, error) in [
+        (&with_pools, "[{name: main, members: 5}, {name: c, members: 1, roles: [ingest]}]", None),
+        (&with_pools, "[{name: main, members: 3}, {name: b, members: 1, roles: [ingest]}]", Some("roles of pool b")),
+        (&with_pools, "[{name: main, members: 3, storage: {size: 2Gi}}]", Some("storage of pool main")),
+        (&with_pools, "[{name: other, members: 3}]", Some("must remain main")),
+        (&json!({ "members": 3 }), "[{name: main, members: 3}, {name: b, members: 1, roles: [data]}]", None),
+        (
+            &json!({ "members": 3 }),
+            "[{name: main, members: 3, roles: [cluster_manager, data]}]",
+            Some("omit its roles"),
+        ),
+    ] {
+        let metadata = json!({ "name": "a", "annotations": { DOCUMENT: digests(stored).to_string() } });
+        let cluster = json!({
+            "/apis/apps/v1/namespaces/shop/statefulsets/a": { "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata },
+            "/apis/pilotmesh.io/v1alpha1/namespaces/shop/opensearchclusters/a":
+                { "apiVersion": API_VERSION, "kind": "OpenSearchCluster", "metadata": { "name": "a" }, "spec": stored },
+        });
+        let values = format!("{}database: opensearch\ndocument: true\npools: {pools}\n", values(LEAST));
+        match (template(beside(helm.get_program(), cluster), "a", &values), error) {
+            (Ok(_), None) => {}
+            (Err(found), Some(error)) if found.contains(error) => {}
+            (result, _) => panic!("{pools}: {:?}", result.err()),
+        }
+    }
+}
+
+#[test]
 fn invalid_values_are_rejected_by_name() {
     let Some(helm) = helm() else { return };
     for (extra, errors) in [
-        ("pools: [{name: hot}]", &["pools"][..]),
+        ("pools: [{name: hot}]", &["/pools/0", "members"][..]),
+        (
+            "pools: [{name: a, members: 1, roles: [ingest]}, {name: a, members: 1, roles: [master], resources: {}}]",
+            &["document: true", "listed twice", "must be one of", "limits.memory", "initializes", "stores shards"],
+        ),
+        (
+            "document: true\nheap: 512M\npools: [{name: a, members: 1, resources: {limits: {memory: 600Mi}}}]",
+            &["600Mi"],
+        ),
+        ("document: true\npools: [{name: a, members: 30}, {name: b, members: 30}]", &["members is 60"]),
+        (
+            "clusterSettings: {cluster.routing.allocation.enable: none}\nkeystore: [a, a]",
+            &["enable is managed", "repeats"],
+        ),
         ("dataCenter: dc1\nspread: {racks: zones}", &["dataCenter", "racks"]),
         ("version: \"5.0\"", &["/version"]),
         ("jvmOptions: [-Da -Db]", &["/jvmOptions/0"]),

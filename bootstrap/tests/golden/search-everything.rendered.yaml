@@ -152,8 +152,8 @@ data:
       rollout:
         settle: 1m
 ---
-# How the server is run. `overrides` holds your own server settings. A change is read when a pilot starts and takes
-# effect at the server's next start.
+# How the server is run. `overrides` holds your own server settings. A change takes effect in a new pod, except
+# for `cluster_settings`, which the pilots apply at once.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -179,11 +179,19 @@ data:
     heap: 6G
     jvm_options:
       - -XX:+AlwaysPreTouch
+    plugins:
+      - analysis-icu
+      - https://plugins.example/a.zip?x=1&y=2
+    keystore:
+      - /etc/pilot/keystore/orders-s3
+      - /etc/pilot/keystore/orders.mail
     overrides: |
       action.auto_create_index: false
       thread_pool:
         write:
           queue_size: 2000
+    cluster_settings: |
+      indices.recovery.max_bytes_per_sec: 80mb
 ---
 # The headless Service. Pilots use it to find each other before any pod is ready.
 apiVersion: v1
@@ -320,7 +328,7 @@ spec:
         app.kubernetes.io/instance: orders
         app.kubernetes.io/part-of: pilotmesh
       annotations:
-        pilotmesh.io/settings: 5b079b5a46f804af
+        pilotmesh.io/settings: 535ef0ff67438ae2
     spec:
       serviceAccountName: orders-pilot
       enableServiceLinks: false
@@ -438,6 +446,12 @@ spec:
               mountPath: /usr/share/elasticsearch/data
             - name: tmp
               mountPath: /tmp
+            - name: pilot-keystore-0
+              mountPath: /etc/pilot/keystore/orders-s3
+              readOnly: true
+            - name: pilot-keystore-1
+              mountPath: /etc/pilot/keystore/orders.mail
+              readOnly: true
         # A regular container. If it stops before the database, the launcher finishes the shutdown alone.
         - name: pilot
           image: registry.example/pilot:0.1.0
@@ -592,6 +606,14 @@ spec:
                         fieldPath: metadata.namespace
         - name: tmp
           emptyDir: {}
+        - name: pilot-keystore-0
+          secret:
+            secretName: orders-s3
+            defaultMode: 288
+        - name: pilot-keystore-1
+          secret:
+            secretName: orders.mail
+            defaultMode: 288
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,4 +1,4 @@
-# Every field, none with its default. Marked lines can be removed one at a time.
+# Every field but `pools`, none with its default. Marked lines can be removed one at a time.
 apiVersion: pilotmesh.io/v1alpha1
 kind: ElasticsearchCluster
 metadata:
@@ -23,6 +23,9 @@ spec:
   heap: 6G # may be left out
   jvmOptions: [-XX:+AlwaysPreTouch] # may be left out
   settings: { action.auto_create_index: false, thread_pool: { write: { queue_size: 2000 } } } # may be left out
+  clusterSettings: { indices.recovery.max_bytes_per_sec: 80mb } # may be left out
+  plugins: [analysis-icu, "https://plugins.example/a.zip?x=1&y=2"] # may be left out
+  keystore: [orders-s3, orders.mail] # may be left out
   authentication: { secret: orders-pilot-user, superuser: orders-admin }
   tls:
     internode: { secret: orders-members-tls }

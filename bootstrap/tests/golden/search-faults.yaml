@@ -18,9 +18,9 @@ spec:
     PATH: /bin
     action.auto_create_index: false
     action: { auto_create_index: true }
-  pools: [{ name: hot }]
-  plugins: [repository-s3]
-  keystore: [s3]
+  clusterSettings: { cluster.routing.allocation.enable: none }
+  plugins: [--silent, analysis-icu, analysis-icu]
+  keystore: [s3.client.default.access_key=x]
   dataCenter: dc1
   spread: { racks: zones }
   tls: { client: { secret: orders-tls, optional: true } }

@@ -289,6 +289,8 @@ pub struct DocumentFacts {
     pub size: Option<u32>,
     /// The racks that it names.
     pub racks: Vec<Rack>,
+    /// The fields of its spec that describe pools, unparsed. Null if it lists none. Decisions read [`World::racks`] instead.
+    pub pools: serde_json::Value,
     /// Those of all else that it says.
     pub rest: Digests,
     /// Why it cannot be read: nobody has checked it where it is kept.

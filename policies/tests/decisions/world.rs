@@ -380,6 +380,7 @@ pub(crate) fn asks(world: &mut World, members: u32) {
     let object = ObjectRead { stamp: Epoch::NONE, ..object("c") };
     world.document = Some(DocumentFacts {
         racks: Vec::new(),
+        pools: Default::default(),
         object,
         kept: Kept::Object,
         generation: 2,

@@ -425,6 +425,7 @@ fn document(body: &Value) -> Result<DocumentFacts, Failure> {
         racks: Option::deserialize(&spec["racks"])
             .map_err(|error| unreadable(format!("spec.racks: {error}")))?
             .unwrap_or_default(),
+        pools: cluster::pool_fields(spec),
         rest: cluster::digests(spec),
         kept: Kept::Object,
         faults: None,
@@ -446,6 +447,7 @@ fn document_map(names: &Names, body: &Value) -> Result<DocumentFacts, Failure> {
         generation: 0,
         size: read.as_ref().ok().map(|cluster| cluster.spec.members),
         racks: read.iter().flat_map(|cluster| &cluster.spec.pools).filter_map(Pool::rack).collect(),
+        pools: if read.is_ok() { cluster::pool_fields(&written["spec"]) } else { Value::Null },
         rest: cluster::digests(&written["spec"]),
         faults: read.err().map(|faults| faults.to_string()),
         status: status.and_then(|text| serde_saphyr::from_str(text).ok()),

@@ -52,7 +52,7 @@ pub static PROFILE: Profile = Profile {
     peer_port: Port { name: "intra", number: 7000 },
     config_file: "cassandra.yaml",
     reserved_settings: &OWNED,
-    adopts: true,
+    roles: &[],
     pool_noun: "rack",
     pools_field: "racks",
     pools_guide: "docs/cassandra/racks.md",

@@ -4,7 +4,7 @@
 //! So a manifest that depends on either is rejected here, before it is applied.
 
 use super::settings::{flatten, is_owned};
-use super::{Product, security};
+use super::{Product, adoption, security};
 use crate::database::Injection;
 use crate::inject::database::Image;
 use crate::inject::edit::{Step, find};
@@ -31,7 +31,24 @@ struct FileSetting {
     /// The volume.
     at: Vec<Step>,
     name: String,
-    value: Value,
+    value: String,
+}
+
+/// What the manifest shows of the server's configuration.
+pub(super) struct Configuration {
+    /// The container's variables under their settings' names. One from a Secret or a field has no value here.
+    variables: Vec<(String, Option<String>)>,
+    file: Vec<FileSetting>,
+}
+
+impl Configuration {
+    /// The value of a setting, if it is known. A variable overrides the file.
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        match self.variables.iter().rfind(|(variable, _)| variable == name) {
+            Some((_, value)) => value.as_deref(),
+            None => self.file.iter().find(|setting| setting.name == name).map(|setting| setting.value.as_str()),
+        }
+    }
 }
 
 impl Injection for Product {
@@ -50,11 +67,21 @@ impl Injection for Product {
         }
     }
 
-    fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, options: &Options) {
+    fn check_container(&self, judge: &mut Judge<'_>, container: &str, data: Option<&str>, options: &Options) {
         let at = in_container(container, &["securityContext", "readOnlyRootFilesystem"]);
         if find(judge.set, &at) == Some(&Value::Flag(true)) {
             let rule = "be false, because the pilot and the server write to the image's configuration directory";
             judge.conflict(&at, "true", rule, "remove it; the restricted Pod Security level does not require it");
+        }
+        check_roles(judge, container);
+        let configuration = self.configuration(judge, container);
+        for setting in configuration.file.iter().filter(|setting| NOT_OVERRIDDEN.contains(&setting.name.as_str())) {
+            let found = format!("a ConfigMap whose {} sets {}", self.profile.config_file, setting.name);
+            let rule = "leave that setting to the pilot, which forms the cluster once and gives every member all roles";
+            judge.conflict(&setting.at, &found, rule, "remove the setting from the file");
+        }
+        if options.adopt {
+            return self.check_adoption(judge, container, data, options, &configuration);
         }
         for part in ["command", "args"] {
             let mut words = judge.in_database(container, part).iter().filter_map(Value::text);
@@ -64,16 +91,9 @@ impl Injection for Product {
                 judge.conflict(&in_container(container, &[part]), "a command that adds plugins or keys", rule, remedy);
             }
         }
-        check_roles(judge, container);
-        let file = self.file_settings(judge);
-        for setting in file.iter().filter(|setting| NOT_OVERRIDDEN.contains(&setting.name.as_str())) {
-            let found = format!("a ConfigMap whose {} sets {}", self.profile.config_file, setting.name);
-            let rule = "leave that setting to the pilot, which forms the cluster once and gives every member all roles";
-            judge.conflict(&setting.at, &found, rule, "remove the setting from the file");
-        }
         let secrets = [options.credentials.as_deref(), judge.superuser, options.tls.as_deref()];
         if secrets.iter().all(Option::is_none) {
-            self.check_security_is_off(judge, container, &file);
+            self.check_security_is_off(judge, container, &configuration);
         } else if secrets.contains(&None) || options.settings.is_none() {
             let rule = "get all of them, because the server enables passwords and TLS at once";
             let found = "to get only some of the Secrets for security";
@@ -81,7 +101,10 @@ impl Injection for Product {
         }
     }
 
-    fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, _: &Options) -> Vec<String> {
+    fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, options: &Options) -> Vec<String> {
+        if options.adopt {
+            return Vec::new();
+        }
         let variables = judge.in_database(container, "env").iter().filter_map(Value::name);
         let dropped: Vec<&str> = variables.filter(|name| is_owned(&setting_of(name))).collect();
         let mut notes = Vec::new();
@@ -99,6 +122,9 @@ impl Injection for Product {
     }
 
     fn take_over(&self, work: &mut Work, parts: &mut PilotParts) {
+        if parts.adopt {
+            return;
+        }
         let name = find(work.editor.root(), &in_env(&work.container, "cluster.name"));
         parts.cluster_name = name.and_then(|variable| variable.text_at(&["value"])).map(str::to_owned);
         parts.internode_tls = parts.client_tls.clone();
@@ -125,7 +151,17 @@ impl Injection for Product {
         "the pilots appended the cluster ID to the cluster name. Before you apply this, set cluster.name to the \
          `cluster_name` that `GET /` reports, so that restarted members rejoin the others, and remove \
          cluster.initial_master_nodes or cluster.initial_cluster_manager_nodes. If the pilots configured security, \
-         configure the same certificates and users yourself"
+         configure the same certificates and users yourself. Afterwards, reset the cluster settings \
+         cluster.metadata.pilotmesh.* and cluster.routing.allocation.include._id, or new nodes get no shards"
+    }
+
+    fn adopted_removal_note(&self) -> Option<&'static str> {
+        Some(adoption::REMOVAL_NOTE)
+    }
+
+    /// A member serves before its shards have recovered, so the next pod could hold their only current copy.
+    fn adopts_by_rolling_update(&self) -> bool {
+        false
     }
 }
 
@@ -137,6 +173,12 @@ impl Product {
         !self.supports(major, numbers.next().and_then(Result::ok).unwrap_or(self.oldest.1))
     }
 
+    fn configuration(&self, judge: &Judge<'_>, container: &str) -> Configuration {
+        let variable = |one: &Value| Some((setting_of(one.name()?), one.text_at(&["value"]).map(str::to_owned)));
+        let variables = judge.in_database(container, "env").iter().filter_map(variable).collect();
+        Configuration { variables, file: self.file_settings(judge) }
+    }
+
     /// The official OpenSearch chart copies its file through an emptyDir, so every ConfigMap volume of the pod counts.
     fn file_settings(&self, judge: &Judge<'_>) -> Vec<FileSetting> {
         let mut settings = Vec::new();
@@ -146,25 +188,21 @@ impl Product {
             let mut at = in_pod(&["volumes"]);
             at.push(Step::named(volume.name().unwrap_or_default()));
             for setting in flatten(&file) {
-                settings.push(FileSetting { at: at.clone(), name: setting.name, value: Value::from(setting.value) });
+                let value = Value::from(setting.value);
+                let value = value.text().map_or_else(|| serde_json::json!(value).to_string(), str::to_owned);
+                settings.push(FileSetting { at: at.clone(), name: setting.name, value });
             }
         }
         settings
     }
 
+    pub(super) fn is_security_off(&self, configuration: &Configuration) -> bool {
+        self.security_off.iter().any(|(name, off)| configuration.get(name) == Some(off))
+    }
+
     /// Injection must never disable security silently.
-    fn check_security_is_off(&self, judge: &mut Judge<'_>, container: &str, file: &[FileSetting]) {
-        // A variable overrides the file.
-        let variables = judge.in_database(container, "env");
-        let variable = |name: &str| variables.iter().find(|one| one.name().is_some_and(|one| setting_of(one) == name));
-        let is_off = |&(name, off): &(&str, &str)| match variable(name) {
-            Some(variable) => variable.text_at(&["value"]) == Some(off),
-            None => file.iter().any(|setting| {
-                setting.name == name
-                    && (setting.value.text() == Some(off) || setting.value == Value::Flag(off == "true"))
-            }),
-        };
-        if let Some((name, off)) = self.security_off.first().filter(|_| !self.security_off.iter().any(is_off)) {
+    fn check_security_is_off(&self, judge: &mut Judge<'_>, container: &str, configuration: &Configuration) {
+        if let Some((name, off)) = self.security_off.first().filter(|_| !self.is_security_off(configuration)) {
             let found = "a configuration with security enabled, which is the image's default,";
             let rule = "come with Secrets for the pilot, which would otherwise run the server without security";
             let remedy =

@@ -1,11 +1,14 @@
 //! OpenSearch and Elasticsearch: their profiles, and the spec that `OpenSearchCluster` and `ElasticsearchCluster` share.
 
+mod adoption;
 mod inject;
+mod pools;
 mod read;
 mod render;
 mod security;
 mod settings;
 mod spec;
+mod status;
 
 pub use settings::{OWNED, is_owned};
 
@@ -44,10 +47,10 @@ pub static OPENSEARCH: Profile = Profile {
     peer_port: TRANSPORT,
     config_file: "opensearch.yml",
     reserved_settings: &OWNED,
-    adopts: false,
+    roles: &["cluster_manager", "data", "ingest", "ml", "remote_cluster_client", "search", "warm", pools::COORDINATING],
     pool_noun: "pool",
     pools_field: "pools",
-    pools_guide: "docs/reference/opensearchcluster.md",
+    pools_guide: GUIDE,
     resource: &OPENSEARCH_PRODUCT,
     injection: &OPENSEARCH_PRODUCT,
 };
@@ -80,15 +83,29 @@ pub static ELASTICSEARCH: Profile = Profile {
     peer_port: TRANSPORT,
     config_file: "elasticsearch.yml",
     reserved_settings: &OWNED,
-    adopts: false,
+    roles: &[
+        "master",
+        "data",
+        "data_content",
+        "data_hot",
+        "data_warm",
+        "data_cold",
+        "data_frozen",
+        "ingest",
+        "ml",
+        "remote_cluster_client",
+        "transform",
+        pools::COORDINATING,
+    ],
     pool_noun: "pool",
     pools_field: "pools",
-    pools_guide: "docs/reference/elasticsearchcluster.md",
+    pools_guide: GUIDE,
     resource: &ELASTICSEARCH_PRODUCT,
     injection: &ELASTICSEARCH_PRODUCT,
 };
 
 const FAMILY: &str = "search";
+const GUIDE: &str = "docs/search/install.md";
 const HTTP: Port = Port { name: "http", number: HTTP_PORT };
 const TRANSPORT: Port = Port { name: "transport", number: TRANSPORT_PORT };
 /// A member that is scaled in moves its shards away within the grace period.
@@ -98,10 +115,18 @@ static OPENSEARCH_PRODUCT: Product = Product {
     profile: &OPENSEARCH,
     oldest: (2, 19),
     security_off: &[("DISABLE_SECURITY_PLUGIN", "true"), ("plugins.security.disabled", "true")],
+    // The image's demo configuration enables it.
+    https: ("plugins.security.ssl.http.enabled", true),
+    manager_role: "cluster_manager",
 };
 
-static ELASTICSEARCH_PRODUCT: Product =
-    Product { profile: &ELASTICSEARCH, oldest: (8, 19), security_off: &[("xpack.security.enabled", "false")] };
+static ELASTICSEARCH_PRODUCT: Product = Product {
+    profile: &ELASTICSEARCH,
+    oldest: (8, 19),
+    security_off: &[("xpack.security.enabled", "false")],
+    https: ("xpack.security.http.ssl.enabled", false),
+    manager_role: "master",
+};
 
 /// What differs between the two servers beyond their profiles. It implements the profiles' traits.
 struct Product {
@@ -110,6 +135,10 @@ struct Product {
     oldest: (u32, u32),
     /// The variables and settings that disable security in the official image, where it is enabled by default.
     security_off: &'static [(&'static str, &'static str)],
+    /// The setting that enables HTTPS, and its value in the official image if security is enabled.
+    https: (&'static str, bool),
+    /// The role of members that can be elected to manage the cluster.
+    manager_role: &'static str,
 }
 
 impl Product {

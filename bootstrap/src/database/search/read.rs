@@ -1,17 +1,19 @@
 //! Parsing, validation and schemas of an `OpenSearchCluster` or `ElasticsearchCluster`.
 
 use super::spec::{SearchCluster, Spec, Spread};
-use super::{Product, security, settings};
-use crate::cluster::Cluster;
+use super::{Product, pools, security, settings, status};
 use crate::cluster::read::{ADD_MEMORY_LIMIT, all, parse};
 use crate::cluster::reader::{Found, Reader};
+use crate::cluster::{Cluster, Pool};
 use crate::database::{Profile, Resource};
-use policies::fault::Faults;
+use crate::names::is_label;
+use policies::fault::{Fault, Faults};
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
 const FIELDS: &[&str] = &[
     "members",
+    "pools",
     "version",
     "image",
     "imagePullPolicy",
@@ -22,6 +24,9 @@ const FIELDS: &[&str] = &[
     "heap",
     "jvmOptions",
     "settings",
+    "clusterSettings",
+    "plugins",
+    "keystore",
     "authentication",
     "tls",
     "grace",
@@ -32,17 +37,11 @@ const FIELDS: &[&str] = &[
     "pod",
 ];
 
-/// Fields that users of other operators expect, with what to do instead.
-const UNSUPPORTED: [(&str, &str); 4] = [
-    ("spec.pools", "set members, storage and resources directly under spec; every member has all roles"),
-    ("spec.roles", "remove it; every member has all roles"),
-    ("spec.plugins", "install the plugins in your own image, and set spec.image"),
-    ("spec.keystore", "use `pilot inject` on a StatefulSet that mounts its own keystore"),
-];
+const ADD_STORAGE: &str = "add the line \"storage: { size: 100Gi }\"";
 
 impl Resource for Product {
     fn parse(&self, profile: &'static Profile, text: &str, source: &str) -> Result<Cluster, Faults> {
-        let (metadata, spec) = parse(profile, text, source, |reader, found, _| self.read_spec(reader, found))?;
+        let (metadata, spec) = parse(profile, text, source, |reader, found, name| self.read_spec(reader, found, name))?;
         Ok(SearchCluster { metadata, spec }.into_cluster(profile))
     }
 
@@ -57,42 +56,74 @@ impl Resource for Product {
     fn add_validations(&self, spec: &mut Value) {
         spec["properties"]["version"]["pattern"] = self.profile.versions.pattern.into();
         spec["x-kubernetes-validations"] = security::validations();
+        pools::add_validations(spec, self.profile.roles);
+    }
+
+    fn add_status(&self, version: &mut Value) {
+        status::add_to(version);
+    }
+
+    fn stored_pools(&self, cluster: &str, fields: &Value) -> Result<Vec<Pool>, String> {
+        // Lines and columns would refer to this JSON text, which the user never sees.
+        let describe =
+            |Fault { path, found, rule, remedy, .. }: &Fault| format!("{path} is {found} but must {rule}: {remedy}");
+        let node = policies::file::read(&fields.to_string()).map_err(|fault| describe(&fault))?;
+        let mut reader = Reader { profile: self.profile, faults: Vec::new() };
+        let pools = self.read_stored_pools(&mut reader, &Found { path: "spec".to_owned(), node: &node }, cluster);
+        pools
+            .filter(|_| reader.faults.is_empty())
+            .ok_or_else(|| reader.faults.iter().map(describe).collect::<Vec<_>>().join("; "))
     }
 }
 
 impl Product {
-    fn read_spec(&self, reader: &mut Reader, found: &Found<'_>) -> Option<Spec> {
+    fn read_stored_pools(&self, reader: &mut Reader, found: &Found<'_>, cluster: &str) -> Option<Vec<Pool>> {
         let s = reader.section(found, FIELDS)?;
-        for (path, remedy) in UNSUPPORTED {
-            reader.explain_unsupported(path, remedy);
-        }
-        let members = reader.needed(&s, "members", "add the line \"members: 3\"");
-        let members = members.and_then(|found| reader.count(&found, 1, 1000));
+        let pools = self.read_pools(reader, &s.get("pools")?, &s, cluster);
+        let resources =
+            reader.needed(&s, "resources", ADD_MEMORY_LIMIT).and_then(|found| reader.database_resources(&found));
+        let storage = reader.needed(&s, "storage", ADD_STORAGE).and_then(|found| reader.storage(&found));
+        Some(pools::shared(&pools?, &resources?, &storage?))
+    }
+
+    fn read_spec(&self, reader: &mut Reader, found: &Found<'_>, cluster: &str) -> Option<Spec> {
+        let s = reader.section(found, FIELDS)?;
+        let pools = s.get("pools").map(|found| self.read_pools(reader, &found, &s, cluster));
+        let listed = pools.as_ref().and_then(Option::as_deref);
+        let members = pools.is_none().then(|| {
+            let found = reader.needed(&s, "members", "add the line \"members: 3\", or list pools")?;
+            reader.count(&found, 1, 1000)
+        });
         let version = s.get("version").map(|found| self.read_version(reader, &found));
         let image = s.get("image").map(|found| reader.image(&found));
         let image_pull_policy = s.get("imagePullPolicy").map(|found| reader.pull_policy(&found));
         let image_pull_secrets = s.get("imagePullSecrets").map(|found| reader.texts(&found));
         let pilot = reader.needed(&s, "pilot", "add the line \"pilot: { image: registry.example/pilot:0.1.0 }\"");
         let pilot = pilot.and_then(|found| reader.pilot(&found));
-        let storage = reader.needed(&s, "storage", "add the line \"storage: { size: 100Gi }\"");
+        let storage = reader.needed(&s, "storage", ADD_STORAGE);
         let storage = storage.and_then(|found| reader.storage(&found));
         let resources = reader.needed(&s, "resources", ADD_MEMORY_LIMIT);
         let resources = resources.and_then(|found| reader.database_resources(&found));
         let heap = s.get("heap").map(|found| reader.heap(&found, resources.as_ref()));
         let jvm_options = s.get("jvmOptions").map(|found| read_jvm_options(reader, &found));
         let settings = s.get("settings").map(|found| settings::read(reader, &found));
+        let cluster_settings = s.get("clusterSettings").map(|found| settings::read(reader, &found));
+        let plugins = s.get("plugins").map(|found| read_plugins(reader, &found));
+        let keystore = s.get("keystore").map(|found| read_keystore(reader, &found));
         let authentication = s.get("authentication").map(|found| security::read_authentication(reader, &found));
         let tls = s.get("tls").map(|found| security::read_tls(reader, &found));
         security::check_both_or_neither(reader, &s);
         let grace = s.get("grace").map(|found| reader.grace(&found));
         let spread = s.get("spread").map(|found| read_spread(reader, &found));
         let policy = s.get("policy").map(|found| reader.policy(&found));
-        reader.bounds(&s, members, &policy);
+        reader.bounds(&s, listed.map(pools::total).or(members.flatten()), &policy);
         let keys = s.get("keys").map(|found| reader.keys(&found));
         let network = s.get("network").map(|found| reader.network(&found));
         let pod = s.get("pod").map(|found| reader.pod(&found));
+        pools::check_conflicts(reader, &s, listed.unwrap_or_default(), pod.as_ref().and_then(Option::as_ref));
         Some(Spec {
-            members: members?,
+            members: all(members)?,
+            pools: all(pools)?,
             version: all(version)?,
             image: all(image)?,
             image_pull_policy: all(image_pull_policy)?,
@@ -103,6 +134,9 @@ impl Product {
             heap: all(heap)?,
             jvm_options: all(jvm_options)?,
             settings: all(settings)?,
+            cluster_settings: all(cluster_settings)?,
+            plugins: all(plugins)?,
+            keystore: all(keystore)?,
             authentication: all(authentication)?,
             tls: all(tls)?,
             grace: all(grace)?,
@@ -129,6 +163,28 @@ impl Product {
 fn read_jvm_options(reader: &mut Reader, found: &Found<'_>) -> Option<Vec<String>> {
     let rule = "contain no whitespace, because the server's start script splits options there";
     reader.texts_like(found, |option| !option.contains(char::is_whitespace), rule, "write one option per item")
+}
+
+/// A leading dash would make it an option of the plugin tool.
+fn read_plugins(reader: &mut Reader, found: &Found<'_>) -> Option<Vec<String>> {
+    let is_plugin =
+        |text: &str| text.starts_with(|c: char| c.is_ascii_alphanumeric()) && !text.contains(char::is_whitespace);
+    let rule = "be a plugin's name, Maven coordinates or URL";
+    let plugins = reader.texts_like(found, is_plugin, rule, "write one plugin per item, such as analysis-icu")?;
+    Some(without_repeats(reader, found, plugins))
+}
+
+fn read_keystore(reader: &mut Reader, found: &Found<'_>) -> Option<Vec<String>> {
+    let remedy = "put the entries in a Secret, and list its name";
+    let secrets = reader.texts_like(found, |name| name.split('.').all(is_label), "be the name of a Secret", remedy)?;
+    Some(without_repeats(reader, found, secrets))
+}
+
+fn without_repeats(reader: &mut Reader, found: &Found<'_>, items: Vec<String>) -> Vec<String> {
+    if let Some((_, item)) = items.iter().enumerate().find(|(at, item)| items[..*at].contains(item)) {
+        reader.beyond(found, "not repeat an item", &format!("list {item} only once"));
+    }
+    items
 }
 
 fn read_spread(reader: &mut Reader, found: &Found<'_>) -> Option<Spread> {

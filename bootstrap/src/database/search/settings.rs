@@ -7,11 +7,12 @@ use policies::file::{Node, Written, path_of};
 use std::collections::BTreeMap;
 
 /// The server settings that the pilot manages. A name also covers everything below it, and one that ends in a dot covers only that.
-pub const OWNED: [&str; 31] = [
+pub const OWNED: [&str; 33] = [
     "cluster.initial_cluster_manager_nodes",
     "cluster.initial_master_nodes",
     "cluster.metadata.pilotmesh.",
     "cluster.name",
+    "cluster.routing.allocation.enable",
     "cluster.routing.allocation.exclude._id",
     "cluster.routing.allocation.include._id",
     "discovery.seed_hosts",
@@ -22,6 +23,7 @@ pub const OWNED: [&str; 31] = [
     "network.bind_host",
     "network.host",
     "network.publish_host",
+    "node.attr.pool",
     "node.attr.zone",
     "node.data",
     "node.master",
@@ -71,7 +73,7 @@ pub(super) fn flatten(root: &Node) -> Vec<Setting<'_>> {
     settings
 }
 
-/// Reads `spec.settings`.
+/// Reads `spec.settings` or `spec.clusterSettings`.
 pub(super) fn read(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
     let map = reader.map(found, &format!("{} settings", reader.profile.config_file))?;
     let mut seen: BTreeMap<String, Position> = BTreeMap::new();
@@ -80,7 +82,7 @@ pub(super) fn read(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
         if is_owned(&name) {
             reader.fault(at, &path, FaultKind::Unsupported, "managed by the pilot".into(), "be omitted", remedy(&name));
         } else if !is_name(&name) {
-            let rule = "be lower-case words that are joined by dots, because the image receives it as a variable";
+            let rule = "be lower-case words that are joined by dots";
             reader.fault(at, &path, FaultKind::Unknown, "not a setting name".into(), rule, "correct the name");
         } else if let Some(first) = seen.insert(name, at)
             // The reader reports a repeated key itself. This finds a name that is written both dotted and nested.
@@ -102,9 +104,11 @@ fn remedy(owned: &str) -> &'static str {
     if owned.contains(".security.") {
         "remove it, and use spec.authentication and spec.tls"
     } else if ["node.roles", "node.master", "node.data"].iter().any(|role| owned.starts_with(role)) {
-        "remove it; every member has all roles"
+        "remove it, and set the roles in spec.pools"
+    } else if owned.starts_with("node.attr.") {
+        "remove it; the pilot sets it from the pool's name and zone"
     } else if owned.starts_with("cluster.routing.") {
-        "remove it; the pilot uses it to move shards off a member that is scaled in"
+        "remove it; the pilots control shard allocation during restarts and decommissions"
     } else {
         "remove it; the pilot sets each member's names, addresses, directories and discovery"
     }

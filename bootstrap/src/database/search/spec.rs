@@ -2,6 +2,7 @@
 //!
 //! The comments here are the reference that people read. Words in braces are filled in from the profile.
 
+use super::pools::Pool;
 use super::security::{Authentication, Tls};
 use crate::cluster::{Apart, Keys, Metadata, Network, Pilot, Pod, Quantity, Resources, Seconds, Storage};
 use crate::manifest::Map;
@@ -22,13 +23,17 @@ pub(super) struct SearchCluster {
 pub(super) struct Spec {
     /// The initial number of members, 1 to 1000 and within the policy's `scale.bounds`. Every member has all roles, so
     /// it takes three to tolerate the loss of one. Use `kubectl scale` afterwards. Applying a rendered manifest again
-    /// resets the replica count to this value.
+    /// resets the replica count to this value. Set either this or `pools`.
     #[schemars(range(min = 1, max = 1000))]
-    pub(super) members: u32,
+    pub(super) members: Option<u32>,
+    /// One StatefulSet per pool, at most 16. The first has the cluster's name, must be eligible as the manager, and cannot
+    /// be removed. The pilots create the others as `NAME-POOL`, and decommission the members of a pool that you remove.
+    /// The resource must be stored in Kubernetes (`pilot render --document`, or `document: true` in the chart).
+    #[schemars(length(min = 1, max = 16))]
+    pub(super) pools: Option<Vec<Pool>>,
     /// The {database} version: {versions}. Default: `{version}`.
     pub(super) version: Option<String>,
-    /// The {database} image: the official one, or one built from it. To add plugins, install them in your own image.
-    /// Default: `{image}:VERSION`.
+    /// The {database} image: the official one, or one built from it. Default: `{image}:VERSION`.
     pub(super) image: Option<String>,
     /// The image pull policy: `Always`, `IfNotPresent` or `Never`. Default: the Kubernetes default.
     pub(super) image_pull_policy: Option<String>,
@@ -50,6 +55,17 @@ pub(super) struct Spec {
     /// Your own `{config}` settings, with dotted or nested names. A change starts a rolling restart. Settings that the
     /// pilot manages (names, roles, addresses, discovery, data path, TLS) are rejected.
     pub(super) settings: Option<Map>,
+    /// Dynamic settings, with dotted or nested names. The pilots apply them as persistent cluster settings without a
+    /// restart, in about a minute, and reset those that you remove.
+    pub(super) cluster_settings: Option<Map>,
+    /// Plugins to install when a container starts: official names, Maven coordinates or URLs. A change starts a rolling
+    /// restart. A member cannot start while the download fails, so prefer your own image in production.
+    #[schemars(inner(regex(pattern = r"^[A-Za-z0-9]\S*$")))]
+    pub(super) plugins: Option<Vec<String>>,
+    /// The names of Secrets whose entries are added to the server's keystore. Each key is the name of a secure setting.
+    /// After you change a Secret's content, run `kubectl rollout restart`.
+    #[schemars(inner(regex(pattern = r"^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$")))]
+    pub(super) keystore: Option<Vec<String>>,
     /// Password authentication. Requires `tls`. Without both, any client that can connect has full access. Choose at
     /// creation: security cannot be enabled or disabled later.
     pub(super) authentication: Option<Authentication>,

@@ -4,15 +4,11 @@
 use super::leadership::Seen;
 use bootstrap::names;
 use bootstrap::owned::racks::Sets;
-use policies::racks::{Rack, recorded};
+use policies::racks::recorded;
 use protocol::id::PilotName;
 use std::collections::BTreeSet;
 
 impl Seen {
-    fn named(&self) -> &[Rack] {
-        self.document.as_ref().map_or(&[], |document| &document.racks)
-    }
-
     /// The further sets that members or pods are of.
     fn needed(&self) -> BTreeSet<&str> {
         let known = self.record.iter().flat_map(|facts| recorded(&facts.record)).chain(self.pods.keys());
@@ -21,12 +17,13 @@ impl Seen {
 
     /// Whether more sets than the first have to be read.
     pub(crate) fn shows_racks(&self) -> bool {
-        !self.named().is_empty() || !self.needed().is_empty()
+        self.document.as_ref().is_some_and(|document| !document.racks.is_empty() || !document.pools.is_null())
+            || !self.needed().is_empty()
     }
 
     /// With these; nothing where the first is not among them any more.
     pub(crate) fn with_sets(mut self, sets: &Sets) -> Option<Self> {
-        (self.set, self.racks) = sets.facts(&self.set.object.name, self.named(), &self.needed())?;
+        (self.set, self.racks) = sets.document_facts(&self.set.object.name, self.document.as_ref(), &self.needed())?;
         Some(self)
     }
 

@@ -1,0 +1,87 @@
+//! `pilot inject --adopt` on StatefulSets in the shape of the official charts.
+
+use super::{SECURITY_OFF, UNINJECTED, options, stateful_set};
+use bootstrap::inject::{Done, Options, inject_file, remove_file};
+use serde_json::{Value, json};
+
+const ELASTIC: &str = include_str!("../golden/search-elastic-chart.yaml");
+
+fn adopted(text: &str, credentials: Option<&str>, tls: Option<&str>) -> Result<Done, String> {
+    let (credentials, tls) = (credentials.map(str::to_owned), tls.map(str::to_owned));
+    let options = Options { adopt: true, credentials, tls, ..options() };
+    inject_file(text, "orders.yaml", &options).map_err(|errors| errors.to_string())
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().unwrap()
+}
+
+#[test]
+fn adoption_keeps_configuration_and_immutable_fields_and_is_reversible() {
+    for (text, credentials, tls) in [(UNINJECTED, None, None), (ELASTIC, Some("users"), Some("certs"))] {
+        let done = adopted(text, credentials, tls).unwrap();
+        let (before, after) = (&stateful_set(text)["spec"], &stateful_set(&done.after)["spec"]);
+        for field in ["selector", "serviceName", "podManagementPolicy", "volumeClaimTemplates", "replicas"] {
+            assert_eq!(before[field], after[field], "{field}");
+        }
+        for field in ["env", "volumeMounts"] {
+            let of = |spec: &Value| spec["template"]["spec"]["containers"][0][field].clone();
+            assert!(list(&of(after)).starts_with(list(&of(before))), "{field}");
+        }
+        assert_eq!(after["updateStrategy"], json!({ "type": "OnDelete", "rollingUpdate": null }));
+        assert_eq!(adopted(&done.after, credentials, tls).unwrap().after, done.after);
+        let removed = remove_file(&done.after, "orders.yaml", None).unwrap();
+        assert_eq!(stateful_set(&removed.after), stateful_set(text));
+        let note = removed.notes.concat();
+        let reset: Value = serde_json::from_str(&note[note.find('{').unwrap()..=note.rfind('}').unwrap()]).unwrap();
+        assert_eq!(reset["persistent"].get("cluster.routing.allocation.include._id"), Some(&Value::Null));
+    }
+}
+
+#[test]
+fn pilot_is_given_the_directories_that_both_containers_mount() {
+    let set = stateful_set(&adopted(ELASTIC, Some("users"), Some("certs")).unwrap().after);
+    let pod = &set["spec"]["template"]["spec"];
+    let pilot = list(&pod["initContainers"]).last().unwrap();
+    assert!(list(&pilot["args"]).contains(&json!("--adopt")));
+    for (flag, secret) in [("--database-credentials=", "users"), ("--database-tls=", "certs")] {
+        let path = list(&pilot["args"]).iter().find_map(|arg| arg.as_str()?.strip_prefix(flag)).unwrap();
+        for container in [pilot, &pod["containers"][0]] {
+            let mount = list(&container["volumeMounts"]).iter().find(|mount| mount["mountPath"] == path).unwrap();
+            let volume = list(&pod["volumes"]).iter().find(|volume| volume["name"] == mount["name"]).unwrap();
+            assert_eq!(volume["secret"]["secretName"], secret);
+        }
+    }
+}
+
+#[test]
+fn secured_cluster_is_not_adopted_without_access() {
+    let demo = UNINJECTED.replace(SECURITY_OFF, "{ name: OTHER, value: x }");
+    for text in [ELASTIC, &demo] {
+        let errors = adopted(text, None, None).unwrap_err();
+        assert!(errors.contains("--credentials-secret") && errors.contains("--tls-secret"), "{errors}");
+    }
+    let plain = demo.replace("network.host: 0.0.0.0", "plugins.security.ssl.http.enabled: false");
+    adopted(&plain, Some("users"), None).unwrap();
+}
+
+#[test]
+fn layouts_that_the_pilot_cannot_run_are_rejected() {
+    for (from, to, error) in [
+        ("securityContext: { runAsUser: 1000 }", "command: [sh, -c, start]", "started by the image's entrypoint"),
+        ("network.host: 0.0.0.0", "http.port: 9201", "leave http.port at 9200"),
+        ("network.host: 0.0.0.0", "cluster.initial_master_nodes: [a]", "remove the setting from the file"),
+        ("cluster.name, value: shop-search", "discovery.type, value: single-node", "accepts no members"),
+        ("mountPath: /usr/share/opensearch/data", "mountPath: /data", "be mounted at /usr/share/opensearch/data"),
+        ("master,ingest,data,", "data,", "one StatefulSet with all roles"),
+    ] {
+        let errors = adopted(&UNINJECTED.replace(from, to), None, None).expect_err(to);
+        assert!(errors.contains(error), "{to}: {errors}");
+    }
+}
+
+#[test]
+fn cassandra_is_not_adopted_with_a_tls_secret() {
+    let text = UNINJECTED.replace("opensearchproject/opensearch:2.19.6", "cassandra:5.0");
+    assert!(adopted(&text, None, Some("certs")).unwrap_err().contains("omit --tls-secret"));
+}

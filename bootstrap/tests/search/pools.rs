@@ -1,0 +1,150 @@
+//! Pools: validation, the first StatefulSet, and the others that the pilots derive from it.
+
+use super::{errors, golden, manifest, stateful_set};
+use bootstrap::cluster::{digests, pool_fields};
+use bootstrap::owned::racks::Sets;
+use bootstrap::pod::ZONE;
+use policies::document::Kept;
+use policies::drift::Drift;
+use policies::world::{DocumentFacts, ObjectRead, PoolFacts, PoolSize, ResourceVersion, SetFacts, Template};
+use protocol::epoch::Epoch;
+use protocol::id::Uid;
+use serde_json::{Value, json};
+
+const POOLS: &str = include_str!("../../../docs/examples/opensearch-pools.yaml");
+
+fn spec() -> Value {
+    serde_saphyr::from_str::<Value>(POOLS).unwrap()["spec"].take()
+}
+
+fn object(name: &str) -> ObjectRead {
+    ObjectRead { name: name.into(), uid: Uid::new(name), version: ResourceVersion("1".into()), stamp: Epoch::NONE }
+}
+
+/// What the coordinator derives from this stored spec, if these StatefulSets exist besides the first.
+fn facts(spec: &Value, others: &[&Value]) -> PoolFacts {
+    let first = stateful_set(&manifest(POOLS));
+    let read = |set: &Value| {
+        let name = set["metadata"]["name"].as_str().unwrap();
+        let facts = SetFacts {
+            object: object(name),
+            replicas: 1,
+            noted: None,
+            start: 0,
+            revision: None,
+            template: Template::default(),
+            pilot: None,
+            document: None,
+            rolls_itself: false,
+            kept_back: 0,
+        };
+        (name.to_owned(), (facts, set.clone()))
+    };
+    let sets = Sets { own: others.iter().copied().chain([&first]).map(read).collect(), ..Sets::default() };
+    let document = DocumentFacts {
+        object: object("orders"),
+        kept: Kept::Object,
+        generation: 1,
+        size: None,
+        racks: Vec::new(),
+        pools: pool_fields(spec),
+        rest: digests(spec),
+        faults: None,
+        status: None,
+    };
+    sets.document_facts("orders", Some(&document), &[].into()).unwrap().1
+}
+
+fn created(name: &str) -> Value {
+    match facts(&spec(), &[]).drift.remove(name) {
+        Some(Drift::Missing(set)) => set,
+        other => panic!("{name} is not created: {other:?}"),
+    }
+}
+
+/// The pool's arguments, memory limit, storage size and zone.
+fn summary(set: &Value) -> Value {
+    let pod = &set["spec"]["template"]["spec"];
+    let args = pod["initContainers"][1]["args"].as_array().unwrap();
+    json!([
+        args.iter().skip_while(|arg| !arg.as_str().unwrap().starts_with("--rack=")).collect::<Vec<_>>(),
+        pod["containers"][0]["resources"]["limits"]["memory"],
+        set["spec"]["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"],
+        pod["nodeSelector"][ZONE],
+    ])
+}
+
+#[test]
+fn each_pool_gets_its_own_values_or_the_specs_never_the_first_pools() {
+    let first = stateful_set(&manifest(POOLS));
+    assert_eq!(first["spec"]["replicas"], 3);
+    assert_eq!(summary(&first), json!([["--rack=managers", "--roles=cluster_manager"], "2Gi", "5Gi", null]));
+    let arguments = ["--rack=data-b", "--roles=data,ingest", "--zone=eu-west-1b"];
+    assert_eq!(summary(&created("orders-data-b")), json!([arguments, "8Gi", "100Gi", "eu-west-1b"]));
+}
+
+#[test]
+fn decisions_see_sizes_and_roles() {
+    let pools = facts(&spec(), &[&created("orders-data-a"), &created("orders-data-b")]);
+    assert_eq!((&pools.refused, pools.drift.len(), pools.fixed_total()), (&None, 0, Some(7)));
+    assert_eq!(pools.named, ["orders", "orders-data-a", "orders-data-b"]);
+    let data = &pools.pools["orders-data-a"];
+    assert_eq!((data.size, json!(data.roles)), (PoolSize::Fixed(2), json!(["data", "ingest"])));
+}
+
+#[test]
+fn removed_pool_keeps_its_template_while_it_is_drained() {
+    let mut spec = spec();
+    spec["pools"].as_array_mut().unwrap().pop();
+    let pools = facts(&spec, &[&created("orders-data-a"), &created("orders-data-b")]);
+    assert_eq!((pools.desired_size("orders-data-b", 5), pools.drift), (0, [].into()));
+}
+
+#[test]
+fn edited_roles_in_a_stateful_set_are_not_followed_blindly() {
+    let edited = serde_json::from_str(&created("orders-data-a").to_string().replace("=data,ingest", "=data")).unwrap();
+    let refused = facts(&spec(), &[&edited]).refused.unwrap();
+    assert!(refused.contains("StatefulSet orders-data-a (data)"), "{refused}");
+}
+
+#[test]
+fn invalid_stored_pools_are_refused_and_change_nothing() {
+    for (pointer, value, error) in [
+        ("/pools/1/roles", json!(["data"]), "the roles of pool data-a differ"),
+        ("/pools/0/roles", json!(["cluster_manager", "data"]), "the roles of pool managers differ"),
+        ("/pools/0/name", json!("other"), "list that pool first"),
+        ("/pools/1/roles", json!(["dta"]), "spec.pools.1.roles.0 is \"dta\" but must be one of"),
+        ("/pools/0/resources", json!({}), "spec.pools.0.resources.limits.memory is missing"),
+        ("/pools", json!([spec()["pools"][0]]), "a pool that stores shards"),
+    ] {
+        let mut spec = spec();
+        *spec.pointer_mut(pointer).unwrap() = value;
+        let pools = facts(&spec, &[&created("orders-data-a")]);
+        assert!(pools.refused.as_ref().is_some_and(|why| why.contains(error)), "{error}: {:?}", pools.refused);
+        assert_eq!((pools.named.len(), pools.drift), (0, [].into()), "{error}");
+    }
+}
+
+#[test]
+fn only_the_first_pools_template_needs_rendering_again() {
+    for (pointer, value, needs_rendering) in [
+        ("/pools/0/members", json!(5), false),
+        ("/pools/1/members", json!(5), false),
+        ("/pools/0/resources/limits/memory", json!("3Gi"), true),
+    ] {
+        let mut changed = spec();
+        *changed.pointer_mut(pointer).unwrap() = value;
+        assert_eq!(digests(&changed) != digests(&spec()), needs_rendering, "{pointer}");
+    }
+}
+
+#[test]
+fn all_errors_in_pools_are_reported_together() {
+    golden("search-pool-faults.txt", &format!("{}\n", errors(include_str!("../golden/search-pool-faults.yaml"))));
+    for (extra, error) in [
+        ("policy: { scale: { bounds: { max: 6 } } }", "spec.pools is 7 members in all"),
+        ("pod: { nodeSelector: { topology.kubernetes.io/zone: a } }", "set each pool's zone instead"),
+    ] {
+        assert!(errors(&format!("{POOLS}  {extra}\n")).contains(error), "{extra}");
+    }
+}
