@@ -5,9 +5,13 @@
 //! `Unknown` or `None`, never guessed.
 
 pub mod cassandra;
+mod credentials;
 mod figure;
 mod job;
 pub mod model;
+mod notes;
+mod tls;
+mod volume;
 
 pub use figure::{Figure, FigureKind};
 pub use job::{JobContext, JobDriver};

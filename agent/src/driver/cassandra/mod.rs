@@ -9,7 +9,6 @@ mod base;
 mod certificates;
 mod connections;
 mod cql;
-mod credentials;
 mod facts;
 mod figures;
 mod heap;

@@ -3,9 +3,9 @@
 //! Authentication or TLS that the file turns on is never turned off to make a start possible.
 
 use super::base::{Base, class_name, enables_tls, is_true};
-use super::credentials::Credentials;
 use super::settings::{Run, Settings};
 use super::{Cassandra, certificates, tools, yaml};
+use crate::driver::credentials::Credentials;
 use crate::driver::{StartContext, ToolRunner};
 use bootstrap::cassandra::{CLIENT_TLS, INTERNODE_TLS};
 use serde_json::{Map, Value};

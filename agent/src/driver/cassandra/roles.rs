@@ -3,12 +3,12 @@
 //! `cassandra` that everybody knows, and copies of all roles on several members.
 
 use super::cql::{data_center, may_look};
-use super::credentials::Credentials;
 use super::rows::{Keyspace, Rows};
 use super::settings::{Settings, Timing};
 use super::wire::{Connection, CqlError};
 use super::{Cassandra, access, notes, tools};
 use crate::driver::ToolRunner;
+use crate::driver::credentials::Credentials;
 use protocol::database::{RingMember, RingStatus};
 use std::net::SocketAddr;
 use std::path::PathBuf;

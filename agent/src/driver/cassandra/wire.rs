@@ -3,8 +3,8 @@
 //! What the messages look like is the business of a library. Its driver is not used: it is made to know a whole cluster, while a
 //! pilot asks one node, and it cannot be given the one TLS provider that the rest of the pilot has.
 
-use super::credentials::{Credentials, CredentialsError};
 use super::tls::{self, Connected, Mounted, TlsError};
+use crate::driver::credentials::{Credentials, CredentialsError};
 use scylla_cql::Consistency;
 use scylla_cql::frame::frame_errors::{
     CqlRequestSerializationError, CqlResponseParseError, FrameBodyExtensionsParseError,

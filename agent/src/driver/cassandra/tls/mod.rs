@@ -5,17 +5,15 @@
 //! hands them over in a folder that both containers see, again whenever the Secret has changed, and has the running database
 //! take them up. The pilot's own connections read the Secret itself, anew for each.
 
-mod connect;
-mod key;
-mod mounted;
 mod stores;
 #[cfg(test)]
 mod tests;
 
-pub(super) use connect::{ConnectError, Connected, connect, lacks_tls, refuses_plain, refuses_tls};
+pub(super) use crate::driver::tls::connect::{ConnectError, Connected, connect, lacks_tls, refuses_plain, refuses_tls};
 pub(super) use mounted::{Mounted, TlsError};
 pub(super) use stores::{HandedOver, Stores, hand_over};
 
+use crate::driver::tls::{key, mounted};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 

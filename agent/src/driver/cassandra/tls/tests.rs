@@ -1,4 +1,3 @@
-use super::connect::ConnectError;
 use super::*;
 use crate::driver::cassandra::wire::CqlError;
 use crate::driver::cassandra::{Cassandra, Run, Settings};

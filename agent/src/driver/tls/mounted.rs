@@ -16,7 +16,7 @@ const LONGEST: u64 = 256 << 10;
 
 /// Why TLS cannot be spoken. The found value, the rule, the remedy.
 #[derive(Debug, thiserror::Error)]
-pub(in super::super) enum TlsError {
+pub(in crate::driver) enum TlsError {
     #[error(
         "cannot read {path}: {source}; the Secret needs the entries `tls.crt`, `tls.key` and `ca.crt`, as cert-manager writes \
          them",
@@ -42,28 +42,28 @@ pub(in super::super) enum TlsError {
 }
 
 /// What a Secret holds.
-pub(in super::super) struct Mounted {
+pub(in crate::driver) struct Mounted {
     folder: PathBuf,
     /// `ca.crt`: who is believed.
-    pub(super) authorities: Vec<CertificateDer<'static>>,
+    pub(in crate::driver) authorities: Vec<CertificateDer<'static>>,
     /// `tls.crt` and `tls.key`: who we are. A pilot that only looks needs none.
-    pub(super) own: Option<Own>,
+    pub(in crate::driver) own: Option<Own>,
 }
 
 /// A certificate, those that link it to its authority, and its key.
-pub(super) struct Own {
-    pub(super) chain: Vec<CertificateDer<'static>>,
-    pub(super) key: PrivateKeyDer<'static>,
+pub(in crate::driver) struct Own {
+    pub(in crate::driver) chain: Vec<CertificateDer<'static>>,
+    pub(in crate::driver) key: PrivateKeyDer<'static>,
 }
 
 /// ring, like every other connection of the pilot's: with two providers in one process the library refuses to choose.
-pub(super) fn provider() -> CryptoProvider {
+pub(in crate::driver) fn provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }
 
 impl Mounted {
     /// Reads the folder of a Secret.
-    pub(in super::super) fn read(folder: &Path) -> Result<Self, TlsError> {
+    pub(in crate::driver) fn read(folder: &Path) -> Result<Self, TlsError> {
         let path = folder.join("ca.crt");
         let authorities = certificates(&path, &read(&path)?)?;
         let own = if folder.join("tls.crt").exists() || folder.join("tls.key").exists() {
@@ -75,7 +75,7 @@ impl Mounted {
     }
 
     /// Our own certificate; without one the Secret is of no use to a server.
-    pub(super) fn own(&self) -> Result<&Own, TlsError> {
+    pub(in crate::driver) fn own(&self) -> Result<&Own, TlsError> {
         self.own.as_ref().ok_or_else(|| {
             let source = io::Error::from(io::ErrorKind::NotFound);
             TlsError::Read { path: self.folder.join("tls.crt"), source }
@@ -83,7 +83,7 @@ impl Mounted {
     }
 
     /// The authorities, as the library checks by them.
-    pub(super) fn roots(&self) -> Result<RootCertStore, TlsError> {
+    pub(in crate::driver) fn roots(&self) -> Result<RootCertStore, TlsError> {
         let mut roots = RootCertStore::empty();
         for authority in &self.authorities {
             roots
@@ -94,7 +94,7 @@ impl Mounted {
     }
 
     /// What makes others refuse our own certificate: that it has expired, or is not of this authority.
-    pub(super) fn doubt(&self) -> Result<Option<String>, TlsError> {
+    pub(in crate::driver) fn doubt(&self) -> Result<Option<String>, TlsError> {
         let (own, roots) = (self.own()?, self.roots()?);
         let Some((first, others)) = own.chain.split_first() else { return Ok(None) };
         let certificate = ParsedCertificate::try_from(first)?;
@@ -133,13 +133,13 @@ impl Own {
     }
 
     /// The DNS names of the certificate, in lower case.
-    pub(super) fn names(&self) -> BTreeSet<String> {
+    pub(in crate::driver) fn names(&self) -> BTreeSet<String> {
         self.chain.first().map(names).unwrap_or_default()
     }
 }
 
 /// The DNS names of a certificate, in lower case; a wildcard is a name like any other.
-pub(super) fn names(certificate: &CertificateDer<'_>) -> BTreeSet<String> {
+pub(in crate::driver) fn names(certificate: &CertificateDer<'_>) -> BTreeSet<String> {
     webpki::EndEntityCert::try_from(certificate)
         .map(|parsed| parsed.valid_dns_names().map(str::to_ascii_lowercase).collect())
         .unwrap_or_default()

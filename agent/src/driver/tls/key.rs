@@ -11,7 +11,7 @@ const ED25519: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.101.112");
 
 /// Converts a key to PKCS#8 (RFC 5208), the only format that Java accepts. Returns `None` if Cassandra could not read
 /// the result: an Ed25519 key, or an elliptic-curve key that does not name its curve.
-pub(super) fn pkcs8(key: &PrivateKeyDer<'_>) -> Option<Vec<u8>> {
+pub(in crate::driver) fn pkcs8(key: &PrivateKeyDer<'_>) -> Option<Vec<u8>> {
     match key {
         PrivateKeyDer::Pkcs8(key) => {
             let key = key.secret_pkcs8_der();

@@ -18,10 +18,10 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 /// An encrypted connection.
-pub(in super::super) type TlsStream = tokio_rustls::client::TlsStream<TcpStream>;
+pub(in crate::driver) type TlsStream = tokio_rustls::client::TlsStream<TcpStream>;
 
 /// What came of a try to speak TLS.
-pub(in super::super) enum Connected {
+pub(in crate::driver) enum Connected {
     /// It is encrypted, and the other side is who it should be.
     Encrypted(Box<TlsStream>),
     /// The other side answers, and in another language.
@@ -29,7 +29,7 @@ pub(in super::super) enum Connected {
 }
 
 /// Speaks TLS on a new connection.
-pub(in super::super) async fn connect(address: SocketAddr, secret: &Mounted) -> Result<Connected, ConnectError> {
+pub(in crate::driver) async fn connect(address: SocketAddr, secret: &Mounted) -> Result<Connected, ConnectError> {
     let config = Arc::new(config(secret)?);
     let stream = TcpStream::connect(address).await?;
     match TlsConnector::from(config).connect(ServerName::IpAddress(address.ip().into()), stream).await {
@@ -41,7 +41,7 @@ pub(in super::super) async fn connect(address: SocketAddr, secret: &Mounted) -> 
 
 /// Why there is no connection.
 #[derive(Debug, thiserror::Error)]
-pub(in super::super) enum ConnectError {
+pub(in crate::driver) enum ConnectError {
     #[error(transparent)]
     Tls(#[from] TlsError),
     #[error("{0}")]
@@ -56,7 +56,7 @@ fn is_no_tls(error: &io::Error) -> bool {
 
 /// Whether a member takes no TLS from other members, as one that knows nothing of it: it takes the connection, and ends it at the
 /// first word. One that cannot be reached in this time does not count as such.
-pub(in super::super) async fn refuses_tls(address: SocketAddr, secret: &Mounted, within: Duration) -> bool {
+pub(in crate::driver) async fn refuses_tls(address: SocketAddr, secret: &Mounted, within: Duration) -> bool {
     match timeout(within, connect(address, secret)).await {
         Ok(Ok(Connected::NotTls)) => true,
         Ok(Err(ConnectError::Connection(error))) => error.kind() == io::ErrorKind::UnexpectedEof,
@@ -65,7 +65,7 @@ pub(in super::super) async fn refuses_tls(address: SocketAddr, secret: &Mounted,
 }
 
 /// The same as [`refuses_tls`] without a certificate of our own. A member with TLS shows its certificate, and the handshake ends there.
-pub(in super::super) async fn lacks_tls(address: SocketAddr, within: Duration) -> bool {
+pub(in crate::driver) async fn lacks_tls(address: SocketAddr, within: Duration) -> bool {
     let Ok(builder) = ClientConfig::builder_with_provider(Arc::new(provider())).with_safe_default_protocol_versions()
     else {
         return false;
@@ -81,7 +81,7 @@ pub(in super::super) async fn lacks_tls(address: SocketAddr, within: Duration) -
 
 /// Whether a member takes nothing but TLS from other members: it ends what begins as Cassandra's plain text does. One that takes
 /// it waits for the rest.
-pub(in super::super) async fn refuses_plain(address: SocketAddr, within: Duration) -> bool {
+pub(in crate::driver) async fn refuses_plain(address: SocketAddr, within: Duration) -> bool {
     /// What each message between members begins with, and a part of the next word.
     const BEGINNING: [u8; 5] = [0xca, 0x55, 0x2d, 0xfa, 0];
     let Ok(Ok(mut stream)) = timeout(within, TcpStream::connect(address)).await else { return false };
