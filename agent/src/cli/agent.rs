@@ -7,6 +7,7 @@ pub use check::{ArgFaults, CheckedArgs, DatabaseKind};
 use crate::driver::Driver;
 use crate::driver::cassandra::{Cassandra, Ports, Run, Settings};
 use crate::driver::model::Model;
+use crate::driver::search::{self, Product, Search};
 use crate::machine::Host;
 use crate::runtime;
 use policies::document::Kept;
@@ -74,7 +75,7 @@ pub struct AgentArgs {
     /// The name of the volumeClaimTemplate that holds the data.
     #[arg(long, env = "PILOT_CLAIM_TEMPLATE", value_name = "NAME", default_value = "data")]
     pub claim_template: String,
-    /// The database: `cassandra`, or `model`, a small built-in store for testing.
+    /// The database: `cassandra`, `opensearch`, `elasticsearch`, or `model`, a small built-in store for testing.
     #[arg(long, env = "PILOT_DATABASE", value_name = "KIND", default_value = "cassandra")]
     pub database: String,
     /// A YAML file with the database driver's settings. Without it, the pilot assumes the official image, with its
@@ -94,6 +95,12 @@ pub struct AgentArgs {
     /// The member's rack (failure domain). Applies only to a member without data.
     #[arg(long, env = bootstrap::pod::RACK_VARIABLE, value_name = "TEXT", default_value = bootstrap::pod::DEFAULT_RACK)]
     pub rack: String,
+    /// The member's OpenSearch or Elasticsearch roles, separated by commas; `coordinating` means none. Default: all.
+    #[arg(long, env = "PILOT_ROLES", value_name = "ROLES", value_delimiter = ',')]
+    pub roles: Vec<String>,
+    /// The member's zone, which OpenSearch and Elasticsearch get as `node.attr.zone`.
+    #[arg(long, env = "PILOT_ZONE", value_name = "TEXT")]
+    pub zone: Option<String>,
     /// The database's client port.
     #[arg(long, env = "PILOT_CLIENT_PORT", value_name = "PORT", default_value = "9042")]
     pub client_port: String,
@@ -109,6 +116,10 @@ pub struct AgentArgs {
     /// --database-settings, set `credentials` in that file instead.
     #[arg(long, env = "PILOT_DATABASE_CREDENTIALS", value_name = "DIR")]
     pub database_credentials: Option<String>,
+    /// A directory with the file `ca.crt`. The pilot then uses HTTPS for an adopted OpenSearch or Elasticsearch. With
+    /// --database-settings, set `tls.client` in that file instead.
+    #[arg(long, env = "PILOT_DATABASE_TLS", value_name = "DIR")]
+    pub database_tls: Option<String>,
     /// A kubeconfig file. Default: the pod's ServiceAccount.
     #[arg(long, env = "KUBECONFIG", value_name = "FILE")]
     pub kubeconfig: Option<String>,
@@ -148,12 +159,38 @@ fn driver(args: &CheckedArgs) -> Result<Arc<dyn Driver>, String> {
     match (args.database, &args.database_settings) {
         (DatabaseKind::Cassandra, Some(path)) => Ok(Arc::new(Cassandra::new(read(path)?))),
         (DatabaseKind::Cassandra, None) => Ok(Arc::new(Cassandra::new(stock_cassandra(args)))),
+        (DatabaseKind::OpenSearch, _) => Ok(Arc::new(search_driver(Product::OpenSearch, args)?)),
+        (DatabaseKind::Elasticsearch, _) => Ok(Arc::new(search_driver(Product::Elasticsearch, args)?)),
         (DatabaseKind::Model, Some(path)) => Ok(Arc::new(Model::new(read(path)?))),
         (DatabaseKind::Model, None) => {
             Err("--database is `model` but its program is not set: name it in a file passed with --database-settings"
                 .to_owned())
         }
     }
+}
+
+fn search_driver(product: Product, args: &CheckedArgs) -> Result<Search, String> {
+    let settings = match &args.database_settings {
+        Some(path) => read(path)?,
+        None => search::Settings {
+            volume: args.data_dir.clone(),
+            config: args.config_dir.clone(),
+            credentials: args.database_credentials.clone(),
+            tls: search::Tls {
+                client: args.database_tls.clone().map(|secret| search::Certificate { secret }),
+                internode: None,
+            },
+            ..search::Settings::default()
+        },
+    };
+    let member = search::Member {
+        name: args.pod.to_string(),
+        roles: args.roles.clone(),
+        zone: args.zone.clone(),
+        adopted: args.adopt,
+        settings_file: args.database_settings.clone(),
+    };
+    Search::new(product, member, settings).map_err(|errors| format!("invalid driver settings:\n{errors}"))
 }
 
 /// Settings of a driver from a file.

@@ -66,6 +66,13 @@ pub enum Command {
     Agent(Box<AgentArgs>),
     /// Start and supervise the database: the entrypoint of the database container.
     Launch(LaunchArgs),
+    /// Run a task for OpenSearch or Elasticsearch in the database's container. Only the launcher runs this.
+    #[command(hide = true)]
+    Search {
+        /// The task.
+        #[command(subcommand)]
+        task: crate::driver::search::Task,
+    },
     /// Copy this binary into a directory. An init container runs this to provide the launcher.
     Install {
         /// The target directory. The copy is named `pilot`.
@@ -206,6 +213,7 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> 
     let done = match Cli::parse_from(args).command {
         Command::Agent(args) => return agent::run(*args),
         Command::Launch(args) => launch(args),
+        Command::Search { task } => logs(false).and_then(|()| blocking(async { task.run().await.map(|()| 0) })),
         Command::Install { folder } => install::run(&folder),
         Command::Image(args) => image::run(&args),
         Command::FirstSize(args) => blocking(first_size::run(args)),

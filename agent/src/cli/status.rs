@@ -8,6 +8,7 @@ use crate::pilot::state::{MemberState, StateDocument};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::report::{ApiReach, DatabaseReport, Role};
+use protocol::search::{HealthStatus, SearchReport, worst_health};
 use protocol::view::Liveness;
 use std::fmt::Write;
 
@@ -76,6 +77,9 @@ fn header(state: &StateDocument, paint: Paint, wide: bool) -> String {
             }
         }
     }
+    if let Some((tone, text)) = health(state) {
+        line("health", tone, text);
+    }
     match &state.operation {
         None => line("operation", Tone::Plain, "none".to_owned()),
         Some(o) => line("operation", Tone::Busy, format!("{} {}: {} ({})", o.kind, o.subject, o.step, o.operation)),
@@ -116,8 +120,54 @@ fn header(state: &StateDocument, paint: Paint, wide: bool) -> String {
     out
 }
 
+fn search(member: &MemberState) -> Option<&SearchReport> {
+    member.database.as_ref()?.search.as_deref()
+}
+
+/// The worst health that a reachable member of a search cluster reports. `None` for other databases.
+fn health(state: &StateDocument) -> Option<(Tone, String)> {
+    state.members.iter().find_map(search)?;
+    let reachable = state.members.iter().filter(|member| member.liveness == Liveness::Live);
+    let Some(health) = worst_health(reachable.filter_map(search)) else {
+        return Some((Tone::Bad, "unknown: no member reports an elected cluster manager".to_owned()));
+    };
+    let mut text = format!(
+        "{}, shards: {} unassigned, {} initializing, {} relocating",
+        health.status, health.unassigned, health.initializing, health.relocating
+    );
+    if !health.red_indices.is_empty() {
+        text.push_str(&format!("; red indices include {}", health.red_indices.join(", ")));
+    }
+    let tone = match health.status {
+        HealthStatus::Green => Tone::Good,
+        HealthStatus::Yellow => Tone::Busy,
+        HealthStatus::Red => Tone::Bad,
+    };
+    Some((tone, text))
+}
+
+fn search_cells(member: &MemberState) -> [Cell; 3] {
+    let roles = |report: &SearchReport| {
+        if report.roles.is_empty() {
+            "all".to_owned()
+        } else {
+            report.roles.iter().cloned().collect::<Vec<_>>().join(",")
+        }
+    };
+    let disk = member.database.as_ref().and_then(|database| database.disk);
+    [
+        known(search(member), roles),
+        known(search(member).and_then(|report| report.shards), |shards| shards.to_string()),
+        known(disk.and_then(|disk| disk.used.saturating_mul(100).checked_div(disk.total)), |used| format!("{used}%")),
+    ]
+}
+
 fn members(state: &StateDocument, paint: Paint, wide: bool) -> String {
+    let is_search = state.members.iter().any(|member| search(member).is_some());
     let mut heading = vec!["NAME", "PILOT", "PHASE", "HOST-ID", "VERSION", "LOAD", "STARTS", "CRASHES", "VOTE"];
+    if is_search {
+        heading.extend(["ROLES", "SHARDS", "USED"]);
+    }
     if wide {
         heading.extend(["GENERATION", "PHI", "TIMEOUT", "DISK", "STREAMED", "CLIENTS", "API", "POLICY"]);
     }
@@ -127,6 +177,9 @@ fn members(state: &StateDocument, paint: Paint, wide: bool) -> String {
         .iter()
         .map(|member| {
             let mut row = narrow(member, wide);
+            if is_search {
+                row.extend(search_cells(member));
+            }
             if wide {
                 row.extend(further(member));
             }
@@ -250,6 +303,11 @@ pub(super) fn notes(state: &StateDocument, member: &MemberState) -> Vec<String> 
     }
     if member.liveness != Liveness::Live && member.report.is_some() {
         notes.push("unreachable, showing its last report".to_owned());
+    }
+    if let Some(report) = search(member) {
+        notes.extend(report.manager.then(|| "elected cluster manager".to_owned()));
+        notes.extend(report.draining.then(|| "excluded from allocation".to_owned()));
+        notes.extend(report.drain_blocked.clone());
     }
     if let Some(database) = &member.database {
         if database.terminating {

@@ -8,6 +8,8 @@ use crate::http::{Board, Health, serve};
 use crate::pilot::state::{DecisionsDocument, StateDocument};
 use clap::{CommandFactory, Parser};
 use protocol::id::PilotName;
+use protocol::search::{self, HealthStatus, SearchReport};
+use protocol::view::Liveness;
 use std::time::Duration;
 
 #[test]
@@ -63,6 +65,24 @@ fn status_names_the_cluster_after_its_first_statefulset() {
     let first_line = |wide| status::render(&state, Paint::Plain, wide).lines().next().unwrap().to_owned();
     assert_eq!(first_line(false), "cluster      orders");
     assert_eq!(first_line(true), "cluster      orders (ID c-5f3a)");
+}
+
+#[test]
+fn status_shows_the_worst_health_of_the_reachable_members() {
+    let mut state = state();
+    state.members.retain(|member| member.database.is_some());
+    state.members.truncate(2);
+    for (member, status) in state.members.iter_mut().zip([HealthStatus::Green, HealthStatus::Red]) {
+        let health = search::Health { status, unassigned: 2, initializing: 0, relocating: 1, red_indices: Vec::new() };
+        let report = SearchReport { health: Some(health), roles: ["data".into()].into(), ..SearchReport::default() };
+        member.liveness = Liveness::Live;
+        member.database.as_mut().unwrap().search = Some(Box::new(report));
+    }
+    let screen = status::render(&state, Paint::Plain, false);
+    assert!(screen.contains("health       red, shards: 2 unassigned, 0 initializing, 1 relocating\n"), "{screen}");
+    assert!(screen.contains(" ROLES ") && screen.contains(" data "), "{screen}");
+    state.members.iter_mut().for_each(|member| member.liveness = Liveness::Silent);
+    assert!(status::render(&state, Paint::Plain, false).contains("health       unknown"));
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod figure;
 mod job;
 pub mod model;
 mod notes;
+pub mod search;
 mod tls;
 mod volume;
 
@@ -18,9 +19,10 @@ pub use job::{JobContext, JobDriver};
 
 use policies::version::VersionRules;
 use policies::world::Capabilities;
-use protocol::database::{DatabaseState, Versions, VolumeState};
+use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program, ToolOutcome};
+use protocol::search::Goal;
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::net::IpAddr;
@@ -105,6 +107,24 @@ pub trait Driver: Send + Sync {
     /// Never an error: what could not be seen is unknown. Calls do not overlap: one owner asks again and again, and
     /// the driver may compare a look with the previous one.
     fn probe<'a>(&'a self, look: Look<'a>) -> BoxFuture<'a, DatabaseState>;
+
+    /// Completes when a probe is worthwhile before the next regular one. By default it never does. Cancel-safe.
+    fn probe_due(&self) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::pending())
+    }
+
+    /// What to report while no process runs.
+    fn stopped(&self) -> DatabaseState {
+        DatabaseState::bare(DatabasePhase::Stopped)
+    }
+
+    /// Makes the next admin call towards a goal, if one is due, through the member at `address`.
+    ///
+    /// # Errors
+    /// If the call failed or its outcome is unknown. It can be repeated.
+    fn administer(&self, goal: Goal, _address: IpAddr) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move { Err(format!("the {} driver does not support `{goal}`", self.name())) })
+    }
 
     /// What it counted of itself, as one of the last looks found it; nothing where the database tells no such numbers, or does not
     /// answer.

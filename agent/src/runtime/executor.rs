@@ -98,7 +98,9 @@ impl<M: Machine> Executor<M> {
         for (name, peer) in &view.peers {
             if let Ok(report) = Report::from_values(&peer.values) {
                 self.peers.addresses.insert(name.clone(), report.about.stream);
-                let serves = matches!(report.database.phase, DatabasePhase::Serving | DatabasePhase::Leaving);
+                // A first manager that waits for a data node cannot serve until one has joined it.
+                let serves = matches!(report.database.phase, DatabasePhase::Serving | DatabasePhase::Leaving)
+                    || report.database.search.as_ref().is_some_and(|search| search.awaits_data_node);
                 self.peers.databases.insert(name.clone(), (report.about.database, serves));
             }
         }

@@ -124,8 +124,7 @@ pub async fn look(
             }
             Some(process @ (ProcessState::Held | ProcessState::Stopped | ProcessState::Backoff { .. })) => {
                 board.set_figures(Vec::new());
-                let bare = DatabaseState::bare(DatabasePhase::Stopped);
-                if events.send(Event::Database(Box::new(bare))).await.is_err() {
+                if events.send(Event::Database(Box::new(driver.stopped()))).await.is_err() {
                     return;
                 }
                 if !matches!(process, ProcessState::Backoff { .. }) {
@@ -142,6 +141,7 @@ pub async fn look(
         loop {
             tokio::select! {
                 () = tokio::time::sleep_until(next) => break,
+                () = driver.probe_due(), if now.process.is_some() => break,
                 changed = watched.changed() => {
                     if changed.is_err() {
                         return;
@@ -264,7 +264,7 @@ pub async fn act(
         }
         LocalAct::Restart => Ask::Restart,
         LocalAct::Deadline(left) => Ask::Deadline { left },
-        LocalAct::Administer(_) => return Err("this driver makes no admin calls".to_owned()),
+        LocalAct::Administer(goal) => return driver.administer(goal, place.address).await,
         LocalAct::TellSeeds { cluster } => {
             let cluster_name = database_cluster_name(&place.cluster_name, &cluster);
             // Not prepared: what would block the next start must not keep the seeds from the running process.

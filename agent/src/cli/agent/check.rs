@@ -5,6 +5,7 @@ use crate::driver::Driver;
 use crate::runtime::settings::AgentSettings;
 use policies::document::Kept;
 use protocol::id::{PilotName, Uid};
+use protocol::search::Roles;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
@@ -26,6 +27,10 @@ pub enum DatabaseKind {
     Cassandra,
     /// A small replicated store of our own, for trying things out with many pilots.
     Model,
+    /// OpenSearch.
+    OpenSearch,
+    /// Elasticsearch.
+    Elasticsearch,
 }
 
 /// All that is wrong with the arguments, in the order of the help.
@@ -64,10 +69,13 @@ pub struct CheckedArgs {
     pub database: DatabaseKind,
     pub database_settings: Option<PathBuf>,
     pub database_credentials: Option<PathBuf>,
+    pub database_tls: Option<PathBuf>,
     pub config_dir: PathBuf,
     pub cluster_name: String,
     pub data_center: String,
     pub rack: String,
+    pub roles: Roles,
+    pub zone: Option<String>,
     pub client_port: u16,
     pub kubeconfig: Option<PathBuf>,
     pub adopt: bool,
@@ -160,6 +168,14 @@ impl Door {
                 default
             }
         }
+    }
+
+    fn roles(&mut self, names: &[String]) -> Roles {
+        let roles: Roles = names.iter().map(|name| name.trim().to_owned()).filter(|name| !name.is_empty()).collect();
+        for role in roles.iter().filter(|role| !role.chars().all(|c| c.is_ascii_lowercase() || c == '_')) {
+            self.fault(format!("--roles contains `{role}` but must list node roles, such as data,ingest"));
+        }
+        roles
     }
 
     fn seed(&mut self, text: &str) -> String {
@@ -266,8 +282,12 @@ impl AgentArgs {
         let database = match self.database.as_str() {
             "cassandra" => DatabaseKind::Cassandra,
             "model" => DatabaseKind::Model,
+            "opensearch" => DatabaseKind::OpenSearch,
+            "elasticsearch" => DatabaseKind::Elasticsearch,
             other => {
-                door.fault(format!("--database is `{other}` but must be `cassandra` or `model`"));
+                door.fault(format!(
+                    "--database is `{other}` but must be `cassandra`, `opensearch`, `elasticsearch` or `model`"
+                ));
                 DatabaseKind::Cassandra
             }
         };
@@ -279,6 +299,22 @@ impl AgentArgs {
                 "--database-credentials cannot be combined with --database-settings: set `credentials` in the \
                  settings file",
             );
+        }
+        let database_tls = self.database_tls.as_ref().map(|text| door.path("--database-tls", text));
+        if database_tls.is_some() && (database_settings.is_some() || !self.adopt) {
+            door.fault("--database-tls needs --adopt and cannot be combined with --database-settings: set `tls` in the settings file");
+        }
+        let roles = door.roles(&self.roles);
+        let zone = self.zone.as_ref().map(|text| door.text("--zone", text));
+        if matches!(database, DatabaseKind::Cassandra | DatabaseKind::Model) {
+            let given = [
+                ("--roles", !roles.is_empty()),
+                ("--zone", zone.is_some()),
+                ("--database-tls", database_tls.is_some()),
+            ];
+            for (flag, _) in given.into_iter().filter(|(_, is_given)| *is_given) {
+                door.fault(format!("{flag} applies only to OpenSearch and Elasticsearch: remove it"));
+            }
         }
         let config_dir = door.path("--config-dir", &self.config_dir);
         let cluster_name = match (&self.cluster_name, &set) {
@@ -332,10 +368,13 @@ impl AgentArgs {
                     database,
                     database_settings,
                     database_credentials,
+                    database_tls,
                     config_dir,
                     cluster_name,
                     data_center,
                     rack,
+                    roles,
+                    zone,
                     client_port,
                     kubeconfig,
                     adopt: self.adopt,

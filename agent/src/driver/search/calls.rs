@@ -1,0 +1,108 @@
+//! Admin calls as HTTP requests.
+
+use super::Product;
+use super::client::{ApiError, Client};
+use super::cluster::Snapshot;
+use super::cluster_settings::{APPLIED, ENABLE, EXCLUDE, HOLD, INCLUDE, MEMBERS, entry};
+use hyper::Method;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
+use steps::database::search::AdminCall;
+
+const VOTES: &str = "/_cluster/voting_config_exclusions";
+
+/// Makes one call that was derived from `seen`.
+pub(super) async fn make(
+    client: &mut Client,
+    product: Product,
+    call: &AdminCall,
+    seen: &Snapshot,
+) -> Result<(), ApiError> {
+    if !seen.knows_roles && matches!(call, AdminCall::Enrol | AdminCall::Admit(_)) {
+        return Err(ApiError::Unreachable("a new node has not reported its roles".to_owned()));
+    }
+    let (method, path, body) = request(product, call, seen);
+    tracing::info!("admin call: {call}");
+    client.send(method, &path, body.as_ref()).await.map(drop)
+}
+
+fn request(product: Product, call: &AdminCall, seen: &Snapshot) -> (Method, String, Option<Value>) {
+    let mut members = seen.settings.member_ids();
+    let mut excluded = seen.settings.list(EXCLUDE);
+    let mut persistent = Map::new();
+    let mut set = |name: &str, value: Value| drop(persistent.insert(name.to_owned(), value));
+    let mut body = json!({});
+    match call {
+        AdminCall::ExcludeVote(node) => {
+            let node = utf8_percent_encode(node.as_str(), NON_ALPHANUMERIC);
+            return (Method::POST, format!("{VOTES}?node_ids={node}&timeout=10s"), None);
+        }
+        AdminCall::ClearVotes { wait_for_removal } => {
+            return (Method::DELETE, format!("{VOTES}?wait_for_removal={wait_for_removal}"), None);
+        }
+        AdminCall::RetryFailed => {
+            // Both would return the whole cluster state.
+            let brief = match product {
+                Product::OpenSearch => "filter_path=acknowledged",
+                Product::Elasticsearch => "metric=none",
+            };
+            return (Method::POST, format!("/_cluster/reroute?retry_failed=true&{brief}"), None);
+        }
+        AdminCall::Enrol => {
+            for (id, node) in seen.view.members() {
+                members.insert(id.as_str());
+                set(&format!("{MEMBERS}{id}"), entry(node).into());
+            }
+            set(INCLUDE, joined(&members));
+        }
+        AdminCall::Admit(node) => {
+            for (lost, _) in seen.view.namesakes(node) {
+                members.remove(lost.as_str());
+                set(&format!("{MEMBERS}{lost}"), Value::Null);
+            }
+            members.insert(node.as_str());
+            set(&format!("{MEMBERS}{node}"), entry(seen.view.node(node)).into());
+            set(INCLUDE, joined(&members));
+        }
+        AdminCall::Remove(node) => {
+            members.remove(node.as_str());
+            set(&format!("{MEMBERS}{node}"), Value::Null);
+            set(INCLUDE, joined(&members));
+        }
+        AdminCall::Exclude(node) => {
+            excluded.insert(node.as_str());
+            set(EXCLUDE, joined(&excluded));
+        }
+        AdminCall::CancelExclusion(node) | AdminCall::Forget(node) => {
+            excluded.remove(node.as_str());
+            set(EXCLUDE, joined(&excluded));
+        }
+        AdminCall::RestoreFilters => {
+            set(INCLUDE, joined(&members));
+            body["transient"] = json!({ INCLUDE: null, EXCLUDE: null });
+        }
+        AdminCall::HoldAllocation => {
+            set(HOLD, json!("true"));
+            set(ENABLE, json!("primaries"));
+        }
+        AdminCall::ReleaseAllocation => {
+            set(HOLD, Value::Null);
+            // Any other value was set by the user in the meantime.
+            if seen.settings.text(ENABLE) == Some("primaries") {
+                set(ENABLE, Value::Null);
+            }
+        }
+        AdminCall::Configure { changes, applied } => {
+            changes.iter().for_each(|(name, value)| set(name, value.clone()));
+            set(APPLIED, joined(&applied.iter().map(String::as_str).collect()));
+        }
+    }
+    body["persistent"] = Value::Object(persistent);
+    (Method::PUT, "/_cluster/settings?timeout=10s".to_owned(), Some(body))
+}
+
+/// A list as one setting. Null removes the setting.
+fn joined(items: &BTreeSet<&str>) -> Value {
+    if items.is_empty() { Value::Null } else { items.iter().copied().collect::<Vec<_>>().join(",").into() }
+}

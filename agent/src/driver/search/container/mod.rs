@@ -1,0 +1,59 @@
+//! `pilot search`: what the launcher runs in the database's container.
+//!
+//! The heap, the kernel's limits and the inherited variables are known only there, and only at the moment of a start.
+
+mod extras;
+mod files;
+mod leave;
+mod security;
+mod start;
+
+pub(super) use security::Security;
+
+use super::launch::{Launch, VARIABLE};
+use std::env;
+use std::os::unix::process::CommandExt;
+
+/// A task of `pilot search`.
+#[derive(Debug, Clone, Copy, clap::Subcommand)]
+pub enum Task {
+    /// Configure the server and replace this process with it.
+    Start,
+    /// Rewrite the list of seed addresses.
+    Seeds,
+    /// Pass changed certificates and passwords to the running server.
+    Secrets,
+    /// Finish a decommission that the coordinator has granted.
+    Leave,
+}
+
+impl Task {
+    /// Runs the task. `Start` returns only if it fails.
+    ///
+    /// # Errors
+    /// With a message for the container's log.
+    pub async fn run(self) -> Result<(), String> {
+        let json = env::var(VARIABLE).map_err(|_| format!("{VARIABLE} is not set: only the launcher runs this"))?;
+        let launch: Launch = serde_json::from_str(&json).map_err(|error| format!("invalid {VARIABLE}: {error}"))?;
+        match self {
+            Self::Start => {
+                let mut server = start::prepare(&launch)?;
+                let error = server.env_remove(VARIABLE).exec();
+                Err(format!("cannot start {}: {error}", server.get_program().display()))
+            }
+            Self::Seeds => write_seeds(&launch),
+            Self::Secrets => {
+                launch.security.iter().try_for_each(|security| security.write(launch.product, &launch.config()))
+            }
+            Self::Leave => leave::run(&launch).await,
+        }
+    }
+}
+
+fn write_seeds(launch: &Launch) -> Result<(), String> {
+    if launch.adopted {
+        return Ok(());
+    }
+    let lines: String = launch.seeds.iter().map(|seed| format!("{seed}\n")).collect();
+    files::write(&launch.config().join("unicast_hosts.txt"), &lines)
+}

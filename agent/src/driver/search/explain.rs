@@ -1,0 +1,103 @@
+//! Why a drain does not progress, according to `_cluster/allocation/explain`.
+
+use super::client::{ApiError, Client};
+use hyper::{Method, StatusCode};
+use protocol::id::DatabaseIdentity;
+use serde::Deserialize;
+use serde_json::json;
+use steps::database::search::{AdminView, Shard};
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Explanation {
+    #[serde(alias = "can_move_to_other_node")]
+    can_allocate: String,
+    #[serde(alias = "move_explanation")]
+    allocate_explanation: String,
+    node_allocation_decisions: Vec<NodeDecision>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct NodeDecision {
+    node_id: String,
+    node_name: String,
+    deciders: Vec<Decider>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Decider {
+    decider: String,
+    decision: String,
+    explanation: String,
+}
+
+/// The shard to explain, if the node is being drained and no shard of it is moving.
+pub(super) fn stalled_shard<'a>(view: &'a AdminView, node: &'a DatabaseIdentity) -> Option<&'a Shard> {
+    let moving = view.shards_on(node).any(|shard| !shard.receiving.is_empty());
+    view.undrained(node).filter(|shard| view.node(node).excluded && !moving && shard.receiving.is_empty())
+}
+
+/// Why the shard cannot be placed on another node. `None` if it can, or is only waiting for its turn.
+pub(super) async fn blocked(
+    client: &mut Client,
+    shard: &Shard,
+    node: &DatabaseIdentity,
+) -> Result<Option<String>, ApiError> {
+    let here = shard.started.contains(node);
+    // The server finds a copy by its node and its role together, and the view does not record the role.
+    let roles: &[bool] = if here { &[true, false] } else { &[shard.started.is_empty()] };
+    for primary in roles {
+        let mut body = json!({ "index": shard.index, "shard": shard.number, "primary": primary });
+        if here {
+            body["current_node"] = json!(node);
+        }
+        match client.ask(Method::POST, "/_cluster/allocation/explain", Some(&body)).await {
+            Ok(explanation) => {
+                let why = reason(&explanation, node);
+                return Ok(
+                    why.map(|why| format!("shard {} of index {} cannot be placed: {why}", shard.number, shard.index))
+                );
+            }
+            Err(ApiError::Status { status: StatusCode::BAD_REQUEST, .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(None)
+}
+
+fn reason(explanation: &Explanation, drained: &DatabaseIdentity) -> Option<String> {
+    if !matches!(explanation.can_allocate.as_str(), "no" | "no_valid_shard_copy") {
+        return None;
+    }
+    let others = explanation.node_allocation_decisions.iter().filter(|node| node.node_id != drained.as_str());
+    let refusals = others.flat_map(|node| node.deciders.iter().map(move |decider| (node, decider)));
+    // That a node already has a copy is the least useful reason.
+    let refusal = refusals.filter(|(_, d)| d.decision == "NO").min_by_key(|(_, d)| d.decider == "same_shard");
+    Some(refusal.map_or_else(
+        || explanation.allocate_explanation.clone(),
+        |(node, decider)| format!("{} refuses it ({}): {}", node.node_name, decider.decider, decider.explanation),
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn explained(can_move: &str) -> Option<String> {
+        let refuses = |node: &str, decider: &str| {
+            let deciders = [json!({ "decider": decider, "decision": "NO", "explanation": "because" })];
+            json!({ "node_id": node, "node_name": node, "deciders": deciders })
+        };
+        let nodes = [refuses("drained", "filter"), refuses("a", "same_shard"), refuses("b", "disk_threshold")];
+        let response = json!({ "can_move_to_other_node": can_move, "node_allocation_decisions": nodes });
+        reason(&serde_json::from_value(response).unwrap(), &DatabaseIdentity::new("drained"))
+    }
+
+    #[test]
+    fn reason_is_the_most_useful_refusal_of_another_node() {
+        assert_eq!(explained("no").as_deref(), Some("b refuses it (disk_threshold): because"));
+        assert_eq!(explained("throttled"), None);
+    }
+}

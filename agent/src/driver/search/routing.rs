@@ -1,0 +1,124 @@
+//! The routing table, reduced to the fields that the procedures need.
+
+use protocol::id::DatabaseIdentity;
+use serde::Deserialize;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use steps::database::search::Shard;
+
+/// The fields of a shard copy that are requested.
+pub(super) const FIELDS: [&str; 4] = ["state", "node", "relocating_node", "*.failed_attempts"];
+/// The default of `index.allocation.max_retries`.
+const MAX_RETRIES: u32 = 5;
+
+#[derive(Default, Deserialize)]
+pub(super) struct RoutingTable {
+    indices: BTreeMap<String, IndexRouting>,
+}
+
+#[derive(Deserialize)]
+struct IndexRouting {
+    shards: BTreeMap<u32, Vec<ShardCopy>>,
+}
+
+#[derive(Deserialize)]
+struct ShardCopy {
+    state: CopyState,
+    node: Option<DatabaseIdentity>,
+    relocating_node: Option<DatabaseIdentity>,
+    unassigned_info: Option<Failures>,
+    relocation_failure_info: Option<Failures>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+enum CopyState {
+    Unassigned,
+    Initializing,
+    Started,
+    Relocating,
+}
+
+#[derive(Deserialize)]
+struct Failures {
+    failed_attempts: u32,
+}
+
+impl RoutingTable {
+    /// The users' indices with their numbers of copies, the highest first.
+    ///
+    /// System indices are left out. They follow the cluster's size, and Elasticsearch refuses requests that name some of them.
+    pub(super) fn copies(&self) -> Vec<(&str, u32)> {
+        let is_system = |name: &str| name.strip_prefix(".ds-").unwrap_or(name).starts_with('.');
+        let count =
+            |index: &IndexRouting| index.shards.values().next().map_or(0, Vec::len).try_into().unwrap_or(u32::MAX);
+        let indices = self.indices.iter().filter(|(name, _)| !is_system(name));
+        let mut copies: Vec<(&str, u32)> = indices.map(|(name, index)| (name.as_str(), count(index))).collect();
+        copies.sort_by_key(|(_, copies)| Reverse(*copies));
+        copies
+    }
+
+    /// Whether the server has stopped trying to allocate or move some copy.
+    pub(super) fn has_failed_allocations(&self) -> bool {
+        self.indices.values().flat_map(|index| index.shards.values().flatten()).any(|copy| {
+            let failures = match copy.state {
+                CopyState::Unassigned => &copy.unassigned_info,
+                CopyState::Started => &copy.relocation_failure_info,
+                CopyState::Initializing | CopyState::Relocating => &None,
+            };
+            failures.as_ref().is_some_and(|failures| failures.failed_attempts >= MAX_RETRIES)
+        })
+    }
+
+    pub(super) fn into_shards(self) -> Vec<Shard> {
+        let of_index = |(name, index): (String, IndexRouting)| {
+            index.shards.into_iter().map(move |(number, copies)| shard(&name, number, copies))
+        };
+        self.indices.into_iter().flat_map(of_index).collect()
+    }
+}
+
+fn shard(index: &str, number: u32, copies: Vec<ShardCopy>) -> Shard {
+    let mut shard = Shard { index: index.to_owned(), number, wanted: copies.len(), ..Shard::default() };
+    for copy in copies {
+        match copy.state {
+            CopyState::Started | CopyState::Relocating => {
+                shard.started.extend(copy.node);
+                shard.receiving.extend(copy.relocating_node);
+            }
+            CopyState::Initializing => shard.receiving.extend(copy.node),
+            CopyState::Unassigned => {}
+        }
+    }
+    shard
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    fn table(indices: &[(&str, Value)]) -> RoutingTable {
+        let indices: BTreeMap<_, _> =
+            indices.iter().map(|(name, copies)| (name, json!({ "shards": { "0": copies } }))).collect();
+        serde_json::from_str(&json!({ "indices": indices }).to_string()).unwrap()
+    }
+
+    #[test]
+    fn relocating_copy_counts_on_both_nodes() {
+        let moving = json!({ "state": "RELOCATING", "node": "a", "relocating_node": "b" });
+        let failed = json!({ "state": "UNASSIGNED", "node": null, "unassigned_info": { "failed_attempts": 5 } });
+        let table = table(&[("logs", json!([moving, failed]))]);
+        assert!(table.has_failed_allocations());
+        let [started, receiving] = ["a", "b"].map(|node| vec![DatabaseIdentity::new(node)]);
+        assert_eq!(table.into_shards(), [Shard { index: "logs".into(), number: 0, wanted: 2, started, receiving }]);
+    }
+
+    #[test]
+    fn data_streams_count_for_copies_but_system_indices_do_not() {
+        let copies = |count| json!(vec![json!({ "state": "UNASSIGNED" }); count]);
+        let table =
+            table(&[(".geoip", copies(5)), (".ds-.fleet-1", copies(4)), (".ds-logs-1", copies(2)), ("x", copies(3))]);
+        assert_eq!(table.copies(), [("x", 3), (".ds-logs-1", 2)]);
+    }
+}
