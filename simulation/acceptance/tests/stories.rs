@@ -2,12 +2,15 @@
 //!
 //! | variable | meaning |
 //! | --- | --- |
-//! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default `model,smoke` |
+//! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default: `model` and the smoke lines |
 //! | `PILOT_STORIES_BINARY` | another build of `pilot` to run, for example to see a test fail before its fix |
 //! | `PILOT_E2E_KEEP` | keep the logs and data of a line that passed |
 //! | `PILOT_STOCK_TIMING` | use Cassandra's default delays |
 //!
 //! Different lines can run at the same time in separate processes.
+
+#[path = "stories/search.rs"]
+mod search;
 
 use simulation::sandbox::distribution::{Progress, ensure_cassandra, ensure_cassandra_before};
 use simulation::sandbox::engine::{Database, Options, Sandbox};
@@ -39,7 +42,7 @@ struct Line {
     grace: u64,
     /// The streaming limit in MiB per second.
     streaming: Option<u32>,
-    /// Additions to `cassandra.yaml`.
+    /// Additions to `cassandra.yaml`, or the server settings of a search database.
     settings: Option<&'static str>,
 }
 
@@ -73,7 +76,7 @@ const LINES: &[Line] = &[
 ];
 
 /// The lines that run if `PILOT_STORIES` is not set.
-const DEFAULT: &str = "model,smoke";
+const DEFAULT: &str = "model,smoke,opensearch-smoke,elasticsearch-smoke";
 
 /// The policy of the gate: quick to drain, short pauses, everything else balanced.
 const POLICY: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: gate }\nspec:\n  restart: { timeToDrain: 10s, stopTimeout: 30s }\n  scale: { settle: 1s }\n  rollout: { settle: 2s }\n";
@@ -229,14 +232,14 @@ async fn run() -> ExitCode {
         asked.as_deref().unwrap_or(DEFAULT).split(',').map(runner::parse_selector).collect();
     let mut summary = Summary::default();
     for (name, text) in &selectors {
-        let mut lines = LINES.iter().filter(|line| line.is_named(name));
+        let mut lines = all_lines().filter(|line| line.is_named(name));
         if lines.all(|line| runner::select(line.stories, &[text]).is_empty()) {
-            let names: Vec<&str> = LINES.iter().map(|line| line.name).collect();
+            let names: Vec<&str> = all_lines().map(|line| line.name).collect();
             summary.failed.push(format!("PILOT_STORIES: no scenario matches {name}::{text}; the lines are {names:?}"));
             return summary.finish(begun.elapsed());
         }
     }
-    for line in LINES {
+    for line in all_lines() {
         let texts: Vec<&str> =
             selectors.iter().filter(|(name, _)| line.is_named(name)).map(|(_, text)| *text).collect();
         let stories = runner::select(line.stories, &texts);
@@ -253,6 +256,10 @@ async fn run() -> ExitCode {
         }
     }
     summary.finish(begun.elapsed())
+}
+
+fn all_lines() -> impl Iterator<Item = &'static Line> {
+    LINES.iter().chain(search::LINES)
 }
 
 impl Line {

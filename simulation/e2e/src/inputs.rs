@@ -65,7 +65,7 @@ const ACCEPTANCE: &[(&str, &str)] = &[
     ("kubernetes_story", "kubernetes_story"),
     ("model_kubernetes", "model_kubernetes"),
     ("pages", "pages*"),
-    ("stories", "stories.rs"),
+    ("stories", "stories*"),
 ];
 
 /// The pathspecs of a suite that runs these test targets: its inputs, without the acceptance tests that it does not run.

@@ -36,6 +36,19 @@ macro_rules! kubernetes {
     };
 }
 
+/// A line of the sandbox scenarios for OpenSearch or Elasticsearch.
+macro_rules! search {
+    ($line:literal, $about:literal) => {
+        Suite {
+            name: $line,
+            tier: Tier::E2e,
+            about: $about,
+            inputs: REAL,
+            command: concat!("PILOT_STORIES=", $line, " cargo test --workspace --test stories"),
+        }
+    };
+}
+
 /// All suites, in the order in which they run.
 ///
 /// Commands use `--workspace` so that they share the build of `cargo test --workspace`. With `-p`, cargo resolves other features
@@ -140,6 +153,16 @@ pub(crate) const SUITES: &[Suite] = &[
         inputs: REAL,
         command: "cargo test --workspace --test sandbox_cli --no-run && ${CARGO_TARGET_DIR:-target}/debug/sandbox",
     },
+    search!("opensearch-scale", "real OpenSearch: scaling, blocked and interrupted drains, dynamic settings"),
+    search!("opensearch-recovery", "real OpenSearch: a broken setting, lost and foreign volumes"),
+    search!("opensearch-upgrade", "real OpenSearch: minor and major upgrades, refused versions"),
+    search!("opensearch-pools", "real OpenSearch: scaling and rolling pools of managers and data nodes"),
+    search!("opensearch-security", "real OpenSearch: users, TLS, certificate reload, keystore"),
+    search!("elasticsearch-scale", "real Elasticsearch: scaling, blocked and interrupted drains, dynamic settings"),
+    search!("elasticsearch-recovery", "real Elasticsearch: a broken setting, lost and foreign volumes"),
+    search!("elasticsearch-upgrade", "real Elasticsearch: minor and major upgrades, refused versions"),
+    search!("elasticsearch-pools", "real Elasticsearch: scaling and rolling pools of managers and data nodes"),
+    search!("elasticsearch-security", "real Elasticsearch: users, TLS, certificate reload, keystore"),
     kubernetes!("conformance", E2e, "a real Kubernetes responds like the model API server"),
     kubernetes!("parallel", E2e, "installation, adoption and operations on Kubernetes, several clusters at a time"),
     kubernetes!("disruptive", E2e, "control plane outages, concurrent failures and power loss, on one shared cluster"),

@@ -3,9 +3,11 @@
 
 mod gaps;
 mod rows;
+mod search;
 mod tls;
 
 pub use gaps::Gap;
+pub use search::Rest;
 pub use tls::{ClientTls, through};
 
 use rows::Rows;
@@ -25,6 +27,8 @@ pub enum Protocol {
     Cql,
     /// As the model database does.
     Model,
+    /// The REST API of OpenSearch and Elasticsearch. The keyspace is an index, and a row is a document.
+    Search,
 }
 
 /// How a writer writes.
@@ -167,6 +171,14 @@ impl RowWriter {
     /// The same, for somebody who only shows it.
     pub fn count(&self) -> RowCount {
         RowCount(Arc::clone(&self.log))
+    }
+
+    /// What it writes, for reports.
+    pub fn what(&self) -> &'static str {
+        match self.settings.protocol {
+            Protocol::Cql | Protocol::Model => "rows acknowledged at QUORUM",
+            Protocol::Search => "documents acknowledged",
+        }
     }
 
     /// Rows tried so far, acknowledged or not.

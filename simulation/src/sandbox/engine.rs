@@ -4,15 +4,16 @@ mod beat;
 
 use super::distribution::CassandraHome;
 use super::layout::Layout;
-use super::manifests::{self, NAMESPACE, PORTS, SET, Template};
+use super::manifests::{self, NAMESPACE, PORTS, Template};
 use super::process::{self, Signal};
+use super::search::Servers;
 use crate::kubernetes::kubelet::{ContainerRun, Kubelet, KubeletCommand, KubeletSettings, LoopbackPool};
 use crate::kubernetes::server::{self, ServerHandle};
 use crate::kubernetes::{ModelApi, ModelTime, Request, controllers};
 use crate::scenario;
 use agent::pilot::state::{DecisionsDocument, StateDocument};
 pub use beat::DATABASE_SETTINGS;
-use beat::{beat, image};
+use beat::{beat, image, variable};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -36,6 +37,8 @@ pub enum Database {
     Cassandra(CassandraHome),
     /// The small store of our own.
     Model,
+    /// Real OpenSearch or Elasticsearch.
+    Search(Servers),
 }
 
 impl Database {
@@ -44,7 +47,13 @@ impl Database {
         match self {
             Self::Cassandra(_) => scenario::Database::CASSANDRA,
             Self::Model => scenario::Database::MODEL,
+            Self::Search(servers) => servers.describe(),
         }
+    }
+
+    /// The name of its StatefulSet.
+    pub fn set(&self) -> &'static str {
+        manifests::set_name(self.describe().name)
     }
 }
 
@@ -144,11 +153,17 @@ impl PodView {
 /// Reads the pods of a running sandbox.
 #[derive(Clone)]
 pub struct PodsReader {
+    set: &'static str,
     api: Arc<Mutex<ModelApi>>,
     inner: Arc<Mutex<Inner>>,
 }
 
 impl PodsReader {
+    /// The name of the first StatefulSet.
+    pub fn set(&self) -> &'static str {
+        self.set
+    }
+
     /// The pods, in order of ordinal.
     pub fn read(&self) -> Vec<PodView> {
         pods(&lock(&self.api), &lock(&self.inner))
@@ -225,6 +240,9 @@ impl Sandbox {
             std::fs::write(&key, bytes).map_err(io_error("write", &key))?;
         }
         std::fs::write(layout.policy(), &options.policy).map_err(io_error("write", layout.policy()))?;
+        if let Database::Search(servers) = &options.database {
+            servers.prepare(layout).map_err(io_error("prepare", layout.root()))?;
+        }
         let mut api = ModelApi::new(rand::random());
         let restored = restore(&mut api, layout)?;
         let now = wall();
@@ -265,10 +283,17 @@ impl Sandbox {
                 json_logs: false,
                 faults: true,
             };
-            sandbox.create("/api/v1/namespaces/default/services", manifests::service())?;
+            sandbox
+                .create("/api/v1/namespaces/default/services", manifests::service_of(sandbox.options.database.set()))?;
             let mut set = manifests::stateful_set(&template);
             if let Some(env) = set["spec"]["template"]["spec"]["containers"][0]["env"].as_array_mut() {
                 env.extend(database_settings.map(|value| json!({ "name": DATABASE_SETTINGS, "value": value })));
+            }
+            if let Database::Search(servers) = &sandbox.options.database {
+                servers.adapt(&mut set);
+                if let Some(resource) = servers.resource(&servers.pools) {
+                    sandbox.create("/api/v1/namespaces/default/configmaps", resource)?;
+                }
             }
             sandbox.create("/apis/apps/v1/namespaces/default/statefulsets", set)?;
         }
@@ -339,7 +364,7 @@ impl Sandbox {
 
     /// Reads the pods for somebody who outlives this handle's borrow.
     pub fn pods_reader(&self) -> PodsReader {
-        PodsReader { api: self.api.clone(), inner: self.inner.clone() }
+        PodsReader { set: self.options.database.set(), api: self.api.clone(), inner: self.inner.clone() }
     }
 
     /// One pod.
@@ -347,9 +372,19 @@ impl Sandbox {
         self.pods().into_iter().find(|p| p.name == name)
     }
 
+    fn set_path(&self) -> String {
+        format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/{}", self.options.database.set())
+    }
+
+    /// The value of a variable in the template's database container.
+    pub fn database_env(&self, name: &str) -> Option<String> {
+        let set = self.ask(Request::get("admin", &self.set_path())).ok()?;
+        variable(&set["spec"]["template"]["spec"]["containers"][0], name).map(str::to_owned)
+    }
+
     /// The size the set is told.
     pub fn replicas(&self) -> u32 {
-        let set = self.ask(Request::get("admin", &format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/{SET}")));
+        let set = self.ask(Request::get("admin", &self.set_path()));
         set.ok().and_then(|s| s["spec"]["replicas"].as_u64()).and_then(|n| u32::try_from(n).ok()).unwrap_or(0)
     }
 
@@ -358,7 +393,7 @@ impl Sandbox {
     /// # Errors
     /// When the API refuses.
     pub fn scale(&self, replicas: u32) -> Result<(), SandboxError> {
-        let path = format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/{SET}/scale");
+        let path = format!("{}/scale", self.set_path());
         let body = json!({ "spec": { "replicas": replicas } });
         self.ask(Request::patch("admin", &path, crate::kubernetes::PatchKind::Merge, body)).map(|_| ())
     }
@@ -368,7 +403,7 @@ impl Sandbox {
     /// # Errors
     /// When the API refuses.
     pub fn set_database_env(&self, name: &str, value: &str) -> Result<(), SandboxError> {
-        let path = format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/{SET}");
+        let path = self.set_path();
         let env = json!([{ "name": name, "value": value }]);
         let containers = json!([{ "name": "database", "env": env }]);
         let body = json!({ "spec": { "template": { "spec": { "containers": containers } } } });
@@ -380,8 +415,8 @@ impl Sandbox {
     /// # Errors
     /// When the API refuses.
     pub fn set_database_version(&self, version: &str) -> Result<(), SandboxError> {
-        let path = format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets/{SET}");
-        let containers = json!([{ "name": "database", "image": image(version) }]);
+        let path = self.set_path();
+        let containers = json!([{ "name": "database", "image": image(&self.options.database, version) }]);
         let body = json!({ "spec": { "template": { "spec": { "containers": containers } } } });
         self.ask(Request::patch("admin", &path, crate::kubernetes::PatchKind::Strategic, body)).map(|_| ())
     }

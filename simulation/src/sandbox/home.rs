@@ -27,6 +27,12 @@ pub enum Kind {
     Cassandra,
     /// A small replicated store of our own: fifty pilots fit on two cores.
     Model,
+    /// OpenSearch, fetched on first use.
+    #[serde(rename = "opensearch")]
+    #[value(name = "opensearch")]
+    OpenSearch,
+    /// Elasticsearch, fetched on first use.
+    Elasticsearch,
 }
 
 impl Kind {
@@ -35,6 +41,8 @@ impl Kind {
         match self {
             Self::Cassandra => "cassandra",
             Self::Model => "model",
+            Self::OpenSearch => "opensearch",
+            Self::Elasticsearch => "elasticsearch",
         }
     }
 }

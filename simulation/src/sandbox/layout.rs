@@ -50,6 +50,11 @@ impl Layout {
         self.root.join("pods").join(uid.split('-').next().unwrap_or(uid))
     }
 
+    /// The settings file of a pod's driver.
+    pub fn driver_settings(&self, uid: &str) -> PathBuf {
+        self.pod(uid).join("database.json")
+    }
+
     /// The launcher's socket of a pod, as the launcher and its agent are told it.
     pub fn launcher_socket(&self, uid: &str) -> PathBuf {
         self.pod(uid).join("shared").join("launcher.sock")

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 /// The namespace of everything in a sandbox.
 pub const NAMESPACE: &str = "default";
-/// The set.
+/// The StatefulSet of a sandbox with Cassandra or the model database.
 pub const SET: &str = "cassandra";
 /// The claim template.
 pub const CLAIM: &str = "data";
@@ -21,7 +21,7 @@ const DATA_AT: &str = "/var/lib/data";
 /// What a pod template of a sandbox says.
 #[derive(Debug, Clone)]
 pub struct Template {
-    /// `cassandra` or `model`.
+    /// The value of the agent's `--database`.
     pub database: &'static str,
     /// Pods.
     pub replicas: u32,
@@ -33,10 +33,15 @@ pub struct Template {
     pub faults: bool,
 }
 
+/// The name of the StatefulSet in a sandbox with this database.
+pub fn set_name(database: &'static str) -> &'static str {
+    bootstrap::database::named(database).map_or(SET, |profile| profile.name)
+}
+
 /// The StatefulSet, with the agent and the launcher as `pilot render` and `pilot inject` configure them.
 pub fn stateful_set(template: &Template) -> Value {
-    let parts = parts(template);
-    let labels = json!({ "app.kubernetes.io/name": SET, "app.kubernetes.io/managed-by": "sandbox" });
+    let (name, parts) = (set_name(template.database), parts(template));
+    let labels = json!({ "app.kubernetes.io/name": name, "app.kubernetes.io/managed-by": "sandbox" });
     let mut mounts = vec![json!({ "name": CLAIM, "mountPath": DATA_AT })];
     mounts.extend(parts.launch_mounts().iter().map(|mount| json!(mount)));
     let database = json!({
@@ -48,9 +53,9 @@ pub fn stateful_set(template: &Template) -> Value {
         "volumeMounts": mounts,
     });
     let mut spec = json!(PilotParts::set_rules());
-    spec["serviceName"] = json!(SET);
+    spec["serviceName"] = json!(name);
     spec["replicas"] = json!(template.replicas);
-    spec["selector"] = json!({ "matchLabels": selector() });
+    spec["selector"] = json!({ "matchLabels": selector(name) });
     spec["template"] = json!({
         "metadata": { "labels": labels },
         "spec": {
@@ -64,21 +69,26 @@ pub fn stateful_set(template: &Template) -> Value {
         "metadata": { "name": CLAIM },
         "spec": { "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } } },
     }]);
-    let metadata = json!({ "name": SET, "namespace": NAMESPACE, "labels": labels });
+    let metadata = json!({ "name": name, "namespace": NAMESPACE, "labels": labels });
     json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec })
 }
 
 /// The headless Service of the StatefulSet.
 pub fn service() -> Value {
-    let [(_, headless), ..] = rendered::objects(SET, None);
+    service_of(SET)
+}
+
+/// The headless Service of the StatefulSet with this name.
+pub fn service_of(name: &str) -> Value {
+    let [(_, headless), ..] = rendered::objects(name, None);
     let mut service = json!(headless);
-    service["metadata"] = json!({ "name": SET, "namespace": NAMESPACE });
-    service["spec"]["selector"] = selector();
+    service["metadata"] = json!({ "name": name, "namespace": NAMESPACE });
+    service["spec"]["selector"] = selector(name);
     service
 }
 
-fn selector() -> Value {
-    json!({ "app.kubernetes.io/name": SET })
+fn selector(name: &str) -> Value {
+    json!({ "app.kubernetes.io/name": name })
 }
 
 /// Scenarios read the logs, so the level must not be inherited from the user's environment.
@@ -87,19 +97,20 @@ fn log_level() -> Value {
 }
 
 fn parts(template: &Template) -> PilotParts {
+    let name = set_name(template.database);
     PilotParts {
-        set: SET.to_owned(),
+        set: name.to_owned(),
         image: "pilot:local".to_owned(),
         pull_policy: None,
         sidecar: Sidecar::Native,
-        service: SET.to_owned(),
+        service: name.to_owned(),
         claim_template: CLAIM.to_owned(),
         data: DATA_AT.to_owned(),
         sub_path: None,
         grace: template.grace,
-        policy: names::policy(SET),
-        settings: Some(names::settings(SET)),
-        keys: names::keys(SET),
+        policy: names::policy(name),
+        settings: Some(names::settings(name)),
+        keys: names::keys(name),
         credentials: None,
         superuser: None,
         client_tls: None,

@@ -13,6 +13,7 @@ pub mod manifests;
 pub mod multicall;
 pub mod process;
 pub mod running;
+pub mod search;
 pub mod show;
 pub mod stop;
 pub mod tour;

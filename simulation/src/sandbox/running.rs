@@ -1,10 +1,12 @@
 //! From a folder to a running sandbox that is shown, and to its orderly end: what the tour and `up` share.
 
 use super::client::RowCount;
+use super::distribution::search::{Release, ensure_search};
 use super::distribution::{CassandraHome, FetchError, Progress, ensure_cassandra};
 use super::engine::{Database, Options, Sandbox, SandboxError};
 use super::home::{Home, HomeError, Kind, processes_of};
 use super::process::{self, Signal};
+use super::search::Servers;
 use super::show::tale::Tale;
 use super::show::{Form, Show, Sources};
 use super::stop::Stop;
@@ -92,6 +94,8 @@ pub fn read_policy(path: &Path) -> Result<String, RunError> {
 async fn database(kind: Kind, progress: Progress) -> Result<Database, RunError> {
     match kind {
         Kind::Model => Ok(Database::Model),
+        Kind::OpenSearch => search(Release::OPENSEARCH, progress).await,
+        Kind::Elasticsearch => search(Release::ELASTICSEARCH, progress).await,
         Kind::Cassandra => {
             let fetched: Result<CassandraHome, FetchError> =
                 tokio::task::spawn_blocking(move || ensure_cassandra(progress)).await.map_err(|error| {
@@ -100,6 +104,13 @@ async fn database(kind: Kind, progress: Progress) -> Result<Database, RunError> 
             Ok(Database::Cassandra(fetched?))
         }
     }
+}
+
+async fn search(release: Release, progress: Progress) -> Result<Database, RunError> {
+    let fetched = tokio::task::spawn_blocking(move || ensure_search(release, progress)).await;
+    let fetched = fetched
+        .map_err(|error| RunError::System { doing: "fetch the server", source: std::io::Error::other(error) })?;
+    Ok(Database::Search(Servers::plain(fetched?)))
 }
 
 /// The sandbox's own words go to a file: the terminal is taken.
@@ -126,6 +137,7 @@ pub fn title(database: &Database) -> String {
     match database {
         Database::Cassandra(home) => format!("Apache Cassandra {}", home.version),
         Database::Model => "model database".to_owned(),
+        Database::Search(servers) => servers.title(),
     }
 }
 

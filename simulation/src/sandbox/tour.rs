@@ -9,7 +9,7 @@ use super::show::tale::Tale;
 use super::show::{Form, say};
 use super::stop::Stop;
 use crate::scenario::evidence::Evidence;
-use crate::scenario::sandbox::{StoryError, steps};
+use crate::scenario::sandbox::{StoryError, search, steps};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -32,6 +32,27 @@ const CHAPTERS: [&str; 9] = [
     "stop the Kubernetes API for 20 s",
     "read back every acknowledged row",
 ];
+
+const SEARCH_CHAPTERS: [&str; 10] = [
+    CHAPTERS[0],
+    "index numbered documents until the tour ends",
+    CHAPTERS[2],
+    "scale in to three: the shards move off one member",
+    CHAPTERS[4],
+    CHAPTERS[5],
+    "scale in, and kill -9 the coordinator during the drain",
+    "change a setting: the members restart, the elected manager last",
+    CHAPTERS[7],
+    "read back every acknowledged document",
+];
+
+fn is_search(database: Kind) -> bool {
+    matches!(database, Kind::OpenSearch | Kind::Elasticsearch)
+}
+
+fn chapters(database: Kind) -> &'static [&'static str] {
+    if is_search(database) { &SEARCH_CHAPTERS } else { &CHAPTERS }
+}
 
 /// How the tour is told.
 pub struct TourOptions {
@@ -84,9 +105,9 @@ pub async fn run(options: TourOptions) -> Result<ExitCode, RunError> {
     }
     let plan = Plan { home, replicas: 3, policy: None, grace: GRACE, streaming: Some(STREAMING) };
     let footer = "Ctrl-C or q ends the tour: databases drain and all processes stop".to_owned();
-    let mut running = Running::start(plan, form, Tale::new(&CHAPTERS), footer, stop.clone()).await?;
+    let mut running = Running::start(plan, form, Tale::new(chapters(options.database)), footer, stop.clone()).await?;
     let result = tokio::select! {
-        result = story(&mut running) => result,
+        result = story(&mut running, is_search(options.database)) => result,
         () = stop.wanted(1) => Err(StoryError::Wrong("the tour was interrupted".to_owned())),
     };
     if let Err(error) = &result {
@@ -118,7 +139,7 @@ pub async fn run(options: TourOptions) -> Result<ExitCode, RunError> {
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-async fn story(running: &mut Running) -> Result<(), StoryError> {
+async fn story(running: &mut Running, is_search: bool) -> Result<(), StoryError> {
     let tale = running.tale.clone();
     let stage = &mut running.stage;
     let next = || {
@@ -131,7 +152,8 @@ async fn story(running: &mut Running) -> Result<(), StoryError> {
     steps::form(stage, 3).await?;
     next();
     stage.say("the client keeps writing until the end; its row count is shown above");
-    stage.start_writing(WriterSettings::default());
+    let settings = if is_search { search::admin(stage)? } else { WriterSettings::default() };
+    stage.start_writing(settings);
     running.rows.send_replace(stage.writer.as_ref().map(RowWriter::count));
     steps::first_rows(stage).await?;
     next();
@@ -144,7 +166,13 @@ async fn story(running: &mut Running) -> Result<(), StoryError> {
     next();
     steps::scale(stage, 4).await?;
     next();
-    steps::kill_coordinator_while_leaving(stage, 3).await?;
+    if is_search {
+        search::scaling::kill_coordinator_while_draining(stage).await?;
+        next();
+        search::restarts::roll(stage).await?;
+    } else {
+        steps::kill_coordinator_while_leaving(stage, 3).await?;
+    }
     next();
     steps::api_outage(stage, OUTAGE).await?;
     next();
@@ -162,6 +190,8 @@ fn tell(lines: &[String]) {
 fn introduction(database: Kind, dir: &Path, kept: bool) -> Vec<String> {
     let what = match database {
         Kind::Cassandra => "real Apache Cassandra",
+        Kind::OpenSearch => "real OpenSearch",
+        Kind::Elasticsearch => "real Elasticsearch",
         Kind::Model => "the model database (a small built-in store)",
     };
     let fate = if kept { "kept" } else { "removed at the end unless you pass --keep" };
@@ -171,7 +201,7 @@ fn introduction(database: Kind, dir: &Path, kept: bool) -> Vec<String> {
         "minutes it will:".to_owned(),
         String::new(),
     ];
-    lines.extend(CHAPTERS.iter().enumerate().map(|(n, title)| format!("  {}. {title}", n + 1)));
+    lines.extend(chapters(database).iter().enumerate().map(|(n, title)| format!("  {}. {title}", n + 1)));
     lines.push(String::new());
     lines.push("and then print the results. Ctrl-C stops the tour and all its processes.".to_owned());
     lines.push(format!("Data and logs: {} ({fate})", dir.display()));

@@ -4,6 +4,7 @@ use super::cli::called;
 use super::control::{self, Answer, Asked, Order};
 use super::home::{Home, Kind, Wish};
 use super::layout::Layout;
+use super::manifests::set_name;
 use super::process::{self, Signal};
 use super::running::{Plan, RunError, Running, read_policy};
 use super::show::scene::Scene;
@@ -217,7 +218,7 @@ fn introduction(home: &Home, options: &UpOptions) -> Vec<String> {
         String::new(),
         format!("  export KUBECONFIG={}", layout.kubeconfig("admin").display()),
         "  kubectl get pods,pvc,lease,configmap".to_owned(),
-        "  kubectl scale statefulset cassandra --replicas=4".to_owned(),
+        format!("  kubectl scale statefulset {} --replicas=4", set_name(home.made.database.word())),
         format!("  {} status{flag}", called()),
         format!("  {} --help     # also: scale, kill, pause, cut, heal, api", called()),
         "  curl -s http://ADDRESS:7300/state     # an address from the status".to_owned(),

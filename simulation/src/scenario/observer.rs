@@ -219,6 +219,7 @@ impl Observer {
     pub fn start(api: Arc<Mutex<ModelApi>>, _contacts: watch::Receiver<Vec<SocketAddr>>, pods: PodsReader) -> Self {
         let (to, seen) = watch::channel(Snapshot::default());
         let task = tokio::spawn(async move {
+            let set = pods.set();
             let mut heard: BTreeMap<(Epoch, u64), Brief> = BTreeMap::new();
             loop {
                 let pods = pods.read();
@@ -241,7 +242,7 @@ impl Observer {
                 }
                 let (record, replicas, serving) = {
                     let api = api.lock().unwrap_or_else(PoisonError::into_inner);
-                    read_objects(&api)
+                    read_objects(&api, set)
                 };
                 let pause = EVERY * u32::try_from(pods.len() / MESH).unwrap_or(0).max(1);
                 let snapshot = Snapshot {
@@ -278,15 +279,15 @@ impl Drop for Observer {
     }
 }
 
-fn read_objects(api: &ModelApi) -> (Option<ClusterRecord>, u32, bool) {
-    use crate::sandbox::manifests::{NAMESPACE, SET};
+fn read_objects(api: &ModelApi, set: &str) -> (Option<ClusterRecord>, u32, bool) {
+    use crate::sandbox::manifests::NAMESPACE;
     let record = api
         .kind("", "configmaps")
-        .and_then(|kind| api.get(kind, NAMESPACE, &format!("{SET}-pilots")))
+        .and_then(|kind| api.get(kind, NAMESPACE, &format!("{set}-pilots")))
         .and_then(|o| serde_json::from_str(o["data"]["record"].as_str()?).ok());
     let replicas = api
         .kind("apps", "statefulsets")
-        .and_then(|kind| api.get(kind, NAMESPACE, SET))
+        .and_then(|kind| api.get(kind, NAMESPACE, set))
         .and_then(|o| o["spec"]["replicas"].as_u64())
         .and_then(|n| u32::try_from(n).ok())
         .unwrap_or(0);

@@ -58,7 +58,7 @@ pub async fn verify(
     evidence: &mut Evidence,
 ) -> Result<bool, ScenarioError> {
     writer.stop().await;
-    let is_complete = read_back(writer, "rows acknowledged at QUORUM and read back", evidence).await?;
+    let is_complete = read_back(writer, &format!("{} and read back", writer.what()), evidence).await?;
     let gaps: Vec<String> = writer
         .gaps(GAP)
         .into_iter()

@@ -31,7 +31,6 @@ pub use database::{consensus, versions};
 pub use fault::{front, plan, planted, schedule};
 pub use invariant::{oracle, rule};
 
-
 use agents::{Agent, Life};
 use chance::Chance;
 use clock::Clock;

@@ -1,5 +1,6 @@
 //! The numbered rows in the database.
 
+use super::search::Documents;
 use super::tls::through;
 use super::{Protocol, WriterSettings};
 use crate::model_database::Table;
@@ -23,6 +24,7 @@ const KEEPALIVE: Duration = Duration::from_secs(2);
 pub(super) enum Rows {
     Cql(Box<CqlRows>),
     Model(Table),
+    Search(Box<Documents>),
 }
 
 impl Rows {
@@ -34,6 +36,7 @@ impl Rows {
     ) -> Result<Self, String> {
         Ok(match settings.protocol {
             Protocol::Cql => Self::Cql(Box::new(CqlRows::connect(contacts, settings, request_timeout).await?)),
+            Protocol::Search => Self::Search(Box::new(Documents::connect(contacts, settings, request_timeout).await?)),
             Protocol::Model => {
                 Self::Model(Table::connect(contacts, &settings.keyspace, settings.row_bytes, request_timeout).await?)
             }
@@ -45,6 +48,7 @@ impl Rows {
         match self {
             Self::Cql(rows) => rows.write(number).await,
             Self::Model(table) => table.write(number).await,
+            Self::Search(documents) => documents.write(number).await,
         }
     }
 
@@ -53,6 +57,7 @@ impl Rows {
         match self {
             Self::Cql(rows) => rows.read_all().await,
             Self::Model(table) => table.read_all().await,
+            Self::Search(documents) => documents.read_all().await,
         }
     }
 }

@@ -29,6 +29,26 @@ pub struct ClientTls {
     pub server: String,
 }
 
+impl ClientTls {
+    /// A connector with these certificates, and the name to connect to.
+    pub(super) fn connector(&self) -> Result<(TlsConnector, ServerName<'static>), String> {
+        let said = |error: &dyn std::fmt::Display| error.to_string();
+        let mut roots = RootCertStore::empty();
+        for authority in CertificateDer::pem_slice_iter(self.secret.authority.as_bytes()) {
+            roots.add(authority.map_err(|e| said(&e))?).map_err(|e| said(&e))?;
+        }
+        let own: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(self.secret.certificate.as_bytes()).collect();
+        let key = PrivateKeyDer::from_pem_slice(self.secret.key.as_bytes()).map_err(|e| said(&e))?;
+        let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+            .with_safe_default_protocol_versions()
+            .map_err(|e| said(&e))?
+            .with_root_certificates(roots)
+            .with_client_auth_cert(own.map_err(|e| said(&e))?, key)
+            .map_err(|e| said(&e))?;
+        Ok((TlsConnector::from(Arc::new(config)), ServerName::try_from(self.server.clone()).map_err(|e| said(&e))?))
+    }
+}
+
 /// Has a session go to these members, and to all that they name, encrypted.
 ///
 /// # Errors
@@ -58,25 +78,8 @@ struct Tunnels {
 
 impl Tunnels {
     fn new(tls: &ClientTls, port: u16) -> Result<Self, String> {
-        let said = |error: &dyn std::fmt::Display| error.to_string();
-        let mut roots = RootCertStore::empty();
-        for authority in CertificateDer::pem_slice_iter(tls.secret.authority.as_bytes()) {
-            roots.add(authority.map_err(|e| said(&e))?).map_err(|e| said(&e))?;
-        }
-        let own: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(tls.secret.certificate.as_bytes()).collect();
-        let key = PrivateKeyDer::from_pem_slice(tls.secret.key.as_bytes()).map_err(|e| said(&e))?;
-        let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(|e| said(&e))?
-            .with_root_certificates(roots)
-            .with_client_auth_cert(own.map_err(|e| said(&e))?, key)
-            .map_err(|e| said(&e))?;
-        Ok(Self {
-            connector: TlsConnector::from(Arc::new(config)),
-            server: ServerName::try_from(tls.server.clone()).map_err(|e| said(&e))?,
-            port,
-            open: Mutex::default(),
-        })
+        let (connector, server) = tls.connector()?;
+        Ok(Self { connector, server, port, open: Mutex::default() })
     }
 
     /// The port that leads there.

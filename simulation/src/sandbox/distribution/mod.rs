@@ -8,6 +8,7 @@
 mod checksums;
 mod prerequisites;
 mod progress;
+pub mod search;
 
 pub use prerequisites::Missing;
 pub use progress::Progress;
@@ -91,7 +92,7 @@ pub struct CassandraHome {
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
     /// The machine lacks programs.
-    #[error("cannot run Cassandra, prerequisites are missing:{}", list(missing))]
+    #[error("cannot run the database, prerequisites are missing:{}", list(missing))]
     Missing {
         /// All of them.
         missing: Vec<Missing>,

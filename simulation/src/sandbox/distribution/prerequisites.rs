@@ -73,7 +73,7 @@ fn find_java() -> Result<PathBuf, Missing> {
     })
 }
 
-fn version_of(java: &Path) -> Option<u32> {
+pub(super) fn version_of(java: &Path) -> Option<u32> {
     let output = Command::new(java).arg("-version").stdin(Stdio::null()).output().ok()?;
     major(&String::from_utf8_lossy(&output.stderr))
 }

@@ -176,7 +176,7 @@ fn launch(
     }
     let kubeconfig = layout.kubeconfig(name);
     std::fs::write(&kubeconfig, server.kubeconfig_for(name))?;
-    let database = folder.join("database.json");
+    let database = layout.driver_settings(&run.pod_uid);
     std::fs::write(&database, database_settings(options, pod, &volume, &shared, address)?)?;
     let text = |p: &std::path::Path| p.to_string_lossy().into_owned();
     let given = BTreeMap::from([
@@ -198,11 +198,7 @@ fn launch(
         .ok_or_else(|| io::Error::other(format!("the pod has no container {}", run.container)))?;
     let (mut argv, env) = process::resolve(pod, container, &address.to_string(), &given);
     if argv.first().map(String::as_str) == Some("pilot") {
-        match &options.pilot {
-            Some(program) => argv[0] = text(program),
-            // The sandbox carries the pilot in itself, so that one build is enough.
-            None => drop(argv.splice(0..1, [text(&std::env::current_exe()?), "pilot".to_owned()])),
-        }
+        argv.splice(0..1, pilot_command(options)?);
     }
     process::start(
         Start {
@@ -216,12 +212,25 @@ fn launch(
     )
 }
 
-/// The image that holds this version of Cassandra.
-pub(super) fn image(version: &str) -> String {
-    format!("cassandra:{version}")
+fn pilot_command(options: &Options) -> io::Result<Vec<String>> {
+    Ok(match &options.pilot {
+        Some(program) => vec![program.to_string_lossy().into_owned()],
+        // The sandbox carries the pilot in itself, so that one build is enough.
+        None => vec![std::env::current_exe()?.to_string_lossy().into_owned(), "pilot".to_owned()],
+    })
 }
 
-/// What the template's database container is given under this name is taken for the user's own `cassandra.yaml`.
+/// The image that holds this version of the database.
+pub(super) fn image(database: &Database, version: &str) -> String {
+    format!("{}:{version}", database.describe().name)
+}
+
+/// The value of one of a container's variables.
+pub(super) fn variable<'a>(container: &'a Value, name: &str) -> Option<&'a str> {
+    container["env"].as_array()?.iter().find(|env| env["name"] == name)?["value"].as_str()
+}
+
+/// What the template's database container is given under this name is taken for the user's own `cassandra.yaml`, or server settings.
 pub const DATABASE_SETTINGS: &str = "DATABASE_SETTINGS";
 
 fn database_settings(
@@ -234,7 +243,8 @@ fn database_settings(
     match &options.database {
         Database::Cassandra(home) => {
             let container = &pod["spec"]["containers"][0];
-            let other = options.images.iter().find(|other| container["image"] == image(other.version));
+            let other =
+                options.images.iter().find(|other| container["image"] == image(&options.database, other.version));
             let home = other.unwrap_or(home);
             let run = Run::Jars {
                 java: home.java.clone(),
@@ -249,14 +259,22 @@ fn database_settings(
             settings.heap = Some("256M".to_owned());
             settings.frugal = true;
             settings.jvm_options.clone_from(&home.jvm_options);
-            let given = container["env"].as_array().into_iter().flatten().find(|env| env["name"] == DATABASE_SETTINGS);
-            settings.overrides = given.and_then(|env| env["value"].as_str()).map(str::to_owned);
+            settings.overrides = variable(container, DATABASE_SETTINGS).map(str::to_owned);
             settings.timing = if options.stock_timing { Timing::Stock } else { Timing::Short };
             if let Some(limit) = options.streaming {
                 settings.overrides = Some(format!(
                     "stream_throughput_outbound: {limit}MiB/s\nentire_sstable_stream_throughput_outbound: {limit}MiB/s\n"
                 ));
             }
+            serde_json::to_vec(&settings).map_err(io::Error::other)
+        }
+        Database::Search(servers) => {
+            let container = &pod["spec"]["containers"][0];
+            let (image, overrides) =
+                (container["image"].as_str().unwrap_or_default(), variable(container, DATABASE_SETTINGS));
+            let mut settings = servers.settings(&options.layout, image, overrides);
+            (settings.volume, settings.config) = (volume.join(servers.describe().name), shared.join("config"));
+            settings.pilot = pilot_command(options)?;
             serde_json::to_vec(&settings).map_err(io::Error::other)
         }
         Database::Model => {

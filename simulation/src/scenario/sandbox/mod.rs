@@ -13,6 +13,7 @@ pub mod replacement;
 pub mod returns;
 pub mod roll;
 pub mod rows;
+pub mod search;
 pub mod steps;
 mod target;
 pub mod upgrade;

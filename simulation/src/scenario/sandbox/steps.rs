@@ -287,7 +287,7 @@ pub async fn settle_accounts(stage: &mut Stage) -> Result<(), StoryError> {
     let Some(writer) = &mut stage.writer else {
         return Ok(());
     };
-    stage.note.send_replace("the client has stopped writing; reading every acknowledged row at QUORUM".to_owned());
+    stage.note.send_replace("the client has stopped writing; reading back everything that was acknowledged".to_owned());
     let locate = |at: Duration| format!("starting {} s after the first row", at.as_secs());
     rows::verify(writer, &stage.excused, locate, &mut stage.evidence).await?;
     if let Some(bulk) = &stage.bulk {

@@ -1,0 +1,137 @@
+//! The lines for OpenSearch and Elasticsearch. Both run the same scenarios, while a client indexes numbered documents.
+
+use super::{Line, SMOKE_LINE, Story};
+use simulation::sandbox::distribution::Progress;
+use simulation::sandbox::distribution::search::{Release, ensure_search};
+use simulation::sandbox::engine::Database;
+use simulation::sandbox::search::Servers;
+use simulation::scenario::runner::Needs::{Check, Members, Nothing, Previous, Setup};
+use simulation::scenario::sandbox::search::{self, pools, recovery, restarts, scaling, security, settings};
+use simulation::scenario::sandbox::{rows, steps};
+use std::error::Error;
+
+type Fetched = Result<Database, Box<dyn Error>>;
+
+const OPENSEARCH: [Release; 3] = [Release::OPENSEARCH_BEFORE, Release::OPENSEARCH, Release::OPENSEARCH_NEXT];
+const ELASTICSEARCH: [Release; 3] =
+    [Release::ELASTICSEARCH_BEFORE, Release::ELASTICSEARCH, Release::ELASTICSEARCH_NEXT];
+
+pub(super) const LINES: &[Line] = &[
+    line("opensearch-smoke", SMOKE, 40, || plain(Release::OPENSEARCH)),
+    line("opensearch-scale", SCALE, 41, || plain(Release::OPENSEARCH)),
+    line("opensearch-recovery", RECOVERY, 42, || plain(Release::OPENSEARCH)),
+    line("opensearch-upgrade", UPGRADE, 43, || upgraded(OPENSEARCH)),
+    line("opensearch-pools", POOLS, 44, || pooled(Release::OPENSEARCH)),
+    line("opensearch-security", SECURITY, 45, || secure(Release::OPENSEARCH_SECURE)),
+    line("elasticsearch-smoke", SMOKE, 30, || plain(Release::ELASTICSEARCH)),
+    line("elasticsearch-scale", SCALE, 31, || plain(Release::ELASTICSEARCH)),
+    line("elasticsearch-recovery", RECOVERY, 32, || plain(Release::ELASTICSEARCH)),
+    line("elasticsearch-upgrade", UPGRADE, 33, || upgraded(ELASTICSEARCH)),
+    line("elasticsearch-pools", POOLS, 34, || pooled(Release::ELASTICSEARCH)),
+    line("elasticsearch-security", SECURITY, 35, || secure(Release::ELASTICSEARCH)),
+];
+
+const fn line(name: &'static str, stories: &'static [Story], octet: u8, database: fn() -> Fetched) -> Line {
+    Line { name, stories, database, octet, settings: Some("node.attr.rolled: never\n"), ..SMOKE_LINE }
+}
+
+fn servers(release: Release) -> Result<Servers, Box<dyn Error>> {
+    Ok(Servers::plain(ensure_search(release, Progress::Shown)?))
+}
+
+fn plain(release: Release) -> Fetched {
+    Ok(Database::Search(servers(release)?))
+}
+
+fn upgraded(releases: [Release; 3]) -> Fetched {
+    let others =
+        releases.into_iter().map(|release| ensure_search(release, Progress::Shown)).collect::<Result<_, _>>()?;
+    Ok(Database::Search(Servers { others, ..servers(releases[0])? }))
+}
+
+fn pooled(release: Release) -> Fetched {
+    Ok(Database::Search(Servers { pools: pools::layout(release.product, [3, 3, 0]), ..servers(release)? }))
+}
+
+/// The first member is a dedicated manager, which in OpenSearch cannot check a password until a data node has joined.
+fn secure(release: Release) -> Fetched {
+    Ok(Database::Search(Servers {
+        secure: true,
+        pools: pools::layout(release.product, [1, 2, 0]),
+        ..servers(release)?
+    }))
+}
+
+const FORM: Story = (Setup, "three_members_form", |s| Box::pin(steps::form(s, 3)));
+const WRITE: Story = (Setup, "documents_are_indexed_from_here_on", |s| Box::pin(search::write(s)));
+const EPOCHS: Story = (Check, "no_deposed_coordinator_wrote", |s| Box::pin(rows::epochs(s)));
+const READ: Story = (Check, "every_acknowledged_document_is_found", |s| Box::pin(rows::all_rows(s)));
+
+const SMOKE: &[Story] =
+    &[FORM, WRITE, (Members(3), "scale_in_drains_a_member", |s| Box::pin(scaling::scale(s, 2))), READ];
+
+const SCALE: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "dynamic_settings_need_no_restart", |s| Box::pin(settings::dynamic(s))),
+    (Members(3), "scale_out_to_five", |s| Box::pin(scaling::scale(s, 5))),
+    (Members(5), "scale_in_below_the_copies_is_refused", |s| Box::pin(scaling::refused_scale_in(s))),
+    (Members(5), "blocked_drain_is_explained_and_cancelled", |s| Box::pin(scaling::cancelled_drain(s))),
+    (Members(5), "drain_survives_a_killed_coordinator", |s| Box::pin(scaling::kill_coordinator_while_draining(s))),
+    (Members(4), "scale_in_to_three", |s| Box::pin(scaling::scale(s, 3))),
+    (Members(3), "no_server_exited_unexpectedly", |s| Box::pin(rows::restarts(s))),
+    EPOCHS,
+    READ,
+];
+
+const RECOVERY: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "broken_setting_stops_the_rollout_until_reverted", |s| Box::pin(restarts::broken_setting(s))),
+    (Members(3), "lost_volume_with_replicas_is_replaced", |s| Box::pin(recovery::lost_volume_with_replicas(s))),
+    (Members(3), "lost_volume_without_replicas_needs_approval", |s| {
+        Box::pin(recovery::lost_volume_without_replicas(s))
+    }),
+    (Members(3), "volume_of_another_cluster_is_refused", |s| Box::pin(recovery::foreign_volume(s))),
+    EPOCHS,
+    READ,
+];
+
+/// The numbers are places in the list of releases.
+const UPGRADE: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "major_upgrade_from_an_early_minor_is_refused", |s| Box::pin(restarts::refused_version(s, 2, None))),
+    (Members(3), "minor_upgrade", |s| Box::pin(restarts::upgrade(s, 1))),
+    (Previous, "major_upgrade", |s| Box::pin(restarts::upgrade(s, 2))),
+    (Previous, "downgrade_is_refused", |s| Box::pin(restarts::refused_version(s, 1, Some(2)))),
+    (Previous, "new_version_drains_a_member", |s| Box::pin(scaling::scale(s, 2))),
+    EPOCHS,
+    READ,
+];
+
+const POOLS: &[Story] = &[
+    (Setup, "managers_and_data_nodes_form", |s| Box::pin(pools::resize(s, [3, 3, 0]))),
+    WRITE,
+    (Nothing, "data_nodes_scale_out_to_five", |s| Box::pin(pools::resize(s, [3, 5, 0]))),
+    (Previous, "data_nodes_scale_in_to_three", |s| Box::pin(pools::resize(s, [3, 3, 0]))),
+    (Nothing, "managers_scale_out_to_five", |s| Box::pin(pools::resize(s, [5, 3, 0]))),
+    (Previous, "managers_scale_in_to_three", |s| Box::pin(pools::resize(s, [3, 3, 0]))),
+    (Nothing, "coordinating_pool_is_added", |s| Box::pin(pools::resize(s, [3, 3, 1]))),
+    (Previous, "coordinating_pool_is_removed", |s| Box::pin(pools::resize(s, [3, 3, 0]))),
+    (Nothing, "rollout_restarts_the_managers_last", |s| Box::pin(restarts::roll(s))),
+    EPOCHS,
+    READ,
+];
+
+const SECURITY: &[Story] = &[
+    (Setup, "secured_cluster_forms", |s| Box::pin(pools::resize(s, [1, 2, 0]))),
+    WRITE,
+    (Nothing, "only_the_administrator_reads_documents", |s| Box::pin(security::access_is_restricted(s))),
+    (Nothing, "keystore_has_the_entry_of_the_secret", |s| Box::pin(security::keystore_is_filled(s))),
+    (Nothing, "renewed_certificate_needs_no_restart", |s| Box::pin(security::certificate_is_reloaded(s))),
+    (Nothing, "pilot_user_can_add_a_manager", |s| Box::pin(pools::resize(s, [2, 2, 0]))),
+    (Previous, "pilot_user_can_remove_a_manager", |s| Box::pin(pools::resize(s, [1, 2, 0]))),
+    READ,
+    (Nothing, "changed_password_does_not_affect_the_pilots", |s| Box::pin(security::password_is_changed(s))),
+];

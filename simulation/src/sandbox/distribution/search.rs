@@ -1,0 +1,142 @@
+//! OpenSearch and Elasticsearch for this machine: the servers' integration-test distributions from Maven Central, verified against
+//! committed checksums. They are the real servers without most modules, and without a Docker entrypoint.
+
+use super::checksums::Checksums;
+use super::{FetchError, LAST_LINES, Missing, Progress, cache_root, failed, prerequisites, remove};
+use agent::driver::search::{Archive, Product};
+use std::fs::{self, OpenOptions, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy";
+const ZIPS: &str = include_str!("../../../assets/search/zips.sha256");
+const SECURITY_PLUGIN: &str = "opensearch-security.zip";
+/// The cache if the sandbox runs as root. The servers then run as `nobody`, who cannot enter root's home directory.
+const ROOT_CACHE: &str = "/var/cache/pilotmesh";
+
+/// A pinned server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Release {
+    /// Which server.
+    pub product: Product,
+    /// Its version.
+    pub version: &'static str,
+    /// Whether OpenSearch's security plugin is fetched too. Elasticsearch always includes security.
+    security_plugin: bool,
+    /// Whether it needs Java 21 or later instead of 17.
+    newer_java: bool,
+}
+
+impl Release {
+    /// The OpenSearch that the sandbox runs.
+    pub const OPENSEARCH: Self =
+        Self { product: Product::OpenSearch, version: "2.19.6", security_plugin: false, newer_java: false };
+    /// An earlier minor version, to upgrade from.
+    pub const OPENSEARCH_BEFORE: Self = Self { version: "2.15.0", ..Self::OPENSEARCH };
+    /// The latest OpenSearch 2 whose security plugin is pinned.
+    pub const OPENSEARCH_SECURE: Self = Self { version: "2.19.4", security_plugin: true, ..Self::OPENSEARCH };
+    /// The Elasticsearch that the sandbox runs.
+    pub const ELASTICSEARCH: Self = Self { product: Product::Elasticsearch, version: "8.19.21", ..Self::OPENSEARCH };
+    /// An earlier minor version, to upgrade from.
+    pub const ELASTICSEARCH_BEFORE: Self = Self { version: "8.17.4", ..Self::ELASTICSEARCH };
+    /// The next major version of OpenSearch.
+    pub const OPENSEARCH_NEXT: Self = Self { version: "3.8.0", newer_java: true, ..Self::OPENSEARCH };
+    /// The next major version of Elasticsearch.
+    pub const ELASTICSEARCH_NEXT: Self = Self { version: "9.5.4", newer_java: true, ..Self::ELASTICSEARCH };
+}
+
+/// An unpacked server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SearchHome {
+    /// Which one.
+    pub release: Release,
+    /// Where it is, and its JDK.
+    pub archive: Archive,
+    /// The URLs of the plugins that were fetched with it, for the driver to install.
+    pub plugins: Vec<String>,
+}
+
+/// Returns this server, fetching it on first use. Blocks.
+///
+/// # Errors
+/// If the machine lacks a program, Maven Central cannot be reached, or a download has the wrong checksum.
+pub fn ensure_search(release: Release, progress: Progress) -> Result<SearchHome, FetchError> {
+    let root = if rustix::process::geteuid().is_root() { PathBuf::from(ROOT_CACHE) } else { cache_root()? };
+    let suffix = if release.security_plugin { "-security" } else { "" };
+    let name = format!("{}-{}{suffix}", release.product.name(), release.version);
+    let home = root.join(&name);
+    let java = prerequisites::check(!home.exists()).map_err(|missing| FetchError::Missing { missing })?;
+    let java = fs::canonicalize(&java).map_err(|e| failed("resolve", &java, e))?;
+    if !home.exists() {
+        fs::create_dir_all(&root).map_err(|e| failed("create", &root, e))?;
+        let path = root.join(format!("{name}.lock"));
+        let lock = OpenOptions::new().create(true).append(true).open(&path).map_err(|e| failed("open", &path, e))?;
+        lock.lock().map_err(|e| failed("lock", &path, e))?;
+        if !home.exists() {
+            if progress == Progress::Shown {
+                eprintln!("fetching {name} from Maven Central");
+            }
+            let staging = root.join(format!(".{name}.new"));
+            remove(&staging)?;
+            let unpacked = fetch(release, &staging, &java.with_file_name("jar"))?;
+            fs::rename(unpacked, &home).map_err(|e| failed("create", &home, e))?;
+            remove(&staging)?;
+        }
+    }
+    let java_home = if release.newer_java { Some(newer_java()?) } else { java.ancestors().nth(2).map(Path::to_owned) };
+    let plugin = release.security_plugin.then(|| format!("file://{}", home.join(SECURITY_PLUGIN).display()));
+    Ok(SearchHome { release, archive: Archive { home, java_home }, plugins: plugin.into_iter().collect() })
+}
+
+fn newer_java() -> Result<PathBuf, FetchError> {
+    let mut installed = fs::read_dir("/usr/lib/jvm").into_iter().flatten().flatten().map(|entry| entry.path());
+    installed.find(|home| prerequisites::version_of(&home.join("bin/java")) >= Some(21)).ok_or_else(|| {
+        let what = "no Java 21 or later was found in /usr/lib/jvm".to_owned();
+        FetchError::Missing { missing: vec![Missing { what, remedy: "apt install openjdk-21-jdk-headless" }] }
+    })
+}
+
+/// Downloads and unpacks a server below `staging`, and returns its directory.
+fn fetch(release: Release, staging: &Path, jar: &Path) -> Result<PathBuf, FetchError> {
+    let (name, version) = (release.product.name(), release.version);
+    let server = download(&format!("org.{name}.distribution.integ-test-zip"), name, version, staging)?;
+    run(Command::new(jar).arg("xf").arg(server).current_dir(staging))?;
+    let home = staging.join(format!("{name}-{version}"));
+    if release.security_plugin {
+        let plugin = download("org.opensearch.plugin", "opensearch-security", &format!("{version}.0"), staging)?;
+        fs::rename(&plugin, home.join(SECURITY_PLUGIN)).map_err(|e| failed("move", &plugin, e))?;
+    }
+    let bin = home.join("bin");
+    for script in fs::read_dir(&bin).map_err(|e| failed("read", &bin, e))?.flatten() {
+        fs::set_permissions(script.path(), Permissions::from_mode(0o755)).map_err(|e| failed("change", &bin, e))?;
+    }
+    // These options write into the installation directory, which members share, or select a collector that is slow to start.
+    let path = home.join("config/jvm.options");
+    let options = fs::read_to_string(&path).map_err(|e| failed("read", &path, e))?;
+    let is_kept = |line: &&str| !["Xlog:gc", "HeapDump", "ErrorFile", "G1"].iter().any(|word| line.contains(word));
+    let options: Vec<&str> = options.lines().filter(is_kept).collect();
+    fs::write(&path, options.join("\n")).map_err(|e| failed("write", &path, e))?;
+    Ok(home)
+}
+
+fn download(group: &str, artifact: &str, version: &str, staging: &Path) -> Result<PathBuf, FetchError> {
+    let (directory, file) = (staging.join(format!("download-{artifact}")), format!("{artifact}-{version}.zip"));
+    fs::create_dir_all(&directory).map_err(|e| failed("create", &directory, e))?;
+    let coordinates = format!("-Dartifact={group}:{artifact}:{version}:zip");
+    run(Command::new("mvn").args(["-B", "-q", COPY, &coordinates, "-DoutputDirectory=."]).current_dir(&directory))?;
+    Checksums::parse(ZIPS.lines().find(|line| line.ends_with(&format!(" {file}"))).unwrap_or_default())
+        .verify(&directory)?;
+    Ok(directory.join(file))
+}
+
+fn run(command: &mut Command) -> Result<(), FetchError> {
+    let program = PathBuf::from(command.get_program());
+    let output = command.stdin(Stdio::null()).output().map_err(|e| failed("run", &program, e))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let last: Vec<&str> = text.lines().skip(text.lines().count().saturating_sub(LAST_LINES)).collect();
+    Err(failed("run", &program, std::io::Error::other(format!("{}:\n{}", output.status, last.join("\n")))))
+}
