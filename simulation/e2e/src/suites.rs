@@ -153,13 +153,14 @@ pub(crate) const SUITES: &[Suite] = &[
         inputs: REAL,
         command: "cargo test --workspace --test sandbox_cli --no-run && ${CARGO_TARGET_DIR:-target}/debug/sandbox",
     },
-    search!("opensearch-scale", "real OpenSearch: scaling, blocked and interrupted drains, dynamic settings"),
-    search!("opensearch-recovery", "real OpenSearch: a broken setting, lost and foreign volumes"),
+    search!("opensearch-operations", "real OpenSearch: scaling, interrupted drains, a broken setting, lost volumes"),
     search!("opensearch-upgrade", "real OpenSearch: minor and major upgrades, refused versions"),
     search!("opensearch-pools", "real OpenSearch: scaling and rolling pools of managers and data nodes"),
     search!("opensearch-security", "real OpenSearch: users, TLS, certificate reload, keystore"),
-    search!("elasticsearch-scale", "real Elasticsearch: scaling, blocked and interrupted drains, dynamic settings"),
-    search!("elasticsearch-recovery", "real Elasticsearch: a broken setting, lost and foreign volumes"),
+    search!(
+        "elasticsearch-operations",
+        "real Elasticsearch: scaling, interrupted drains, a broken setting, lost volumes"
+    ),
     search!("elasticsearch-upgrade", "real Elasticsearch: minor and major upgrades, refused versions"),
     search!("elasticsearch-pools", "real Elasticsearch: scaling and rolling pools of managers and data nodes"),
     search!("elasticsearch-security", "real Elasticsearch: users, TLS, certificate reload, keystore"),

@@ -18,14 +18,12 @@ const ELASTICSEARCH: [Release; 3] =
 
 pub(super) const LINES: &[Line] = &[
     line("opensearch-smoke", SMOKE, 40, || plain(Release::OPENSEARCH)),
-    line("opensearch-scale", SCALE, 41, || plain(Release::OPENSEARCH)),
-    line("opensearch-recovery", RECOVERY, 42, || plain(Release::OPENSEARCH)),
+    line("opensearch-operations", OPERATIONS, 41, || plain(Release::OPENSEARCH)),
     line("opensearch-upgrade", UPGRADE, 43, || upgraded(OPENSEARCH)),
     line("opensearch-pools", POOLS, 44, || pooled(Release::OPENSEARCH)),
     line("opensearch-security", SECURITY, 45, || secure(Release::OPENSEARCH_SECURE)),
     line("elasticsearch-smoke", SMOKE, 30, || plain(Release::ELASTICSEARCH)),
-    line("elasticsearch-scale", SCALE, 31, || plain(Release::ELASTICSEARCH)),
-    line("elasticsearch-recovery", RECOVERY, 32, || plain(Release::ELASTICSEARCH)),
+    line("elasticsearch-operations", OPERATIONS, 31, || plain(Release::ELASTICSEARCH)),
     line("elasticsearch-upgrade", UPGRADE, 33, || upgraded(ELASTICSEARCH)),
     line("elasticsearch-pools", POOLS, 34, || pooled(Release::ELASTICSEARCH)),
     line("elasticsearch-security", SECURITY, 35, || secure(Release::ELASTICSEARCH)),
@@ -70,23 +68,16 @@ const READ: Story = (Check, "every_acknowledged_document_is_found", |s| Box::pin
 const SMOKE: &[Story] =
     &[FORM, WRITE, (Members(3), "scale_in_drains_a_member", |s| Box::pin(scaling::scale(s, 2))), READ];
 
-const SCALE: &[Story] = &[
+const OPERATIONS: &[Story] = &[
     FORM,
     WRITE,
     (Members(3), "dynamic_settings_need_no_restart", |s| Box::pin(settings::dynamic(s))),
+    (Members(3), "scale_in_below_the_copies_is_refused", |s| Box::pin(scaling::refused_scale_in(s))),
+    (Members(3), "blocked_drain_is_explained_and_cancelled", |s| Box::pin(scaling::cancelled_drain(s))),
     (Members(3), "scale_out_to_five", |s| Box::pin(scaling::scale(s, 5))),
-    (Members(5), "scale_in_below_the_copies_is_refused", |s| Box::pin(scaling::refused_scale_in(s))),
-    (Members(5), "blocked_drain_is_explained_and_cancelled", |s| Box::pin(scaling::cancelled_drain(s))),
     (Members(5), "drain_survives_a_killed_coordinator", |s| Box::pin(scaling::kill_coordinator_while_draining(s))),
     (Members(4), "scale_in_to_three", |s| Box::pin(scaling::scale(s, 3))),
     (Members(3), "no_server_exited_unexpectedly", |s| Box::pin(rows::restarts(s))),
-    EPOCHS,
-    READ,
-];
-
-const RECOVERY: &[Story] = &[
-    FORM,
-    WRITE,
     (Members(3), "broken_setting_stops_the_rollout_until_reverted", |s| Box::pin(restarts::broken_setting(s))),
     (Members(3), "lost_volume_with_replicas_is_replaced", |s| Box::pin(recovery::lost_volume_with_replicas(s))),
     (Members(3), "lost_volume_without_replicas_needs_approval", |s| {
