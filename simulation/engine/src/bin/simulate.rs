@@ -69,6 +69,9 @@ struct Arguments {
     /// Use one StatefulSet per rack in every seed (default: one in ten).
     #[arg(long, conflicts_with_all = ["planted", "plans", "bench", "minutes", "etcd", "adopted", "losing", "elasticsearch", "away", "rarer"])]
     racks: bool,
+    /// Use the Elasticsearch model with pools of different roles in every seed.
+    #[arg(long, conflicts_with_all = ["planted", "plans", "bench", "minutes", "etcd", "adopted", "losing", "away", "rarer", "racks"])]
+    pools: bool,
     /// The number of parallel runs. Default: the number of cores.
     #[arg(long)]
     threads: Option<usize>,
@@ -111,6 +114,7 @@ impl Arguments {
             None if self.etcd => Options::etcd(seed),
             None if self.adopted => Options::adopted(seed),
             None if self.racks => Options::racked(seed),
+            None if self.pools => Options::pooled(seed),
             None if self.away => Options::away(seed),
             None if self.losing => Options::losing(seed),
             None if self.elasticsearch => Options::elasticsearch(seed),

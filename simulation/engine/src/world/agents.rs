@@ -375,7 +375,9 @@ impl World {
                 return self.after(5, Happening::Hear(life, Box::new(Event::Local { id: number, result })));
             }
             LocalAct::Restart => Ask::Restart,
-            LocalAct::Administer(_) => return,
+            LocalAct::Administer(goal) => {
+                return self.begin_errand(consensus::Errand::Administer { life, local: number, goal });
+            }
             LocalAct::TellSeeds { .. } => {
                 // The model's databases find each other wherever they are.
                 self.after(1_000, Happening::Hear(life, Box::new(Event::Local { id: number, result: Ok(()) })));
@@ -483,7 +485,7 @@ impl World {
                 Kind::Ring if self.options.planted == Some(Planted::PortIsEnough) => self.look_at_ports(process),
                 Kind::Ring => process.look(self.now),
                 Kind::Etcd => self.look_at_etcd(process),
-                Kind::Elasticsearch => self.look_at_elasticsearch(&name, process),
+                Kind::Elasticsearch => self.look_at_elasticsearch(&name),
             };
             let planted = self.options.planted;
             let mut state = planted::misread_database(planted, seen);
@@ -501,10 +503,13 @@ impl World {
             match self.options.database {
                 Kind::Ring => {}
                 Kind::Etcd => self.promote_when_ready(life),
-                Kind::Elasticsearch => self.tend_elasticsearch(life),
+                Kind::Elasticsearch => self.call_unasked(life),
             }
         } else {
-            let bare = DatabaseState::bare(DatabasePhase::Stopped);
+            let bare = match self.options.database {
+                Kind::Ring | Kind::Etcd => DatabaseState::bare(DatabasePhase::Stopped),
+                Kind::Elasticsearch => self.stopped_node(&name),
+            };
             self.hear(life, Event::Database(Box::new(bare)));
             self.look_at_versions(life, &name, &claim);
             let volume = self.volume_state(&claim, known);

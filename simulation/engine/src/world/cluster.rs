@@ -1,5 +1,6 @@
 //! The model Kubernetes as the world meets it: requests of pilots, its own controllers, and what a kubelet reads.
 
+mod pools;
 mod racks;
 
 use super::clock::WALL;

@@ -6,9 +6,10 @@ use policies::plan::Rule;
 use std::collections::BTreeMap;
 
 /// Paths that runs of the swarm never take, each with the reason.
-pub const NEVER: [(&str, &str); 2] = [
+pub const NEVER: [(&str, &str); 3] = [
     ("rule Bounds", "the policy's bounds are wider than any size that is drawn: the decision tests hold it"),
     ("rule RetiredStaysOut", "it is told by the driver's refusal alone: the decision tests hold it"),
+    ("rule SettingsApplied", "the model has no dynamic settings: the decision tests hold it"),
 ];
 
 /// How often each path was taken.

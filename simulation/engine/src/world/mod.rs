@@ -20,6 +20,7 @@ mod mesh;
 pub mod noticed;
 pub mod outcome;
 mod pods;
+mod pools;
 mod prepared;
 pub mod racks;
 pub mod run;
@@ -350,7 +351,9 @@ impl World {
             let members = world.cluster.replicas().unwrap_or(0);
             world.cluster.make_document(0, members, kept);
         }
-        if let Some(further) = &world.options.further_racks {
+        if let Some(sizes) = world.options.pools {
+            world.cluster.deploy_pools(sizes);
+        } else if let Some(further) = &world.options.further_racks {
             world.cluster.deploy_racks(further, world.options.prepared, world.options.budget.is_some());
         }
         if world.options.adopts {

@@ -52,6 +52,8 @@ pub struct Options {
     pub racks: u32,
     /// Its document names racks, each with a set of its own: the first, and at the beginning these, by their numbers from 1.
     pub further_racks: Option<Vec<usize>>,
+    /// Its resource lists pools with roles, at first of these sizes.
+    pub pools: Option<Sizes>,
     /// The longest way of a message, in milliseconds.
     pub latency: u64,
     /// For how many seconds the database keeps tombstones, where that matters.
@@ -102,6 +104,7 @@ impl Options {
             duplicates: 0,
             racks: 1,
             further_racks: None,
+            pools: None,
             latency: 20,
             tombstones: None,
             budget: None,
@@ -539,6 +542,11 @@ impl World {
             && record.condition(SIZE_REFUSED).is_none()
         {
             return rest(format!("the document asks for {asked} members, and the sets have {sizes:?}"));
+        }
+        if let Some(listed) = self.cluster.pool_sizes().filter(|listed| *listed != sizes)
+            && record.condition(SIZE_REFUSED).is_none()
+        {
+            return rest(format!("the pools should have {listed:?}, and the sets have {sizes:?}"));
         }
         if let Some(what) = self.cluster.drifted() {
             return rest(format!("{what} has drifted"));

@@ -271,6 +271,9 @@ impl World {
         {
             return Some(format!("the disk of {name} with the data of {} is lost", member.identity));
         }
+        if let Some((name, _)) = lost.filter(|_| self.options.database == Kind::Elasticsearch && !all_are_there) {
+            return Some(format!("the disk of {name} is lost, and its replacement needs all other members"));
+        }
         let outlived = record.members.iter().find(|(_, member)| record.missed_too_much(&member.identity).is_some());
         if let Some((name, member)) = outlived
             && record.condition(DATA_LOST).is_some()

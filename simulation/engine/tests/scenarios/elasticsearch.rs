@@ -9,6 +9,8 @@ use engine::world::outcome::report;
 use engine::world::planted::Planted;
 use engine::world::run::{Options, minimise, run};
 use engine::world::schedule::{Action, Whom};
+use policies::replace::DATA_LOST;
+use policies::search::SHARDS_UNAVAILABLE;
 use std::collections::{BTreeMap, BTreeSet};
 
 fn elasticsearch(options: Options) -> Options {
@@ -112,7 +114,8 @@ fn there_and_back_with(cut: CutCall) {
 
 #[test]
 fn f48_whatever_call_of_a_join_or_a_leave_is_cut_off_at_whatever_moment_it_ends_the_same() {
-    for kind in MemberCallKind::OF_ELASTICSEARCH.into_iter().filter(|kind| *kind != MemberCallKind::Reroute) {
+    let others = [MemberCallKind::Reroute, MemberCallKind::Hold, MemberCallKind::Release];
+    for kind in MemberCallKind::OF_ELASTICSEARCH.into_iter().filter(|kind| !others.contains(kind)) {
         for moment in Moment::ALL {
             for what in [What::Pilot, What::Pod, What::CutOff(60_000)] {
                 there_and_back_with(CutCall { kind, moment, what });
@@ -188,19 +191,78 @@ fn shards_that_the_master_has_given_up_to_move_are_tried_again() {
 }
 
 #[test]
-fn f38_a_node_whose_volume_is_lost_is_never_the_same_id_on_an_empty_directory_and_is_replaced_when_approved() {
+fn lost_volume_whose_shards_have_copies_is_replaced_without_approval() {
     let mut world = of(495, 4);
     let before = ids(&world);
     world.act(&Action::LoseVolume(1));
-    pass(&mut world, 600_000);
-    assert_eq!(world.database_starts().get("db-1"), Some(&0), "nothing is started empty");
-    assert_eq!(ids(&world), before);
-    world.act(&Action::Approve);
     at_rest(&mut world, 1_800_000);
     is_of(&world, 4);
     let after = ids(&world);
     assert_ne!(after.get("db-1"), before.get("db-1"));
     assert!(["db-0", "db-2", "db-3"].iter().all(|pod| after.get(*pod) == before.get(*pod)));
+}
+
+#[test]
+fn lost_last_copy_names_its_index_and_waits_for_approval() {
+    let mut world = of(497, 4);
+    world.act(&Action::Replicas(0));
+    pass(&mut world, 120_000);
+    let before = ids(&world);
+    let data_lost = |world: &World| world.kubernetes().record()?.condition(DATA_LOST).cloned();
+    let held = (0..4).find_map(|ordinal| {
+        let mut world = world.clone();
+        world.act(&Action::LoseVolume(ordinal));
+        pass(&mut world, 150_000);
+        Some((data_lost(&world)?, world))
+    });
+    let (condition, mut world) = held.expect("one member has the only copy");
+    assert!(condition.message.contains("[index-0]") && condition.approval.is_some(), "{condition:?}");
+    assert_eq!(ids(&world), before);
+    world.act(&Action::Approve);
+    pass(&mut world, 60_000);
+    assert_ne!(ids(&world), before);
+    is_of(&world, 4);
+    assert!(world.kubernetes().record().is_some_and(|record| record.condition(SHARDS_UNAVAILABLE).is_some()));
+}
+
+#[test]
+fn raising_the_size_during_a_drain_keeps_the_member() {
+    let mut world = of(498, 5);
+    let before = ids(&world);
+    world.act(&Action::Scale(4));
+    until(&mut world, 300_000, "its shards move", |world| world.exclusions_of_elasticsearch().0 > 0);
+    world.act(&Action::Scale(5));
+    at_rest(&mut world, 1_800_000);
+    assert_eq!((ids(&world), world.exclusions_of_elasticsearch()), (before, (0, 0)));
+}
+
+#[test]
+fn allocation_is_held_for_a_restart_and_resumes_after_a_cut_call() {
+    for (kind, moment) in
+        [MemberCallKind::Hold, MemberCallKind::Release].into_iter().zip([Moment::Applied, Moment::Unsent])
+    {
+        let mut world = of(499, 3);
+        world.act(&Action::CutMemberCall(CutCall { kind, moment, what: What::Pilot }));
+        world.act(&Action::Template(1));
+        until(&mut world, 300_000, "a node stops", |world| ids(world).keys().any(|pod| !world.database_runs(pod)));
+        assert!(world.allocation_is_held());
+        at_rest(&mut world, 1_800_000);
+        assert_eq!(world.marks.count(&format!("{kind:?} is cut, {moment:?}")), 1);
+        assert!(!world.allocation_is_held());
+    }
+}
+
+#[test]
+fn running_cluster_is_adopted_and_can_then_grow() {
+    let mut world = world(elasticsearch(Options { adopts: true, ..Options::calm(501, 3) }));
+    pass(&mut world, 30_000);
+    let before = ids(&world);
+    world.act(&Action::Pilots(true));
+    at_rest(&mut world, 1_800_000);
+    assert_eq!((ids(&world), size(&world)), (before, 3));
+    world.act(&Action::Scale(4));
+    at_rest(&mut world, 1_800_000);
+    is_of(&world, 4);
 }
 
 #[test]

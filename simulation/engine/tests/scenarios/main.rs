@@ -15,6 +15,7 @@ mod membership;
 mod network;
 mod pairs;
 mod pilots;
+mod pools;
 mod racks;
 mod searching;
 mod slow_api;

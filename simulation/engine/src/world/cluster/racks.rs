@@ -13,7 +13,7 @@ fn set_path(set: &str) -> String {
 }
 
 impl Cluster {
-    fn patch(&mut self, now: u64, path: &str, body: Value) {
+    pub(super) fn patch(&mut self, now: u64, path: &str, body: Value) {
         self.api.handle(time(now), Request::patch("user", path, PatchKind::Merge, body));
     }
 

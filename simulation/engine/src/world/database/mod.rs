@@ -48,13 +48,13 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// What this model's driver declares. All models share the ring's simulation of schemas and versions.
+    /// What this model's driver declares. All models share the ring's simulation of versions.
     pub fn capabilities(self) -> Capabilities {
         match self {
             Self::Ring => Capabilities::RING,
             // Every member holds all data, so there is nothing to rebalance.
             Self::Etcd => Capabilities { rebalances_itself: false, ..Capabilities::default() },
-            Self::Elasticsearch => Capabilities { rebalances_itself: true, ..Capabilities::default() },
+            Self::Elasticsearch => Capabilities::SEARCH,
         }
     }
 }

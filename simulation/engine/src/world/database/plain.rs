@@ -27,8 +27,10 @@ impl World {
             .collect();
         let identity = |name: &PilotName| DatabaseIdentity::new(format!("h-{name}"));
         let identities: BTreeSet<DatabaseIdentity> = members.iter().map(|(name, _)| identity(name)).collect();
+        let directory = self.agreed_long_ago(members.iter().map(|(name, _)| (name.clone(), identity(name))));
         for (name, claim) in members {
-            let data = Data { bootstrapped: true, peers: identities.clone(), ..Data::new(identity(&name), None) };
+            let data =
+                Data { bootstrapped: true, peers: identities.clone(), ..Data::new(identity(&name), directory.clone()) };
             self.volumes.insert(claim, Volume::without_pilot(data));
         }
     }

@@ -83,6 +83,7 @@ impl World {
             }
             Action::Drain(machine, length) => self.nodes.drain(*machine, self.now + length),
             Action::Racks(further) => self.cluster.name_racks(self.now, further),
+            Action::Pools(sizes) => self.cluster.list_pools(self.now, *sizes),
             Action::ToRack(rack, done) => self.cluster.meddle_with_rack(self.now, *rack, *done),
             Action::Drift { deleted } => self.cluster.meddle_with_service(self.now, *deleted),
             Action::DeleteByForce(ordinal, frozen, runs) => self.delete_by_force(*ordinal, *frozen, *runs),

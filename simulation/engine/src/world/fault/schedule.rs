@@ -4,7 +4,7 @@ use super::front::Door;
 use crate::world::chance::Chance;
 use crate::world::cluster::{CRASHES, HANGS, NO_IMAGE};
 use crate::world::database::consensus::{CutCall, MemberCallKind, Moment, What};
-use crate::world::racks::Meddling;
+use crate::world::racks::{Meddling, Sizes};
 use std::fmt;
 
 /// Whom a fault meets.
@@ -54,6 +54,8 @@ pub enum Action {
     Declare(Option<u32>),
     /// A user names these racks in the cluster's document after the first, by their numbers from 1.
     Racks(Vec<usize>),
+    /// A user lists pools of these sizes in the cluster resource.
+    Pools(Sizes),
     /// Somebody does this to the set of a further rack.
     ToRack(usize, Meddling),
     /// Somebody gives the clients' Service another selector.
@@ -184,6 +186,7 @@ impl Action {
             | Self::Scale(_)
             | Self::Declare(_)
             | Self::Racks(_)
+            | Self::Pools(_)
             | Self::ToRack(..)
             | Self::Drift { .. }
             | Self::Template(_)
@@ -224,7 +227,7 @@ impl Action {
             Self::DeleteLease | Self::EmptyLease => "lease",
             Self::DeleteRecord { .. } => "record",
             Self::WallJump(..) => "wall",
-            Self::Scale(_) | Self::Declare(_) => "scale",
+            Self::Scale(_) | Self::Declare(_) | Self::Pools(_) => "scale",
             Self::Racks(_) | Self::ToRack(..) => "racks",
             Self::Drift { .. } => "drift",
             Self::DeletePod(_) | Self::Drain(..) => "delete",

@@ -33,7 +33,7 @@ pub enum Rule {
     Cache,
     /// S-VERSION: no database starts on data that its version cannot read, nor skips one.
     Version,
-    /// S-APPROVE: a member is given up as lost only when a person approved just that, and when no volume holds what it owned.
+    /// S-APPROVE: a member is given up as lost only when a person approved just that or every shard has another copy, and when no volume holds what it owned.
     Approve,
     /// S-INTENT: a database joins or leaves only under its durable intent.
     Intent,
@@ -91,6 +91,8 @@ pub enum Rule {
     Drained,
     /// E-DISK: no shard is moved to a node whose disk is over the high watermark.
     DiskRoom,
+    /// E-ORDER: in a rolling restart, manager-eligible members come last.
+    ManagersLast,
     /// What is said between pilots survives the codec.
     Codec,
     /// L-COORD: in the end one coordinator.
@@ -147,6 +149,7 @@ impl fmt::Display for Rule {
             Self::BootstrapOnce => "E-BOOT",
             Self::Drained => "E-DRAIN",
             Self::DiskRoom => "E-DISK",
+            Self::ManagersLast => "E-ORDER",
             Self::Codec => "CODEC",
             Self::Coordinator => "L-COORD",
             Self::Rest => "L-ESR",

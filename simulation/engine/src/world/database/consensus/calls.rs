@@ -53,14 +53,27 @@ pub enum MemberCallKind {
     Include,
     /// `POST _cluster/reroute`
     Reroute,
+    /// Replica allocation is held.
+    Hold,
+    /// It resumes.
+    Release,
 }
 
 impl MemberCallKind {
     /// Those of etcd.
     pub const OF_ETCD: [Self; 3] = [Self::Add, Self::Promote, Self::Remove];
     /// Those of Elasticsearch.
-    pub const OF_ELASTICSEARCH: [Self; 7] =
-        [Self::Admit, Self::Exclude, Self::ExcludeVote, Self::Strike, Self::ClearVotes, Self::Include, Self::Reroute];
+    pub const OF_ELASTICSEARCH: [Self; 9] = [
+        Self::Admit,
+        Self::Exclude,
+        Self::ExcludeVote,
+        Self::Strike,
+        Self::ClearVotes,
+        Self::Include,
+        Self::Reroute,
+        Self::Hold,
+        Self::Release,
+    ];
 
     /// Those of this database.
     pub fn of_database(database: Kind) -> &'static [Self] {

@@ -7,6 +7,7 @@ use crate::world::agents::Life;
 use crate::world::database::{DOWN_AFTER, Kind, Seed, Stage};
 use crate::world::{Happening, World};
 use protocol::id::{DatabaseIdentity, PilotName};
+use protocol::search::Goal;
 use steps::launch::machine::Job;
 
 /// Who is about what.
@@ -23,6 +24,15 @@ pub(crate) enum Errand {
     Tend {
         /// The pilot.
         life: Life,
+    },
+    /// The driver of a pilot that was commanded to make an admin call.
+    Administer {
+        /// The pilot.
+        life: Life,
+        /// The number of the act that waits for it.
+        local: u64,
+        /// What the call is for.
+        goal: Goal,
     },
     /// The program that makes a member leave.
     Leave {
@@ -53,7 +63,9 @@ impl World {
     /// The pod it is done from, as long as whoever does it is there.
     pub(crate) fn errand_from(&self, errand: &Errand) -> Option<PilotName> {
         match errand {
-            Errand::Join { life, .. } | Errand::Tend { life } => Some(self.agents.get(life)?.place().clone()),
+            Errand::Join { life, .. } | Errand::Tend { life } | Errand::Administer { life, .. } => {
+                Some(self.agents.get(life)?.place().clone())
+            }
             Errand::Leave { pod, launcher, job } => {
                 let running = self.pods.get(pod)?.launcher.as_ref()?;
                 (running.life == *launcher && running.leave == Some(*job)).then(|| pod.clone())
@@ -68,6 +80,7 @@ impl World {
             (Errand::Join { life, local }, _) => self.join_on(errand, *life, *local, &pod),
             (Errand::Leave { .. }, Kind::Elasticsearch) => self.leave_elasticsearch_on(errand, &pod),
             (Errand::Leave { .. }, Kind::Etcd | Kind::Ring) => self.leave_on(errand, &pod),
+            (Errand::Administer { life, local, goal }, _) => self.administer(errand, &pod, (*life, *local), *goal),
             (Errand::Tend { .. }, _) => {}
         }
     }
@@ -131,6 +144,10 @@ impl World {
             (Errand::Join { .. }, Ok(())) => self.begin_errand(request.errand.clone()),
             (Errand::Join { life, local }, Err(failed)) => {
                 self.end_join(*life, *local, Err(format!("{} {}", request.call, failed.word())));
+            }
+            (Errand::Administer { life, local, .. }, _) => {
+                let result = result.clone().map_err(|failed| format!("{} {}", request.call, failed.word()));
+                self.end_admin_call(*life, *local, result);
             }
             (Errand::Tend { life }, _) => {
                 self.consensus.calling.remove(life);

@@ -4,27 +4,13 @@ use crate::world::database::consensus::{self, Configuration, Failed, MemberCallK
 use crate::world::{World, marks};
 use protocol::id::DatabaseIdentity;
 use std::fmt;
+use steps::database::search::AdminCall;
 
 /// A change of the cluster state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Call {
-    /// Shards may be allocated to this node from now on: it is a member. One that is not there and had its name before is none.
-    Admit(DatabaseIdentity),
-    /// What lies on this node moves away.
-    Exclude(DatabaseIdentity),
-    /// This node votes no more.
-    ExcludeVote(DatabaseIdentity),
-    /// This node is no member any more.
-    Strike(DatabaseIdentity),
-    /// All who were excluded may vote again.
-    ClearVotes {
-        /// Refused while one of them is there (`wait_for_removal`).
-        waits: bool,
-    },
-    /// The exclusion of this node, which is not there any more, is forgotten.
-    Include(DatabaseIdentity),
-    /// What has been given up is tried again.
-    Reroute,
+    /// One that the production procedures derive.
+    Admin(AdminCall),
     /// What is not served begins anew, empty, on this node: only a planted bug calls for it.
     AllocateEmpty(DatabaseIdentity),
 }
@@ -32,13 +18,7 @@ pub(crate) enum Call {
 impl fmt::Display for Call {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Admit(node) => write!(f, "the admission of {node}"),
-            Self::Exclude(node) => write!(f, "the exclusion of {node}"),
-            Self::ExcludeVote(node) => write!(f, "the exclusion of {node} from the vote"),
-            Self::Strike(node) => write!(f, "striking {node} off"),
-            Self::ClearVotes { .. } => f.write_str("clearing the exclusions from the vote"),
-            Self::Include(node) => write!(f, "clearing the exclusion of {node}"),
-            Self::Reroute => f.write_str("the reroute"),
+            Self::Admin(call) => write!(f, "the call to {call}"),
             Self::AllocateEmpty(node) => write!(f, "the allocation of empty shards to {node}"),
         }
     }
@@ -47,14 +27,17 @@ impl fmt::Display for Call {
 impl Call {
     /// Its kind.
     pub(crate) fn kind(&self) -> MemberCallKind {
-        match self {
-            Self::Admit(_) => MemberCallKind::Admit,
-            Self::Exclude(_) => MemberCallKind::Exclude,
-            Self::ExcludeVote(_) => MemberCallKind::ExcludeVote,
-            Self::Strike(_) => MemberCallKind::Strike,
-            Self::ClearVotes { .. } => MemberCallKind::ClearVotes,
-            Self::Include(_) => MemberCallKind::Include,
-            Self::Reroute | Self::AllocateEmpty(_) => MemberCallKind::Reroute,
+        let Self::Admin(call) = self else { return MemberCallKind::Reroute };
+        match call {
+            AdminCall::Enrol | AdminCall::Admit(_) => MemberCallKind::Admit,
+            AdminCall::Exclude(_) => MemberCallKind::Exclude,
+            AdminCall::ExcludeVote(_) => MemberCallKind::ExcludeVote,
+            AdminCall::Remove(_) => MemberCallKind::Strike,
+            AdminCall::ClearVotes { .. } => MemberCallKind::ClearVotes,
+            AdminCall::CancelExclusion(_) | AdminCall::Forget(_) => MemberCallKind::Include,
+            AdminCall::HoldAllocation => MemberCallKind::Hold,
+            AdminCall::ReleaseAllocation => MemberCallKind::Release,
+            AdminCall::RetryFailed | AdminCall::RestoreFilters | AdminCall::Configure { .. } => MemberCallKind::Reroute,
         }
     }
 }
@@ -70,86 +53,77 @@ impl World {
     pub(crate) fn change_cluster_state(&mut self, call: &Call, leader: &Peer) -> Result<(), Failed> {
         let Some(before) = self.configuration_of(leader).cloned() else { return Err(Failed::NoQuorum) };
         self.judge_state_change(call, &before);
-        let committed = match call {
-            Call::Admit(node) => {
-                let Some(name) = before.member(node).map(|member| member.pod.clone()) else {
-                    return Err(Failed::Refused("names no node of the cluster"));
-                };
-                let namesake = before.members().find(|(other, member)| *other != node && member.pod == name);
-                let lost = namesake.filter(|(other, _)| self.elasticsearch.absent.contains_key(*other));
-                if namesake.is_some() && lost.is_none() {
-                    return Err(Failed::Refused("names a node whose namesake is there"));
-                }
-                let lost = lost.map(|(other, _)| other.clone());
-                let after = before
-                    .map(|other, member| member.full = (member.full || other == node) && Some(other) != lost.as_ref());
-                let done = self.commit(Some(after));
-                if done && let Some(lost) = lost {
-                    self.elasticsearch.excluded.remove(&lost);
-                    if before.is_full(&lost) {
-                        self.marks.mark(marks::REPLACED);
-                    }
-                }
-                done
-            }
-            Call::Exclude(node) => {
-                let done = self.commit(None);
-                if done {
-                    self.elasticsearch.excluded.insert(node.clone());
-                }
-                done
-            }
-            Call::ExcludeVote(node) => {
-                let done = self.commit(None);
-                if done {
-                    let now = self.now;
-                    self.elasticsearch.vote_exclusions.entry(node.clone()).or_insert(now);
-                    // It waits until the voting configuration has followed.
-                    self.vote_anew();
-                }
-                if done && self.consensus.is_voter(node) {
-                    return Err(Failed::Refused("would leave no quorum"));
-                }
-                done
-            }
-            Call::Strike(node) => self.commit(Some(struck_off(&before, node))),
-            Call::ClearVotes { waits } => {
-                let there = |node: &DatabaseIdentity| self.elasticsearch.is_there(node, &before);
-                if *waits && self.elasticsearch.vote_exclusions.keys().any(there) {
-                    return Err(Failed::Refused("waits for a node that is there"));
-                }
-                let done = self.commit(None);
-                if done {
-                    self.elasticsearch.vote_exclusions.clear();
-                }
-                done
-            }
-            Call::Include(node) => {
-                let done = self.commit(None);
-                if done {
-                    self.elasticsearch.excluded.remove(node);
-                }
-                done
-            }
-            Call::Reroute => {
-                let done = self.commit(None);
-                if done {
-                    self.elasticsearch.shards.retry();
-                }
-                done
-            }
-            Call::AllocateEmpty(node) => {
-                let done = self.commit(None);
-                if done {
-                    self.elasticsearch.shards.allocate_empty(node);
-                }
-                done
-            }
+        let after = match call {
+            Call::Admin(call) => self.members_after(call, &before)?,
+            Call::AllocateEmpty(_) => None,
         };
-        if committed { Ok(()) } else { Err(Failed::NoQuorum) }
+        if !self.commit(after) {
+            return Err(Failed::NoQuorum);
+        }
+        let state = &mut self.elasticsearch;
+        match call {
+            Call::Admin(AdminCall::Enrol) => state.unlisted = false,
+            Call::Admin(AdminCall::Admit(node)) => {
+                if namesake(&before, node).is_some() {
+                    self.marks.mark(marks::REPLACED);
+                }
+            }
+            Call::Admin(AdminCall::Exclude(node)) => _ = state.excluded.insert(node.clone()),
+            Call::Admin(AdminCall::CancelExclusion(node) | AdminCall::Forget(node)) => _ = state.excluded.remove(node),
+            Call::Admin(AdminCall::ExcludeVote(node)) => return self.exclude_vote(node),
+            Call::Admin(AdminCall::ClearVotes { .. }) => state.vote_exclusions.clear(),
+            Call::Admin(AdminCall::RetryFailed) => state.shards.retry(),
+            Call::Admin(AdminCall::HoldAllocation) => state.held = true,
+            Call::Admin(AdminCall::ReleaseAllocation) => state.held = false,
+            // The model has neither transient filters nor settings of the user's.
+            Call::Admin(AdminCall::Remove(_) | AdminCall::RestoreFilters | AdminCall::Configure { .. }) => {}
+            Call::AllocateEmpty(node) => state.shards.allocate_empty(node),
+        }
+        Ok(())
+    }
+
+    /// The members after this call, if it changes them.
+    fn members_after(&self, call: &AdminCall, before: &Configuration) -> Result<Option<Configuration>, Failed> {
+        let state = &self.elasticsearch;
+        let is_there = |node: &DatabaseIdentity| state.is_there(node, before);
+        match call {
+            AdminCall::Enrol if state.unlisted => Ok(Some(before.map(|node, member| member.full &= is_there(node)))),
+            AdminCall::Admit(node) if !before.has(node) => Err(Failed::Refused("names no node of the cluster")),
+            AdminCall::Admit(node) => {
+                let lost = namesake(before, node);
+                Ok(Some(
+                    before.map(|other, member| member.full = (member.full || other == node) && Some(other) != lost),
+                ))
+            }
+            AdminCall::Remove(node) => Ok(Some(before.map(|other, member| member.full &= other != node))),
+            AdminCall::ClearVotes { wait_for_removal: true } if state.vote_exclusions.keys().any(is_there) => {
+                Err(Failed::Refused("waits for a node that is there"))
+            }
+            AdminCall::Enrol
+            | AdminCall::Exclude(_)
+            | AdminCall::CancelExclusion(_)
+            | AdminCall::ExcludeVote(_)
+            | AdminCall::ClearVotes { .. }
+            | AdminCall::Forget(_)
+            | AdminCall::RestoreFilters
+            | AdminCall::RetryFailed
+            | AdminCall::HoldAllocation
+            | AdminCall::ReleaseAllocation
+            | AdminCall::Configure { .. } => Ok(None),
+        }
+    }
+
+    /// The call returns when the voting configuration has followed.
+    fn exclude_vote(&mut self, node: &DatabaseIdentity) -> Result<(), Failed> {
+        self.elasticsearch.vote_exclusions.entry(node.clone()).or_insert(self.now);
+        self.vote_anew();
+        if self.consensus.is_voter(node) { Err(Failed::Refused("would leave no quorum")) } else { Ok(()) }
     }
 }
 
-fn struck_off(before: &Configuration, node: &DatabaseIdentity) -> Configuration {
-    before.map(|other, member| member.full &= other != node)
+/// Another member with this node's name.
+fn namesake<'a>(configuration: &'a Configuration, node: &DatabaseIdentity) -> Option<&'a DatabaseIdentity> {
+    let name = &configuration.member(node)?.pod;
+    let mut members = configuration.members();
+    members.find(|(other, member)| *other != node && member.full && member.pod == *name).map(|(other, _)| other)
 }

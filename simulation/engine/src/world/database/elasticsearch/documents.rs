@@ -5,6 +5,7 @@ use crate::world::World;
 use crate::world::database::consensus::Peer;
 use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::search::holds_data;
 use std::collections::BTreeSet;
 
 /// A person restores what is lost after so long.
@@ -86,6 +87,7 @@ impl World {
         let Some(node) = data.map(|data| data.identity.clone()) else { return };
         let lost = self.elasticsearch.shards.lose(&node);
         self.rows.forget(|row| lost.contains(&Shards::number_of(row)));
+        self.elasticsearch.lost_with.insert(node, lost);
     }
 
     /// A person restores the indices of which nothing is left, or gives them up, once it has been so for a while.
@@ -95,7 +97,8 @@ impl World {
         }
         let there = self.master().map(|(_, there)| there).unwrap_or_default();
         let full = |peer: &&Peer| {
-            self.consensus.committed_configuration().is_some_and(|configuration| configuration.is_full(&peer.identity))
+            let configuration = self.consensus.committed_configuration();
+            holds_data(&self.options.roles_of(&peer.pod)) && configuration.is_some_and(|c| c.is_full(&peer.identity))
         };
         if let Some(node) = there.iter().find(full).map(|peer| peer.identity.clone()) {
             self.elasticsearch.shards.begin_anew_on(&node);

@@ -6,13 +6,17 @@ use crate::world::database::Kind;
 use crate::world::database::consensus::{Configuration, quorum};
 use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::record::ClusterRecord;
+use protocol::record::{ClusterRecord, Intent, IntentKind};
+use protocol::search::{holds_data, is_manager_eligible};
 use std::collections::BTreeMap;
+use steps::database::search::AdminCall;
 
 /// Whoever decides may not have noticed yet what is so for less than this.
 const NOTICED: u64 = 30_000;
 /// Who clears exclusions may not have seen one that is younger than this: its call takes its time.
 const SEEN: u64 = 10_000;
+/// Every pilot has reported that a node is well after this long.
+const SETTLED: u64 = 15_000;
 
 impl World {
     /// Before a change of the cluster state is carried out.
@@ -20,13 +24,15 @@ impl World {
         let state = &self.elasticsearch;
         let there = |node: &DatabaseIdentity| state.is_there(node, before);
         let broken = match call {
-            Call::Strike(node) if state.shards.copies_on(node) > 0 || state.shards.depend_on(node) => {
+            Call::Admin(AdminCall::Remove(node))
+                if state.shards.copies_on(node) > 0 || state.shards.depend_on(node) =>
+            {
                 Some((Rule::Drained, format!("{node} leaves, and shards lie on it")))
             }
-            Call::Strike(node) if before.is_voter(node) => {
+            Call::Admin(AdminCall::Remove(node)) if before.is_voter(node) => {
                 Some((Rule::VoteFirst, format!("{node} leaves, and counts in the voting configuration")))
             }
-            Call::ClearVotes { waits } => {
+            Call::Admin(AdminCall::ClearVotes { wait_for_removal: waits }) => {
                 // A node that is there makes the call wait, unless it is told not to.
                 let early = |(node, since): &(&DatabaseIdentity, &u64)| match there(node) {
                     true => !waits && state.excluded.contains(*node),
@@ -35,19 +41,13 @@ impl World {
                 let early = state.vote_exclusions.iter().find(early);
                 early.map(|(node, _)| (Rule::Exclusions, format!("{node} has not left, and may vote again")))
             }
-            Call::Include(node) if before.is_full(node) => {
+            Call::Admin(AdminCall::Forget(node)) if before.is_full(node) => {
                 Some((Rule::Exclusions, format!("{node} has not left, and may be given shards again")))
             }
             Call::AllocateEmpty(_) if state.shards.are_red() => {
                 Some((Rule::DataStays, format!("{call} while what they held lies on a disk")))
             }
-            Call::Strike(_)
-            | Call::Include(_)
-            | Call::AllocateEmpty(_)
-            | Call::Admit(_)
-            | Call::Exclude(_)
-            | Call::ExcludeVote(_)
-            | Call::Reroute => None,
+            Call::Admin(_) | Call::AllocateEmpty(_) => None,
         };
         if let Some((rule, why)) = broken {
             self.oracle.broken(rule, why);
@@ -56,7 +56,7 @@ impl World {
 
     /// Notes since when some data depends on one node alone, or is not served, and who is cut off.
     pub(super) fn watch_copies(&mut self) {
-        let (now, nodes) = (self.now, self.full_nodes());
+        let (now, nodes) = (self.now, self.data_members());
         let before = std::mem::take(&mut self.elasticsearch.needed);
         let configuration = self.consensus.committed_configuration();
         let members = || configuration.into_iter().flat_map(Configuration::members);
@@ -72,7 +72,15 @@ impl World {
         };
         let since = |pod: &PilotName| self.elasticsearch.alone.get(pod).copied().unwrap_or(now);
         let alone = self.databases.processes.keys().filter(is_alone).map(|pod| (pod.clone(), since(pod))).collect();
+        let is_well = |pod: &&PilotName| {
+            self.options.pools.is_some()
+                && !self.broken.hinders_streams(now)
+                && self.agents.values().any(|agent| agent.place() == *pod && !agent.paused)
+        };
+        let since = |pod: &PilotName| self.elasticsearch.well_since.get(pod).copied().unwrap_or(now);
+        let well = self.consensus.led.iter().filter(is_well).map(|pod| (pod.clone(), since(pod))).collect();
         let state = &mut self.elasticsearch;
+        state.well_since = well;
         state.alone = alone;
         state.needed = needed;
         state.voting_strangers = strangers;
@@ -103,6 +111,24 @@ impl World {
         if configuration.is_voter(&node) && configuration.votes() > 2 && well < quorum(configuration.votes()) {
             let why = format!("{pod} is evicted, and {well} of {} that vote are left", configuration.votes());
             self.oracle.broken(Rule::VoteFirst, why);
+        }
+    }
+
+    /// E-ORDER: as a restart is opened. A healthy manager-eligible member waits for the other members that have an outdated pod.
+    pub(crate) fn judge_restart_order(&mut self, before: &ClusterRecord, after: &ClusterRecord) {
+        let Some(Intent { kind: IntentKind::Restart { member, .. }, .. }) = &after.intent else { return };
+        let is_manager = |name: &PilotName| is_manager_eligible(&self.options.roles_of(name));
+        let state = &self.elasticsearch;
+        // Only what has been so for long counts: an unavailable member goes first, and the pools get a template one by one.
+        let is_settled = |name: &PilotName| state.well_since.get(name).is_some_and(|since| self.now > since + SETTLED);
+        if before.intent.is_some() || !is_manager(&member.name) || !after.members.keys().all(is_settled) {
+            return;
+        }
+        let template = self.cluster.template();
+        let is_outdated =
+            |name: &PilotName| self.pods.get(name).is_some_and(|pod| pod.template != template && !pod.is_ending());
+        if let Some(other) = after.members.keys().find(|name| !is_manager(name) && is_outdated(name)) {
+            self.oracle.broken(Rule::ManagersLast, format!("{} is restarted while {other} is outdated", member.name));
         }
     }
 
@@ -147,7 +173,27 @@ impl World {
             let why = format!("{:?} may not vote, {:?} may hold nothing", state.vote_exclusions.keys(), state.excluded);
             return Some((Rule::Exclusions, why));
         }
-        state.shards.unrest(record.members.len()).and_then(rest)
+        if state.held || state.unlisted {
+            return Some((Rule::Exclusions, "allocation is held, or the members are not listed".to_owned()));
+        }
+        if let Some(condition) =
+            record.conditions.iter().find(|c| policies::search::CONDITIONS.contains(&c.kind.as_str()))
+        {
+            return Some((Rule::Told, format!("{} is reported: {}", condition.kind, condition.message)));
+        }
+        let data_nodes = record.members.keys().filter(|name| holds_data(&self.options.roles_of(name))).count();
+        state.shards.unrest(data_nodes).and_then(rest)
+    }
+
+    /// Whether the last copy of a shard was lost with this node, and the shard has not been restored.
+    pub(crate) fn took_shards_along(&self, node: &DatabaseIdentity) -> bool {
+        let state = &self.elasticsearch;
+        state.lost_with.get(node).into_iter().flatten().any(|shard| state.shards.is_lost(*shard))
+    }
+
+    /// Whether only primaries are allocated.
+    pub fn allocation_is_held(&self) -> bool {
+        self.elasticsearch.held
     }
 
     /// How many nodes may hold no shards, and how many may not vote.

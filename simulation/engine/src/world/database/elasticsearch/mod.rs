@@ -8,7 +8,7 @@
 
 mod calls;
 mod documents;
-mod errands;
+mod driver;
 mod judge;
 mod nodes;
 mod shards;
@@ -30,6 +30,16 @@ pub(crate) struct Elasticsearch {
     excluded: BTreeSet<DatabaseIdentity>,
     /// `voting_config_exclusions`, and since when.
     vote_exclusions: BTreeMap<DatabaseIdentity, u64>,
+    /// The cluster settings have no list of members yet: any node may be allocated shards.
+    unlisted: bool,
+    /// `cluster.routing.allocation.enable` is `primaries`.
+    held: bool,
+    /// The nodes whose volumes record a granted decommission.
+    decommissioned: BTreeSet<DatabaseIdentity>,
+    /// What each pod's driver remembers.
+    last_seen: BTreeMap<PilotName, driver::LastSeen>,
+    /// The shards whose last copy was lost with each node.
+    lost_with: BTreeMap<DatabaseIdentity, BTreeSet<usize>>,
     /// Nodes of the cluster state that are not there, and since when.
     absent: BTreeMap<DatabaseIdentity, u64>,
     /// Pods whose disks are filled beyond the high watermark, and until when.
@@ -38,6 +48,8 @@ pub(crate) struct Elasticsearch {
     threshold_off: bool,
     /// Pods whose node none of the other nodes reaches, and since when, whether there is a master or not.
     alone: BTreeMap<PilotName, u64>,
+    /// With pools: the pods whose node has a manager and whose pilot is reachable, and since when.
+    well_since: BTreeMap<PilotName, u64>,
     /// Nodes that vote and are no members, and since when.
     voting_strangers: BTreeMap<DatabaseIdentity, u64>,
     /// Nodes without which some data would not be served, and since when.
@@ -90,6 +102,7 @@ impl World {
         let odd = nodes.len() - usize::from(nodes.len().is_multiple_of(2));
         let votes: BTreeSet<&DatabaseIdentity> = nodes.iter().take(odd).collect();
         self.elasticsearch.shards = Shards::spread(&nodes);
+        self.elasticsearch.unlisted = self.options.adopts;
         self.consensus.begin(all.map(|identity, member| member.votes = votes.contains(identity)))
     }
 }

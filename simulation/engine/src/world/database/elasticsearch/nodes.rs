@@ -1,4 +1,4 @@
-//! Nodes: how they come up, find their cluster and its master, and what a driver sees of them.
+//! Nodes: how they come up, find their cluster and its master.
 
 use super::shards::{Nodes, Shards};
 use super::voting::voters;
@@ -7,8 +7,8 @@ use crate::world::database::consensus::{Configuration, Directory, Peer};
 use crate::world::database::{Data, FORGOTTEN_AFTER, Process, SEEDS_WITHIN, Stage, Start, Turn};
 use crate::world::fault::planted::Planted;
 use crate::world::invariant::oracle::Rule;
-use protocol::database::{DatabasePhase, DatabaseState, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::search::{holds_data, is_manager_eligible};
 use std::collections::BTreeSet;
 
 impl World {
@@ -33,7 +33,10 @@ impl World {
         if self.consensus.cluster.is_some() {
             self.oracle.broken(Rule::BootstrapOnce, format!("{pod} begins a second cluster"));
         }
-        self.elasticsearch.shards = Shards::on(identity);
+        // A dedicated manager has no shards: the indices are created on the first data node.
+        let has_data = holds_data(&self.options.roles_of(pod));
+        self.elasticsearch.shards = if has_data { Shards::on(identity) } else { Shards::default() };
+        self.elasticsearch.unlisted = true;
         self.consensus.begin(Configuration::default().with(identity, pod, true))
     }
 
@@ -74,7 +77,9 @@ impl World {
                 && self.reaches(pod, &leader.pod)
         });
         if let Some((pod, claim, node)) = comes.map(|(pod, p)| (pod.clone(), p.claim.clone(), p.identity.clone())) {
-            if self.commit(Some(configuration.with(&node, &pod, false)))
+            let unlisted = self.elasticsearch.unlisted;
+            let after = configuration.with(&node, &pod, false).map(|id, member| member.full |= unlisted && *id == node);
+            if self.commit(Some(after))
                 && let Some(directory) = self.directory_mut(&claim)
                 && let Some(cluster) = cluster
             {
@@ -98,7 +103,13 @@ impl World {
         let Some((leader, there)) = self.master() else { return };
         let Some(configuration) = self.configuration_of(&leader).cloned() else { return };
         let there: BTreeSet<DatabaseIdentity> = there.into_iter().map(|peer| peer.identity).collect();
-        let excluded = |node: &DatabaseIdentity| self.elasticsearch.vote_exclusions.contains_key(node);
+        let is_eligible = |node| {
+            configuration.member(node).is_some_and(|member| is_manager_eligible(&self.options.roles_of(&member.pod)))
+        };
+        let ineligible: BTreeSet<&DatabaseIdentity> = there.iter().filter(|node| !is_eligible(*node)).collect();
+        let excluded = |node: &DatabaseIdentity| {
+            ineligible.contains(node) || self.elasticsearch.vote_exclusions.contains_key(node)
+        };
         let votes = voters(&configuration, &there, excluded, &leader.identity);
         let after = configuration.map(|node, member| member.votes = votes.contains(node));
         if after != configuration {
@@ -110,8 +121,11 @@ impl World {
     fn route_shards(&mut self) {
         let Some((leader, there)) = self.master() else { return };
         let Some(configuration) = self.configuration_of(&leader) else { return };
-        let open =
-            |peer: &&Peer| configuration.is_full(&peer.identity) && !self.elasticsearch.is_excluded(&peer.identity);
+        let open = |peer: &&Peer| {
+            configuration.is_full(&peer.identity)
+                && !self.elasticsearch.is_excluded(&peer.identity)
+                && holds_data(&self.options.roles_of(&peer.pod))
+        };
         let full = |pod: &PilotName| self.elasticsearch.filled.get(pod).is_some_and(|until| self.now < *until);
         let off = self.elasticsearch.threshold_off;
         let ids = |peers: &mut dyn Iterator<Item = &Peer>| peers.map(|peer| peer.identity.clone()).collect();
@@ -119,6 +133,7 @@ impl World {
             there: ids(&mut there.iter()),
             open: ids(&mut there.iter().filter(open)),
             roomy: ids(&mut there.iter().filter(open).filter(|peer| off || !full(&peer.pod))),
+            held: self.elasticsearch.held,
         };
         let filled: Vec<&Peer> = there.iter().filter(|peer| full(&peer.pod)).collect();
         let before = self.elasticsearch.shards.clone();
@@ -151,6 +166,7 @@ impl World {
         let peer = self.peers().into_iter().find(|p| p.pod == *pod);
         let full = peer.and_then(|p| self.configuration_of(&p)).is_some_and(|c| c.is_full(&identity));
         let led = self.consensus.led.contains(pod);
+        let leaves = self.elasticsearch.is_excluded(&identity) || self.elasticsearch.decommissioned.contains(&identity);
         match stage {
             // It answers by what it has, also where it finds no master.
             Stage::Starting(_) | Stage::Joining(_) | Stage::JoinFailed if full => {
@@ -158,11 +174,11 @@ impl World {
                 Some(if matches!(stage, Stage::Starting(_)) { Turn::Serving } else { Turn::Joined })
             }
             // It was struck off, and hears of it.
-            Stage::Starting(_) | Stage::Serving if led && bootstrapped && !full => {
+            Stage::Starting(_) | Stage::Serving if led && bootstrapped && !full && leaves => {
                 self.node_is(pod, &claim, Stage::Left);
                 Some(Turn::Left)
             }
-            Stage::Starting(_) if led => {
+            Stage::Starting(_) | Stage::Serving if led && !full => {
                 self.node_is(pod, &claim, Stage::Joining(now));
                 Some(Turn::Joining)
             }
@@ -203,39 +219,9 @@ impl World {
         }
     }
 
-    /// One look of the driver. Who is a member is told by the node's own copy of the cluster state, also where there is no master;
-    /// a node that is no member and that nobody reaches for a while is left out.
-    pub(crate) fn look_at_elasticsearch(&self, pod: &PilotName, process: &Process) -> DatabaseState {
-        let mut state = process.look(self.now);
-        let Some(ring) = state.ring.take() else { return state };
-        let lately = |node: &DatabaseIdentity| {
-            process.ring.get(node).is_some_and(|line| self.now < line.grew.unwrap_or(line.since) + FORGOTTEN_AFTER)
-        };
-        state.ring =
-            Some(ring.iter().filter(|l| l.status != RingStatus::Joining || lately(&l.identity)).cloned().collect());
-        state.replication = Some(self.elasticsearch.shards.most_copies());
-        state.dispensable = Some(self.can_spare(pod, &process.identity));
-        // Cut off for a while after it had left, it got a vote again when it came back.
-        let votes = |leader: &Peer| self.configuration_of(leader).is_some_and(|c| c.is_voter(&process.identity));
-        if process.stage == Stage::Left && self.leader_of(pod).as_ref().is_some_and(votes) {
-            state.phase = DatabasePhase::Leaving;
-        }
-        state
-    }
-
-    /// Whether all data stays served without this node, as its driver reads it: no, where there is no master to ask.
-    fn can_spare(&self, pod: &PilotName, node: &DatabaseIdentity) -> bool {
-        if self.options.planted == Some(Planted::CopiesUncounted) {
-            return true;
-        }
-        let shards = &self.elasticsearch.shards;
-        let red = shards.are_red() && self.options.planted != Some(Planted::HealthUnread);
-        self.leader_of(pod).is_some() && !red && !shards.need(node, self.full_nodes())
-    }
-
-    /// How many members there are, whether they are there or not.
-    pub(super) fn full_nodes(&self) -> usize {
-        let configuration = self.consensus.committed_configuration();
-        configuration.map_or(0, |c| c.members().filter(|(_, member)| member.full).count())
+    /// How many members have a data role, whether they are there or not.
+    pub(super) fn data_members(&self) -> usize {
+        let members = self.consensus.committed_configuration().into_iter().flat_map(Configuration::members);
+        members.filter(|(_, member)| member.full && holds_data(&self.options.roles_of(&member.pod))).count()
     }
 }

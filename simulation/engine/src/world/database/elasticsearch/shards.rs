@@ -5,7 +5,9 @@
 
 use crate::world::chance::Chance;
 use protocol::id::DatabaseIdentity;
+use protocol::search::{Health, HealthStatus};
 use std::collections::{BTreeMap, BTreeSet};
+use steps::database::search;
 
 /// Shards of all indices.
 const SHARDS: u32 = 5;
@@ -66,6 +68,8 @@ pub(super) struct Nodes {
     pub(super) open: BTreeSet<DatabaseIdentity>,
     /// Of these, the ones that may be given one more.
     pub(super) roomy: BTreeSet<DatabaseIdentity>,
+    /// Only missing primaries are allocated.
+    pub(super) held: bool,
 }
 
 /// All of them.
@@ -150,7 +154,7 @@ impl Shard {
             self.missing_since = None;
             return;
         }
-        if self.given_up {
+        if self.given_up || nodes.held {
             return;
         }
         let free = |node: &&DatabaseIdentity| !self.copies.contains_key(*node);
@@ -240,6 +244,11 @@ impl Shards {
 
     /// One turn of the master.
     pub(super) fn route(&mut self, now: u64, nodes: &Nodes, chance: &mut Chance) -> Vec<Moved> {
+        if self.0.is_empty()
+            && let Some(first) = nodes.roomy.first()
+        {
+            *self = Self::on(first);
+        }
         let mut moved = Vec::new();
         for number in 0..self.0.len() {
             let load = self.load();
@@ -249,7 +258,9 @@ impl Shards {
             shard.allocate(now, nodes, &load, chance);
             shard.trim(number, nodes, &load, &mut moved);
         }
-        self.balance(now, nodes, chance);
+        if !nodes.held {
+            self.balance(now, nodes, chance);
+        }
         moved
     }
 
@@ -315,10 +326,35 @@ impl Shards {
         self.0.iter().zip(&before.0).any(|(shard, before)| shard.copies.contains_key(node) && !had(before))
     }
 
-    /// Whether some shard has fewer copies than so many other nodes could hold, this one's left aside.
-    pub(super) fn lack_copies_without(&self, node: &DatabaseIdentity, others: usize) -> bool {
-        let elsewhere = |shard: &Shard| shard.started().filter(|other| *other != node).count();
-        self.0.iter().any(|shard| elsewhere(shard) < shard.wanted().min(others))
+    /// The routing table, as a driver reads it. Each shard is an index of its own.
+    pub(super) fn seen(&self) -> Vec<search::Shard> {
+        let seen = |(number, shard): (usize, &Shard)| {
+            let (started, receiving) = shard.copies.keys().cloned().partition(|node| shard.is_started(node));
+            search::Shard { index: format!("index-{number}"), number: 0, wanted: shard.wanted(), started, receiving }
+        };
+        self.0.iter().enumerate().map(seen).collect()
+    }
+
+    /// `_cluster/health`. A copy beyond the wanted number is a relocation.
+    pub(super) fn health(&self) -> Health {
+        let count = |of: fn(&Shard) -> usize| self.0.iter().map(of).sum::<usize>().try_into().unwrap_or(u32::MAX);
+        let status = |shard: &Shard| match shard.started().count() {
+            0 => HealthStatus::Red,
+            started if started < shard.wanted() => HealthStatus::Yellow,
+            _ => HealthStatus::Green,
+        };
+        Health {
+            status: self.0.iter().map(status).max().unwrap_or(HealthStatus::Green),
+            unassigned: count(|shard| shard.wanted().saturating_sub(shard.copies.len())),
+            initializing: count(|shard| shard.copies.len().min(shard.wanted()).saturating_sub(shard.started().count())),
+            relocating: count(|shard| shard.copies.len().saturating_sub(shard.wanted())),
+            red_indices: Vec::new(),
+        }
+    }
+
+    /// Whether no disk has a current copy of this shard.
+    pub(super) fn is_lost(&self, number: usize) -> bool {
+        self.0.get(number).is_some_and(|shard| shard.in_sync.is_empty())
     }
 
     /// Some data is not served.

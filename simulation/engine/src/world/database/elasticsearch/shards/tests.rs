@@ -6,7 +6,7 @@ fn ids(names: &[&str]) -> BTreeSet<DatabaseIdentity> {
 
 /// Two minutes with these nodes: those that are there, and those on which copies may stay.
 fn pass(shards: &mut Shards, now: &mut u64, there: &[&str], open: &[&str]) {
-    let nodes = Nodes { there: ids(there), open: ids(open), roomy: ids(open) };
+    let nodes = Nodes { there: ids(there), open: ids(open), roomy: ids(open), held: false };
     let mut chance = Chance::of(*now, "test");
     for _ in 0..240 {
         *now += 500;
@@ -36,7 +36,7 @@ fn copies_are_made_and_spread_as_nodes_come() {
 fn what_lies_on_an_excluded_node_moves_away_and_no_copy_is_missing_meanwhile() {
     let names = ["a", "b", "c"];
     let (mut shards, mut now) = (Shards::spread(&ids(&names).into_iter().collect::<Vec<_>>()), 0);
-    let nodes = Nodes { there: ids(&names), open: ids(&["a", "b"]), roomy: ids(&["a", "b"]) };
+    let nodes = Nodes { there: ids(&names), open: ids(&["a", "b"]), roomy: ids(&["a", "b"]), held: false };
     let mut chance = Chance::of(1, "test");
     while on(&shards, "c") > 0 {
         now += 500;
@@ -52,7 +52,7 @@ fn a_node_that_is_away_for_a_moment_gets_its_copies_back_and_one_that_is_away_fo
     let names = ["a", "b", "c"];
     let (mut shards, mut now) = (Shards::spread(&ids(&names).into_iter().collect::<Vec<_>>()), 0);
     let before = on(&shards, "b");
-    let away = Nodes { there: ids(&["a", "c"]), open: ids(&["a", "c"]), roomy: ids(&["a", "c"]) };
+    let away = Nodes { there: ids(&["a", "c"]), open: ids(&["a", "c"]), roomy: ids(&["a", "c"]), held: false };
     let mut chance = Chance::of(1, "test");
     shards.route(500, &away, &mut chance);
     assert!(!shards.are_red(), "another copy is the primary now");
