@@ -27,7 +27,11 @@ pub(crate) fn refuse(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
     if let Some(refused) = size::never(cx, wanted) {
         let message = format!("{asked}, but {}", refused.why);
         // Also where a pod that was to join or to end for another size has been answered: one refusal is told at a time.
-        if said.is_some() {
+        // Pools are refused for several reasons in turn, and nothing else refuses their sizes.
+        let is_stale = |said: &Condition| {
+            world.racks.fixed_total().is_some() && said.reason != Rule::OneVersion.word() && said.message != message
+        };
+        if said.is_some_and(|said| !is_stale(said)) {
             plan.note(Verdict::Refuse, &world.set.object.name, refused.rule, message);
             return Ok(None);
         }

@@ -24,6 +24,7 @@ pub struct Capabilities {
     /// Membership changes through admin calls that the coordinator commands, and the driver reports `search`. Default: false. If true:
     ///
     /// - A member is drained before its decommission is granted, and replica allocation is held while it restarts.
+    /// - A granted decommission that has not begun can be withdrawn, because the drain can be cancelled.
     /// - Sizes and the restart order depend on the members' roles.
     /// - Lost members are replaced without approval if every shard has another copy. Several may be, while a manager is elected.
     pub administered: bool,

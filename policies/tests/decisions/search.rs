@@ -2,12 +2,16 @@
 
 use crate::world::*;
 use policies::plan::{Act, Rule};
-use policies::search::{DISK_PRESSURE, DRAIN_BLOCKED, FOREIGN_VOLUME, NO_MANAGER, SHARDS_UNAVAILABLE};
-use policies::world::{Capabilities, World};
+use policies::replace::DATA_LOST;
+use policies::search::{
+    DISK_PRESSURE, DRAIN_BLOCKED, FOREIGN_VOLUME, NO_MANAGER, SETTINGS_REJECTED, SHARDS_UNAVAILABLE,
+};
+use policies::version::VersionRules;
+use policies::world::{Capabilities, Truth, World};
 use protocol::database::{DatabasePhase, Disk, VolumeState};
-use protocol::id::PilotName;
-use protocol::order::OrderKind;
-use protocol::record::IntentKind;
+use protocol::id::{OperationId, PilotName};
+use protocol::order::{OrderKind, OrderName};
+use protocol::record::{Intent, IntentKind};
 use protocol::search::{Goal, Health, HealthStatus, SearchReport};
 
 /// A green cluster whose manager is member 0.
@@ -123,6 +127,7 @@ fn allocation_is_held_from_before_the_eviction_until_the_member_fails() {
     }
     assert!(matches!(plan(&world).act, Some(Act::Evict(_))));
     in_a_new_pod(&mut world, 2, DatabasePhase::Starting);
+    world.pods.get_mut(&name(2)).expect("a pod").revision = Some("new".into());
     assert_eq!(commanded(&world), None);
     pilot(&mut world, 2).database.phase = DatabasePhase::CrashLooping;
     assert_eq!(commanded(&world), Some((name(0), Goal::FinishRestart)));
@@ -183,4 +188,166 @@ fn disk_pressure_ends_below_the_level_that_raised_it() {
     fill(&mut world, 74);
     written(&mut world);
     assert_eq!(record(&mut world).condition(DISK_PRESSURE), None);
+}
+
+#[test]
+fn members_are_listed_only_when_all_serve_and_before_any_join() {
+    let mut world = cluster(&[0, 1, 2], 4);
+    newcomer(&mut world, 3, VolumeState::Empty);
+    for ordinal in 0..3 {
+        (node(&mut world, ordinal).unlisted, node(&mut world, ordinal).due) = (true, vec![Goal::Enrol]);
+    }
+    assert_eq!(commanded(&world), Some((name(0), Goal::Enrol)));
+    sees(&mut world, 0, 2, |line| line.up = Some(false));
+    assert_eq!(plan(&world).act, None, "a member that is down would be left out of the list");
+}
+
+#[test]
+fn dedicated_manager_is_recorded_together_with_its_first_data_node() {
+    let mut world = cluster(&[0], 2);
+    record(&mut world).members.clear();
+    let operation = OperationId::new("1-form-c-0");
+    let kind = IntentKind::Form { founder: voter(0) };
+    record(&mut world).intent = Some(Intent { operation: operation.clone(), begun: EPOCH, kind });
+    newcomer(&mut world, 1, VolumeState::Empty);
+    pilot(&mut world, 0).database.phase = DatabasePhase::Starting;
+    assert_eq!(plan(&world).act, None);
+    node(&mut world, 0).awaits_data_node = true;
+    assert!(matches!(plan(&world).act, Some(Act::Order { to, kind: OrderKind::Join { .. }, .. }) if to == name(1)));
+
+    pilot(&mut world, 0).database.phase = DatabasePhase::Serving;
+    let second = pilot(&mut world, 1);
+    (second.mesh.obeyed, second.database.wants_start) = (Some((operation, OrderName::Join)), false);
+    assert!(waits_for(&plan(&world), Rule::FoundOnce));
+    let second = &mut pilot(&mut world, 1).database;
+    (second.phase, second.identity) = (DatabasePhase::Serving, Some(identity(1)));
+    written(&mut world);
+    assert_eq!(record(&mut world).members.keys().collect::<Vec<_>>(), [&name(0), &name(1)]);
+}
+
+#[test]
+fn only_the_elected_manager_applies_settings_and_reports_a_rejection() {
+    let mut world = cluster(&[0, 1, 2], 3);
+    node(&mut world, 1).due = vec![Goal::Configure];
+    assert_eq!(commanded(&world), None, "its copy of the settings may be older");
+    node(&mut world, 0).due = vec![Goal::Configure];
+    assert_eq!(commanded(&world), Some((name(0), Goal::Configure)));
+    (node(&mut world, 0).due, node(&mut world, 0).settings_rejected) = (vec![], Some("[x.y] is not dynamic".into()));
+    assert!(raised(&mut world, SETTINGS_REJECTED).contains("[x.y]"));
+}
+
+#[test]
+fn disk_pressure_follows_the_configured_watermark() {
+    let mut world = cluster(&[0, 1, 2], 3);
+    pilot(&mut world, 1).database.disk = Some(Disk { used: 82, total: 100 });
+    node(&mut world, 1).low_watermark = Some(92);
+    assert_eq!(plan(&world).act, None);
+}
+
+fn with_a_lost_member(status: HealthStatus) -> World {
+    let mut world = cluster(&[0, 1, 2], 3);
+    newcomer(&mut world, 2, VolumeState::Empty);
+    marked(&mut world, 2);
+    for other in [0, 1] {
+        sees(&mut world, other, 2, |line| line.up = Some(false));
+        node(&mut world, other).health = Some(health(status));
+    }
+    world
+}
+
+#[test]
+fn lost_member_is_replaced_unasked_only_when_all_have_seen_it_go() {
+    let mut world = with_a_lost_member(HealthStatus::Yellow);
+    assert_eq!(intent_of(&plan(&world)), Some(replacement()));
+    sees(&mut world, 1, 2, |line| line.up = Some(true));
+    assert!(waits_for(&plan(&world), Rule::PeersDecide), "that member's health still counts the lost shards");
+}
+
+#[test]
+fn lost_last_copy_is_replaced_only_after_approval() {
+    let mut world = with_a_lost_member(HealthStatus::Red);
+    assert!(raised(&mut world, DATA_LOST).contains("[items]"));
+    assert_eq!(record(&mut world).intent, None);
+    approve(&mut world, "9-replace-c-2");
+    assert_eq!(intent_of(&plan(&world)), Some(replacement()));
+}
+
+#[test]
+fn lost_manager_majority_cannot_be_approved() {
+    let mut world = with_a_lost_member(HealthStatus::Red);
+    newcomer(&mut world, 1, VolumeState::Empty);
+    marked(&mut world, 1);
+    node(&mut world, 0).health = None;
+    world.claims.get_mut(&name(1)).expect("a PVC").approved = Some(OperationId::new("9-replace-c-1+c-2"));
+    assert!(raised(&mut world, DATA_LOST).contains("majority of the manager-eligible members"));
+    assert_eq!((record(&mut world).awaited().count(), record(&mut world).retired.len()), (0, 0));
+}
+
+#[test]
+fn major_upgrade_needs_the_last_minor_version_everywhere() {
+    for (capabilities, last, others, image, remedy) in [
+        (Capabilities::OPENSEARCH, "2.11.1", "2.11.1", "3.8.0", Some("to 2.19 first")),
+        (Capabilities::OPENSEARCH, "2.19.6", "2.11.1", "3.8.0", Some("runs 2.11.1")),
+        (Capabilities::OPENSEARCH, "2.19.6", "2.19.6", "2.19.4", Some("2.19.6 or later")),
+        (Capabilities::OPENSEARCH, "2.19.6", "2.19.6", "3.8.0", None),
+        (Capabilities::ELASTICSEARCH, "8.18.2", "8.18.2", "9.0.4", None),
+        (Capabilities::ELASTICSEARCH, "8.18.2", "8.18.2", "9.5.4", Some("to 8.19 first")),
+    ] {
+        let mut world = cluster(&[0, 1, 2], 3);
+        (world.capabilities, world.versions) = (capabilities, Some(VersionRules { line: 3, step: 0 }));
+        for (ordinal, version) in [(0, others), (1, others), (2, last)] {
+            runs(&mut world, ordinal, version);
+        }
+        holds(&mut world, 2, image);
+        let refusal = plan(&world).reasons.into_iter().find(|reason| reason.rule == Rule::VersionFits);
+        let says = |remedy| refusal.as_ref().is_some_and(|refusal| refusal.fact.contains(remedy));
+        assert!(remedy.map_or(refusal.is_none(), says), "{last} to {image}: {refusal:?}");
+    }
+}
+
+#[test]
+fn status_is_not_ready_while_the_cluster_is_red() {
+    let mut world = cluster(&[0, 1, 2], 3);
+    asks(&mut world, 3);
+    node(&mut world, 1).health = Some(Health { unassigned: 2, ..health(HealthStatus::Red) });
+    written(&mut world);
+    let Some(Act::Tell(_, _, status)) = plan(&world).act else { panic!("the status is not written") };
+    let holds = |kind| status.conditions.iter().find(|condition| condition.kind == kind).map(|found| found.status);
+    assert_eq!((holds("Ready"), holds("Healthy")), (Some(Truth::False), Some(Truth::False)));
+    let search = status.search.as_ref().expect("status.search");
+    assert_eq!((search.health.as_str(), search.unassigned_shards, search.members.len()), ("red", 2, 3));
+}
+
+/// This member of five is back on an empty volume, and the others see it down.
+fn loses_its_data(world: &mut World, ordinal: u32) {
+    newcomer(world, ordinal, VolumeState::Empty);
+    marked(world, ordinal);
+    for other in 0..5 {
+        if pilot(world, other).ring.is_some() {
+            sees(world, other, ordinal, |line| line.up = Some(false));
+        }
+    }
+}
+
+#[test]
+fn second_loss_does_not_block_an_open_replacement() {
+    let mut world = cluster(&[0, 1, 2, 3, 4], 5);
+    loses_its_data(&mut world, 2);
+    written(&mut world);
+    loses_its_data(&mut world, 3);
+    written(&mut world);
+    assert!(record(&mut world).given_up.contains_key(&name(3)));
+    assert!(matches!(plan(&world).act, Some(Act::Order { to, kind: OrderKind::Replace { .. }, .. }) if to == name(2)));
+}
+
+#[test]
+fn granted_decommission_that_has_not_begun_gives_way_to_a_loss() {
+    let mut world = cluster(&[0, 1, 2, 3, 4], 5);
+    kept_for(&mut world, 4);
+    leaving(&mut world, 4);
+    node(&mut world, 4).drained = true;
+    written(&mut world);
+    loses_its_data(&mut world, 2);
+    written(&mut world);
+    assert_eq!(intent_of(&plan(&world)), Some(replacement()));
 }

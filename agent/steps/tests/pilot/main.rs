@@ -1,5 +1,6 @@
 //! The step machine of one pilot, one story each: events in, effects out.
 
+mod admin;
 mod adoption;
 mod coordinating;
 mod database;

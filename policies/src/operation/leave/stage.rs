@@ -174,8 +174,8 @@ fn can_stay(cx: &Context<'_>, leaving: Leaving<'_>, report: &Report) -> bool {
     if world.told_to_leave.contains(name) || is_asked_to_leave(report, leaving.intent) {
         return false;
     }
-    // A database that rebalances itself keeps draining a member once it was told to.
-    if world.capabilities.rebalances_itself {
+    // A database that rebalances itself keeps draining a member once it was told to, unless the coordinator can cancel that.
+    if world.capabilities.rebalances_itself && !world.capabilities.administered {
         return false;
     }
     // If all other members were declared lost, no peer is left to see it or to have received its data.

@@ -60,7 +60,11 @@ pub(crate) fn unblock_operation(cx: &Context<'_>, plan: &Plan) -> Result<Option<
     if let Some(member) = approved_for_old_data(cx.record, &lost) {
         return allow_old_data(cx, plan.clone(), member).map(Some);
     }
-    if can_decide(cx.record, &lost) && !takeover::takes_from_all(cx.world, cx.record) {
+    // A replacement cannot be withdrawn, and starts only while all members serve.
+    let replaces = cx.record.intent.as_ref().is_some_and(|intent| intent.kind.replaces().is_some());
+    let waits_for_all =
+        takeover::takes_from_all(cx.world, cx.record) || (replaces && cx.world.capabilities.administered);
+    if can_decide(cx.record, &lost) && !waits_for_all {
         return Ok(None);
     }
     let plan = advance(cx, plan.clone(), &lost)?;

@@ -97,7 +97,7 @@ pub fn next(goal: Goal, member: &DatabaseIdentity, seen: &AdminView) -> Next {
     let node = seen.node(member);
     match goal {
         Goal::Admit => admit(member, seen),
-        Goal::Drain => drain(member, seen),
+        Goal::Drain => drain(member, node, seen.undrained(member)),
         Goal::CancelDrain if seen.is_member(member) && node.excluded => {
             Next::Call(AdminCall::CancelExclusion(member.clone()))
         }
@@ -130,11 +130,11 @@ fn admit(member: &DatabaseIdentity, seen: &AdminView) -> Next {
     }
 }
 
-fn drain(member: &DatabaseIdentity, seen: &AdminView) -> Next {
-    if !seen.node(member).excluded {
+fn drain(member: &DatabaseIdentity, node: &Node, undrained: Option<&Shard>) -> Next {
+    if !node.excluded {
         return Next::Call(AdminCall::Exclude(member.clone()));
     }
-    match seen.undrained(member) {
+    match undrained {
         Some(shard) => Next::Wait(format!("shard {} of index {} has not moved yet", shard.number, shard.index)),
         None => Next::Done,
     }
@@ -145,7 +145,7 @@ fn remove(member: &DatabaseIdentity, seen: &AdminView) -> Next {
     // A node without a vote is excluded too: it would get one as soon as another node goes down. The server ignores the exclusion
     // of a node that is not manager-eligible.
     let may_vote = node.votes || (node.manager_eligible && !node.vote_excluded);
-    match drain(member, seen) {
+    match drain(member, node, seen.undrained_after_grant(member)) {
         Next::Done if may_vote => Next::Call(AdminCall::ExcludeVote(member.clone())),
         Next::Done if node.member => Next::Call(AdminCall::Remove(member.clone())),
         next @ (Next::Call(_) | Next::Wait(_) | Next::Done) => next,

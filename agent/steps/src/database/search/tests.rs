@@ -178,3 +178,14 @@ fn only_settings_that_the_pilots_applied_are_reset() {
     (view.settings.current, view.settings.applied) = (values(json!({ "kept": "1", "new": "4" })), applied);
     assert_eq!(step(Goal::Configure, &view), Next::Done);
 }
+
+#[test]
+fn granted_removal_does_not_wait_for_a_member_that_is_down() {
+    let mut view = AdminView { shards: vec![shard(2, &["a"])], ..cluster() };
+    c(&mut view).excluded = true;
+    view.nodes.get_mut(&id("b")).expect("node b").absent_for = Some(Duration::ZERO);
+    assert!(matches!(step(Goal::Drain, &view), Next::Wait(_)));
+    assert_eq!(step(Goal::Remove, &view), Next::Call(AdminCall::ExcludeVote(id("c"))));
+    view.shards = vec![shard(2, &[])];
+    assert!(matches!(step(Goal::Remove, &view), Next::Wait(_)), "its disk may have the last copy");
+}

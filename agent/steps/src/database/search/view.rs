@@ -141,7 +141,19 @@ impl AdminView {
     /// After a restart an excluded node is not given its replicas back. It looks empty while its disk holds what the others lack,
     /// so a member is drained only when every shard has its copies elsewhere.
     pub fn undrained<'a>(&'a self, id: &'a DatabaseIdentity) -> Option<&'a Shard> {
-        let others = self.data_members().saturating_sub(1);
+        self.undrained_among(id, self.data_members())
+    }
+
+    /// The same after the decommission was granted. Members that are down do not count as places for a copy, because one that has
+    /// lost its data is replaced only after the decommission.
+    pub(super) fn undrained_after_grant<'a>(&'a self, id: &'a DatabaseIdentity) -> Option<&'a Shard> {
+        let present = self.members().filter(|(_, node)| node.holds_data && node.is_present()).count();
+        // However many are down, every shard needs a copy on another node.
+        self.undrained_among(id, present.max(2))
+    }
+
+    fn undrained_among<'a>(&'a self, id: &'a DatabaseIdentity, data_nodes: usize) -> Option<&'a Shard> {
+        let others = data_nodes.saturating_sub(1);
         let member = self.is_member(id) && self.node(id).holds_data;
         let lacks_copies = |shard: &&Shard| member && shard.started.len() < shard.wanted.min(others);
         self.shards_on(id).next().or_else(|| self.shards.iter().find(lacks_copies))
