@@ -92,17 +92,20 @@ pub(crate) fn returning<'a>(world: &World, record: &'a ClusterRecord) -> BTreeSe
     record.members.keys().filter(|name| returns(world, name) && !stays(name)).collect()
 }
 
+/// Whether the member has been down for longer than a restart takes.
+pub(crate) fn is_away_for_long(world: &World, name: &PilotName) -> bool {
+    let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return false };
+    record.members.get(name).is_some_and(|member| {
+        let since = world.uncounted.get(&member.identity).copied().unwrap_or_default();
+        since > COMES_BACK_WITHIN || record.missed.contains_key(&member.identity)
+    })
+}
+
 fn returns(world: &World, name: &PilotName) -> bool {
     if world.told_to_return.contains(name) {
         return true;
     }
-    let record = world.record.as_ref().map(|facts| &facts.record);
-    let away_for_long = |record: &ClusterRecord| {
-        let identity = &record.members.get(name)?.identity;
-        let since = world.uncounted.get(identity).copied().unwrap_or_default();
-        Some(since > COMES_BACK_WITHIN || record.missed.contains_key(identity))
-    };
-    if record.and_then(away_for_long) == Some(true) {
+    if is_away_for_long(world, name) {
         return false;
     }
     let Some(database) = world.live_report(name).map(|report| &report.database) else {

@@ -3,7 +3,8 @@
 //! A pilot reports the goals for which a call is due, and makes one call per command. Nothing here is recorded. A call that lands
 //! late, such as the exclusion of a member whose drain was cancelled, shows in the next report and is undone like any other.
 
-use crate::assess::availability::{not_all_serving, returning};
+use crate::assess::availability::{is_away_for_long, not_all_serving, returning};
+use crate::assess::peers::all_see;
 use crate::assess::search::{health, needed_by, reports, search_of};
 use crate::assess::stranger::strangers;
 use crate::guard::{Check, wait_if};
@@ -161,7 +162,12 @@ fn is_restarting(world: &World, record: &ClusterRecord) -> bool {
     if serves && terminating && needed_by(world, name).is_some() {
         return false;
     }
-    serves || (!is_stuck && returning(world, record).contains(name))
+    // The new pod runs for a moment before its pilot's first report arrives.
+    let is_up = |identity| all_see(world, record, name, identity, |line| line.up == Some(true));
+    let is_unheard = world.live_report(name).is_none()
+        && record.members.get(name).is_some_and(|member| !is_up(&member.identity))
+        && !is_away_for_long(world, name);
+    serves || (!is_stuck && (is_unheard || returning(world, record).contains(name)))
 }
 
 /// Commands one call towards the goal, if one is due and was not commanded a moment ago.

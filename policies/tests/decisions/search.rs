@@ -134,6 +134,22 @@ fn allocation_is_held_from_before_the_eviction_until_the_member_fails() {
 }
 
 #[test]
+fn allocation_stays_held_until_the_new_pods_pilot_reports() {
+    let mut world = cluster(&[0, 1, 2], 3);
+    outdated(&mut world, &[2]);
+    restarting(&mut world);
+    in_a_new_pod(&mut world, 2, DatabasePhase::Unknown);
+    world.pilots.remove(&name(2));
+    for ordinal in 0..2 {
+        node(&mut world, ordinal).due = vec![Goal::FinishRestart];
+        sees(&mut world, ordinal, 2, |line| line.up = Some(false));
+    }
+    assert_eq!(commanded(&world), None);
+    (0..2).for_each(|ordinal| sees(&mut world, ordinal, 2, |line| line.up = Some(true)));
+    assert_eq!(commanded(&world), Some((name(0), Goal::FinishRestart)));
+}
+
+#[test]
 fn next_restart_waits_until_the_hold_has_ended() {
     let mut world = cluster(&[0, 1, 2], 3);
     outdated(&mut world, &[1]);
