@@ -16,6 +16,8 @@ const KUBERNETES_TESTS: &str = "simulation/acceptance/tests/kubernetes_story";
 const GENERATED: &[&str] = &[
     "docs/reference/cassandracluster.md",
     "docs/reference/cli.md",
+    "docs/reference/elasticsearchcluster.md",
+    "docs/reference/opensearchcluster.md",
     "docs/reference/policy.md",
     "docs/reference/state.md",
 ];
@@ -173,6 +175,34 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop scale statefulset orders --replicas=3",
             "kubectl -n shop delete pod orders-1",
             "kubectl -n shop scale cassandracluster ",
+        ],
+    ),
+    ("simulation/acceptance/tests/kubernetes_search/site.rs", &["kubectl -n shop scale statefulset/orders "]),
+    ("simulation/acceptance/tests/kubernetes_search/single.rs", &["pilot render -f docs/examples/opensearch.yaml "]),
+    (
+        "simulation/acceptance/tests/kubernetes_search/pools.rs",
+        &[
+            "kubectl -n shop create secret generic orders-pilot-user ",
+            "kubectl -n shop create secret generic orders-admin ",
+            "kubectl -n shop create secret generic orders-tls ",
+            "helm install orders bootstrap/chart -n shop -f docs/examples/opensearch-values.yaml",
+            "helm upgrade orders bootstrap/chart -n shop -f docs/examples/opensearch-values.yaml",
+            "kubectl -n shop get opensearchclusters",
+            "kubectl -n shop rollout restart statefulset/orders",
+        ],
+    ),
+    (
+        "simulation/acceptance/tests/kubernetes_search/adopt.rs",
+        &[
+            "helm get manifest orders ",
+            "pilot inject -f running.yaml ",
+            "pilot rbac orders-master ",
+            "kubectl -n shop create secret generic orders-master-mesh-keys ",
+            "kubectl -n shop create configmap orders-master-policy ",
+            "kubectl -n shop apply -f adopted.yaml",
+            "kubectl -n shop delete pod orders-master-2",
+            "kubectl -n shop exec orders-master-0 ",
+            "pilot inject -f adopted.yaml --remove ",
         ],
     ),
     (

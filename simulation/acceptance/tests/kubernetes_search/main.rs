@@ -1,0 +1,106 @@
+//! OpenSearch and Elasticsearch on a real Kubernetes, with the commands of `docs/search/`. `.ci/kubernetes-search` sets it up.
+//!
+//! | Variable | Meaning |
+//! | --- | --- |
+//! | `KUBECONFIG` | The cluster. This machine must reach its pods' addresses. Each line creates and removes a namespace. |
+//! | `PILOT_E2E_PILOT_IMAGE` | The pilot image. |
+//! | `PILOT_E2E_OPENSEARCH_IMAGE`, `PILOT_E2E_ELASTICSEARCH_IMAGE` | The servers' images, tagged with their versions. |
+//! | `PILOT_E2E_KEEP` | If set, the namespaces remain. |
+//!
+//! `kubectl` and `helm` must be in `PATH`. An argument selects the lines whose names contain it, such as `opensearch` or
+//! `elasticsearch-adopt`. `LINE::TEXT` selects the scenarios whose names contain the text. The line `pools` cordons a node.
+
+#![allow(missing_docs, reason = "a program, not a library")]
+
+mod adopt;
+#[path = "../kubernetes_story/cluster.rs"]
+#[allow(dead_code, reason = "shared with the Cassandra tests, which use the rest")]
+mod cluster;
+mod observe;
+mod pools;
+mod single;
+mod site;
+mod typed;
+
+use cluster::kubectl;
+use simulation::scenario::runner::{self, Scenario, Summary};
+use simulation::scenario::{Database, ScenarioError};
+use site::Site;
+use std::process::ExitCode;
+use std::time::{Instant, SystemTime};
+
+type Outcome = Result<(), ScenarioError>;
+type Part = Scenario<Site, Outcome>;
+
+/// The name of each line, its first StatefulSet, and its scenarios.
+const LINES: [(&str, &str, &[Part]); 3] =
+    [("single", "orders", single::PARTS), ("pools", "orders", pools::PARTS), ("adopt", adopt::SET, adopt::PARTS)];
+
+fn main() -> ExitCode {
+    // The documented commands call this program as `pilot`.
+    if let Some(code) = simulation::sandbox::multicall::run_as_pilot() {
+        return code;
+    }
+    let begun = Instant::now();
+    let mut arguments: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
+    if arguments.is_empty() {
+        arguments.push(String::new());
+    }
+    let mut summary = Summary::default();
+    for database in [Database::OPENSEARCH, Database::ELASTICSEARCH] {
+        for (line, set, parts) in LINES {
+            let name = format!("{}-{line}", database.name);
+            let selectors = arguments.iter().map(|argument| runner::parse_selector(argument));
+            let texts: Vec<&str> = selectors.filter(|(line, _)| name.contains(line)).map(|(_, text)| text).collect();
+            let selected = runner::select(parts, &texts);
+            summary.filtered += parts.len() - selected.len();
+            if selected.is_empty() {
+                continue;
+            }
+            match images(database) {
+                Ok(images) => {
+                    if let Err(error) = run(&name, (database, set, images), &selected, &mut summary) {
+                        summary.failed.push(format!("{name}: {error}"));
+                    }
+                }
+                Err(missing) => {
+                    summary::skipped(selected.len(), &format!("real Kubernetes, {name}"), &missing);
+                    summary.skipped += selected.len();
+                }
+            }
+        }
+    }
+    summary.finish(begun.elapsed())
+}
+
+/// The pilot's and the server's image. Without them, no cluster that merely happens to be configured is touched.
+fn images(database: Database) -> Result<[String; 2], String> {
+    let named = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty()).ok_or(format!("needs {name}"));
+    named("KUBECONFIG")?;
+    Ok([named("PILOT_E2E_PILOT_IMAGE")?, named(&format!("PILOT_E2E_{}_IMAGE", database.name.to_uppercase()))?])
+}
+
+/// Runs these scenarios in a new namespace.
+fn run(
+    name: &str,
+    (database, set, images): (Database, &'static str, [String; 2]),
+    parts: &[Part],
+    summary: &mut Summary,
+) -> Result<(), String> {
+    let runtime = tokio::runtime::Runtime::new().map_err(|error| error.to_string())?;
+    let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs());
+    let namespace = format!("pilot-{name}-{seconds}");
+    println!("\nrunning {} scenarios on Kubernetes, in namespace {namespace}", parts.len());
+    let result = runtime.block_on(async {
+        let mut site = Site::open(&namespace, database, set, images)?;
+        runner::run(&format!("kubernetes::{name}"), &mut site, parts, summary).await;
+        println!("\n{}", site.evidence.render());
+        Ok(())
+    });
+    if std::env::var_os("PILOT_E2E_KEEP").is_none() {
+        // Nothing in the pods is needed any more, so they get no time to drain.
+        kubectl(&["-n", &namespace, "delete", "statefulset,pod", "--all", "--grace-period=1", "--timeout=120s"], None)?;
+        kubectl(&["delete", "namespace", &namespace, "--timeout=180s"], None)?;
+    }
+    result
+}
