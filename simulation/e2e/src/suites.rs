@@ -168,6 +168,13 @@ pub(crate) const SUITES: &[Suite] = &[
     kubernetes!("parallel", E2e, "installation, adoption and operations on Kubernetes, several clusters at a time"),
     kubernetes!("disruptive", E2e, "control plane outages, concurrent failures and power loss, on one shared cluster"),
     Suite {
+        name: "kubernetes-search",
+        tier: Tier::E2e,
+        about: "OpenSearch and Elasticsearch on Kubernetes: the Helm chart with pools and TLS, and adoption",
+        inputs: REAL_AND_PAGES,
+        command: ".ci/kubernetes-search",
+    },
+    Suite {
         name: "swarm",
         tier: Tier::Soak,
         about: "the simulator in a release build: 6,000 seeds, every fault plan on every model database, large clusters",
@@ -292,6 +299,8 @@ impl Suite {
         match self.command.strip_prefix(".ci/kubernetes show ") {
             Some("conformance") => vec!["conformance"],
             Some(_) => vec!["kubernetes_story"],
+            // It includes a file of the other target.
+            None if self.command == ".ci/kubernetes-search" => vec!["kubernetes_search", "kubernetes_story"],
             None => self.command.split(" --test ").skip(1).filter_map(|rest| rest.split(' ').next()).collect(),
         }
     }
