@@ -245,6 +245,8 @@ fn allocation_is_held_for_a_restart_and_resumes_after_a_cut_call() {
         world.act(&Action::CutMemberCall(CutCall { kind, moment, what: What::Pilot }));
         world.act(&Action::Template(1));
         until(&mut world, 300_000, "a node stops", |world| ids(world).keys().any(|pod| !world.database_runs(pod)));
+        let all_run = |world: &World| ids(world).keys().all(|pod| world.database_runs(pod));
+        until(&mut world, 300_000, "it starts again", |world| all_run(world) || !world.allocation_is_held());
         assert!(world.allocation_is_held());
         at_rest(&mut world, 1_800_000);
         assert_eq!(world.marks.count(&format!("{kind:?} is cut, {moment:?}")), 1);
