@@ -120,7 +120,9 @@ impl Search {
         shared.figures = figures::of(report);
         let is_busy = matches!(state.phase, DatabasePhase::Starting | DatabasePhase::Joining | DatabasePhase::Leaving)
             || (report.draining && report.drain_blocked.is_none());
-        shared.early_probe = is_busy.then(|| Instant::now() + BUSY_PROBE_EVERY);
+        // OpenSearch logs an error for each request until its security index is available.
+        let is_quiet = contact != Contact::SecurityPending;
+        shared.early_probe = (is_busy && is_quiet).then(|| Instant::now() + BUSY_PROBE_EVERY);
         if state.phase == DatabasePhase::Serving
             && report.cluster_uuid.is_some()
             && report.cluster_uuid != shared.cluster_uuid

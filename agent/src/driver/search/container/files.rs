@@ -52,9 +52,10 @@ pub(super) fn copy_missing(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes `user` the owner of a directory and all that is below it, except mounted Secrets and ConfigMaps.
+/// Gives a directory and all that is below it, except mounted Secrets and ConfigMaps, to `user` and the group of that number. The
+/// plugin installer fails if it cannot give its files the group of the configuration directory.
 pub(super) fn give(path: &Path, user: u32) -> io::Result<()> {
-    match lchown(path, Some(user), None) {
+    match lchown(path, Some(user), Some(user)) {
         Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem => return Ok(()),
         result => result?,
     }
