@@ -29,7 +29,14 @@ const READ_ONLY: &[&str] =
 const TYPED: &[(&str, &[&str])] = &[
     (".ci/run", &["cargo test --workspace", ".ci/lint"]),
     (".ci/kubernetes", &["cargo test -p acceptance --test conformance"]),
-    ("simulation/e2e/src/suites.rs", &["cargo run --release --bin sandbox", "cargo test --workspace --test decoders"]),
+    (
+        "simulation/e2e/src/suites.rs",
+        &[
+            "cargo run --release --bin sandbox",
+            "cargo run --release --bin sandbox -- --database opensearch",
+            "cargo test --workspace --test decoders",
+        ],
+    ),
     // These two read the flags and run nothing: it would take half an hour, or as long as one likes.
     ("simulation/src/bench/cli.rs", &["cargo run --release --bin bench"]),
     ("simulation/src/bin/fuzz.rs", &["cargo run -p simulation --bin fuzz"]),

@@ -219,9 +219,10 @@ pub(crate) const SUITES: &[Suite] = &[
     Suite {
         name: "release-tour",
         tier: Tier::Soak,
-        about: "the README's tour, with the README's command",
+        about: "the README's tour on each database, with the README's command",
         inputs: REAL,
-        command: "cargo run --release --bin sandbox",
+        command: "cargo run --release --bin sandbox && cargo run --release --bin sandbox -- --database opensearch && \
+                  cargo run --release --bin sandbox -- --database elasticsearch",
     },
     Suite {
         name: "pages",
