@@ -151,15 +151,18 @@ fn the_fuzzers_lock_file_knows_what_the_packages_depend_on() {
 
 const HOW: &str = "`cargo metadata --manifest-path simulation/fuzz/Cargo.toml` writes it anew";
 /// What a package needs for its tests alone.
-const TESTS_ONLY: [(&str, &str); 10] = [
+const TESTS_ONLY: [(&str, &str); 13] = [
     ("protocol", "proptest"),
     ("policies", "proptest"),
     ("bootstrap", "proptest"),
     ("bootstrap", "similar"),
+    ("bootstrap", "summary"),
     ("steps", "proptest"),
     ("agent", "proptest"),
     ("agent", "rcgen"),
+    ("agent", "summary"),
     ("agent", "tempfile"),
     ("agent", "tower-service"),
     ("simulation", "allocation-counter"),
+    ("simulation", "summary"),
 ];
