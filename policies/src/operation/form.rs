@@ -49,7 +49,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Vot
     Ok(plan.order((name, report), &intent.operation, kind, Rule::FoundOnce, fact))
 }
 
-/// Starts a data node for a dedicated cluster manager that answers nobody without one: OpenSearch keeps its users in an index. Both
+/// Starts a data node for a dedicated cluster manager that rejects all logins without one: OpenSearch keeps its users in an index. Both
 /// are recorded together, because that index is on the data node only.
 fn start_data_node(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &PilotName) -> Plan {
     let is_data_node = |name: &PilotName| name != first && holds_data(roles::of_set(cx.world, name.set()));

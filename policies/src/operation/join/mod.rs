@@ -28,7 +28,7 @@ pub(crate) struct Joining<'a> {
     /// Data on its volume that is moved aside first.
     pub(crate) move_aside: Option<&'a OldData>,
     /// The lost member that it replaces. A replacement is not cancelled by a scale-in or a new PVC, because the lost
-    /// member would stay in the ring for ever.
+    /// member would stay in the ring indefinitely.
     pub(crate) replaces: Option<&'a DatabaseIdentity>,
 }
 

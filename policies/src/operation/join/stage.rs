@@ -159,7 +159,7 @@ fn only(unrecorded: &Unrecorded) -> Option<&(DatabaseIdentity, RingStatus)> {
 /// The host ID under which the joiner came to own data before its database exited.
 ///
 /// It is then a member: it restarts on its data even while others are down, or is replaced if the data is lost. A second
-/// bootstrap would get a new host ID and leave this one in the ring for ever.
+/// bootstrap would get a new host ID and leave this one in the ring indefinitely.
 fn owned_before_exit(cx: &Context<'_>, joining: Joining<'_>, report: &Report) -> Option<DatabaseIdentity> {
     let volume = report.database.volume.as_ref().filter(|_| report.database.wants_start)?;
     let identity = owner_that_is_down(cx.world, cx.record)?;

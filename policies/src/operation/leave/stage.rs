@@ -28,7 +28,7 @@ pub(super) enum Stage<'a> {
     /// The cluster can no longer spare it, but it may have begun, or too little is known.
     OnHold(Blocked),
     /// It must not go on and nothing irreversible has happened, so the operation is closed. Otherwise a member that is
-    /// needed could wait for ever to be started.
+    /// needed could wait indefinitely to be started.
     Postponed(Blocked),
     /// The replica count was raised before the grant.
     ScaledOutAgain,
@@ -174,7 +174,7 @@ fn can_stay(cx: &Context<'_>, leaving: Leaving<'_>, report: &Report) -> bool {
     if world.told_to_leave.contains(name) || is_asked_to_leave(report, leaving.intent) {
         return false;
     }
-    // A database that rebalances itself keeps draining a member once it was told to, unless the coordinator can cancel that.
+    // A database that rebalances itself keeps draining a member after the command, unless the coordinator can cancel that.
     if world.capabilities.rebalances_itself && !world.capabilities.administered {
         return false;
     }

@@ -52,7 +52,7 @@ pub(crate) fn begin(cx: &Context<'_>, mut plan: Plan) -> Decision {
     if lost.is_empty() { condition::clear(cx, plan) } else { advance(cx, plan, &lost) }
 }
 
-/// Handles a loss during another operation that would wait for the lost member for ever: because the voting majority went
+/// Handles a loss during another operation that would wait for the lost member indefinitely: because the voting majority went
 /// with the volumes, or because a new member streams from all others. While this has to wait, the open operation goes
 /// on, since it may bring back the members that this waits for.
 pub(crate) fn unblock_operation(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
