@@ -153,7 +153,9 @@ impl Story {
         if !reached {
             return Ok(Told::NotShown("pod addresses cannot be reached from here: run it where they can".to_owned()));
         }
-        let settings = WriterSettings { role: self.role.clone(), tls: self.tls.clone(), ..WriterSettings::sparing() };
+        let (role, tls) = (self.role.clone(), self.tls.clone());
+        // Several clusters share the machine, and at ten rows a second the writes are most of an idle cluster's CPU use.
+        let settings = WriterSettings { role, tls, rows_per_second: 4, ..WriterSettings::default() };
         let writer = rows::start_writer(self, settings);
         rows::await_first(&writer, PATIENCE).await?;
         self.writer = Some(writer);

@@ -16,6 +16,8 @@ use tokio::sync::watch;
 
 /// Between two looks.
 const EVERY: Duration = Duration::from_millis(500);
+/// A slow look shows that the machine is busy. The pause then grows up to this, which leaves more CPU to the databases.
+const LONGEST_PAUSE: Duration = Duration::from_millis(1_500);
 
 /// The set of the manifest.
 pub(crate) const SET: &str = "cassandra";
@@ -102,6 +104,7 @@ impl Watcher {
         let task = tokio::spawn(async move {
             let mut leaders = BTreeMap::new();
             loop {
+                let begun = Instant::now();
                 let seen = look(&cluster, &mut leaders).await;
                 let known = seen.contacts();
                 // Without an API the members are where they were.
@@ -115,7 +118,7 @@ impl Watcher {
                 if to.send(seen).is_err() {
                     return;
                 }
-                tokio::time::sleep(EVERY).await;
+                tokio::time::sleep((begun.elapsed() * 8).clamp(EVERY, LONGEST_PAUSE)).await;
             }
         });
         Self { seen, contacts, task }
