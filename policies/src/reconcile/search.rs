@@ -2,8 +2,8 @@
 //!
 //! Their messages leave out figures that change all the time, because every change is a write.
 
-use crate::assess::roles;
 use crate::assess::search::{health, reports, search_of};
+use crate::assess::{loss, roles};
 use crate::plan::{Decision, Plan, Rule, Verdict};
 use crate::world::{Context, SearchMemberStatus, SearchStatus, Truth, World};
 use protocol::database::{DatabasePhase, Disk};
@@ -116,11 +116,13 @@ fn no_manager(world: &World, record: &ClusterRecord) -> Option<String> {
     // A node that answers reports its version. Until then it says nothing about a manager.
     let answers = |name| world.live_report(name).is_some_and(|report| report.database.version.is_some());
     let (up, down): (Vec<_>, Vec<_>) = roles::managers(world, record).partition(|name| answers(*name));
-    // With a majority of the managers up, this is only an election in progress.
-    (health(world).is_none() && record.members.keys().any(answers) && down.len() >= up.len()).then(|| {
+    // With a majority of the managers up, this is only an election in progress, unless one has lost its data. The
+    // voting configuration shrinks while nodes are down, so the lost ones may have been most of it.
+    let stuck = || down.len() >= up.len() || loss::all_lost(world, record).any(|lost| down.contains(&lost.name));
+    (health(world).is_none() && record.members.keys().any(answers) && stuck()).then(|| {
         format!(
             "no cluster manager is elected, so writes fail. An election needs a majority of the voting nodes: bring \
-             back {}. The pilots never force a new cluster from a minority",
+             back {} with their data. The pilots never force a new cluster from a minority",
             down.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
         )
     })

@@ -289,6 +289,16 @@ fn lost_last_copy_is_replaced_only_after_approval() {
 }
 
 #[test]
+fn missing_manager_is_reported_when_a_minority_lost_its_data() {
+    let mut world = with_a_lost_member(HealthStatus::Red);
+    for other in [0, 1] {
+        *node(&mut world, other) = SearchReport::default();
+        runs(&mut world, other, "2.19.6");
+    }
+    assert!(raised(&mut world, NO_MANAGER).contains("bring back c-2 with their data"));
+}
+
+#[test]
 fn lost_manager_majority_cannot_be_approved() {
     let mut world = with_a_lost_member(HealthStatus::Red);
     newcomer(&mut world, 1, VolumeState::Empty);

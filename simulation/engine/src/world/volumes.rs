@@ -313,7 +313,9 @@ impl World {
             // It was cut off while it announced that, and its database starts no more.
             return Some(format!("{name} has left, and no other database has heard that"));
         }
-        if self.options.database == Kind::Elasticsearch && self.voters_are_lost() {
+        if self.options.database == Kind::Elasticsearch
+            && (self.voters_are_lost() || self.lost_voters_are_reported(&record))
+        {
             return Some("the disks of too many voters are lost for the others to be a quorum".to_owned());
         }
         if let Some(name) = self.waits_for_a_roll_in_the_middle(&record) {

@@ -185,6 +185,16 @@ impl World {
         state.shards.unrest(data_nodes).and_then(rest)
     }
 
+    /// Whether the committed voting configuration has lost its quorum for good, and the pilots say that no manager is
+    /// elected. A node that was down may know an older configuration, but cannot be elected with it.
+    pub(crate) fn lost_voters_are_reported(&self, record: &ClusterRecord) -> bool {
+        let remains = |voter: &&DatabaseIdentity| !self.lost_identities.contains(*voter);
+        let committed = self.consensus.committed_configuration();
+        committed
+            .is_some_and(|configuration| configuration.voters().filter(remains).count() * 2 <= configuration.votes())
+            && record.condition(policies::search::NO_MANAGER).is_some()
+    }
+
     /// Whether the last copy of a shard was lost with this node, and the shard has not been restored.
     pub(crate) fn took_shards_along(&self, node: &DatabaseIdentity) -> bool {
         let state = &self.elasticsearch;
