@@ -18,8 +18,8 @@ use std::time::Duration;
 const OUTAGE: Duration = Duration::from_secs(20);
 /// Streaming is bounded, so that a decommission lasts long enough to be looked into.
 const STREAMING: u32 = 1;
-/// Time to stream data away.
-const GRACE: u64 = 120;
+/// The pods' grace period in seconds. On a busy machine a decommission can take more than two minutes.
+const GRACE: u64 = 180;
 
 const CHAPTERS: [&str; 9] = [
     "create a cluster of three: the members join one at a time",
