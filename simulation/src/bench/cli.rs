@@ -4,7 +4,8 @@ use super::figures::{Figure, load};
 use super::mesh::{BenchError, Mesh};
 use super::notice::{self, Fault};
 use super::takeover::{self, Way};
-use super::{idle, serf, table::table};
+use super::{idle, search, serf, table::table};
+use crate::sandbox::home::Kind;
 use crate::sandbox::multicall;
 use crate::sandbox::stop::Stop;
 use clap::{Parser, ValueEnum};
@@ -28,7 +29,14 @@ struct Cli {
     /// The cluster sizes to measure, in turn.
     #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "3,9", value_parser = clap::value_parser!(u32).range(3..=50))]
     pilots: Vec<u32>,
-    /// How many times to inject each failure.
+    /// Measure three pilots on this real server instead: their share of a join, a drain and a restart, and their memory with many
+    /// indices.
+    #[arg(long, value_enum, value_name = "SERVER", conflicts_with_all = ["pilots", "serf"])]
+    search: Option<Server>,
+    /// How many indices `--search` creates.
+    #[arg(long, value_name = "N", default_value_t = 1_000, requires = "search", value_parser = clap::value_parser!(u32).range(2..=2_000))]
+    indices: u32,
+    /// How many times to inject each failure, or to run each step.
     #[arg(long, value_name = "TIMES", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     repeat: u32,
     /// How long to measure the idle cluster, in seconds.
@@ -46,6 +54,13 @@ struct Cli {
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Table)]
     output: Output,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Server {
+    #[value(name = "opensearch")]
+    OpenSearch,
+    Elasticsearch,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -89,20 +104,29 @@ async fn run(cli: &Cli) -> ExitCode {
         }
     };
     let mut results = Results::default();
-    for size in &cli.pilots {
-        let size = usize::try_from(*size).unwrap_or(usize::MAX);
-        if !stop.is_wanted() {
-            pilots(cli, size, &stop, &mut results).await;
+    if cli.search.is_some() {
+        pilots(cli, search::MEMBERS, &stop, &mut results).await;
+    } else {
+        for size in &cli.pilots {
+            let size = usize::try_from(*size).unwrap_or(usize::MAX);
+            if !stop.is_wanted() {
+                pilots(cli, size, &stop, &mut results).await;
+            }
         }
+        beside(cli, &stop, &mut results).await;
     }
-    beside(cli, &stop, &mut results).await;
     tell(cli, &results);
     if results.faults.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 async fn pilots(cli: &Cli, size: usize, stop: &Stop, results: &mut Results) {
     eprintln!("{size} pilots: starting the cluster (load {:.1})", load().unwrap_or(f64::NAN));
-    let mesh = match Mesh::start(size, cli.pilot.as_ref()).await {
+    let kind = match cli.search {
+        None => Kind::Model,
+        Some(Server::OpenSearch) => Kind::OpenSearch,
+        Some(Server::Elasticsearch) => Kind::Elasticsearch,
+    };
+    let mesh = match Mesh::start(kind, size, cli.pilot.as_ref()).await {
         Ok(mesh) => mesh,
         Err(error) => return results.faults.push(format!("{size} pilots: {error}")),
     };
@@ -124,6 +148,9 @@ async fn pilots(cli: &Cli, size: usize, stop: &Stop, results: &mut Results) {
 /// Figures are kept as they come: what was measured before something went wrong is told all the same.
 async fn measure(cli: &Cli, mesh: &Mesh, figures: &mut Vec<Figure>) -> Result<(), BenchError> {
     let repeat = usize::try_from(cli.repeat).unwrap_or(usize::MAX);
+    if cli.search.is_some() {
+        return search::measure(mesh, repeat, cli.indices, Duration::from_secs(u64::from(cli.idle)), figures).await;
+    }
     eprintln!("{} pilots: idle for {} s", mesh.size, cli.idle);
     figures.extend(idle::measure(mesh, Duration::from_secs(u64::from(cli.idle))).await?);
     for fault in [Fault::Silent, Fault::Ended] {
@@ -178,7 +205,7 @@ fn tell(cli: &Cli, results: &Results) {
         println!("{told}");
         return;
     }
-    println!("profile {}, {cores} cores, every fault {} times, idle for {} s", profile(), cli.repeat, cli.idle);
+    println!("profile {}, {cores} cores, every measurement {} times, idle for {} s", profile(), cli.repeat, cli.idle);
     if profile() != "release" {
         println!("not a release build: the memory and CPU figures are not representative");
     }

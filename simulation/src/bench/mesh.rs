@@ -1,8 +1,10 @@
-//! A mesh to be measured: a sandbox of pilots over the model database, in a folder of its own.
+//! A mesh to be measured: a sandbox of pilots, in a folder of its own.
 
-use crate::sandbox::engine::{Database, Options, PodView, Sandbox, SandboxError};
+use crate::sandbox::distribution::Progress;
+use crate::sandbox::engine::{Options, PodView, Sandbox, SandboxError};
 use crate::sandbox::home::{Home, HomeError, Kind, Wish, processes_of};
 use crate::sandbox::process::{self, Signal};
+use crate::sandbox::running::{self, RunError};
 use crate::story::observer::Observer;
 use crate::story::{Snapshot, StoryError};
 use protocol::epoch::Epoch;
@@ -16,13 +18,14 @@ use std::time::{Duration, Instant};
 const PATIENCE: Duration = Duration::from_secs(300);
 /// See [`PATIENCE`].
 const PATIENCE_EACH: Duration = Duration::from_secs(20);
-/// The balanced preset, but for the pause after each join: forming is not what is measured.
+/// The balanced preset, without the pauses between operations.
 const POLICY: &str = "\
 apiVersion: pilotmesh.io/v1alpha1
 kind: ClusterPolicy
 metadata: { name: bench }
 spec:
   scale: { bounds: { min: 3, max: 100 }, settle: 0s }
+  rollout: { settle: 0s }
 ";
 /// Quiet after a mesh has come to rest: detectors see regular rounds again before the next fault.
 const QUIET: Duration = Duration::from_secs(5);
@@ -35,6 +38,9 @@ pub(super) enum BenchError {
     /// The folder.
     #[error(transparent)]
     Home(#[from] HomeError),
+    /// The database cannot be downloaded.
+    #[error(transparent)]
+    Database(#[from] RunError),
     /// The sandbox.
     #[error(transparent)]
     Sandbox(#[from] SandboxError),
@@ -76,16 +82,16 @@ pub(super) struct Rest {
 
 impl Mesh {
     /// Starts the pilots, of this build where one is named; they form the mesh by themselves.
-    pub(super) async fn start(size: usize, pilot: Option<&PathBuf>) -> Result<Self, BenchError> {
+    pub(super) async fn start(kind: Kind, size: usize, pilot: Option<&PathBuf>) -> Result<Self, BenchError> {
         let folder = tempfile::Builder::new()
             .prefix("pilotmesh-bench-")
             .tempdir()
             .map_err(|source| BenchError::System { doing: "make a temporary folder", source })?;
-        let home = Home::take(folder.path(), Wish { database: Some(Kind::Model), ..Wish::default() })?;
+        let home = Home::take(folder.path(), Wish { database: Some(kind), ..Wish::default() })?;
         let options = Options {
             layout: home.layout.clone(),
             replicas: u32::try_from(size).unwrap_or(u32::MAX),
-            database: Database::Model,
+            database: running::database(kind, Progress::Shown).await?,
             policy: POLICY.to_owned(),
             pilot: pilot.cloned(),
             stock_timing: false,

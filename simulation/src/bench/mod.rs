@@ -8,6 +8,7 @@ mod mesh;
 mod metrics;
 mod notice;
 mod process;
+mod search;
 mod serf;
 mod table;
 mod takeover;

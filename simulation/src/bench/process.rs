@@ -1,5 +1,6 @@
 //! What the system says of a process.
 
+use std::collections::BTreeMap;
 use std::fs;
 
 /// Ticks of `/proc/<pid>/stat` in a second: `USER_HZ`, 100 on every Linux that Rust's targets name.
@@ -14,13 +15,37 @@ pub(super) struct Used {
     pub(super) resident: f64,
     /// Megabytes of them that are its own alone.
     pub(super) own: f64,
+    /// The most megabytes that were resident since it started.
+    pub(super) peak: f64,
 }
 
 /// Looks at a process; `None` once it has ended.
 pub(super) fn look(pid: u32) -> Option<Used> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    Some(Used { cpu: cpu(&stat)?, resident: megabytes(&status, "VmRSS:")?, own: megabytes(&status, "RssAnon:")? })
+    let field = |name: &str| megabytes(&status, name);
+    Some(Used { cpu: cpu(&stat)?, resident: field("VmRSS:")?, own: field("RssAnon:")?, peak: field("VmHWM:")? })
+}
+
+/// The name and the parent of every process, by PID.
+pub(super) struct Tree(BTreeMap<u32, (String, u32)>);
+
+impl Tree {
+    pub(super) fn read() -> Self {
+        let entry = |entry: fs::DirEntry| {
+            let pid = entry.file_name().to_str()?.parse().ok()?;
+            let stat = fs::read_to_string(entry.path().join("stat")).ok()?;
+            let (name, rest) = stat.split_once('(')?.1.rsplit_once(')')?;
+            Some((pid, (name.to_owned(), rest.split_whitespace().nth(1)?.parse().ok()?)))
+        };
+        Self(fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(entry).collect())
+    }
+
+    /// Whether a descendant of this process runs another program than it does.
+    pub(super) fn runs_other(&self, pid: u32) -> bool {
+        let Some((own, _)) = self.0.get(&pid) else { return false };
+        self.0.iter().any(|(child, (name, parent))| *parent == pid && (name != own || self.runs_other(*child)))
+    }
 }
 
 fn cpu(stat: &str) -> Option<f64> {
@@ -45,6 +70,13 @@ mod tests {
     fn processor_time_is_read_past_a_name_with_parentheses() {
         let stat = "7 (a) b) S 1 7 7 0 -1 4194304 100 0 0 0 250 50 0 0 20 0 3 0 100 0 0";
         assert_eq!(cpu(stat), Some(3.0));
+    }
+
+    #[test]
+    fn server_is_found_below_a_helper_of_the_launcher() {
+        let processes = [(2, "pilot", 1), (3, "pilot", 2), (4, "java", 3), (5, "pilot", 1), (6, "pilot", 5)];
+        let tree = Tree(processes.into_iter().map(|(pid, name, parent)| (pid, (name.to_owned(), parent))).collect());
+        assert_eq!([2, 5, 7].map(|pid| tree.runs_other(pid)), [true, false, false]);
     }
 
     #[test]

@@ -91,7 +91,7 @@ pub fn read_policy(path: &Path) -> Result<String, RunError> {
 }
 
 /// The database, fetched where it must be.
-async fn database(kind: Kind, progress: Progress) -> Result<Database, RunError> {
+pub(crate) async fn database(kind: Kind, progress: Progress) -> Result<Database, RunError> {
     match kind {
         Kind::Model => Ok(Database::Model),
         Kind::OpenSearch => search(Release::OPENSEARCH, progress).await,

@@ -279,7 +279,7 @@ impl Drop for Observer {
     }
 }
 
-fn read_objects(api: &ModelApi, set: &str) -> (Option<ClusterRecord>, u32, bool) {
+pub(crate) fn read_objects(api: &ModelApi, set: &str) -> (Option<ClusterRecord>, u32, bool) {
     use crate::sandbox::manifests::NAMESPACE;
     let record = api
         .kind("", "configmaps")
