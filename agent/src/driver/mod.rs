@@ -113,6 +113,11 @@ pub trait Driver: Send + Sync {
         Box::pin(std::future::pending())
     }
 
+    /// How often the database may be probed during an operation, if more often than usual.
+    fn fastest_probe_interval(&self) -> Option<Duration> {
+        None
+    }
+
     /// What to report while no process runs.
     fn stopped(&self) -> DatabaseState {
         DatabaseState::bare(DatabasePhase::Stopped)

@@ -30,6 +30,8 @@ pub type NextGeneration = Box<dyn FnMut(Generation) -> std::io::Result<Generatio
 const RECEIVE_BUFFER: usize = 1 << 20;
 /// Seeds greeted in one round.
 const SEEDS_A_ROUND: usize = 3;
+/// Peers that chitchat contacts in one round.
+const PEERS_A_ROUND: usize = 3;
 /// The most incidents remembered.
 const MOST_INCIDENTS: usize = 16;
 /// Views are not renewed more often than this, however fast values change.
@@ -83,6 +85,7 @@ pub enum GossipError {
 
 enum Command {
     Depart(oneshot::Sender<()>),
+    Push(SocketAddr),
     #[cfg(test)]
     Crash,
 }
@@ -178,7 +181,15 @@ impl ChitchatMembership {
         self.view.clone()
     }
 
-    /// Says goodbye, waits two rounds for it to spread, and ends gossip.
+    /// Starts an exchange with this peer now, so that it need not wait a round for what was just published.
+    pub fn push_to(&self, peer: &PilotName) {
+        if let Some(peer) = self.view.borrow().peers.get(peer) {
+            // If the queue is full, the next round carries the news.
+            let _ = self.commands.try_send(Command::Push(peer.address));
+        }
+    }
+
+    /// Says goodbye to some peers, which spread it, and ends gossip.
     pub async fn depart(self) {
         let (done, gone) = oneshot::channel();
         if self.commands.send(Command::Depart(done)).await.is_ok() {
@@ -356,10 +367,15 @@ impl Supervisor {
                     Some(Command::Depart(done)) => {
                         self.departing = true;
                         self.say(chitchat).await;
-                        tokio::time::sleep(self.settings.interval * 2).await;
+                        self.push_departure(chitchat).await;
                         // Whoever asked may not wait for it.
                         let _ = done.send(());
                         return LifeEnd::Finished;
+                    }
+                    Some(Command::Push(peer)) => {
+                        self.say(chitchat).await;
+                        // An error means that the task has ended, which the first branch reports.
+                        let _ = chitchat.gossip(peer);
                     }
                     #[cfg(test)]
                     Some(Command::Crash) => chitchat.abort(),
@@ -368,6 +384,18 @@ impl Supervisor {
             }
             self.say(chitchat).await;
             self.look(chitchat, &mut observer).await;
+        }
+    }
+
+    /// Makes as many exchanges as two regular rounds would, in a fraction of the time: the pod cannot be replaced before this ends.
+    async fn push_departure(&mut self, chitchat: &ChitchatHandle) {
+        let view = self.view.borrow().clone();
+        let mut live = view.peers.values().filter(|peer| peer.liveness == Liveness::Live).cycle();
+        for _ in 0..2 {
+            for peer in live.by_ref().take(PEERS_A_ROUND) {
+                let _ = chitchat.gossip(peer.address);
+            }
+            tokio::time::sleep(self.settings.interval / 8).await;
         }
     }
 

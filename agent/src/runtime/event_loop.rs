@@ -14,7 +14,7 @@ use crate::gossip::{ChitchatMembership, Membership, MembershipView};
 use crate::keyring::KeyRingWatch;
 use crate::launch_client::LauncherEvent;
 use crate::machine::{Machine, SharedClock, Signals};
-use crate::pilot::Pilot;
+use crate::pilot::{Pilot, is_news};
 use crate::stream::{Evidence, StreamEvent};
 use policies::policy::Policy;
 use protocol::codec;
@@ -54,6 +54,7 @@ pub(super) struct Agent<M: Machine> {
     /// `None` while the launcher is not connected.
     pub(super) launcher_status: Option<LauncherStatus>,
     pub(super) logged_phase: Option<DatabasePhase>,
+    pub(super) last_report: Option<Report>,
     /// When the endpoints' state is next updated; `None` if nothing has happened since the last update.
     pub(super) refresh_at: Option<Instant>,
     pub(super) refreshed_at: Instant,
@@ -87,9 +88,10 @@ impl<M: Machine> Agent<M> {
             let Some(event) = self.next_event().await? else { continue };
             let effects = self.pilot.handle(self.now(), event);
             let outcome = self.executor.perform(effects);
-            if let Some(report) = &outcome.report {
-                self.log_phase_change(report);
-                self.publish(report);
+            if let Some(report) = outcome.report {
+                self.log_phase_change(&report);
+                self.publish(&report);
+                self.push_news(report);
             }
             self.update_probe_target();
             self.refresh_at.get_or_insert(self.refreshed_at + REFRESH_INTERVAL);
@@ -228,17 +230,31 @@ impl<M: Machine> Agent<M> {
         }
     }
 
-    /// Always updates the target, but wakes the probe task only for another kind of process state or another host ID.
+    /// Sends the coordinator a report that it may be waiting for, ahead of the next gossip round.
+    fn push_news(&mut self, report: Report) {
+        if self.last_report.as_ref().is_none_or(|last| is_news(last, &report))
+            && let Some(coordinator) = self.pilot.remote_coordinator(self.now())
+        {
+            self.gossip.push_to(&coordinator);
+        }
+        self.last_report = Some(report);
+    }
+
+    /// Always updates the target, but wakes the probe task only for another kind of process state, another host ID, or the start
+    /// of an operation.
     fn update_probe_target(&self) {
         let status = self.launcher_status.as_ref();
         let new = Watched {
             process: status.map(|status| status.process.clone()),
             identity: self.pilot.durable().identity.clone(),
             launcher: status.map(|status| status.life),
+            operation_is_open: self.pilot.operation_is_open(self.now()),
         };
         self.probe_target.send_if_modified(|old| {
             let kind = |target: &Watched| target.process.as_ref().map(discriminant);
-            let wake = kind(old) != kind(&new) || old.identity != new.identity;
+            let wake = kind(old) != kind(&new)
+                || old.identity != new.identity
+                || (new.operation_is_open && !old.operation_is_open);
             *old = new;
             wake
         });

@@ -66,6 +66,8 @@ pub struct Watched {
     pub identity: Option<DatabaseIdentity>,
     /// The life of the launcher: only another container brings another program.
     pub launcher: Option<u64>,
+    /// Whether the coordinator is running an operation, which may be waiting for what this member sees.
+    pub operation_is_open: bool,
 }
 
 /// Looks for life: a look that panics is one that saw nothing, and the next one may do better.
@@ -113,14 +115,17 @@ pub async fn look(
                 @ (ProcessState::Running { .. } | ProcessState::Draining { .. } | ProcessState::Stopping { .. }),
             ) => {
                 let look = Look { process, address, tools: &tools, deadline: LOOK_WITHIN };
+                let begun = Instant::now();
                 let state = driver.probe(look).await;
+                let fastest = driver.fastest_probe_interval().filter(|_| now.operation_is_open);
+                let pause = probe_pause(fastest, begun.elapsed());
                 board.set_figures(driver.figures());
                 let version = state.version.clone();
                 if events.send(Event::Database(Box::new(state))).await.is_err() {
                     return;
                 }
                 volume.want(Wanted::Running(version));
-                LOOK_EVERY
+                pause
             }
             Some(process @ (ProcessState::Held | ProcessState::Stopped | ProcessState::Backoff { .. })) => {
                 board.set_figures(Vec::new());
@@ -162,6 +167,11 @@ pub async fn look(
             }
         }
     }
+}
+
+/// The pause after a probe that took `took`. Faster probing takes at most a fifth of the time, however large the cluster is.
+fn probe_pause(fastest: Option<Duration>, took: Duration) -> Duration {
+    fastest.map_or(LOOK_EVERY, |fastest| fastest.max(took.saturating_mul(4)).min(LOOK_EVERY))
 }
 
 /// Where the members are, for a start.
@@ -344,6 +354,13 @@ mod tests {
         assert_eq!(of("a24d82afb3fc969e"), of("a24d82afb3fc969e"));
     }
 
+    #[test]
+    fn slow_probes_are_not_repeated_quickly() {
+        let ms = Duration::from_millis;
+        assert_eq!([1, 100, 5_000].map(|took| probe_pause(Some(ms(100)), ms(took))), [ms(100), ms(400), LOOK_EVERY]);
+        assert_eq!(probe_pause(None, ms(1)), LOOK_EVERY);
+    }
+
     /// A database that always has one figure. Its volume may hang: that tells when it is read, and answers when the other is gone.
     #[derive(Default)]
     struct Counts {
@@ -403,7 +420,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("folder");
         let (launcher, _nobody) = LauncherClient::connect(folder.path().join("none"));
         let (events, mut heard) = mpsc::channel(16);
-        let of = |process| Watched { process: Some(process), identity: None, launcher: None };
+        let of = |process| Watched { process: Some(process), identity: None, launcher: None, operation_is_open: false };
         let running = |pid| of(ProcessState::Running { pid, since: Millis(0) });
         let (tell, watched) = watch::channel(running(1));
         let (end, hangs) = std::sync::mpsc::channel::<()>();
@@ -439,7 +456,7 @@ mod tests {
         let (launcher, _nobody) = LauncherClient::connect(folder.path().join("none"));
         let board = Board::new();
         let (events, mut heard) = mpsc::channel(16);
-        let of = |process| Watched { process: Some(process), identity: None, launcher: None };
+        let of = |process| Watched { process: Some(process), identity: None, launcher: None, operation_is_open: false };
         let (tell, watched) = watch::channel(of(ProcessState::Running { pid: 1, since: Millis(0) }));
         let address = IpAddr::from([127, 0, 0, 1]);
         let looking = look(Host, Arc::new(Counts::default()), address, launcher, watched, events, board.clone());

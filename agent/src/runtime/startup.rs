@@ -121,6 +121,7 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
         probe_target,
         launcher_status: None,
         logged_phase: None,
+        last_report: None,
         refresh_at: Some(Instant::now()),
         refreshed_at: Instant::now(),
         _endpoints: endpoints,
@@ -268,8 +269,12 @@ fn spawn_permission_check(account: Account, events: mpsc::Sender<Event>) {
 
 /// Starts probing the database, and returns the channel that tells the probes what to expect.
 fn spawn_probes<M: Machine>(executor: &Executor<M>, durable: &Durable) -> watch::Sender<Watched> {
-    let (target, watched) =
-        watch::channel(Watched { process: None, identity: durable.identity.clone(), launcher: None });
+    let (target, watched) = watch::channel(Watched {
+        process: None,
+        identity: durable.identity.clone(),
+        launcher: None,
+        operation_is_open: false,
+    });
     tokio::spawn(member::keep_looking(
         executor.machine.clone(),
         executor.driver.clone(),

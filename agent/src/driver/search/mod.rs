@@ -57,6 +57,8 @@ const CALL_WITHIN: Duration = Duration::from_secs(20);
 const PEER_WITHIN: Duration = Duration::from_secs(2);
 /// Between two probes while the coordinator is likely to be waiting for this member.
 const BUSY_PROBE_EVERY: Duration = Duration::from_millis(250);
+/// Between two probes during an operation, whose steps wait until every member has seen the last one.
+const OPERATION_PROBE_EVERY: Duration = Duration::from_millis(100);
 
 /// The driver of one member's OpenSearch or Elasticsearch.
 pub struct Search {
@@ -78,6 +80,8 @@ struct Shared {
     /// The cluster UUID that is noted on the volume.
     cluster_uuid: Option<String>,
     early_probe: Option<Instant>,
+    /// Whether the server answered the last probe.
+    answers: bool,
 }
 
 fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
@@ -122,6 +126,7 @@ impl Search {
             || (report.draining && report.drain_blocked.is_none());
         // OpenSearch logs an error for each request until its security index is available.
         let is_quiet = contact != Contact::SecurityPending;
+        shared.answers = matches!(contact, Contact::InCluster | Contact::NoManager);
         shared.early_probe = (is_busy && is_quiet).then(|| Instant::now() + BUSY_PROBE_EVERY);
         if state.phase == DatabasePhase::Serving
             && report.cluster_uuid.is_some()
@@ -250,6 +255,10 @@ impl Driver for Search {
                 None => self.called.notified().await,
             }
         })
+    }
+
+    fn fastest_probe_interval(&self) -> Option<Duration> {
+        self.shared().answers.then_some(OPERATION_PROBE_EVERY)
     }
 
     fn stopped(&self) -> DatabaseState {

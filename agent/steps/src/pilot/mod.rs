@@ -384,6 +384,11 @@ impl Pilot {
     }
 
     fn take_database(&mut self, mut state: DatabaseState) {
+        // Gossip wakes a coordinator for its peers' databases, but not for its own.
+        if let Some(leading) = self.leadership.as_mut().filter(|_| self.setup.capabilities.administered) {
+            let old = &self.database;
+            leading.poked |= state.phase != old.phase || state.search != old.search || state.ring != old.ring;
+        }
         // A ring that stays the same stays the very same: it is told again with each report, and compared with each other.
         if state.ring == self.database.ring {
             state.ring = self.database.ring.take();
@@ -539,18 +544,20 @@ fn same_facts(a: &View, b: &View) -> bool {
                 && other.liveness == peer.liveness
                 && match (&peer.report, &other.report) {
                     // Most are the very same: in a mesh of hundreds there would be a ring of hundreds to compare for each.
-                    (Some(a), Some(b)) => {
-                        Arc::ptr_eq(a, b)
-                            || (telling(&a.database) == telling(&b.database)
-                                && a.about == b.about
-                                && a.mesh.obeyed == b.mesh.obeyed
-                                && a.jobs.own == b.jobs.own
-                                && a.ring == b.ring)
-                    }
+                    (Some(a), Some(b)) => Arc::ptr_eq(a, b) || !is_news(a, b),
                     (None, None) => true,
                     (Some(_), None) | (None, Some(_)) => false,
                 }
         })
+}
+
+/// Whether a pilot's new report differs from its last in something that a decision can depend on.
+pub fn is_news(old: &Report, new: &Report) -> bool {
+    telling(&old.database) != telling(&new.database)
+        || old.about != new.about
+        || old.mesh.obeyed != new.mesh.obeyed
+        || old.jobs.own != new.jobs.own
+        || old.ring != new.ring
 }
 
 /// A database's report without what changes all the time.

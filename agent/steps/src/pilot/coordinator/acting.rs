@@ -129,7 +129,7 @@ impl Pilot {
         }
         match (call, &result) {
             (Call::Make(owned, _) | Call::Correct(owned, ..), _) => leading.corrections.tried(now, owned, &result),
-            (_, Ok(_)) => leading.rest = LOOK_AT_MOST,
+            (_, Ok(_)) => leading.rest_for(LOOK_AT_MOST),
             // Nothing else waits for it.
             (Call::TellDocument(..) | Call::TellPilot { .. }, Err(Failure::Refused { .. })) => {}
             // These have a pause of their own, which holds nothing else back.

@@ -103,7 +103,7 @@ impl Pilot {
             }
             None => {
                 leadership.step = Step::Idle;
-                leadership.rest = IDLE_REST;
+                leadership.rest_for(IDLE_REST);
                 self.forget_overdue(&Purpose::Act);
                 self.tell(now, epoch, reasons);
             }

@@ -1,5 +1,6 @@
 //! What a coordinator has and knows for as long as it is one.
 
+use super::burst::Burst;
 use super::drift::Corrections;
 use super::slow_reads::Reads;
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseFacts};
@@ -96,6 +97,9 @@ pub(crate) struct Leadership {
     pub(crate) looked_at: Timestamp,
     /// Shortest time before the next look.
     pub(crate) rest: Duration,
+    /// Whether `rest` was lengthened by a failure, and so may not be skipped.
+    pub(crate) backs_off: bool,
+    pub(crate) burst: Burst,
     pub(crate) hurry: bool,
     pub(crate) operation: Option<OperationReport>,
     pub(crate) degraded: Option<String>,
@@ -246,6 +250,8 @@ impl Leadership {
             poked: true,
             looked_at: Timestamp::default(),
             rest: LOOK_AT_MOST,
+            backs_off: false,
+            burst: Burst::default(),
             hurry: true,
             operation: None,
             degraded: None,
@@ -294,15 +300,24 @@ impl Leadership {
             Failure::Refused { .. } => LOOK_EVERY,
             Failure::Conflict(_) | Failure::Ambiguous(_) | Failure::Unreadable(_) => LOOK_OFTEN,
         };
-        self.rest = self.rest.saturating_mul(2).min(longest);
+        self.back_off(longest);
+    }
+
+    fn back_off(&mut self, longest: Duration) {
+        (self.rest, self.backs_off) = (self.rest.saturating_mul(2).min(longest), true);
+    }
+
+    /// Sets the pause after a pass that met no failure.
+    pub(crate) fn rest_for(&mut self, rest: Duration) {
+        (self.rest, self.backs_off) = (rest, false);
     }
 
     /// An order that is refused would be given again at the next look.
     pub(crate) fn order_came_to(&mut self, outcome: &Outcome) {
-        self.rest = match outcome {
-            Outcome::Obeyed => LOOK_AT_MOST,
-            Outcome::Refused(_) => self.rest.saturating_mul(2).min(LOOK_OFTEN),
-        };
+        match outcome {
+            Outcome::Obeyed => self.rest_for(LOOK_AT_MOST),
+            Outcome::Refused(_) => self.back_off(LOOK_OFTEN),
+        }
     }
 
     /// Whether this pilot has said, since it was told of this roster, that it heard.

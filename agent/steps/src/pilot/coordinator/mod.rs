@@ -2,6 +2,7 @@
 
 pub(super) mod absences;
 pub(super) mod acting;
+mod burst;
 mod decide;
 pub(super) mod drift;
 pub(super) mod leadership;
@@ -18,6 +19,7 @@ use acting::act_word;
 use leadership::{LOOK_EVERY, LOOK_OFTEN, Step};
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::epoch::Epoch;
+use protocol::id::PilotName;
 use protocol::message::Message;
 use protocol::time::Timestamp;
 
@@ -26,6 +28,19 @@ impl Pilot {
     /// whatever an earlier coordinator ordered has lapsed.
     pub fn may_change_membership(&self, now: Timestamp) -> Option<Epoch> {
         self.leadership.as_ref().filter(|l| l.is_valid(now) && now >= l.patience_until).map(|l| l.epoch)
+    }
+
+    /// The coordinator, if another pilot is, so that it can be sent news directly.
+    pub fn remote_coordinator(&self, now: Timestamp) -> Option<PilotName> {
+        self.coordinator(now).map(|(id, _)| id.name).filter(|name| name != self.own())
+    }
+
+    /// Whether the coordinator is running an operation, as far as this pilot knows.
+    pub fn operation_is_open(&self, now: Timestamp) -> bool {
+        match &self.leadership {
+            Some(leading) => leading.operation.is_some(),
+            None => self.coordinator_report(now).is_some_and(|report| report.operation.is_some()),
+        }
     }
 
     /// Something changed that a coordinator should look at.
@@ -59,7 +74,9 @@ impl Pilot {
             Step::Idle => {
                 let pause = if leading.hurry { LOOK_OFTEN } else { LOOK_EVERY };
                 let waited = now.since(leading.looked_at);
-                if waited >= leading.rest && (leading.poked || waited >= pause) {
+                let is_due = waited >= leading.rest && (leading.poked || waited >= pause);
+                let is_urgent = self.setup.capabilities.administered && leading.poked && !leading.backs_off;
+                if is_due || (is_urgent && leading.burst.take(now)) {
                     self.look(now);
                 }
             }

@@ -1,0 +1,42 @@
+//! Lets a coordinator skip the pause between reconcile passes for a short burst.
+//!
+//! An operation on a search cluster takes about ten passes that each wait for the one before, and the pauses would take longer than
+//! the server does. The budget keeps a long drain, whose reports change all the time, from flooding the API server.
+
+use protocol::time::Timestamp;
+use std::time::Duration;
+
+/// How many pauses can be skipped in a row.
+const CAPACITY: u32 = 15;
+/// One more can be skipped after this.
+const REFILL_EVERY: Duration = Duration::from_secs(1);
+
+/// A token bucket.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Burst {
+    full_at: Timestamp,
+}
+
+impl Burst {
+    /// Takes a token, if there is one.
+    pub(crate) fn take(&mut self, now: Timestamp) -> bool {
+        let full_at = self.full_at.max(now).plus(REFILL_EVERY);
+        let has_token = full_at.since(now) <= REFILL_EVERY * CAPACITY;
+        if has_token {
+            self.full_at = full_at;
+        }
+        has_token
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_burst_is_followed_by_one_pass_a_second() {
+        let mut burst = Burst::default();
+        let mut taken_at = |millis| (0..100).filter(|_| burst.take(Timestamp::from_millis(millis))).count();
+        assert_eq!([5_000, 5_999, 6_000, 9_000, 600_000].map(&mut taken_at), [15, 0, 1, 3, 15]);
+    }
+}
