@@ -30,6 +30,10 @@ pub type NextGeneration = Box<dyn FnMut(Generation) -> std::io::Result<Generatio
 const RECEIVE_BUFFER: usize = 1 << 20;
 /// Seeds greeted in one round.
 const SEEDS_A_ROUND: usize = 3;
+/// Quick greetings at the start, so that this pilot and its seeds have enough heartbeats to call each other live.
+const FIRST_GREETINGS: u32 = 4;
+/// Pushes that may follow each other without a pause.
+const PUSH_BURST: u32 = 15;
 /// Peers that chitchat contacts in one round.
 const PEERS_A_ROUND: usize = 3;
 /// The most incidents remembered.
@@ -169,6 +173,7 @@ impl ChitchatMembership {
             incidents: Vec::new(),
             heard: (0, clock.boot()),
             departing: false,
+            pushes_paid_until: Duration::ZERO,
             codec: machine.gossip_codec(),
             clock,
         };
@@ -267,6 +272,7 @@ struct Supervisor {
     /// Genuine datagrams taken, and when their number last grew.
     heard: (u64, Duration),
     departing: bool,
+    pushes_paid_until: Duration,
     codec: Option<Arc<dyn GossipCodec>>,
     clock: SharedClock,
 }
@@ -347,6 +353,9 @@ impl Supervisor {
         let mut ticks = tokio::time::interval(self.settings.interval / 2);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut tick = 0_u64;
+        let mut first_greetings = tokio::time::interval(self.settings.interval / 16);
+        first_greetings.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut greetings_left = FIRST_GREETINGS;
         loop {
             tokio::select! {
                 end = &mut ended => return LifeEnd::Ended(match end {
@@ -358,6 +367,10 @@ impl Supervisor {
                     if tick % 2 == 1 {
                         self.greet_seeds(chitchat);
                     }
+                }
+                _ = first_greetings.tick(), if greetings_left > 0 => {
+                    greetings_left -= 1;
+                    self.greet_seeds(chitchat);
                 }
                 () = changed.notified() => tokio::time::sleep(BETWEEN_LOOKS).await,
                 news = self.values.changed() => if news.is_err() {
@@ -374,8 +387,10 @@ impl Supervisor {
                     }
                     Some(Command::Push(peer)) => {
                         self.say(chitchat).await;
-                        // An error means that the task has ended, which the first branch reports.
-                        let _ = chitchat.gossip(peer);
+                        if self.may_push() {
+                            // An error means that the task has ended, which the first branch reports.
+                            let _ = chitchat.gossip(peer);
+                        }
                     }
                     #[cfg(test)]
                     Some(Command::Crash) => chitchat.abort(),
@@ -385,6 +400,18 @@ impl Supervisor {
             self.say(chitchat).await;
             self.look(chitchat, &mut observer).await;
         }
+    }
+
+    /// Allows a burst of pushes, then one a round. Each push is also a heartbeat, and many in a row would teach the peer's failure
+    /// detector to expect them.
+    fn may_push(&mut self) -> bool {
+        let (now, round) = (self.clock.boot(), self.settings.interval);
+        let paid_until = self.pushes_paid_until.max(now) + round;
+        let is_allowed = paid_until <= now + round * PUSH_BURST;
+        if is_allowed {
+            self.pushes_paid_until = paid_until;
+        }
+        is_allowed
     }
 
     /// Makes as many exchanges as two regular rounds would, in a fraction of the time: the pod cannot be replaced before this ends.

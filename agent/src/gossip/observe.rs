@@ -74,6 +74,8 @@ impl Observer {
             let departed = track.values.get(DEPARTING).is_some_and(|value| value == "1");
             let silence = now.saturating_sub(track.changed);
             let timeout = chitchat.failure_detection_timeout(id);
+            // chitchat has a timeout for a new peer from its second heartbeat, but calls it live only in its next round.
+            let is_live = is_live || (!track.met && timeout.is_some_and(|timeout| silence <= timeout));
             let peer = PeerView {
                 generation: Generation(id.generation_id),
                 address: id.gossip_advertise_addr,
@@ -82,7 +84,7 @@ impl Observer {
                     (false, true) => Liveness::Live,
                     (false, false) => Liveness::Silent,
                 },
-                met: track.met,
+                met: track.met || is_live,
                 heartbeat,
                 silence,
                 timeout,

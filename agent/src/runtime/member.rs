@@ -24,6 +24,8 @@ use tokio::time::Instant;
 
 /// Between two looks at a running database.
 const LOOK_EVERY: Duration = Duration::from_millis(1000);
+/// Probes stay fast for this long after an operation, because the next one waits for the database to recover from it.
+const FAST_AFTER_OPERATION: Duration = Duration::from_secs(5);
 /// A look ends after so long with what was seen.
 const LOOK_WITHIN: Duration = Duration::from_secs(8);
 /// Between two looks at the volume of a database that does not run.
@@ -107,8 +109,12 @@ pub async fn look(
 ) {
     let tools: Arc<dyn ToolRunner> = Arc::new(ThroughLauncher(launcher));
     let mut volume = Reader::new(machine, driver.clone(), tools.clone());
+    let mut fast_until = Instant::now();
     loop {
         let now = watched.borrow_and_update().clone();
+        if now.operation_is_open {
+            fast_until = Instant::now() + FAST_AFTER_OPERATION;
+        }
         let pause = match &now.process {
             Some(
                 process
@@ -117,7 +123,7 @@ pub async fn look(
                 let look = Look { process, address, tools: &tools, deadline: LOOK_WITHIN };
                 let begun = Instant::now();
                 let state = driver.probe(look).await;
-                let fastest = driver.fastest_probe_interval().filter(|_| now.operation_is_open);
+                let fastest = driver.fastest_probe_interval().filter(|_| begun < fast_until);
                 let pause = probe_pause(fastest, begun.elapsed());
                 board.set_figures(driver.figures());
                 let version = state.version.clone();

@@ -80,8 +80,8 @@ struct Shared {
     /// The cluster UUID that is noted on the volume.
     cluster_uuid: Option<String>,
     early_probe: Option<Instant>,
-    /// Whether the server answered the last probe.
-    answers: bool,
+    /// Whether the last probe left no error in the server's log.
+    is_quiet: bool,
 }
 
 fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
@@ -125,9 +125,8 @@ impl Search {
         let is_busy = matches!(state.phase, DatabasePhase::Starting | DatabasePhase::Joining | DatabasePhase::Leaving)
             || (report.draining && report.drain_blocked.is_none());
         // OpenSearch logs an error for each request until its security index is available.
-        let is_quiet = contact != Contact::SecurityPending;
-        shared.answers = matches!(contact, Contact::InCluster | Contact::NoManager);
-        shared.early_probe = (is_busy && is_quiet).then(|| Instant::now() + BUSY_PROBE_EVERY);
+        shared.is_quiet = !matches!(contact, Contact::SecurityPending | Contact::Denied);
+        shared.early_probe = (is_busy && shared.is_quiet).then(|| Instant::now() + BUSY_PROBE_EVERY);
         if state.phase == DatabasePhase::Serving
             && report.cluster_uuid.is_some()
             && report.cluster_uuid != shared.cluster_uuid
@@ -258,7 +257,7 @@ impl Driver for Search {
     }
 
     fn fastest_probe_interval(&self) -> Option<Duration> {
-        self.shared().answers.then_some(OPERATION_PROBE_EVERY)
+        self.shared().is_quiet.then_some(OPERATION_PROBE_EVERY)
     }
 
     fn stopped(&self) -> DatabaseState {

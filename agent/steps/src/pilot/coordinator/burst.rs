@@ -6,12 +6,12 @@
 use protocol::time::Timestamp;
 use std::time::Duration;
 
-/// How many pauses can be skipped in a row.
-const CAPACITY: u32 = 15;
-/// One more can be skipped after this.
-const REFILL_EVERY: Duration = Duration::from_secs(1);
+/// How many passes can run in a row without a pause.
+const CAPACITY: u32 = 30;
+/// One more can after this. It is longer than the shortest regular pause, so bursts do not raise the highest sustained rate.
+const REFILL_EVERY: Duration = Duration::from_millis(300);
 
-/// A token bucket.
+/// A token bucket that every pass draws from.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Burst {
     full_at: Timestamp,
@@ -34,9 +34,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_burst_is_followed_by_one_pass_a_second() {
+    fn a_burst_is_limited_and_refills_slowly() {
         let mut burst = Burst::default();
         let mut taken_at = |millis| (0..100).filter(|_| burst.take(Timestamp::from_millis(millis))).count();
-        assert_eq!([5_000, 5_999, 6_000, 9_000, 600_000].map(&mut taken_at), [15, 0, 1, 3, 15]);
+        assert_eq!([5_000, 5_299, 5_300, 6_200, 600_000].map(&mut taken_at), [30, 0, 1, 3, 30]);
     }
 }
