@@ -7,9 +7,9 @@ use protocol::time::Timestamp;
 use std::time::Duration;
 
 /// How many passes can run in a row without a pause.
-const CAPACITY: u32 = 30;
-/// One more can after this. It is longer than the shortest regular pause, so bursts do not raise the highest sustained rate.
-const REFILL_EVERY: Duration = Duration::from_millis(300);
+const CAPACITY: u32 = 50;
+/// One more can after this. It equals the pause after an idle pass, so bursts do not raise the sustained rate.
+const REFILL_EVERY: Duration = Duration::from_millis(500);
 
 /// A token bucket that every pass draws from.
 #[derive(Debug, Clone, Copy, Default)]
@@ -37,6 +37,6 @@ mod tests {
     fn a_burst_is_limited_and_refills_slowly() {
         let mut burst = Burst::default();
         let mut taken_at = |millis| (0..100).filter(|_| burst.take(Timestamp::from_millis(millis))).count();
-        assert_eq!([5_000, 5_299, 5_300, 6_200, 600_000].map(&mut taken_at), [30, 0, 1, 3, 30]);
+        assert_eq!([5_000, 5_499, 5_500, 7_000, 600_000].map(&mut taken_at), [50, 0, 1, 3, 50]);
     }
 }
