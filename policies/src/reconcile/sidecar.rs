@@ -34,8 +34,15 @@ pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Ou
         plan.note(Verdict::Refuse, name, Rule::PilotsInPlace, fact);
         return Ok(None);
     }
-    let away = sidecars(world).find_map(|(name, _, sidecar)| Some((name, why_away(world, name, sidecar, wanted)?)));
-    if let Some((name, why)) = away {
+    let away =
+        sidecars(world).find_map(|(name, _, sidecar)| Some((name, sidecar, why_away(world, name, sidecar, wanted)?)));
+    if let Some((name, sidecar, why)) = away {
+        // Its node may be gone for good. Unless the image itself fails, a pilot that cannot run without it does not wait.
+        if sidecar.waits.is_none()
+            && let Some(plan) = mend(plan, world)?
+        {
+            return Ok(Some(plan));
+        }
         let fact = format!("updating the pilot of {name} to image {wanted}: {why}; the other pilots wait");
         plan.note(Verdict::Wait, name, Rule::PilotsInPlace, fact);
         return Ok(None);

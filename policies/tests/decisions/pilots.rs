@@ -65,6 +65,19 @@ fn a_pilot_whose_new_image_cannot_be_had_keeps_the_others_from_it_and_nothing_el
 }
 
 #[test]
+fn unreachable_pilot_does_not_keep_a_reverted_image_from_one_that_cannot_start() {
+    let mut world = with_pilots(&[0, 1, 2], "pilot:none", "pilot:1");
+    let image = GivenImage { image: "pilot:1".to_owned(), life: Generation(1) };
+    (sidecar(&mut world, 0).image, sidecar(&mut world, 0).given) = ("pilot:1".to_owned(), Some(image));
+    world.pilots.get_mut(&name(0)).expect("there").liveness = Liveness::Silent;
+    assert_eq!(given(&world), None, "running pilots wait");
+    sidecar(&mut world, 1).waits = Some("ImagePullBackOff".to_owned());
+    assert_eq!(given(&world).map(|(who, _)| who), Some("c-1".to_owned()));
+    sidecar(&mut world, 0).waits = Some("ImagePullBackOff".to_owned());
+    assert_eq!(given(&world), None, "the new image fails too");
+}
+
+#[test]
 fn a_pilot_whose_image_a_webhook_names_otherwise_is_given_it_once() {
     let mut world = with_pilots(&[0], "mirror/pilot:1", "pilot:1");
     assert!(given(&world).is_some());
