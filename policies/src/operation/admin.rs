@@ -164,8 +164,10 @@ fn is_restarting(world: &World, record: &ClusterRecord) -> bool {
     }
     // The new pod runs for a moment before its pilot's first report arrives.
     let is_up = |identity| all_see(world, record, name, identity, |line| line.up == Some(true));
+    // Peers may still list the old process as up, for example just after it was the manager. Its replicas then count as active.
+    let lacks_replicas = health(world).is_some_and(|health| health.unassigned > 0);
     let is_unheard = world.live_report(name).is_none()
-        && record.members.get(name).is_some_and(|member| !is_up(&member.identity))
+        && record.members.get(name).is_some_and(|member| !(is_up(&member.identity) && lacks_replicas))
         && !is_away_for_long(world, name);
     serves || (!is_stuck && (is_unheard || returning(world, record).contains(name)))
 }

@@ -146,6 +146,10 @@ fn allocation_stays_held_until_the_new_pods_pilot_reports() {
     }
     assert_eq!(commanded(&world), None);
     (0..2).for_each(|ordinal| sees(&mut world, ordinal, 2, |line| line.up = Some(true)));
+    assert_eq!(commanded(&world), None, "the peers have not noticed that the old process is gone");
+    for ordinal in 0..2 {
+        node(&mut world, ordinal).health = Some(Health { unassigned: 2, ..health(HealthStatus::Yellow) });
+    }
     assert_eq!(commanded(&world), Some((name(0), Goal::FinishRestart)));
 }
 
