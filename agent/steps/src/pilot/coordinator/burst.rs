@@ -18,14 +18,14 @@ pub(crate) struct Burst {
 }
 
 impl Burst {
-    /// Takes a token, if there is one.
-    pub(crate) fn take(&mut self, now: Timestamp) -> bool {
-        let full_at = self.full_at.max(now).plus(REFILL_EVERY);
-        let has_token = full_at.since(now) <= REFILL_EVERY * CAPACITY;
-        if has_token {
-            self.full_at = full_at;
-        }
-        has_token
+    /// Whether a pass may skip its pause.
+    pub(crate) fn has_token(self, now: Timestamp) -> bool {
+        self.full_at.since(now) + REFILL_EVERY <= REFILL_EVERY * CAPACITY
+    }
+
+    /// Counts a pass. One that finds the bucket empty keeps it empty, so that bursts do not add to a high regular rate.
+    pub(crate) fn count(&mut self, now: Timestamp) {
+        self.full_at = self.full_at.max(now).plus(REFILL_EVERY).min(now.plus(REFILL_EVERY * CAPACITY));
     }
 }
 
@@ -33,10 +33,22 @@ impl Burst {
 mod tests {
     use super::*;
 
+    fn drain(burst: &mut Burst, millis: u64) -> usize {
+        let now = Timestamp::from_millis(millis);
+        std::iter::from_fn(|| burst.has_token(now).then(|| burst.count(now))).take(100).count()
+    }
+
     #[test]
     fn a_burst_is_limited_and_refills_slowly() {
         let mut burst = Burst::default();
-        let mut taken_at = |millis| (0..100).filter(|_| burst.take(Timestamp::from_millis(millis))).count();
-        assert_eq!([5_000, 5_499, 5_500, 7_000, 600_000].map(&mut taken_at), [50, 0, 1, 3, 50]);
+        assert_eq!([5_000, 5_499, 5_500, 7_000, 600_000].map(|millis| drain(&mut burst, millis)), [50, 0, 1, 3, 50]);
+    }
+
+    #[test]
+    fn regular_passes_keep_the_bucket_empty() {
+        let mut burst = Burst::default();
+        drain(&mut burst, 5_000);
+        burst.count(Timestamp::from_millis(5_250));
+        assert_eq!([5_500, 5_750].map(|millis| drain(&mut burst, millis)), [0, 1]);
     }
 }

@@ -76,8 +76,8 @@ impl Pilot {
                 let waited = now.since(leading.looked_at);
                 let is_due = waited >= leading.rest && (leading.poked || waited >= pause);
                 let is_urgent = self.setup.capabilities.administered && leading.poked && !leading.backs_off;
-                let has_token = (is_due || is_urgent) && leading.burst.take(now);
-                if is_due || has_token {
+                if is_due || (is_urgent && leading.burst.has_token(now)) {
+                    leading.burst.count(now);
                     self.look(now);
                 }
             }
