@@ -33,7 +33,13 @@ fn every_preset_is_valid_sets_everything_and_bears_its_name() {
     for preset in Preset::ALL {
         let policy = preset.policy().unwrap_or_else(|faults| panic!("{faults}"));
         assert_eq!(policy.name, preset.name());
-        let unset: Vec<_> = policy.explain().into_iter().filter(|s| !s.written).map(|s| s.path).collect();
+        let unset: Vec<_> = policy
+            .explain()
+            .into_iter()
+            .zip(all())
+            .filter(|(s, of)| !s.written && !of.is_extension())
+            .map(|(s, _)| s.path)
+            .collect();
         assert!(unset.is_empty(), "{} leaves {unset:?} out", preset.name());
     }
 }
@@ -78,7 +84,7 @@ spec:
     step: 2s
   scale:
     bounds: { min: 9, max: 3 }
-  backup: { schedule: \"0 3 * * *\" }
+  restore: {}
 ";
     assert_eq!(
         faults(text).to_string(),
@@ -89,7 +95,7 @@ policy.yaml:6:36: spec.gossip.phi is 99 but must be between 5 and 30: lower it; 
 policy.yaml:8:12: spec.election.lease is 10 but must be a duration with its unit: write its unit, for example 10s
 policy.yaml:10:5: spec.election.step is given again (first at line 9) but must be given once: remove one of the two
 policy.yaml:12:20: spec.scale.bounds.min is 9 but must be at most spec.scale.bounds.max (3): lower min or raise max
-policy.yaml:13:3: spec.backup is not supported by this version and must be absent: remove it; the name is reserved for backups"
+policy.yaml:13:3: spec.restore is not supported by this version and must be absent: remove it; the name is reserved for restores"
     );
 }
 
@@ -106,15 +112,14 @@ fn sections_of_the_design_that_are_not_built_are_refused_by_name_and_the_rest_is
     rules:
       - { name: disk-is-filling, when: "cluster.disk.usedRatio > 0.75", for: 15m, add: 1 }
   rollout:   { maxUnavailable: 1, settle: 30s, stopAfter: 1 }
-  backup:    { schedule: "0 3 * * *", keep: 7, to: "s3://backups/orders" }
-  windows:   [ { cron: "0 1 * * 6", for: 4h, allow: [upgrade, replace] } ]
+  backup:    { schedule: "0 3 * * *", keep: 7 }
+  windows:   { schedule: "0 1 * * 6", duration: 4h }
 "#;
     let faults = faults(&file(spec));
     let refused: Vec<_> = faults.faults.iter().map(|fault| (fault.kind, fault.path.as_str())).collect();
     assert_eq!(
         refused,
-        ["spec.replace", "spec.scale.cooldown", "spec.scale.rules", "spec.backup", "spec.windows"]
-            .map(|path| (FaultKind::Unsupported, path))
+        ["spec.replace", "spec.scale.cooldown", "spec.scale.rules"].map(|path| (FaultKind::Unsupported, path))
     );
 }
 
@@ -345,6 +350,7 @@ fn the_largest_and_smallest_of_each_setting_are_accepted_and_what_is_beyond_is_n
             Kind::Duration(field) => {
                 humantime::format_duration(field.bounds.max + Duration::from_millis(1)).to_string()
             }
+            Kind::Text(_) => "x".repeat(policies::policy::text::MAX_TEXT_BYTES + 1),
             Kind::Count(field) => (field.bounds.max + 1).to_string(),
             Kind::Decimal(field) => Decimal::from_hundredths(field.bounds.max.hundredths() + 1).to_string(),
         };

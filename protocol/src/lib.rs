@@ -16,6 +16,7 @@ pub mod promise;
 pub mod record;
 pub mod repair;
 pub mod report;
+pub mod request;
 pub mod search;
 pub mod shared;
 pub mod time;

@@ -14,6 +14,7 @@ pub(super) fn rules(policy: &Policy) -> Rules {
         step: policy.election.step,
         limits: Limits::from(policy),
         hash: policy.hash().to_string(),
+        policy: policy.clone().into(),
     }
 }
 
@@ -67,6 +68,7 @@ spec:
                     rollout: Roll { max_unavailable: 1, settle: seconds(43), stop_after: 2 },
                 },
                 hash: policy.hash().to_string(),
+                policy: policy.clone().into(),
             }
         );
         assert_eq!(

@@ -86,6 +86,9 @@ impl<M: Machine> Agent<M> {
     pub(super) async fn run(&mut self) -> Result<(), AgentError> {
         loop {
             let Some(event) = self.next_event().await? else { continue };
+            if let Ok(unix) = self.clock.wall().duration_since(std::time::UNIX_EPOCH) {
+                self.pilot.set_clock(unix.as_secs());
+            }
             let effects = self.pilot.handle(self.now(), event);
             let outcome = self.executor.perform(effects);
             if let Some(report) = outcome.report {

@@ -110,6 +110,7 @@ pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
             document: None,
             rolls_itself: false,
             kept_back: 0,
+            requests: Default::default(),
         },
         pods: BTreeMap::new(),
         claims: BTreeMap::new(),
@@ -135,6 +136,8 @@ pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
         capabilities: Default::default(),
         revisions: BTreeMap::new(),
         outside: BTreeMap::new(),
+        clock: None,
+        policy: Default::default(),
     };
     for ordinal in start..start + replicas {
         add(&mut world, ordinal);

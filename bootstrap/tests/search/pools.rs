@@ -37,6 +37,7 @@ fn facts(spec: &Value, others: &[&Value]) -> PoolFacts {
             document: None,
             rolls_itself: false,
             kept_back: 0,
+            requests: Default::default(),
         };
         (name.to_owned(), (facts, set.clone()))
     };

@@ -15,3 +15,4 @@ pub(crate) mod size;
 pub(crate) mod stranger;
 pub(crate) mod takeover;
 pub(crate) mod upgrade;
+pub(crate) mod window;

@@ -8,7 +8,7 @@ pub use crate::assess::cleanup::{new_record, outstanding};
 
 use crate::assess::cleanup::{self, pending};
 use crate::assess::jobs::status;
-use crate::assess::{approval, size, upgrade};
+use crate::assess::{approval, size, upgrade, window};
 use crate::guard::scale_in;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
@@ -64,7 +64,7 @@ fn turn<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
         return cleanup::next_member(world, record, &lost, None);
     }
     let next = cleanup::next_member(world, record, &BTreeSet::new(), size::next_leaver(cx))?;
-    match upcoming_operation(cx) {
+    match upcoming_operation(cx).or_else(|| window::may_start(world).err()) {
         Some(why) if !scale_in::waits_for_cleanup(cx) => Err(why),
         Some(_) | None => Ok(next),
     }

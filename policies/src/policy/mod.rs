@@ -3,16 +3,22 @@
 //! A [`Policy`] comes from [`Policy::parse`], which reports every fault of a file together, from a [`Preset`], or from
 //! [`Policy::default`], which is the balanced preset.
 
+mod backup;
 pub mod fault;
 pub mod file;
 mod limits;
+mod maintenance;
 mod read;
 pub mod reference;
 mod rules;
+pub mod schedule;
 mod sections;
 pub mod setting;
+pub mod text;
 
+pub use backup::*;
 pub use limits::{Limits, Roll};
+pub use maintenance::*;
 pub use read::{MAX_NAME_CHARS, nearest};
 pub use rules::{RULES, Rule};
 pub use sections::*;
@@ -33,13 +39,11 @@ pub const KIND: &str = "ClusterPolicy";
 /// Names that the design knows and this version does not build yet, with what they will be for: refused, never ignored.
 pub const UNSUPPORTED: &[(&str, &str)] = &[
     ("spec.replace", "automatic replacement of dead members"),
-    ("spec.backup", "backups"),
     ("spec.restore", "restores"),
     ("spec.repair", "scheduled repairs"),
     ("spec.cleanup", "cleanup after scaling out"),
     ("spec.upgrade", "database upgrade settings"),
     ("spec.volumes", "automatic volume expansion"),
-    ("spec.windows", "maintenance windows"),
     ("spec.scale.cooldown", "the cooldown of autoscaling"),
     ("spec.scale.rules", "autoscaling rules"),
 ];
@@ -59,6 +63,10 @@ pub struct Policy {
     pub scale: Scale,
     /// How members are restarted to a changed template.
     pub rollout: Rollout,
+    /// When maintenance may start.
+    pub windows: Windows,
+    /// When backups are taken, and how long they are kept.
+    pub backup: Backup,
     /// Which settings the file gave, as opposed to those that have their default.
     written: BTreeSet<&'static str>,
 }
@@ -73,6 +81,8 @@ impl Default for Policy {
             restart: Restart::default(),
             scale: Scale::default(),
             rollout: Rollout::default(),
+            windows: Windows::default(),
+            backup: Backup::default(),
             written: BTreeSet::new(),
         }
     }
@@ -81,13 +91,15 @@ impl Default for Policy {
 /// Equal in name and meaning, whether a value was written or is the default.
 impl PartialEq for Policy {
     fn eq(&self, other: &Self) -> bool {
-        let Self { name, gossip, election, restart, scale, rollout, written: _ } = self;
+        let Self { name, gossip, election, restart, scale, rollout, windows, backup, written: _ } = self;
         *name == other.name
             && *gossip == other.gossip
             && *election == other.election
             && *restart == other.restart
             && *scale == other.scale
             && *rollout == other.rollout
+            && *windows == other.windows
+            && *backup == other.backup
     }
 }
 
@@ -122,11 +134,12 @@ impl Policy {
     /// Defaults are part of it, so a file that leaves a setting out gets another hash when a version changes that default.
     pub fn hash(&self) -> PolicyHash {
         let mut sha = Sha256::new();
-        for setting in all() {
+        for setting in all().filter(|setting| setting.is_used_in(self)) {
             let value = match setting.value(self) {
                 Value::Duration(duration) => duration.as_millis().to_string(),
                 Value::Count(number) => number.to_string(),
                 Value::Decimal(number) => number.to_string(),
+                Value::Text(text) => text.as_str().to_owned(),
             };
             sha.update(setting.path);
             sha.update("=");
@@ -170,7 +183,7 @@ impl Policy {
     pub fn to_yaml(&self) -> String {
         let mut yaml =
             format!("apiVersion: {API_VERSION}\nkind: {KIND}\nmetadata:\n  name: \"{}\"\nspec:\n", self.name);
-        for section in SECTIONS {
+        for section in SECTIONS.iter().filter(|section| section.settings.iter().any(|s| s.is_used_in(self))) {
             let depth = section.path.matches('.').count();
             let name = section.path.rsplit('.').next().unwrap_or(section.path);
             push_line(&mut yaml, depth, name, "");

@@ -1,6 +1,7 @@
 //! From a file as written to a policy as meant: typed reading that collects every fault.
 
 use super::rules::RULES;
+use super::text::{MAX_TEXT_BYTES, TextField};
 use super::{API_VERSION, KIND, Policy, UNSUPPORTED};
 use crate::policy::fault::{Fault, FaultKind, Faults, Position, quoted};
 use crate::policy::file::{self, Entry, Node, Written, path_of};
@@ -161,6 +162,7 @@ impl Reader {
             Kind::Duration(field) => duration(&node.value).and_then(|value| place(value, field, &mut self.policy)),
             Kind::Count(field) => count(&node.value).and_then(|value| place(value, field, &mut self.policy)),
             Kind::Decimal(field) => decimal(&node.value).and_then(|value| place(value, field, &mut self.policy)),
+            Kind::Text(field) => place_text(&node.value, field, &mut self.policy),
         };
         if let Err(Refusal { kind, rule, remedy }) = read {
             self.bad.insert(setting.path);
@@ -270,6 +272,18 @@ fn place<T: Copy + PartialOrd + Shown>(value: T, field: &Field<T>, policy: &mut 
     }
     *(field.slot)(policy) = value;
     Ok(())
+}
+
+fn place_text(value: &Written, field: &TextField, policy: &mut Policy) -> Result<(), Refusal> {
+    let rule = format!("be a {}", field.syntax);
+    let Written::Text(text) = value else {
+        return Err(Refusal::wrong_type(&rule, &format!("write it like \"{}\"", field.example)));
+    };
+    if text.len() > MAX_TEXT_BYTES {
+        let rule = format!("be at most {MAX_TEXT_BYTES} bytes long");
+        return Err(Refusal { kind: FaultKind::OutOfBounds, rule, remedy: "shorten it".into() });
+    }
+    (field.set)(policy, text.trim()).map_err(|remedy| Refusal::wrong_type(&rule, &remedy))
 }
 
 /// How a setting's type is written in a file.
@@ -461,7 +475,7 @@ mod tests {
 
     #[test]
     fn a_section_knows_its_settings_and_the_sections_within_it() {
-        assert_eq!(names_in("spec"), ["gossip", "election", "restart", "scale", "rollout"]);
+        assert_eq!(names_in("spec"), ["gossip", "election", "restart", "scale", "rollout", "windows", "backup"]);
         assert_eq!(names_in("spec.restart"), ["backoff", "crashLoop", "stopTimeout", "timeToDrain"]);
     }
 }

@@ -1,6 +1,7 @@
 //! The policy reference and the JSON schema, generated from the declarations of the settings.
 
 use crate::policy::setting::{Kind, SECTIONS, Setting};
+use crate::policy::text::MAX_TEXT_BYTES;
 use crate::policy::{API_VERSION, KIND, MAX_NAME_CHARS, RULES, UNSUPPORTED};
 use serde_json::{Map, Value as Json, json};
 
@@ -21,7 +22,8 @@ pub fn markdown() -> String {
          which is the balanced preset's value.\n\n\
          ```yaml\napiVersion: {API_VERSION}\nkind: {KIND}\nmetadata:\n  name: my-policy    \
          # up to {MAX_NAME_CHARS} lower-case letters, digits and dashes\nspec:\n  election:\n    lease: 15s\n```\n\n\
-         Durations need a unit (`500ms`, `10s`, `1m 30s`) and are whole milliseconds. For validation in an \
+         Durations need a unit (`500ms`, `10s`, `1m 30s`) and are whole milliseconds. A cron expression has five fields, as in a \
+         CronJob (`0 3 * * SUN`), and a time zone is an IANA name (`Europe/Berlin`). For validation in an \
          editor, use [policy.schema.json](policy.schema.json).\n\n\
          The policy's hash, which every pilot publishes, covers the values of all settings, including defaults. It does not \
          depend on the name, comments, order or notation.\n"
@@ -31,7 +33,7 @@ pub fn markdown() -> String {
          | --- | --- |\n",
     );
     for setting in SECTIONS.iter().flat_map(|section| section.settings) {
-        let (min, max) = setting.bounds();
+        let (min, max) = range(setting).unwrap_or_default();
         page.push_str(&format!(
             "| [`{}`](#{}) | {} | {} | {min} | {max} | {} |\n",
             short(setting.path),
@@ -44,9 +46,9 @@ pub fn markdown() -> String {
     for section in SECTIONS {
         page.push_str(&format!("\n## {}\n\n{}\n", short(section.path), prose(section.about)));
         for setting in section.settings {
-            let (min, max) = setting.bounds();
+            let range = range(setting).map(|(min, max)| format!(", from {min} to {max}")).unwrap_or_default();
             page.push_str(&format!(
-                "\n### {}\n\n{}, default **{}**, from {min} to {max}.\n\n{}\n",
+                "\n### {}\n\n{}, default **{}**{range}.\n\n{}\n",
                 short(setting.path),
                 setting.kind.name(),
                 setting.default(),
@@ -133,6 +135,12 @@ fn setting_schema(setting: &Setting) -> Json {
                 "description": format!("{description}\n\nFrom {min} to {max}."),
             })
         }
+        Kind::Text(field) => json!({
+            "type": "string",
+            "maxLength": MAX_TEXT_BYTES,
+            "default": setting.default(),
+            "description": format!("{description}\n\nA {}, for example `{}`.", field.syntax, field.example),
+        }),
         Kind::Count(field) => json!({
             "type": "integer",
             "minimum": field.bounds.min,
@@ -148,6 +156,11 @@ fn setting_schema(setting: &Setting) -> Json {
             "description": description,
         }),
     }
+}
+
+fn range(setting: &Setting) -> Option<(String, String)> {
+    let (min, max) = setting.bounds();
+    (min != max).then(|| (min.to_string(), max.to_string()))
 }
 
 /// Doc comments as paragraphs: each line loses the space that follows its slashes.

@@ -3,6 +3,7 @@
 //! Parsing, comparing, hashing, explaining and the reference all walk [`SECTIONS`]; a setting that is declared is
 //! therefore read, hashed and documented, and none can be forgotten in one of them.
 
+use crate::policy::text::{Text, TextField};
 use crate::policy::{self, Policy};
 use serde::{Serialize, Serializer};
 use std::fmt;
@@ -18,7 +19,12 @@ pub const SECTIONS: &[&Section] = &[
     &policy::Scale::SECTION,
     &policy::ScaleBounds::SECTION,
     &policy::Rollout::SECTION,
+    &policy::Windows::SECTION,
+    &policy::Backup::SECTION,
 ];
+
+/// How many of [`SECTIONS`] the first release had.
+const ORIGINAL_SECTIONS: usize = 8;
 
 /// Every setting, in the order of the reference.
 pub fn all() -> impl Iterator<Item = &'static Setting> {
@@ -58,12 +64,23 @@ impl Setting {
         self.path.rsplit('.').next().unwrap_or(self.path)
     }
 
+    /// Whether it was added after the first release. Such a setting is hashed and written only if it differs from its default,
+    /// so that a policy that does not use it keeps its hash and stays readable for older pilots.
+    pub fn is_extension(&self) -> bool {
+        SECTIONS.iter().skip(ORIGINAL_SECTIONS).flat_map(|section| section.settings).any(|s| s.path == self.path)
+    }
+
+    pub(crate) fn is_used_in(&self, policy: &Policy) -> bool {
+        !self.is_extension() || self.value(policy) != self.default()
+    }
+
     /// What it is in a policy.
     pub fn value(&self, policy: &Policy) -> Value {
         match &self.kind {
             Kind::Duration(field) => Value::Duration((field.get)(policy)),
             Kind::Count(field) => Value::Count((field.get)(policy)),
             Kind::Decimal(field) => Value::Decimal((field.get)(policy)),
+            Kind::Text(field) => Value::Text(Text::new(&(field.get)(policy))),
         }
     }
 
@@ -73,15 +90,17 @@ impl Setting {
             Kind::Duration(field) => Value::Duration(field.bounds.default),
             Kind::Count(field) => Value::Count(field.bounds.default),
             Kind::Decimal(field) => Value::Decimal(field.bounds.default),
+            Kind::Text(_) => self.value(&Policy::default()),
         }
     }
 
-    /// The least and the most it may be.
+    /// The least and the most it may be. Text has no bounds, and gives its default for both.
     pub fn bounds(&self) -> (Value, Value) {
         match &self.kind {
             Kind::Duration(field) => (Value::Duration(field.bounds.min), Value::Duration(field.bounds.max)),
             Kind::Count(field) => (Value::Count(field.bounds.min), Value::Count(field.bounds.max)),
             Kind::Decimal(field) => (Value::Decimal(field.bounds.min), Value::Decimal(field.bounds.max)),
+            Kind::Text(_) => (self.default(), self.default()),
         }
     }
 
@@ -119,6 +138,8 @@ pub enum Kind {
     Count(Field<u32>),
     /// A number with up to two decimals.
     Decimal(Field<Decimal>),
+    /// Text with a syntax of its own, such as a cron expression.
+    Text(TextField),
 }
 
 impl Kind {
@@ -128,6 +149,7 @@ impl Kind {
             Self::Duration(_) => "duration",
             Self::Count(_) => "whole number",
             Self::Decimal(_) => "number",
+            Self::Text(field) => field.syntax,
         }
     }
 }
@@ -211,6 +233,8 @@ pub enum Value {
     Count(u32),
     /// A number with two decimals.
     Decimal(Decimal),
+    /// Text. It is empty if an optional setting is off.
+    Text(Text),
 }
 
 /// As it would be written in a file.
@@ -220,6 +244,7 @@ impl fmt::Display for Value {
             Self::Duration(duration) => humantime::format_duration(*duration).fmt(f),
             Self::Count(number) => number.fmt(f),
             Self::Decimal(number) => number.fmt(f),
+            Self::Text(text) => write!(f, "{text:?}"),
         }
     }
 }
@@ -227,7 +252,10 @@ impl fmt::Display for Value {
 /// As it would be written in a file.
 impl Serialize for Value {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
+        match self {
+            Self::Text(text) => serializer.serialize_str(text.as_str()),
+            Self::Duration(_) | Self::Count(_) | Self::Decimal(_) => serializer.collect_str(self),
+        }
     }
 }
 
@@ -245,6 +273,10 @@ macro_rules! section {
     (
         $(#[doc = $about:literal])+
         $name:ident at $path:literal in ($policy:ident => $place:expr), with { $($sub:ident: $Sub:ident),* }
+        $(text {$(
+            $(#[doc = $text_doc:literal])+
+            $text_key:literal $text:ident: $Text:ty,
+        )*})?
         $(
             $(#[doc = $doc:literal])+
             $key:literal $field:ident: $kind:ident = $bounds:ident,
@@ -253,6 +285,10 @@ macro_rules! section {
         $(#[doc = $about])+
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub struct $name {
+            $($(
+                $(#[doc = $text_doc])+
+                pub $text: $Text,
+            )*)?
             $(
                 $(#[doc = $doc])+
                 #[doc = ""]
@@ -270,7 +306,18 @@ macro_rules! section {
             pub const SECTION: Section = Section {
                 path: $path,
                 about: &[$($about),+],
-                settings: &[$(
+                settings: &[$($(
+                    Setting {
+                        path: concat!($path, ".", $text_key),
+                        doc: &[$($text_doc),+],
+                        kind: Kind::Text($crate::policy::text::TextField {
+                            syntax: <$Text as $crate::policy::text::Syntax>::NAME,
+                            example: <$Text as $crate::policy::text::Syntax>::EXAMPLE,
+                            get: |$policy| $crate::policy::text::Syntax::write(&$place.$text),
+                            set: |$policy, text| $crate::policy::text::Syntax::read(text).map(|read| $place.$text = read),
+                        }),
+                    },
+                )*)? $(
                     Setting {
                         path: concat!($path, ".", $key),
                         doc: &[$($doc),+],
@@ -287,6 +334,7 @@ macro_rules! section {
         impl Default for $name {
             fn default() -> Self {
                 Self {
+                    $($($text: Default::default(),)*)?
                     $($field: $bounds.default,)*
                     $($sub: $Sub::default(),)*
                 }
@@ -316,7 +364,7 @@ mod tests {
 
     #[test]
     fn every_setting_says_what_it_means_what_it_costs_and_where_its_number_comes_from() {
-        for setting in all() {
+        for setting in all().filter(|setting| !matches!(setting.kind, Kind::Text(_))) {
             let doc = setting.doc.join("\n");
             assert!(doc.contains("\n Raising it"), "{} does not say what raising it costs", setting.path);
             assert!(doc.contains("\n Source: "), "{} does not say where its number comes from", setting.path);
@@ -340,11 +388,15 @@ mod tests {
     fn each_setting_has_a_slot_of_its_own_and_is_part_of_the_hash() {
         for setting in all() {
             let mut policy = Policy::default();
-            let (_, max) = setting.bounds();
+            let (_, mut max) = setting.bounds();
             match &setting.kind {
                 Kind::Duration(field) => *(field.slot)(&mut policy) = field.bounds.max,
                 Kind::Count(field) => *(field.slot)(&mut policy) = field.bounds.max,
                 Kind::Decimal(field) => *(field.slot)(&mut policy) = field.bounds.max,
+                Kind::Text(field) => {
+                    (field.set)(&mut policy, field.example).unwrap();
+                    max = Value::Text(Text::new(field.example));
+                }
             }
             assert_eq!(setting.value(&policy), max, "{}", setting.path);
             let changed: Vec<&str> = all().filter(|s| s.value(&policy) != s.default()).map(|s| s.path).collect();

@@ -21,12 +21,14 @@ pub use fence::{Finding, OUT_OF_SERVICE, Question};
 pub use pilots::{PilotObject, PilotStatus};
 pub use pool::{Pool, PoolFacts, PoolSize, Rack, RackFacts, share};
 
+use crate::policy::Policy;
 use digests::Digests;
 use protocol::database::DatabasePhase;
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotName, Uid};
 use protocol::record::ClusterRecord;
 use protocol::report::Report;
+use protocol::request;
 use protocol::search::Goal;
 use protocol::view::Liveness;
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,6 +151,8 @@ pub struct SetFacts {
     pub rolls_itself: bool,
     /// So many of the first pods it then makes from the template before (`partition`).
     pub kept_back: u32,
+    /// Its annotations that start with [`request::PREFIX`], by the rest of their name.
+    pub requests: BTreeMap<String, String>,
 }
 
 impl SetFacts {
@@ -392,9 +396,18 @@ pub struct World {
     pub revisions: BTreeMap<String, Template>,
     /// What was read lately that belongs to no namespace.
     pub outside: BTreeMap<Question, Finding>,
+    /// The wall clock in Unix seconds. It may make a job due or open a maintenance window, and decides nothing else.
+    pub clock: Option<u64>,
+    /// The policy in effect.
+    pub policy: Arc<Policy>,
 }
 
 impl World {
+    /// Whether a user has paused the coordinator and all jobs.
+    pub fn is_paused(&self) -> bool {
+        self.set.requests.get(request::PAUSE).is_some_and(|reason| reason != "false")
+    }
+
     /// All sets, the first one first.
     pub fn sets(&self) -> impl Iterator<Item = &SetFacts> {
         std::iter::once(&self.set).chain(self.racks.sets.values())

@@ -168,6 +168,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
             document: None,
             rolls_itself: false,
             kept_back: 0,
+            requests: Default::default(),
         },
         pods: BTreeMap::new(),
         claims: BTreeMap::new(),
@@ -193,6 +194,8 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         capabilities: Default::default(),
         revisions: BTreeMap::new(),
         outside: BTreeMap::new(),
+        clock: None,
+        policy: Default::default(),
     };
     for n in members {
         add(&mut world, *n, report(*n, ring(members)));

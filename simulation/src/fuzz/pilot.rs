@@ -95,6 +95,7 @@ impl Story {
                 step: policy.election.step,
                 limits: Limits { settle: Duration::ZERO, ..Limits::from(&policy) },
                 hash: policy.hash().to_string(),
+                policy: Default::default(),
             },
             durable,
             mint: ClusterId::new("minted"),

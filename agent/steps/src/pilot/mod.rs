@@ -27,6 +27,7 @@ use durable::Durable;
 use pause::Chore;
 use policies::decide::Limits;
 use policies::document::Kept;
+use policies::policy::Policy;
 use policies::version::VersionRules;
 use policies::world::Capabilities;
 use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
@@ -57,6 +58,8 @@ pub struct Rules {
     pub limits: Limits,
     /// The policy's hash, for reports.
     pub hash: String,
+    /// The whole policy, for the sections that have no field above.
+    pub policy: Arc<Policy>,
 }
 
 /// What a pilot is given when it is started.
@@ -212,6 +215,8 @@ pub struct Pilot {
 
     started: Option<Timestamp>,
     last_event: Option<Timestamp>,
+    /// The wall clock in Unix seconds.
+    clock: Option<u64>,
     view: View,
     /// What was found in it when it came.
     glance: Glance,
@@ -265,6 +270,7 @@ impl Pilot {
             floor_known: false,
             started: None,
             last_event: None,
+            clock: None,
             view: View::default(),
             glance: Glance::default(),
             launcher: None,
@@ -304,6 +310,11 @@ impl Pilot {
     #[must_use]
     pub fn with_profile(self, profile: &'static Profile) -> Self {
         Self { profile, ..self }
+    }
+
+    /// Sets the wall clock, in Unix seconds, for the events that follow. Until it is set, no schedule is due.
+    pub fn set_clock(&mut self, unix: u64) {
+        self.clock = Some(unix);
     }
 
     /// Takes an event in and tells what is to be done.

@@ -95,6 +95,7 @@ pub(crate) fn rules() -> Rules {
         step: Duration::from_secs(1),
         limits: LIMITS,
         hash: "policy".to_owned(),
+        policy: Default::default(),
     }
 }
 
@@ -361,6 +362,7 @@ impl Story {
                 document: None,
                 rolls_itself: false,
                 kept_back: 0,
+                requests: Default::default(),
             }))),
             Call::GetRevision(_) => Some(Answer::Revision(self.made.clone())),
             Call::ListPods => Some(Answer::Pods(self.pods.clone(), ResourceVersion(self.listed.to_string()))),

@@ -191,7 +191,9 @@ impl World {
         }
         let place = agent.place.clone();
         let local = self.reads(&place);
+        let wall = self.clock(&place).wall(now);
         let Some(agent) = self.agents.get_mut(&life) else { return };
+        agent.pilot.set_clock(wall / 1_000);
         let effects = agent.pilot.handle(local, event);
         let leads = agent.pilot.believes_it_coordinates(local).map(|e| e.0);
         if agent.led != leads {

@@ -9,7 +9,7 @@ pub struct Clock {
     offset: u64,
     /// Millionths of true time that pass in one unit of true time.
     rate: u64,
-    /// How far the wall clock is off, in milliseconds. Only planted bugs read it.
+    /// How far the wall clock is off, in milliseconds.
     wall: i64,
 }
 

@@ -97,6 +97,7 @@ impl Options {
                 step: Duration::from_secs(1),
                 limits: Limits::from(&Policy::default()),
                 hash: "model".to_owned(),
+                policy: Default::default(),
             },
             grace: 120,
             rates: (980_000, 1_020_000),

@@ -8,7 +8,9 @@ use bootstrap::names::rack_of;
 use bootstrap::owned::racks::{RACK_OF, Sets};
 use policies::digests::Digests;
 use policies::world::{SetFacts, Size};
+use protocol::request;
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// What a coordinator noted beside the size of a set.
 ///
@@ -42,7 +44,15 @@ pub(super) fn set(body: &Value) -> Result<SetFacts, Failure> {
         // What the API server writes where nothing is said.
         rolls_itself: body["spec"]["updateStrategy"]["type"] == "RollingUpdate",
         kept_back: count(body, "/spec/updateStrategy/rollingUpdate/partition")?.unwrap_or(0),
+        requests: requests(body),
     })
+}
+
+fn requests(body: &Value) -> BTreeMap<String, String> {
+    let annotations = body["metadata"]["annotations"].as_object().into_iter().flatten();
+    annotations
+        .filter_map(|(name, value)| Some((name.strip_prefix(request::PREFIX)?.to_owned(), value.as_str()?.to_owned())))
+        .collect()
 }
 
 /// Those of a namespace whose names can be the cluster's.

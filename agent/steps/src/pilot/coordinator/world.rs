@@ -38,6 +38,7 @@ impl Pilot {
         leadership.expire_writes(now);
         leadership.expire_reads(now, &seen);
         let mut world = leadership.world(now, &self.setup, seen, pilots);
+        world.clock = self.clock;
         world.uncounted = self.absences.follow(now, &world);
         leadership.measure_durations(now, &mut world);
         Some(world)
@@ -136,6 +137,8 @@ impl Leadership {
             quiet_for: now.since(self.quiet_since),
             steady_for: Duration::ZERO,
             image_ignored_for: Duration::ZERO,
+            clock: None,
+            policy: setup.rules.policy.clone(),
             versions: setup.versions,
             capabilities: setup.capabilities,
             revisions: self

@@ -1,0 +1,116 @@
+//! Cron schedules with a time zone. The zone database is compiled in, so nothing here reads a file or a clock.
+
+use croner::parser::{CronParser, Seconds, Year};
+use jiff::tz::{TimeZone, TimeZoneDatabase};
+use jiff::{Timestamp, Zoned};
+use std::fmt;
+
+/// A valid cron expression: five fields, or a nickname such as `@daily`.
+#[derive(Debug, Clone)]
+pub struct Cron {
+    text: String,
+    parsed: croner::Cron,
+}
+
+impl Cron {
+    /// Parses an expression.
+    ///
+    /// # Errors
+    /// With the remedy, if the expression is malformed or matches no date.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let parser =
+            CronParser::builder().seconds(Seconds::Disallowed).year(Year::Disallowed).sloppy_ranges(true).build();
+        let parsed = parser.parse(&text).ok().filter(|_| text.is_ascii()).ok_or(
+            "write minute (0-59), hour (0-23), day of month, month and day of week, for example \"0 3 * * SUN\"",
+        )?;
+        match parsed.find_next_occurrence(&Zoned::new(Timestamp::UNIX_EPOCH, TimeZone::UTC), true) {
+            Ok(_) => Ok(Self { text, parsed }),
+            Err(_) => Err("it matches no date, so check the day and the month".to_owned()),
+        }
+    }
+
+    /// The expression's times in this zone.
+    pub fn in_zone(&self, zone: &Zone) -> Schedule {
+        Schedule { cron: self.clone(), zone: zone.clone() }
+    }
+}
+
+impl PartialEq for Cron {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Cron {}
+
+impl fmt::Display for Cron {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+/// An IANA time zone. The default is UTC.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Zone(TimeZone);
+
+impl Zone {
+    /// Looks up a zone by name.
+    ///
+    /// # Errors
+    /// With the remedy, if there is no such zone.
+    pub fn parse(name: &str) -> Result<Self, String> {
+        if name.eq_ignore_ascii_case("UTC") {
+            return Ok(Self::default());
+        }
+        let zone = TimeZoneDatabase::bundled().get(name).ok().filter(|zone| zone.iana_name().is_some());
+        zone.map(Self).ok_or_else(|| "write an IANA name, for example UTC or Europe/Berlin".to_owned())
+    }
+}
+
+impl Default for Zone {
+    fn default() -> Self {
+        Self(TimeZone::UTC)
+    }
+}
+
+impl fmt::Display for Zone {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.0.iana_name().unwrap_or("UTC"))
+    }
+}
+
+/// The times that a cron expression names in a time zone.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Schedule {
+    cron: Cron,
+    zone: Zone,
+}
+
+impl Schedule {
+    /// Parses a cron expression and a zone name.
+    ///
+    /// # Errors
+    /// As [`Cron::parse`] and [`Zone::parse`].
+    pub fn parse(cron: &str, zone: &str) -> Result<Self, String> {
+        Ok(Self { cron: Cron::parse(cron)?, zone: Zone::parse(zone)? })
+    }
+
+    /// The first scheduled time that is later than `unix`. Both are Unix seconds.
+    ///
+    /// A fixed time of day occurs once on a day on which daylight saving time starts or ends.
+    pub fn next_after(&self, unix: u64) -> Option<u64> {
+        let from = Zoned::new(timestamp(unix)?, self.zone.0.clone());
+        let next = self.cron.parsed.find_next_occurrence(&from, false).ok()?;
+        u64::try_from(next.timestamp().as_second()).ok()
+    }
+}
+
+/// Formats Unix seconds for a message, for example `2026-03-01T03:00:00Z`.
+pub fn rfc3339(unix: u64) -> String {
+    timestamp(unix).map_or_else(|| unix.to_string(), |time| time.to_string())
+}
+
+fn timestamp(unix: u64) -> Option<Timestamp> {
+    Timestamp::from_second(i64::try_from(unix).ok()?).ok()
+}
