@@ -106,6 +106,14 @@ resources: {}
 #   tolerations: [{ key: dedicated, operator: Equal, value: db, effect: NoSchedule }]
 #   priorityClass: database
 
+# Where backups are stored. The policy sets their schedule and retention.
+# backup:
+#   destination: s3://backups/shop
+#   credentialsSecret: orders-s3
+
+# The backup in that destination from which a new cluster gets its data.
+# restoreFrom: { cluster: orders, backup: latest }
+
 # The remaining values exist only in the chart.
 
 # The database (cassandra, opensearch or elasticsearch). It cannot be changed after the installation.

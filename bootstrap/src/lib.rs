@@ -1,6 +1,7 @@
 //! How a cluster comes to be: its objects made from one document, pilots brought into a StatefulSet that is there
 //! already, and the rules of founding. Pure.
 
+pub mod backup;
 pub mod chart;
 pub mod cluster;
 pub mod database;

@@ -85,3 +85,11 @@ pub fn is_image(name: &str) -> bool {
     name.chars().all(|c| c.is_ascii_alphanumeric() || "._-/:@".contains(c))
         && name.starts_with(|c: char| c.is_ascii_alphanumeric())
 }
+
+/// A regular expression for [`is_subdomain`].
+pub(crate) const SUBDOMAIN: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
+
+/// Whether this can be the name of a Secret, a ConfigMap or a PVC.
+pub fn is_subdomain(name: &str) -> bool {
+    name.len() <= 253 && name.split('.').all(is_label)
+}

@@ -18,8 +18,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 
+#[path = "chart/backup.rs"]
+mod backup;
 #[path = "chart/search.rs"]
 mod search;
+#[path = "chart/spec.rs"]
+mod spec;
 mod support;
 use support::pinned;
 
@@ -217,6 +221,7 @@ fn the_chart_makes_what_pilot_render_makes_of_the_same_words() {
     for further in [
         "grace: 1h30m",
         "grace: 90s",
+        "version: \"4.1.10\"",
         "grace: 24h",
         "spread: {nodes: off, zones: off}",
         "spread: {zones: required}",
@@ -384,7 +389,7 @@ fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
             "settings.client_encryption_options.enabled cannot be set directly: use tls.client",
         ),
         (format!("{least}version: 5.0\n"), "/version"),
-        (format!("{least}version: \"4.1\"\n"), "/version"),
+        (format!("{least}version: \"4.0\"\n"), "/version"),
         (format!("{least}network: {{clients: all}}\n"), "/network/clients"),
         (format!("{least}heap: 1G\n"), "heap is 1G but must be at most three quarters of the memory limit (1Gi)"),
         (format!("{least}grace: 59s\n"), "grace is 59s but must be from 60s to 24h"),

@@ -244,7 +244,7 @@ fn each_thing_that_is_not_safe_is_refused_with_its_place_and_the_remedy() {
         "volumes[pilot-run] is an existing volume",
     );
     refusal("mountPath: /var/log/cassandra", "mountPath: /var/run/pilot", "is already mounted but must be free");
-    refusal("image: cassandra:5.0.6", "image: cassandra:4.1", "is \"4.1\" but must be Cassandra 5.0");
+    refusal("image: cassandra:5.0.6", "image: cassandra:4.0", "is \"4.0\" but must be Cassandra 4.1 or 5.0");
     refusal("image: cassandra:5.0.6", "image: bitnami/cassandra:5.0", "must have the official image's layout");
     refusal(
         "image: cassandra:5.0.6",
@@ -546,7 +546,7 @@ fn a_list_as_kubectl_prints_it_is_read_as_its_objects() {
     assert_eq!(read(&back.after), read(BEFORE));
     // The item begins a line before its first name.
     let line = list.lines().position(|line| line.contains("\"apps/v1\"")).unwrap();
-    let told = refused(&list.replace("cassandra:5.0.6", "cassandra:4.1"), &options());
+    let told = refused(&list.replace("cassandra:5.0.6", "cassandra:4.0"), &options());
     assert!(told.contains(&format!("orders.yaml:{line}:1: spec.template")), "{told}");
 }
 

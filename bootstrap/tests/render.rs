@@ -137,7 +137,7 @@ fn a_document_of_the_least_is_enough() {
         ),
         ("members: 1", "members: 1\n  memebers: 2", "spec.memebers is unknown but must be one of members, version"),
         ("members: 1", "members: 1\n  version: 5.0", "spec.version is 5 but must be a string"),
-        ("members: 1", "members: 1\n  version: \"4.1\"", "other versions are not supported yet"),
+        ("members: 1", "members: 1\n  version: \"4.0\"", "other versions are not supported yet"),
     ] {
         let told_now = faults(&least.replace(from, to));
         assert!(told_now.contains(told), "{told_now}");

@@ -61,9 +61,9 @@ fn references_and_schemas_are_the_committed_ones() {
 #[test]
 fn schema_has_exactly_the_fields_that_are_read() {
     let names = |fields: &Value| fields.as_object().unwrap().keys().cloned().collect::<std::collections::BTreeSet<_>>();
-    let mut written: Value = serde_saphyr::from_str(EVERYTHING).unwrap();
-    written["spec"]["pools"] = json!([]);
-    assert_eq!(names(&schema::schema_for(&ELASTICSEARCH)["$defs"]["Spec"]["properties"]), names(&written["spec"]));
+    let errors = Cluster::parse(&format!("{EVERYTHING}  nonsense: 1\n"), "orders.yaml").unwrap_err();
+    let read = errors.faults[0].rule.trim_start_matches("be one of ").split(", ").map(str::to_owned).collect();
+    assert_eq!(names(&schema::schema_for(&ELASTICSEARCH)["$defs"]["Spec"]["properties"]), read);
 }
 
 #[test]

@@ -1,6 +1,10 @@
 //! `pilot render`, `pilot inject`, `pilot rbac`: what brings pilots into people's manifests. Nothing here talks to a
 //! cluster: files go in, objects come out, and `kubectl apply` is yours.
 
+mod backup;
+
+pub use backup::BackupFlags;
+
 use super::{Done, say};
 use bootstrap::cluster::{self, Cluster};
 use bootstrap::database::{self, Profile};
@@ -145,6 +149,9 @@ pub struct InjectArgs {
     /// the command prints the `driver.yaml` to use; with --adopt, the pilot needs only the Secret's `ca.crt`.
     #[arg(long, value_name = "NAME", requires = "driver")]
     pub tls_secret: Option<String>,
+    /// Backups.
+    #[command(flatten)]
+    pub backup: BackupFlags,
     /// The pull policy of the pilot image.
     #[arg(long, value_parser = ["Always", "IfNotPresent", "Never"])]
     pub image_pull_policy: Option<String>,
@@ -313,6 +320,8 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
         let mut extras = Extras::default();
         extras.profile = args.database.as_deref().and_then(database::named);
         extras.superuser = args.superuser_secret.clone();
+        extras.backup = args.backup.backup();
+        extras.restore_from = args.backup.restore_from();
         inject_file_with(text, source, &options(args), &extras)
     };
     let done = done.map_err(|faults| faults.to_string())?;

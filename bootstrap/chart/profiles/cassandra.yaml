@@ -13,6 +13,7 @@ readOnlyRoot: true
 grace: 300
 dataDir: /var/lib/cassandra
 tlsDir: null
+backsUpItself: false
 clientPort:
   name: cql
   number: 9042

@@ -13,6 +13,7 @@ readOnlyRoot: false
 grace: 600
 dataDir: /usr/share/elasticsearch/data
 tlsDir: /usr/share/elasticsearch/config/pilot-tls
+backsUpItself: true
 clientPort:
   name: http
   number: 9200

@@ -13,6 +13,7 @@ readOnlyRoot: false
 grace: 600
 dataDir: /usr/share/opensearch/data
 tlsDir: /usr/share/opensearch/config/pilot-tls
+backsUpItself: true
 clientPort:
   name: http
   number: 9200

@@ -188,6 +188,7 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- end -}}
 {{- include (printf "pilotmesh.%s.check" $db.family) . -}}
 {{- include "pilotmesh.checkHeap" . -}}
+{{- include "pilotmesh.checkBackup" . -}}
 {{- end -}}
 
 {{/* One rule of spreading; nothing where it is off. An `off` without quotes comes here as false. */}}

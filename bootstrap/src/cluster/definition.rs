@@ -24,7 +24,7 @@ pub fn digests(spec: &Value) -> Digests {
 }
 
 /// Names are sorted and texts written as Go writes them, so that a Helm template comes to the same.
-pub(super) fn digest(value: &Value) -> String {
+pub(crate) fn digest(value: &Value) -> String {
     let mut text = String::new();
     canonical(&mut text, value);
     Sha256::digest(text).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
@@ -109,6 +109,7 @@ pub(crate) fn documents(profile: &Profile) -> Value {
         "message": "storage is immutable because a StatefulSet's volumeClaimTemplates are: see docs/tasks/expand-volumes.md",
     }]);
     profile.resource.add_validations(&mut spec);
+    crate::backup::add_validations(&mut spec, profile);
     let names = json!({ "kind": profile.kind, "plural": profile.plural, "shortNames": [profile.short_name], "categories": ["all"] });
     let schema = json!({
         "type": "object",

@@ -1,6 +1,6 @@
 //! A validated cluster resource of any database: the input of rendering.
 
-use super::{Apart, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
+use super::{Apart, Features, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
 use crate::database::{self, DatabaseSpec, Profile};
 use crate::manifest::{Map, Value};
 use crate::pod::{POOL_ZONE, ROLES};
@@ -56,6 +56,8 @@ pub struct SharedSpec {
     pub network: Option<Network>,
     /// Pod scheduling.
     pub pod: Option<Pod>,
+    /// The optional fields.
+    pub features: Features,
 }
 
 /// A StatefulSet of the cluster. A rack is a pool with a zone.

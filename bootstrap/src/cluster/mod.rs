@@ -2,6 +2,7 @@
 
 pub(crate) mod definition;
 mod desired;
+pub(crate) mod features;
 mod quantity;
 pub(crate) mod read;
 pub(crate) mod reader;
@@ -14,6 +15,7 @@ pub use crate::database::cassandra::{ClientTls, InternodeTls, PlainText, Tls, re
 pub use crate::database::unprofiled::definitions;
 pub use definition::{all_definitions, digests, roles};
 pub use desired::{Cluster, Pool, SharedSpec, pool_fields};
+pub use features::Features;
 pub use quantity::Quantity;
 pub use spec::*;
 

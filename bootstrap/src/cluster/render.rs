@@ -1,6 +1,7 @@
 //! Every object of a cluster, from its document: ready for `kubectl apply`.
 
 use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, SharedSpec, Storage};
+use crate::backup::{self, Backup};
 use crate::labels::Labels;
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, Value, list, map};
@@ -271,7 +272,10 @@ impl Render<'_> {
             set.set(&entry.key, entry.value.clone());
         }
         set.set("selector", map! { "matchLabels": self.labels.selector() });
-        let told = self.settings_digest()?.map(|digest| Map::default().with(cluster::SETTINGS, Some(digest)));
+        let digests = Map::default()
+            .with(cluster::SETTINGS, self.settings_digest()?)
+            .with(backup::DIGEST, spec.features.backup.as_ref().map(Backup::digest));
+        let told = Some(digests).filter(|digests| !digests.is_empty());
         let metadata = map! { "labels": self.labels.object() }.with("annotations", told);
         set.set("template", map! { "metadata": metadata, "spec": self.pod(&parts) });
         set.set("volumeClaimTemplates", list![claim_template(storage)]);
@@ -306,6 +310,7 @@ impl Render<'_> {
         let mut volumes = parts.volumes_for(profile);
         volumes.push(map! { "name": "tmp", "emptyDir": map! {} });
         volumes.extend(self.keystore().map(|(volume, secret)| pod::secret_volume(&volume, secret)));
+        volumes.extend(spec.features.backup.iter().flat_map(Backup::volumes));
         let (mut before, mut beside) = (vec![parts.install()], vec![self.database(parts)]);
         match parts.sidecar {
             Sidecar::Native => before.push(self.agent(parts)),
@@ -345,6 +350,10 @@ impl Render<'_> {
         let mut agent = parts.agent_for(self.cluster.profile);
         if let (Some(pool), Some(Value::List(args))) = (self.first_pool(), agent.get_mut("args")) {
             args.extend(pool.arguments(self.cluster.profile).into_iter().map(Value::from));
+        }
+        let features = &self.spec().features;
+        if let Some(backup) = &features.backup {
+            backup.add_to_pilot(&mut agent, self.cluster.profile, features.restore_from.as_ref());
         }
         agent
     }
@@ -401,12 +410,13 @@ impl Render<'_> {
         mounts.extend(
             self.keystore().map(|(volume, secret)| pod::reads(&volume, &format!("{}/{secret}", pod::KEYSTORE_AT))),
         );
+        mounts.extend(spec.features.backup.as_ref().and_then(|backup| backup.database_mount(profile)));
         map! { "name": DATABASE, "image": image }
             .with("imagePullPolicy", spec.image_pull_policy.as_ref())
             .with("command", Some(parts.launch_command()))
             .with("args", Some(parts.launch_args()))
             .with("env", Some(list![parts.launch_env()]))
-.with("ports", Some(ports.to_vec()))
+            .with("ports", Some(ports.to_vec()))
             .with("resources", Some(resources(amounts)))
             .with("securityContext", Some(pod::restricted().with("readOnlyRootFilesystem", Some(profile.read_only_root))))
             .with("volumeMounts", Some(mounts))

@@ -57,6 +57,8 @@ pub struct Profile {
     /// Where the TLS Secrets are mounted, if the database container reads all Secrets itself. Otherwise only the pilot mounts them, and
     /// converts the certificates for the database.
     pub tls_dir: Option<&'static str>,
+    /// Whether the server writes backups to their destination. Otherwise the pilot does.
+    pub backs_up_itself: bool,
     /// The port for clients.
     pub client_port: Port,
     /// The name of the client protocol.

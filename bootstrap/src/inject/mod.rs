@@ -4,6 +4,7 @@
 //! taking out what an earlier injection put in, then putting in what this version puts in: twice is the same as once. What
 //! somebody has changed in it since stays, which is why the annotation also keeps what was put in.
 
+mod backup;
 mod component;
 pub(crate) mod database;
 pub mod edit;
@@ -13,6 +14,7 @@ mod file;
 pub use component::component;
 pub use file::{Done, inject_file, inject_file_for, inject_file_with, remove_file};
 
+use crate::backup::{Backup, RestoreFrom};
 use crate::database::Profile;
 use crate::manifest::print::PrintError;
 use crate::manifest::tree::{Map, Value, map};
@@ -68,6 +70,10 @@ pub struct Extras {
     pub profile: Option<&'static Profile>,
     /// The Secret with the superuser that the pilots create.
     pub superuser: Option<String>,
+    /// Where backups are stored.
+    pub backup: Option<Backup>,
+    /// The backup that a new cluster restores. It needs `backup`.
+    pub restore_from: Option<RestoreFrom>,
 }
 
 /// A set with pilots.
@@ -116,7 +122,9 @@ fn inject_with(
     let earlier = earlier(object);
     // Who was adopted keeps its own configuration for good: without it the database would not start on its data.
     let options = &Options { adopt: options.adopt || adopted, ..options.clone() };
+    let dropped = backup::dropped(object, extras);
     let Removed { object, mut notes } = remove(object, place)?;
+    notes.extend(dropped);
     let root = Value::Map(object);
     let profile = extras.profile.unwrap_or_else(|| database::detect(&root, options));
     let mut judge = Judge {
@@ -133,6 +141,7 @@ fn inject_with(
     }
     let facts = judge.judge(options);
     if let Some(facts) = &facts {
+        judge.backup(facts, extras);
         notes.extend(profile.injection.review_configuration(&mut judge, &facts.container, options));
     }
     let Some(facts) = facts.filter(|_| judge.faults.is_empty()) else { return Err(judge.faults) };
@@ -287,7 +296,12 @@ impl Work {
             Sidecar::Plain => "containers",
         };
         self.bring_container("initContainers", parts.install());
-        self.bring_container(list, parts.agent_for(profile));
+        let mut agent = parts.agent_for(profile);
+        if let Some(backup) = &extras.backup {
+            backup.add_to_pilot(&mut agent, profile, extras.restore_from.as_ref());
+            self.bring_backup(backup);
+        }
+        self.bring_container(list, agent);
         for volume in parts.volumes_for(profile) {
             self.bring_volume(volume);
         }

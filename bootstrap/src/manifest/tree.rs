@@ -110,6 +110,16 @@ impl Map {
         self.entries.insert(place, Entry { key: key.to_owned(), why: None, value });
     }
 
+    /// Appends items to the list with this name. The list is created for the first item.
+    pub fn append(&mut self, key: &str, items: impl IntoIterator<Item = impl Into<Value>>) {
+        for item in items {
+            match self.get_mut(key) {
+                Some(Value::List(list)) => list.push(item.into()),
+                Some(_) | None => drop(self.set(key, vec![item])),
+            }
+        }
+    }
+
     /// Takes a name away.
     pub fn remove(&mut self, key: &str) -> Option<Value> {
         self.place(key).map(|place| self.entries.remove(place).value)

@@ -38,7 +38,12 @@ impl Injection for Cassandra {
             let rule = "have the official image's layout, with its configuration in /etc/cassandra";
             judge.conflict(&at, &found, rule, "use cassandra:5.0");
         } else if let Some(tag) = image.tag.filter(|tag| is_other_version(tag)) {
-            judge.conflict(&at, &quoted(tag), "be Cassandra 5.0, the only supported version", "use a 5.0 image");
+            judge.conflict(
+                &at,
+                &quoted(tag),
+                "be Cassandra 4.1 or 5.0",
+                "use such an image; upgrade a running cluster to 4.1 first",
+            );
         }
     }
 
@@ -101,9 +106,10 @@ impl Injection for Cassandra {
     }
 }
 
-/// Whether an image tag names a version other than 5.0.
+/// Whether an image tag names a version other than 4.1 and 5.0.
 fn is_other_version(tag: &str) -> bool {
-    tag.starts_with(|c: char| c.is_ascii_digit()) && tag != "5" && !tag.starts_with("5.0") && !tag.starts_with("5-")
+    let numbers: Vec<&str> = tag.split('-').next().unwrap_or(tag).split('.').take(2).collect();
+    tag.starts_with(|c: char| c.is_ascii_digit()) && !matches!(numbers[..], ["4" | "5"] | ["4", "1"] | ["5", "0"])
 }
 
 /// The value of an entry point variable that becomes this argument of the pilot.

@@ -37,8 +37,8 @@ pub static PROFILE: Profile = Profile {
     image: "cassandra",
     versions: Versions {
         default: "5.0",
-        pattern: r"^5\.0(\.[0-9]{1,5})?$",
-        description: "5.0, or a patch release such as 5.0.9",
+        pattern: r"^(4\.1|5\.0)(\.[0-9]{1,5})?$",
+        description: "4.1, 5.0, or a patch release such as 5.0.9",
     },
     user: 999,
     group: 999,
@@ -47,6 +47,7 @@ pub static PROFILE: Profile = Profile {
     data_dir: DATA_DIR,
     volume_contents: "commit log and hints",
     tls_dir: None,
+    backs_up_itself: false,
     client_port: Port { name: "cql", number: CQL_PORT },
     client_protocol: "CQL",
     peer_port: Port { name: "intra", number: 7000 },

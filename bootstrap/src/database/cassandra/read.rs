@@ -1,6 +1,7 @@
 //! Parsing and validation of a `CassandraCluster`.
 
 use super::{Authentication, CassandraCluster, OWNED, PROFILE, Racks, Spec, Spread, racks, tls};
+use crate::cluster::features;
 use crate::cluster::read::{ADD_MEMORY_LIMIT, all, parse};
 use crate::cluster::reader::{Found, Reader, Section};
 use crate::manifest::Map;
@@ -42,16 +43,19 @@ fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec>
         "network",
         "pod",
     ];
-    let s = reader.section(found, &NAMES)?;
+    let s = reader.section(found, &[&NAMES, features::FIELDS].concat())?;
     let members = reader.needed(&s, "members", "add the line \"members: 3\"");
     let members = members.and_then(|found| reader.count(&found, 1, 1000));
     let version = s.get("version").map(|found| {
         reader.text_like(
             &found,
             |version| {
-                version == "5.0" || version.strip_prefix("5.0.").is_some_and(|patch| patch.parse::<u16>().is_ok())
+                let patch = ["4.1", "5.0"].iter().find_map(|series| version.strip_prefix(series));
+                patch.is_some_and(|patch| {
+                    patch.is_empty() || patch.strip_prefix('.').is_some_and(|n| n.parse::<u16>().is_ok())
+                })
             },
-            "be 5.0, or a patch release such as \"5.0.9\"",
+            "be 4.1, 5.0, or a patch release such as \"5.0.9\"",
             "other versions are not supported yet",
         )
     });
@@ -83,6 +87,7 @@ fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec>
     let racks = s.get("racks").map(|found| racks::read(reader, &found, name, members));
     racks::check_placement(reader, &s, spread.flatten(), pod.as_ref().and_then(Option::as_ref));
     Some(Spec {
+        features: reader.features(&s),
         members: members?,
         version: all(version)?,
         image: all(image)?,

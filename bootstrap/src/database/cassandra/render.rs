@@ -46,6 +46,7 @@ impl From<CassandraCluster> for Cluster {
             keys: spec.keys,
             network: spec.network,
             pod: spec.pod,
+            features: spec.features,
         };
         Self { profile: &PROFILE, metadata, spec, database }
     }

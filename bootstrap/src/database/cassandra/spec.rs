@@ -1,7 +1,7 @@
 //! The `CassandraCluster` resource. The comments here are the reference that people read.
 
 use super::Tls;
-use crate::cluster::{Apart, Keys, Metadata, Network, Pilot, Pod, Quantity, Resources, Seconds, Storage};
+use crate::cluster::{Apart, Features, Keys, Metadata, Network, Pilot, Pod, Quantity, Resources, Seconds, Storage};
 use crate::manifest::Map;
 use policies::racks::Rack;
 use schemars::JsonSchema;
@@ -23,7 +23,7 @@ pub struct Spec {
     /// Applying a rendered manifest again resets the replica count to this value.
     #[schemars(range(min = 1, max = 1000))]
     pub members: u32,
-    /// The Cassandra version: `5.0`, or a patch release such as `5.0.9`. Default: `5.0`.
+    /// The Cassandra version: `4.1`, `5.0`, or a patch release such as `5.0.9`. Default: `5.0`.
     pub version: Option<String>,
     /// The Cassandra image: the official one, or one with the same layout (`cassandra` and `nodetool` in `PATH`,
     /// configuration in `/etc/cassandra`, user and group 999). Default: `cassandra:VERSION`.
@@ -75,6 +75,9 @@ pub struct Spec {
     pub network: Option<Network>,
     /// Pod scheduling: node selector, tolerations and priority.
     pub pod: Option<Pod>,
+    /// The optional fields that every database has.
+    #[schemars(flatten)]
+    pub features: Features,
 }
 
 /// How members are assigned to Cassandra racks. Cassandra places a row's replicas in different racks if there are

@@ -42,6 +42,7 @@ pub static OPENSEARCH: Profile = Profile {
     // The server reads files only below its configuration directory.
     tls_dir: Some("/usr/share/opensearch/config/pilot-tls"),
     volume_contents: "translog and cluster metadata",
+    backs_up_itself: true,
     client_port: HTTP,
     client_protocol: "HTTP",
     peer_port: TRANSPORT,
@@ -78,6 +79,7 @@ pub static ELASTICSEARCH: Profile = Profile {
     // The server reads files only below its configuration directory.
     tls_dir: Some("/usr/share/elasticsearch/config/pilot-tls"),
     volume_contents: "translog and cluster metadata",
+    backs_up_itself: true,
     client_port: HTTP,
     client_protocol: "HTTP",
     peer_port: TRANSPORT,

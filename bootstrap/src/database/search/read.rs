@@ -2,6 +2,7 @@
 
 use super::spec::{SearchCluster, Spec, Spread};
 use super::{Product, pools, security, settings, status};
+use crate::cluster::features;
 use crate::cluster::read::{ADD_MEMORY_LIMIT, all, parse};
 use crate::cluster::reader::{Found, Reader};
 use crate::cluster::{Cluster, Pool};
@@ -87,7 +88,7 @@ impl Product {
     }
 
     fn read_spec(&self, reader: &mut Reader, found: &Found<'_>, cluster: &str) -> Option<Spec> {
-        let s = reader.section(found, FIELDS)?;
+        let s = reader.section(found, &[FIELDS, features::FIELDS].concat())?;
         let pools = s.get("pools").map(|found| self.read_pools(reader, &found, &s, cluster));
         let listed = pools.as_ref().and_then(Option::as_deref);
         let members = pools.is_none().then(|| {
@@ -122,6 +123,7 @@ impl Product {
         let pod = s.get("pod").map(|found| reader.pod(&found));
         pools::check_conflicts(reader, &s, listed.unwrap_or_default(), pod.as_ref().and_then(Option::as_ref));
         Some(Spec {
+            features: reader.features(&s),
             members: all(members)?,
             pools: all(pools)?,
             version: all(version)?,

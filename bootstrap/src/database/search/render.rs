@@ -35,6 +35,7 @@ impl SearchCluster {
             keys: spec.keys,
             network: spec.network,
             pod: spec.pod,
+            features: spec.features,
         };
         Cluster { profile, metadata, spec, database }
     }

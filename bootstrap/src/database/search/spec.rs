@@ -4,7 +4,7 @@
 
 use super::pools::Pool;
 use super::security::{Authentication, Tls};
-use crate::cluster::{Apart, Keys, Metadata, Network, Pilot, Pod, Quantity, Resources, Seconds, Storage};
+use crate::cluster::{Apart, Features, Keys, Metadata, Network, Pilot, Pod, Quantity, Resources, Seconds, Storage};
 use crate::manifest::Map;
 use schemars::JsonSchema;
 
@@ -85,6 +85,9 @@ pub(super) struct Spec {
     pub(super) network: Option<Network>,
     /// Pod scheduling: node selector, tolerations and priority.
     pub(super) pod: Option<Pod>,
+    /// The optional fields that every database has.
+    #[schemars(flatten)]
+    pub(super) features: Features,
 }
 
 /// How members are spread.

@@ -1,0 +1,52 @@
+//! The backup flags of `pilot inject`.
+
+use bootstrap::backup::{Backup, RestoreFrom};
+use clap::Args;
+
+/// Where the pilots store backups, and which one they restore.
+#[derive(Debug, Default, Args)]
+pub struct BackupFlags {
+    /// Where backups are stored: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX`, `az://CONTAINER/PREFIX` or `file:///PATH`.
+    #[arg(long, value_name = "URL", conflicts_with = "remove")]
+    backup_destination: Option<String>,
+    /// The URL of the object store, if it is not the cloud's own.
+    #[arg(long, value_name = "URL", requires = "backup_destination")]
+    backup_endpoint: Option<String>,
+    /// The bucket's region.
+    #[arg(long, value_name = "NAME", requires = "backup_destination")]
+    backup_region: Option<String>,
+    /// The Secret with the object store's credentials. Cassandra only: search servers use their keystore.
+    #[arg(long, value_name = "NAME", requires = "backup_destination")]
+    backup_credentials_secret: Option<String>,
+    /// The Secret with the keys that encrypt backups. Cassandra only.
+    #[arg(long, value_name = "NAME", requires = "backup_destination")]
+    backup_encryption_secret: Option<String>,
+    /// Take credentials from the cloud's workload identity or metadata service.
+    #[arg(long, requires = "backup_destination")]
+    backup_ambient_credentials: bool,
+    /// The shared PVC to mount at the path of a `file://` destination.
+    #[arg(long, value_name = "NAME", requires = "backup_destination")]
+    backup_claim: Option<String>,
+    /// Fill a new cluster from this cluster's backup in the same destination. Default backup: `latest`.
+    #[arg(long, value_name = "CLUSTER[/BACKUP]", requires = "backup_destination", conflicts_with = "adopt")]
+    restore_from: Option<String>,
+}
+
+impl BackupFlags {
+    pub(super) fn backup(&self) -> Option<Backup> {
+        Some(Backup {
+            destination: self.backup_destination.clone()?,
+            endpoint: self.backup_endpoint.clone(),
+            region: self.backup_region.clone(),
+            credentials_secret: self.backup_credentials_secret.clone(),
+            encryption_secret: self.backup_encryption_secret.clone(),
+            ambient_credentials: Some(self.backup_ambient_credentials),
+            claim: self.backup_claim.clone(),
+        })
+    }
+
+    pub(super) fn restore_from(&self) -> Option<RestoreFrom> {
+        let mut parts = self.restore_from.as_ref()?.splitn(2, '/').map(str::to_owned);
+        Some(RestoreFrom { cluster: parts.next()?, backup: parts.next() })
+    }
+}

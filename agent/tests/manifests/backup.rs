@@ -1,0 +1,28 @@
+//! The backup flags of `pilot inject`.
+
+use super::{assert_contains, file, inject, item, run, stateful_set};
+use bootstrap::database::{ALL, DEFAULT as CASSANDRA};
+
+#[test]
+fn backup_flags_configure_the_pilot_and_roll_the_pods() {
+    for profile in ALL {
+        let flags = "--backup-destination file:///backups --backup-claim shared --restore-from old/nightly";
+        let output = inject(&[stateful_set(profile, "", "")], flags).unwrap();
+        assert_eq!(item(&output.pilot()["env"], "PILOT_RESTORE_FROM")["value"], "old/nightly");
+        let writer = if *profile == CASSANDRA { output.pilot() } else { output.database() };
+        assert_eq!(item(&writer["volumeMounts"], "pilot-backup")["mountPath"], "/backups");
+        assert!(output.set()["spec"]["template"]["metadata"]["annotations"]["pilotmesh.io/backup"].is_string());
+
+        let without = run("inject --image pilot:2", file(&output.objects)).unwrap();
+        assert_contains(&without.notes, "backups are no longer configured");
+        assert!(!without.set().to_string().to_lowercase().contains("backup"));
+    }
+}
+
+#[test]
+fn invalid_backup_flags_are_refused_by_name() {
+    let errors =
+        inject(&[stateful_set(CASSANDRA, "", "")], "--backup-destination s3://b --restore-from a/b/c").unwrap_err();
+    assert_contains(&errors, "--backup-credentials-secret");
+    assert_contains(&errors, "--restore-from");
+}

@@ -1,0 +1,174 @@
+{{/* The members' pod template: the base below, with the patches of optional values. */}}
+{{- define "pilotmesh.podTemplate" -}}
+{{- $base := include "pilotmesh.basePod" . -}}
+{{- with list (include "pilotmesh.backupPatch" . | fromYaml) | compact -}}
+{{- $template := fromYaml $base -}}
+{{- range . }}{{ include "pilotmesh.merge" (dict "into" $template "patch" .) }}{{ end -}}
+{{- toYaml $template -}}
+{{- else -}}
+{{- $base -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "pilotmesh.basePod" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- $version := .Values.version | default $db.versions.default -}}
+{{- $pool := include "pilotmesh.firstPool" . | fromJson -}}
+metadata:
+  labels:
+    {{- include "pilotmesh.podLabels" . | nindent 4 }}
+  {{- with include (printf "pilotmesh.%s.settingsDigest" $db.family) . }}
+  annotations:
+    pilotmesh.io/settings: {{ . | quote }}
+  {{- end }}
+spec:
+  serviceAccountName: {{ include "pilotmesh.account" . }}
+  enableServiceLinks: false
+  automountServiceAccountToken: false
+  # Time for a decommission when the StatefulSet is scaled in. An interrupted decommission is started
+  # again. The launcher's --grace has the same value.
+  terminationGracePeriodSeconds: {{ include "pilotmesh.grace" . }}
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: {{ $db.user }}
+    runAsGroup: {{ $db.group }}
+    fsGroup: {{ $db.user }}
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  {{- with include "pilotmesh.pullSecrets" . }}
+  {{- . | trim | nindent 2 }}
+  {{- end }}
+  {{- $where := .Values.pod | default dict | deepCopy }}
+  {{- with (get .Values $db.poolsField | default (list dict) | first).zone }}
+  {{- $where = merge $where (dict "nodeSelector" (dict "topology.kubernetes.io/zone" .)) }}
+  {{- end }}
+  {{- with include "pilotmesh.where" $where }}
+  {{- . | trim | nindent 2 }}
+  {{- end }}
+  {{- $spread := include "pilotmesh.spread" (dict "root" . "over" "zones" "key" "topology.kubernetes.io/zone") }}
+  {{- if eq ((.Values.spread).nodes | toString) "required" }}
+  # One member per node. A topology spread constraint would let two share a node if there are too few nodes.
+  affinity:
+    podAntiAffinity:
+      requiredDuringSchedulingIgnoredDuringExecution:
+        - topologyKey: kubernetes.io/hostname
+          labelSelector:
+            matchLabels:
+              {{- include "pilotmesh.selector" . | nindent 14 }}
+  {{- else }}
+  {{- $spread = print $spread (include "pilotmesh.spread" (dict "root" . "over" "nodes" "key" "kubernetes.io/hostname")) }}
+  {{- end }}
+  {{- with $spread }}
+  topologySpreadConstraints:
+    {{- trim . | nindent 4 }}
+  {{- end }}
+  {{- $plain := eq (.Values.pilot.sidecar | toString) "plain" }}
+  initContainers:
+    # Copies the pilot binary to a shared volume, so that the database image needs no changes.
+    - name: pilot-install
+      {{- include "pilotmesh.pilotImage" . | nindent 6 }}
+      args: [install, /pilot-bin]
+      resources:
+        {{- include "pilotmesh.pilotResources" . | nindent 8 }}
+      securityContext:
+        {{- include "pilotmesh.restricted" true | nindent 8 }}
+      volumeMounts:
+        - name: pilot-bin
+          mountPath: /pilot-bin
+    {{- if not $plain }}
+    {{- include "pilotmesh.pilot" . | nindent 4 }}
+    {{- end }}
+  containers:
+    # An unmodified image. The launcher runs as PID 1 and starts the database when the pilot allows it.
+    # No probes: they would kill a waiting or bootstrapping member, and the launcher restarts a crashed one.
+    - name: database
+      image: {{ .Values.image | default (printf "%s:%s" $db.image $version) | quote }}
+      {{- with .Values.imagePullPolicy }}
+      imagePullPolicy: {{ . }}
+      {{- end }}
+      command: [/pilot-bin/pilot]
+      args:
+        - launch
+        - --socket=/var/run/pilot/launcher.sock
+        - --state-dir={{ $db.dataDir }}/launcher
+        - --grace={{ include "pilotmesh.grace" . }}s
+        - --files-under=/var/run/pilot
+      env:
+        - name: POD_UID
+          valueFrom: { fieldRef: { fieldPath: metadata.uid } }
+      ports:
+        - { name: {{ $db.clientPort.name }}, containerPort: {{ $db.clientPort.number }} }
+        - { name: {{ $db.peerPort.name }}, containerPort: {{ $db.peerPort.number }} }
+      resources:
+        {{- include "pilotmesh.resources" $pool.resources | nindent 8 }}
+      securityContext:
+        {{- include "pilotmesh.restricted" $db.readOnlyRoot | nindent 8 }}
+      volumeMounts:
+        - { name: pilot-bin, mountPath: /pilot-bin, readOnly: true }
+        - { name: pilot-run, mountPath: /var/run/pilot }
+        {{- if include "pilotmesh.convertsTls" . }}
+        - { name: pilot-tls, mountPath: /var/run/pilot-tls, readOnly: true }
+        {{- end }}
+        {{- with and $db.tlsDir (include "pilotmesh.secretMounts" .) }}
+        {{- . | trim | nindent 8 }}
+        {{- end }}
+        - { name: data, mountPath: {{ $db.dataDir }} }
+        - { name: tmp, mountPath: /tmp }
+        {{- range $number, $secret := .Values.keystore }}
+        - { name: pilot-keystore-{{ $number }}, mountPath: {{ printf "/etc/pilot/keystore/%s" $secret | quote }}, readOnly: true }
+        {{- end }}
+    {{- if $plain }}
+    {{- include "pilotmesh.pilot" . | nindent 4 }}
+    {{- end }}
+  volumes:
+    - name: pilot-bin
+      emptyDir: {}
+    - name: pilot-run
+      emptyDir: {}
+    - name: pilot-policy
+      configMap: { name: {{ include "pilotmesh.name" . }}-policy }
+    - name: pilot-settings
+      configMap: { name: {{ include "pilotmesh.name" . }}-settings }
+    - name: pilot-keys
+      # Mode 0440: readable by owner and group only.
+      secret: { secretName: {{ include "pilotmesh.keys" . | quote }}, defaultMode: 288 }
+    {{- with .Values.authentication }}
+    - name: pilot-credentials
+      secret: { secretName: {{ .secret | quote }}, defaultMode: 288 }
+    {{- end }}
+    {{- with (.Values.authentication).superuser }}
+    - name: pilot-superuser
+      secret: { secretName: {{ . | quote }}, defaultMode: 288 }
+    {{- end }}
+    {{- with (.Values.tls).client }}
+    - name: pilot-client-tls
+      secret: { secretName: {{ .secret | quote }}, defaultMode: 288 }
+    {{- end }}
+    {{- with (.Values.tls).internode }}
+    - name: pilot-internode-tls
+      secret: { secretName: {{ .secret | quote }}, defaultMode: 288 }
+    {{- end }}
+    {{- if include "pilotmesh.convertsTls" . }}
+    # The certificates in {{ $db.title }}'s format. In memory, so that private keys never reach the node's disk.
+    - name: pilot-tls
+      emptyDir: { medium: Memory, sizeLimit: 1Mi }
+    {{- end }}
+    - name: pilot-token
+      projected:
+        sources:
+          - serviceAccountToken: { path: token, expirationSeconds: 3607 }
+          - configMap:
+              name: kube-root-ca.crt
+              items: [{ key: ca.crt, path: ca.crt }]
+          - downwardAPI:
+              items:
+                - path: namespace
+                  fieldRef: { fieldPath: metadata.namespace }
+    - name: tmp
+      emptyDir: {}
+    {{- range $number, $secret := .Values.keystore }}
+    - name: pilot-keystore-{{ $number }}
+      secret: { secretName: {{ $secret | quote }}, defaultMode: 288 }
+    {{- end }}
+{{- end -}}

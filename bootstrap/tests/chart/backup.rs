@@ -1,0 +1,68 @@
+//! `backup` and `restoreFrom`, in `pilot render` and the chart.
+
+use super::spec::{item, pod_template, refused};
+use bootstrap::database::search::OPENSEARCH;
+use bootstrap::database::{ALL, DEFAULT as CASSANDRA};
+
+const S3: &str = "backup: {destination: s3://backups/shop, endpoint: 'http://store:9000', region: eu-west-1, \
+                  credentialsSecret: store, encryptionSecret: keys, ambientCredentials: true}";
+
+#[test]
+fn backup_fields_reach_only_the_pilot_container() {
+    let pod = &pod_template(CASSANDRA, &format!("{S3}\nrestoreFrom: {{cluster: old}}"))["spec"];
+    let pilot = item(&pod["initContainers"], "pilot");
+    for (name, value) in [
+        ("PILOT_BACKUP_DESTINATION", "s3://backups/shop"),
+        ("PILOT_BACKUP_ENDPOINT", "http://store:9000"),
+        ("PILOT_BACKUP_REGION", "eu-west-1"),
+        ("PILOT_BACKUP_AMBIENT_CREDENTIALS", "true"),
+        ("PILOT_RESTORE_FROM", "old/latest"),
+    ] {
+        assert_eq!(item(&pilot["env"], name)["value"], value);
+    }
+    for (name, folder, secret) in
+        [("CREDENTIALS", "backup-credentials", "store"), ("ENCRYPTION_KEYS", "backup-keys", "keys")]
+    {
+        let (volume, path) = (format!("pilot-{folder}"), format!("/etc/pilot/{folder}"));
+        assert_eq!(item(&pilot["env"], &format!("PILOT_BACKUP_{name}"))["value"], path);
+        assert_eq!(item(&pilot["volumeMounts"], &volume)["mountPath"], path);
+        assert_eq!(item(&pod["volumes"], &volume)["secret"]["secretName"], secret);
+    }
+    assert_eq!(pod["containers"], pod_template(CASSANDRA, "")["spec"]["containers"]);
+}
+
+#[test]
+fn claim_is_mounted_in_the_container_that_writes_backups() {
+    for profile in ALL {
+        let fields = "backup: {destination: 'file:///backups/', claim: shared}\npilot: {image: p, sidecar: plain}";
+        let containers = &pod_template(profile, fields)["spec"]["containers"];
+        let mounts = |name| item(&item(containers, name)["volumeMounts"], "pilot-backup")["mountPath"] == "/backups";
+        assert_eq!((mounts("pilot"), mounts("database")), (*profile == CASSANDRA, *profile != CASSANDRA));
+    }
+}
+
+#[test]
+fn changing_backup_rolls_the_pods_and_restore_from_does_not() {
+    let metadata = |fields: &str| pod_template(CASSANDRA, fields)["metadata"].clone();
+    assert_ne!(metadata(S3), metadata(&S3.replace("true", "false")));
+    assert_eq!(metadata(S3), metadata(&format!("{S3}\nrestoreFrom: {{cluster: old, backup: nightly-1}}")));
+}
+
+#[test]
+fn invalid_backup_fields_are_refused_by_name() {
+    for (profile, fields, expected) in [
+        (CASSANDRA, "destination: s3://b", "backup.credentialsSecret"),
+        (CASSANDRA, "destination: 'file:///b'", "backup.claim"),
+        (CASSANDRA, "destination: 'file:///var/lib', claim: c", "overlap"),
+        (CASSANDRA, "destination: 'file:///b/../etc', claim: c", "destination"),
+        (CASSANDRA, "destination: 'file:///b', claim: c, region: r", "backup.region"),
+        (&OPENSEARCH, "destination: s3://b, claim: c", "backup.claim"),
+        (&OPENSEARCH, "destination: 's3://b/$(POD_NAME)'", "destination"),
+        (&OPENSEARCH, "destination: s3://b, credentialsSecret: s", "keystore"),
+        (&OPENSEARCH, "destination: s3://b, encryptionSecret: s", "backup.encryptionSecret"),
+        (&OPENSEARCH, "destination: s3://b, endpoint: 'https://me:hunter2@store'", "endpoint"),
+    ] {
+        assert!(!refused(profile, &format!("backup: {{{fields}}}"), expected).contains("hunter2"));
+    }
+    refused(CASSANDRA, "restoreFrom: {cluster: old}", "backup.destination");
+}

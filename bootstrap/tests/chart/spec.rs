@@ -1,0 +1,48 @@
+//! Helpers that give one spec to both `pilot render` and the chart.
+
+use super::{helm, same, template, values};
+use bootstrap::cluster::Cluster;
+use bootstrap::database::Profile;
+use serde_json::{Value, json};
+
+/// The smallest resource of a database, with these lines of YAML added to its spec or replacing its fields.
+pub(super) fn resource(profile: &Profile, fields: &str) -> String {
+    let least = ["members: 3", "pilot: {image: p}", "storage: {size: 1Gi}", "resources: {limits: {memory: 4Gi}}"];
+    let is_kept = |line: &&str| fields.lines().all(|own| own.split(':').next() != line.split(':').next());
+    let spec: Vec<&str> = least.into_iter().filter(is_kept).chain(fields.lines()).collect();
+    let head = format!("apiVersion: pilotmesh.io/v1alpha1\nkind: {}\nmetadata: {{name: orders}}", profile.kind);
+    format!("{head}\nspec:\n  {}\n", spec.join("\n  "))
+}
+
+/// The objects, which the chart must render alike.
+pub(super) fn accepted(profile: &Profile, fields: &str) -> Vec<Value> {
+    let text = resource(profile, fields);
+    let cluster = Cluster::parse(&text, "orders.yaml").unwrap_or_else(|errors| panic!("{errors}"));
+    if let Some(helm) = helm() {
+        same(helm, &text);
+    }
+    cluster.render().unwrap().iter().map(|object| json!(object)).collect()
+}
+
+/// The pod template of [`accepted`].
+pub(super) fn pod_template(profile: &Profile, fields: &str) -> Value {
+    accepted(profile, fields).last().unwrap()["spec"]["template"].clone()
+}
+
+/// Checks that both refuse the fields with a message that contains `expected`, and returns that of `pilot render`.
+pub(super) fn refused(profile: &Profile, fields: &str, expected: &str) -> String {
+    let text = resource(profile, fields);
+    let errors = Cluster::parse(&text, "orders.yaml").expect_err(fields).to_string();
+    assert!(errors.contains(expected), "{fields}\n{errors}");
+    if let Some(helm) = helm() {
+        let values = format!("{}database: {}\n", values(&text), profile.name);
+        let errors = template(helm, "orders", &values).err().unwrap_or_else(|| panic!("the chart accepts {fields}"));
+        assert!(errors.contains(expected), "{fields}\n{errors}");
+    }
+    errors
+}
+
+/// The item of a list that has this name, or null.
+pub(super) fn item<'a>(list: &'a Value, name: &str) -> &'a Value {
+    list.as_array().into_iter().flatten().find(|item| item["name"] == name).unwrap_or(&Value::Null)
+}
