@@ -18,19 +18,28 @@ const LONGEST: usize = 64 * 1024 * 1024;
 /// Gets a JSON document from one of a pilot's endpoints. What is to be read is read as it is, without a tree of values between: this may run
 /// beside the pilot, within its memory.
 pub(super) async fn get<T: DeserializeOwned>(ask: &AskArgs, endpoint: &str) -> Result<T, String> {
+    parse(&bytes(ask, endpoint).await?, &format!("{}{endpoint}", base(&ask.url)))
+}
+
+/// Gets the body of one of a pilot's endpoints.
+pub(super) async fn bytes(ask: &AskArgs, endpoint: &str) -> Result<Bytes, String> {
     let url = format!("{}{endpoint}", base(&ask.url));
     let asked = timeout(ask.timeout, request(&url)).await;
     let answer = asked.unwrap_or_else(|_| Err(format!("no answer within {}", humantime::format_duration(ask.timeout))));
-    let bytes = answer.map_err(|why| {
+    answer.map_err(|why| {
         format!(
-            "cannot read {url}: {why}; point --url or PILOT_URL at a running pilot (from outside the pod, run \
-             `kubectl port-forward POD 7300` first)"
+            "cannot read {url}: {why}; point --url or PILOT_URL at a running pilot, or pass `-n NAMESPACE` to use \
+             your kubeconfig"
         )
-    })?;
-    serde_json::from_slice(&bytes).map_err(|error| match error.classify() {
+    })
+}
+
+/// Parses the JSON that `origin` returned.
+pub(super) fn parse<T: DeserializeOwned>(bytes: &[u8], origin: &str) -> Result<T, String> {
+    serde_json::from_slice(bytes).map_err(|error| match error.classify() {
         Category::Data => of_another_version(&error),
         Category::Io | Category::Syntax | Category::Eof => {
-            format!("{url} did not return JSON ({error}): is a pilot listening there?")
+            format!("{origin} did not return JSON ({error}): is a pilot listening there?")
         }
     })
 }

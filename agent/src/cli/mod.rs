@@ -5,6 +5,8 @@
 
 pub mod agent;
 pub mod approve;
+mod cluster;
+mod completions;
 pub mod deploy;
 mod fetch;
 pub mod first_size;
@@ -14,12 +16,15 @@ mod objects;
 mod paint;
 mod policy;
 pub mod reference;
+mod replace;
+mod source;
 mod status;
 mod table;
 mod text;
 mod why;
 
 pub use agent::{AgentArgs, ArgFaults, CheckedArgs, DatabaseKind};
+pub use cluster::KubeArgs;
 
 use crate::launch::LaunchArgs;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
@@ -94,6 +99,8 @@ pub enum Command {
     Status(StatusArgs),
     /// Show recent decisions and their reasons, newest first.
     Why(WhyArgs),
+    /// Replace a dead member: delete its PVCs and pod, and approve the replacement.
+    Replace(replace::ReplaceArgs),
     /// List operations awaiting approval, or approve one.
     Approve(approve::ApproveArgs),
     /// Validate, explain and compare policy files.
@@ -102,6 +109,8 @@ pub enum Command {
         #[command(subcommand)]
         command: PolicyCommand,
     },
+    /// Print a shell completion script.
+    Completions(completions::CompletionsArgs),
     /// Print the version.
     Version(VersionArgs),
 }
@@ -109,7 +118,7 @@ pub enum Command {
 /// Which pilot to ask.
 #[derive(Debug, Clone, Args)]
 pub struct AskArgs {
-    /// The HTTP address of any pilot in the cluster.
+    /// The HTTP address of any pilot in the cluster. Not used if the cluster is found through the kubeconfig.
     #[arg(long, env = "PILOT_URL", default_value = "http://127.0.0.1:7300")]
     pub url: String,
     /// How long to wait for a response.
@@ -132,7 +141,16 @@ pub enum Output {
 
 /// `pilot status`.
 #[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  pilot status -n shop orders   find the coordinator through the kubeconfig
+  pilot status                  query the pilot at --url, as inside a pod")]
 pub struct StatusArgs {
+    /// The cluster to find through the kubeconfig. Default: the only one in the namespace.
+    pub cluster: Option<String>,
+    /// Where the cluster is.
+    #[command(flatten)]
+    pub kube: KubeArgs,
     /// Which pilot.
     #[command(flatten)]
     pub ask: AskArgs,
@@ -143,14 +161,26 @@ pub struct StatusArgs {
 
 /// `pilot why`.
 #[derive(Debug, Args)]
+#[command(mut_arg("namespace", |arg| arg.short(None)), after_help = "\
+Examples:
+  pilot why -n shop orders     find the coordinator through the kubeconfig
+  pilot why -n shop orders-2   the same, for one member
+  pilot why -n 5               the last five decisions of the pilot at --url, as inside a pod")]
 pub struct WhyArgs {
-    /// Show only decisions about this pod or StatefulSet (text output only).
+    /// Show only decisions about this pod or StatefulSet (text output only). With the kubeconfig it also selects the
+    /// cluster, and the cluster's name shows all decisions.
     pub subject: Option<String>,
+    /// Short for --last if the value is a number, otherwise for --namespace.
+    #[arg(short = 'n', value_name = "NAME|NUMBER")]
+    pub namespace_or_last: Vec<String>,
+    /// Where the cluster is.
+    #[command(flatten)]
+    pub kube: KubeArgs,
     /// Which pilot; the coordinator remembers most.
     #[command(flatten)]
     pub ask: AskArgs,
     /// The maximum number of decisions to show (text output only).
-    #[arg(short = 'n', long, default_value_t = 10)]
+    #[arg(long, default_value_t = 10)]
     pub last: usize,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
@@ -223,8 +253,10 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> 
         Command::Crd(args) => deploy::tell(deploy::crd(&args)),
         Command::Status(args) => blocking(status::run(args)),
         Command::Why(args) => blocking(why::run(args)),
+        Command::Replace(args) => blocking(replace::run(args)),
         Command::Approve(args) => blocking(approve::run(args)),
         Command::Policy { command } => policy::run(command),
+        Command::Completions(args) => completions::run(&args),
         Command::Version(args) => version(args.output),
     };
     match done {

@@ -8,7 +8,7 @@ pub(super) async fn read(client: &kube::Client, path: &str) -> Result<Option<Val
     match client.request::<Value>(request).await {
         Ok(object) => Ok(Some(object)),
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
-        Err(error) => Err(format!("GET {path}: {error}")),
+        Err(error) => Err(format!("GET {path}: {}", explain(&error))),
     }
 }
 
@@ -30,7 +30,7 @@ pub(super) async fn change(
     match client.request::<Value>(request).await {
         Ok(_) => Ok(true),
         Err(kube::Error::Api(status)) if status.code == 409 => Ok(false),
-        Err(error) => Err(format!("PATCH {path}: {error}")),
+        Err(error) => Err(format!("PATCH {path}: {}", explain(&error))),
     }
 }
 
@@ -38,4 +38,50 @@ pub(super) async fn change(
 pub(super) fn text(object: &Value, pointer: &str) -> Result<String, String> {
     let found = object.pointer(pointer).and_then(Value::as_str);
     found.map(ToOwned::to_owned).ok_or_else(|| format!("an object returned by the Kubernetes API has no {pointer}"))
+}
+
+/// The elements of a JSON array. Anything else has none.
+pub(super) fn items(array: &Value) -> impl Iterator<Item = &Value> {
+    array.as_array().into_iter().flatten()
+}
+
+/// An object's `metadata.name`.
+pub(super) fn name_of(object: &Value) -> &str {
+    object["metadata"]["name"].as_str().unwrap_or_default()
+}
+
+/// The objects of a collection.
+pub(super) async fn list(client: &kube::Client, path: &str) -> Result<Vec<Value>, String> {
+    Ok(items(&read(client, path).await?.unwrap_or_default()["items"]).cloned().collect())
+}
+
+/// A response that need not be JSON, such as a log.
+pub(super) async fn read_text(client: &kube::Client, path: &str) -> Result<String, String> {
+    let request = http::Request::get(path).body(Vec::new()).map_err(|error| error.to_string())?;
+    client.request_text(request).await.map_err(|error| explain(&error))
+}
+
+/// Deletes an object with these `DeleteOptions`. It is no error if the object is gone or a precondition excludes it.
+pub(super) async fn delete(client: &kube::Client, path: &str, options: &Value) -> Result<(), String> {
+    let request = http::Request::delete(path)
+        .header("content-type", "application/json")
+        .body(options.to_string().into_bytes())
+        .map_err(|error| format!("DELETE {path}: {error}"))?;
+    match client.request_text(request).await {
+        Ok(_) => Ok(()),
+        Err(kube::Error::Api(status)) if [404, 409].contains(&status.code) => Ok(()),
+        Err(error) => Err(format!("DELETE {path}: {}", explain(&error))),
+    }
+}
+
+/// The API server's own message, or the root cause if it did not answer.
+fn explain(error: &kube::Error) -> String {
+    if let kube::Error::Api(status) = error {
+        return super::text::quiet(status.message.trim());
+    }
+    let mut cause: &dyn std::error::Error = error;
+    while let Some(source) = cause.source() {
+        cause = source;
+    }
+    format!("the request to the Kubernetes API failed: {cause}")
 }

@@ -1,6 +1,7 @@
 //! `pilot status`: one screen.
 
 use super::paint::{Paint, Tone};
+use super::source::Source;
 use super::table::{self, Cell};
 use super::text::{bytes, quiet};
 use super::{DEGRADED, Done, Output, StatusArgs, document, fetch, say};
@@ -13,15 +14,20 @@ use protocol::view::Liveness;
 use std::fmt::Write;
 
 pub(super) async fn run(args: StatusArgs) -> Done {
+    let source = if args.cluster.is_some() || args.kube.is_given() {
+        Source::connect(&args.kube, args.cluster.as_deref(), args.ask.timeout).await?
+    } else {
+        Source::Url(args.ask)
+    };
     let state: StateDocument = match args.output {
         // Whatever a newer pilot says is passed on; only its health must be understood.
         Output::Json | Output::Yaml => {
-            let found = fetch::get(&args.ask, "/state").await?;
+            let found = source.get("/state").await?;
             say(&document(&found, args.output)?)?;
             fetch::read(&found)?
         }
         Output::Text | Output::Wide => {
-            let state = fetch::get(&args.ask, "/state").await?;
+            let state = source.get("/state").await?;
             say(&render(&state, Paint::for_stdout(), args.output == Output::Wide))?;
             state
         }

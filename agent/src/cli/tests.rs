@@ -18,6 +18,20 @@ fn the_command_line_is_sound() {
 }
 
 #[test]
+fn short_n_of_why_is_a_count_or_a_namespace() {
+    for (line, namespace, last) in [
+        ("pilot why -n 5", None, 5),
+        ("pilot why -n shop orders", Some("shop"), 10),
+        ("pilot why -n shop -n5", Some("shop"), 5),
+        ("pilot why --namespace 5 --last 3", Some("5"), 3),
+    ] {
+        let Command::Why(args) = Cli::parse_from(line.split(' ')).command else { panic!("{line}") };
+        let args = why::resolve(args);
+        assert_eq!((args.kube.namespace.as_deref(), args.last), (namespace, last), "{line}");
+    }
+}
+
+#[test]
 fn a_thread_that_hangs_holds_no_program_that_is_done() {
     let (end, ended) = std::sync::mpsc::channel::<()>();
     let (given_up, waited) = std::sync::mpsc::channel();

@@ -1,23 +1,42 @@
 //! `pilot why`: the last decisions, newest first, each with its reasons.
 
 use super::paint::{Paint, Tone};
+use super::source::Source;
 use super::text::{ago, quiet};
-use super::{Done, Output, WhyArgs, document, fetch, say, status};
+use super::{Done, Output, WhyArgs, document, say, status};
 use crate::pilot::decisions::Entry;
 use crate::pilot::state::{DecisionsDocument, StateDocument};
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::report::Brief;
 use serde_json::Value;
 
+/// Moves each `-n` to the flag that it stands for.
+pub(super) fn resolve(mut args: WhyArgs) -> WhyArgs {
+    for value in std::mem::take(&mut args.namespace_or_last) {
+        match value.parse() {
+            Ok(last) => args.last = last,
+            Err(_) => args.kube.namespace = Some(value),
+        }
+    }
+    args
+}
+
 pub(super) async fn run(args: WhyArgs) -> Done {
+    let mut args = resolve(args);
+    let source = if args.kube.is_given() {
+        Source::connect(&args.kube, args.subject.as_deref(), args.ask.timeout).await?
+    } else {
+        Source::Url(args.ask)
+    };
+    args.subject.take_if(|subject| source.cluster().is_some_and(|cluster| cluster.name == *subject));
     match args.output {
         Output::Json | Output::Yaml => {
-            let decisions: Value = fetch::get(&args.ask, "/decisions").await?;
+            let decisions: Value = source.get("/decisions").await?;
             say(&document(&decisions, args.output)?)
         }
         Output::Text | Output::Wide => {
-            let decisions: DecisionsDocument = fetch::get(&args.ask, "/decisions").await?;
-            let state: StateDocument = fetch::get(&args.ask, "/state").await?;
+            let decisions: DecisionsDocument = source.get("/decisions").await?;
+            let state: StateDocument = source.get("/state").await?;
             say(&render(&state, &decisions, args.subject.as_deref(), args.last, Paint::for_stdout()))?;
             Ok(status::code(&state))
         }

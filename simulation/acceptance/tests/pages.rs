@@ -184,6 +184,10 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop scale cassandracluster ",
         ],
     ),
+    (
+        "simulation/acceptance/tests/kubernetes_cli.rs",
+        &["pilot status -n shop orders", "pilot why -n shop orders", "pilot replace -n shop orders-3"],
+    ),
     ("simulation/acceptance/tests/kubernetes_search/site.rs", &["kubectl -n shop scale statefulset/orders "]),
     ("simulation/acceptance/tests/kubernetes_search/single.rs", &["pilot render -f docs/examples/opensearch.yaml "]),
     (

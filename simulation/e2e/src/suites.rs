@@ -175,6 +175,14 @@ pub(crate) const SUITES: &[Suite] = &[
         command: ".ci/kubernetes-search",
     },
     Suite {
+        name: "kubernetes-cli",
+        tier: Tier::E2e,
+        about: "the quick start, the commands that use a kubeconfig, and `pilot replace` after a node dies",
+        inputs: REAL_AND_PAGES,
+        command: "cargo test --workspace --test kubernetes_cli --no-run && \
+                  .ci/with-kubernetes cargo test --workspace --test kubernetes_cli -- --ignored --nocapture",
+    },
+    Suite {
         name: "swarm",
         tier: Tier::Soak,
         about: "the simulator in a release build: 6,000 seeds, every fault plan on every model database, large clusters",

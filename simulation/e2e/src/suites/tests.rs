@@ -56,7 +56,13 @@ fn every_released_name_selects_its_suite_in_both_commands() {
 fn prefix_prefers_the_suites_of_the_running_command() {
     assert_eq!(
         selected("kubernetes", Tier::E2e),
-        ["kubernetes-conformance", "kubernetes-parallel", "kubernetes-disruptive", "kubernetes-search"]
+        [
+            "kubernetes-conformance",
+            "kubernetes-parallel",
+            "kubernetes-disruptive",
+            "kubernetes-search",
+            "kubernetes-cli"
+        ]
     );
     assert_eq!(selected("stories", Tier::Soak), ["stories-stock"]);
     assert_eq!(selected("model", Tier::E2e), ["model-kubernetes", "model-database"]);

@@ -1,0 +1,188 @@
+//! Finds a cluster's StatefulSets and pods with the user's kubeconfig.
+
+use super::objects::{self, items, name_of};
+use super::text::quiet;
+use crate::runtime::api;
+use clap::Args;
+use protocol::id::PilotName;
+use protocol::record::ClusterRecord;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// Which Kubernetes cluster and namespace to use.
+#[derive(Debug, Clone, Default, Args)]
+pub struct KubeArgs {
+    /// The cluster's namespace. Default: the namespace of the kubeconfig context.
+    #[arg(short, long, value_name = "NAME")]
+    pub namespace: Option<String>,
+    /// The kubeconfig file. Default: the one that `kubectl` uses.
+    #[arg(long, value_name = "FILE")]
+    pub kubeconfig: Option<PathBuf>,
+    /// The kubeconfig context. Default: the current context.
+    #[arg(long, value_name = "NAME")]
+    pub context: Option<String>,
+}
+
+impl KubeArgs {
+    /// Whether the user passed any of these flags.
+    pub(super) fn is_given(&self) -> bool {
+        self.namespace.is_some() || self.kubeconfig.is_some() || self.context.is_some()
+    }
+}
+
+/// A database cluster, reached through the Kubernetes API.
+#[derive(Clone)]
+pub(super) struct Cluster {
+    pub(super) client: kube::Client,
+    pub(super) namespace: String,
+    pub(super) name: String,
+    /// One StatefulSet for each rack or pool.
+    pub(super) sets: Vec<Value>,
+}
+
+impl Cluster {
+    /// Finds the cluster that `wanted` names or has as a StatefulSet or pod. Without a name, the namespace must hold only one.
+    pub(super) async fn connect(args: &KubeArgs, wanted: Option<&str>) -> Result<Self, String> {
+        let connected = api::client_of_a_person(args.kubeconfig.as_deref(), args.context.as_deref()).await;
+        let (client, default) = connected.map_err(|error| error.to_string())?;
+        Self::find(client, args.namespace.clone().unwrap_or(default), wanted).await
+    }
+
+    pub(super) async fn find(client: kube::Client, namespace: String, wanted: Option<&str>) -> Result<Self, String> {
+        let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+        if namespace.is_empty() || !namespace.chars().all(is_allowed) {
+            return Err(format!("`{}` is not a namespace: use lowercase letters, digits and `-`", quiet(&namespace)));
+        }
+        let mut clusters: BTreeMap<String, Vec<Value>> = BTreeMap::new();
+        for set in objects::list(&client, &format!("/apis/apps/v1/namespaces/{namespace}/statefulsets")).await? {
+            if let Some(name) = agent(&set["spec"]["template"]).and_then(|agent| flag(agent, "--set", "PILOT_SET")) {
+                clusters.entry(name.to_owned()).or_default().push(set);
+            }
+        }
+        let name = choose(&clusters, wanted).map_err(|problem| format!("namespace {namespace} {problem}"))?;
+        let sets = clusters.remove(&name).unwrap_or_default();
+        Ok(Self { client, namespace, name, sets })
+    }
+
+    /// The API path of a core resource in the cluster's namespace, such as `pods/orders-0`.
+    pub(super) fn path(&self, resource: &str) -> String {
+        format!("/api/v1/namespaces/{}/{resource}", self.namespace)
+    }
+
+    /// Reads a core object of the namespace, if it exists.
+    pub(super) async fn read(&self, resource: &str) -> Result<Option<Value>, String> {
+        objects::read(&self.client, &self.path(resource)).await
+    }
+
+    /// The pods of all StatefulSets.
+    pub(super) async fn pods(&self) -> Result<Vec<Value>, String> {
+        let mut pods = Vec::new();
+        for set in &self.sets {
+            let labels = set["spec"]["selector"]["matchLabels"].as_object().into_iter().flatten();
+            let selector: Vec<String> =
+                labels.map(|(key, value)| format!("{key}%3D{}", value.as_str().unwrap_or_default())).collect();
+            let path = self.path(&format!("pods?labelSelector={}", selector.join(",")));
+            // The first StatefulSet's selector also matches the pods of the other racks.
+            let listed = objects::list(&self.client, &path).await?;
+            pods.extend(listed.into_iter().filter(|pod| owns(set, name_of(pod))));
+        }
+        Ok(pods)
+    }
+
+    /// The cluster state, once the cluster is initialized.
+    pub(super) async fn record(&self) -> Result<Option<ClusterRecord>, String> {
+        let name = format!("{}-pilots", self.name);
+        let Some(object) = self.read(&format!("configmaps/{name}")).await? else { return Ok(None) };
+        serde_json::from_str(&objects::text(&object, "/data/record")?)
+            .map_err(|error| format!("cannot parse the cluster state in ConfigMap {name}: {error}"))
+    }
+}
+
+fn choose(clusters: &BTreeMap<String, Vec<Value>>, wanted: Option<&str>) -> Result<String, String> {
+    let names = clusters.keys().map(|name| quiet(name)).collect::<Vec<_>>().join(", ");
+    let Some(first) = clusters.keys().next() else {
+        return Err("has no StatefulSet with pilots: choose another with --namespace or --context".to_owned());
+    };
+    match wanted {
+        None if clusters.len() == 1 => Ok(first.clone()),
+        None => Err(format!("has several clusters: name one of {names}")),
+        Some(wanted) if clusters.contains_key(wanted) => Ok(wanted.to_owned()),
+        Some(wanted) => clusters
+            .iter()
+            .find(|(_, sets)| sets.iter().any(|set| name_of(set) == wanted || owns(set, wanted)))
+            .map(|(name, _)| name.clone())
+            .ok_or_else(|| format!("has no cluster or member `{}`: its clusters are {names}", quiet(wanted))),
+    }
+}
+
+/// Whether a pod of this name belongs to the StatefulSet.
+pub(super) fn owns(set: &Value, pod: &str) -> bool {
+    PilotName::parse(pod).is_ok_and(|pod| pod.ordinal().is_some() && pod.set() == name_of(set))
+}
+
+/// The container of a pod or pod template that runs `pilot agent`.
+pub(super) fn agent(pod: &Value) -> Option<&Value> {
+    let mut containers = items(&pod["spec"]["initContainers"]).chain(items(&pod["spec"]["containers"]));
+    containers.find(|container| {
+        words(container).any(|word| word == "agent") && flag(container, "--set", "PILOT_SET").is_some()
+    })
+}
+
+fn words(container: &Value) -> impl Iterator<Item = &str> {
+    items(&container["command"]).chain(items(&container["args"])).filter_map(Value::as_str)
+}
+
+/// The value of one of a container's flags, or else of the flag's environment variable.
+pub(super) fn flag<'a>(container: &'a Value, flag: &str, variable: &str) -> Option<&'a str> {
+    let joined = words(container).find_map(|word| word.strip_prefix(flag)?.strip_prefix('='));
+    let separate = words(container).skip_while(|word| *word != flag).nth(1);
+    let variable = items(&container["env"]).find(|entry| entry["name"] == variable);
+    joined.or(separate).or_else(|| variable?["value"].as_str())
+}
+
+/// Whether a pod or node has the condition `Ready`.
+pub(super) fn is_ready(object: &Value) -> bool {
+    items(&object["status"]["conditions"])
+        .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::answered::answered;
+    use serde_json::json;
+
+    async fn found(namespace: &str, wanted: Option<&str>) -> Result<(String, usize), String> {
+        let set = |name: &str, args: Value| json!({ "metadata": { "name": name }, "spec": { "template": { "spec": { "containers": [{ "args": args }] } } } });
+        let sets = json!({ "items": [
+            set("orders", json!(["agent", "--set=orders"])),
+            set("orders-b", json!(["agent", "--set=orders"])),
+            set("orders-7", json!(["agent", "--set", "orders-7"])),
+            set("consul", json!(["agent", "-server"])),
+        ] });
+        let client = answered(move |path, _| if path.contains("/shop/") { sets.clone() } else { json!({}) });
+        Cluster::find(client, namespace.to_owned(), wanted).await.map(|cluster| (cluster.name, cluster.sets.len()))
+    }
+
+    #[tokio::test]
+    async fn cluster_is_found_by_its_name_a_rack_or_a_member() {
+        for name in ["orders", "orders-2", "orders-b", "orders-b-0"] {
+            assert_eq!(found("shop", Some(name)).await, Ok(("orders".to_owned(), 2)), "{name}");
+        }
+        assert_eq!(found("shop", Some("orders-7")).await, Ok(("orders-7".to_owned(), 1)));
+    }
+
+    #[tokio::test]
+    async fn wrong_name_is_answered_with_what_the_namespace_holds() {
+        for (namespace, name, expected) in [
+            ("shop", None, "name one of orders, orders-7"),
+            ("shop", Some("consul"), "its clusters are orders, orders-7"),
+            ("empty", None, "has no StatefulSet with pilots"),
+            ("shop/pods", None, "is not a namespace"),
+        ] {
+            let error = found(namespace, name).await.expect_err(expected);
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! `pilot replace`: deletes a dead member's PVCs and pod, and approves its replacement.
+//!
+//! The pilots may not delete PVCs, so this runs with the user's credentials. Every step is derived from the cluster's current
+//! state, so an interrupted run can be repeated.
+
+mod plan;
+#[cfg(test)]
+mod tests;
+
+use super::cluster::{self, Cluster, KubeArgs};
+use super::objects::{self, items, name_of};
+use super::source::Source;
+use super::text::quiet;
+use super::{Done, approve, say};
+use clap::Args;
+use plan::{Observed, Plan};
+use protocol::id::PilotName;
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const POLL: Duration = Duration::from_secs(2);
+const PILOT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Arguments of `pilot replace`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Example:
+  pilot replace -n shop orders-2
+
+Shows what it will delete and asks first. It refuses if the member is still up, if another member is down,
+or if the members report that the data has no other replica. If it is interrupted, run it again.")]
+pub struct ReplaceArgs {
+    /// The member's pod, such as `orders-2`.
+    pub member: String,
+    /// Where the cluster is.
+    #[command(flatten)]
+    pub kube: KubeArgs,
+    /// Do not ask. This confirms that the member's old process can never run again.
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Show the steps and check your permission to delete, but change nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Force-delete the pod although you may not read its node. A node that you may read is checked instead.
+    #[arg(long)]
+    pub node_is_down: bool,
+    /// How long to wait for the new pod.
+    #[arg(long, default_value = "15m", value_parser = humantime::parse_duration)]
+    pub timeout: Duration,
+}
+
+pub(super) async fn run(args: ReplaceArgs) -> Done {
+    let member = PilotName::parse(&args.member).map_err(|error| error.to_string())?;
+    let cluster = Cluster::connect(&args.kube, Some(&args.member)).await?;
+    let follow = format!("Follow it with `pilot status -n {} {}`.\n", cluster.namespace, cluster.name);
+    let Some(plan) = plan::plan(&observe(&cluster, &member, args.node_is_down).await?)? else {
+        return say(&format!("{member} is already being replaced. {follow}"));
+    };
+    say(&plan.describe(&cluster.namespace))?;
+    // A missing permission must show before anything is deleted.
+    delete_planned(&cluster, &plan, true).await?;
+    if args.dry_run {
+        return say("Dry run: nothing was changed.\n");
+    }
+    if !args.yes {
+        confirm(&member).await?;
+        if plan::plan(&observe(&cluster, &member, args.node_is_down).await?)?.as_ref() != Some(&plan) {
+            return Err("the cluster has changed meanwhile, so nothing was deleted: run the command again".to_owned());
+        }
+    }
+    delete_planned(&cluster, &plan, false).await?;
+    tokio::time::timeout(args.timeout, approve_when_lost(&cluster, &plan)).await.map_err(|_| {
+        format!(
+            "{member} has not reported an empty volume within {}: check `kubectl -n {} describe pod {member}`, then \
+             run this command again",
+            humantime::format_duration(args.timeout),
+            cluster.namespace
+        )
+    })??;
+    say(&format!("The pilots now replace {member}. {follow}"))
+}
+
+async fn observe(cluster: &Cluster, member: &PilotName, node_is_down: bool) -> Result<Observed, String> {
+    let record = cluster.record().await?.ok_or_else(|| format!("cluster {} has no members yet", cluster.name))?;
+    let state = Source::best(cluster, PILOT_TIMEOUT).await?.get("/state").await?;
+    let pod = cluster.read(&format!("pods/{member}")).await?;
+    let mut claims = Vec::new();
+    for name in claim_names(cluster, member) {
+        claims.extend(cluster.read(&format!("persistentvolumeclaims/{name}")).await?);
+    }
+    let node_is_down = match pod.as_ref().and_then(|pod| pod["spec"]["nodeName"].as_str()) {
+        Some(node) => match objects::read(&cluster.client, &format!("/api/v1/nodes/{node}")).await {
+            Ok(node) => !node.as_ref().is_some_and(cluster::is_ready),
+            // A namespace's administrator may not read nodes.
+            Err(_) => node_is_down,
+        },
+        None => false,
+    };
+    Ok(Observed { member: member.clone(), record, state, pod, claims, node_is_down })
+}
+
+/// The PVCs that the StatefulSet creates for a member. A PVC that the pod merely mounts may be shared, and is never deleted.
+fn claim_names(cluster: &Cluster, member: &PilotName) -> Vec<String> {
+    let sets = cluster.sets.iter().filter(|set| cluster::owns(set, member.as_str()));
+    let templates = sets.flat_map(|set| items(&set["spec"]["volumeClaimTemplates"]));
+    templates.map(|template| format!("{}-{member}", name_of(template))).collect()
+}
+
+async fn confirm(member: &PilotName) -> Result<(), String> {
+    say(&format!("Type {member} to continue: "))?;
+    let read = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await;
+    match read {
+        Ok(Some(Ok(answer))) if answer.trim() == member.as_str() => Ok(()),
+        Ok(_) | Err(_) => Err("not confirmed, so nothing was changed. In a script, pass --yes".to_owned()),
+    }
+}
+
+async fn delete_planned(cluster: &Cluster, plan: &Plan, dry_run: bool) -> Result<(), String> {
+    for deletion in &plan.deletions {
+        let mut options = json!({ "preconditions": { "uid": deletion.uid } });
+        if deletion.force {
+            options["gracePeriodSeconds"] = json!(0);
+        }
+        if dry_run {
+            options["dryRun"] = json!(["All"]);
+        }
+        objects::delete(&cluster.client, &cluster.path(&deletion.resource), &options).await?;
+        if !dry_run {
+            say(&format!("deleted {}\n", deletion.resource))?;
+        }
+    }
+    Ok(())
+}
+
+/// Waits until the coordinator has seen the loss, and approves the replacement if it needs an approval.
+async fn approve_when_lost(cluster: &Cluster, plan: &Plan) -> Done {
+    let mut reported = String::new();
+    loop {
+        if let Some(record) = cluster.record().await? {
+            if record.retired.contains_key(&plan.identity) {
+                return Ok(0);
+            }
+            if let Some(approval) = plan::pending_approval(&record, &plan.member)? {
+                approve::approve(&cluster.client, &cluster.namespace, approval.operation.as_str()).await?;
+                return say(&format!("approved {}\n", approval.operation));
+            }
+        }
+        let waiting = advance_pod(cluster, plan).await?;
+        if waiting != reported {
+            say(&format!("waiting for {}\n", quiet(&waiting)))?;
+            reported = waiting;
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// Deletes a pod that was recreated too early to get new PVCs. Returns what the replacement is waiting for.
+async fn advance_pod(cluster: &Cluster, plan: &Plan) -> Result<String, String> {
+    let resource = format!("pods/{}", plan.member);
+    let Some(pod) = cluster.read(&resource).await? else { return Ok("the new pod".to_owned()) };
+    let is_terminating = |object: &Value| object["metadata"]["deletionTimestamp"].is_string();
+    if is_terminating(&pod) {
+        return Ok("the old pod to exit; if its node is down, run this command again with --node-is-down".to_owned());
+    }
+    for name in claim_names(cluster, &plan.member) {
+        if cluster.read(&format!("persistentvolumeclaims/{name}")).await?.as_ref().is_none_or(is_terminating) {
+            let options = json!({ "preconditions": { "uid": pod["metadata"]["uid"] } });
+            objects::delete(&cluster.client, &cluster.path(&resource), &options).await?;
+            return Ok(format!("a new PVC {name}"));
+        }
+    }
+    let unschedulable = items(&pod["status"]["conditions"]).find(|condition| condition["reason"] == "Unschedulable");
+    Ok(match unschedulable.and_then(|condition| condition["message"].as_str()) {
+        Some(message) => format!("a node: {message}"),
+        None => "the new pilot to report its empty volume".to_owned(),
+    })
+}

@@ -1,0 +1,168 @@
+//! Decides whether a member may be replaced, and what must be deleted for that.
+
+use crate::cli::objects::name_of;
+use crate::cli::text::quiet;
+use crate::pilot::state::StateDocument;
+use policies::replace::DATA_LOST;
+use protocol::database::DatabasePhase;
+use protocol::id::{DatabaseIdentity, PilotName};
+use protocol::record::{Approval, ClusterRecord};
+use protocol::report::Report;
+use protocol::search::HealthStatus;
+use protocol::view::Liveness;
+use serde_json::Value;
+
+const MANUAL: &str = "If its data is lost anyway, delete its PVCs and pod yourself, then run `pilot approve`";
+
+/// What is known about the member and its cluster.
+pub(super) struct Observed {
+    pub(super) member: PilotName,
+    pub(super) record: ClusterRecord,
+    pub(super) state: StateDocument,
+    pub(super) pod: Option<Value>,
+    pub(super) claims: Vec<Value>,
+    pub(super) node_is_down: bool,
+}
+
+/// What the user confirms.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Plan {
+    pub(super) member: PilotName,
+    pub(super) identity: DatabaseIdentity,
+    pub(super) deletions: Vec<Deletion>,
+    /// The coordinator's message, if it is already asking for the approval.
+    request: Option<String>,
+}
+
+/// One object to delete. Its UID keeps a successor of the same name safe.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Deletion {
+    pub(super) resource: String,
+    pub(super) uid: Value,
+    pub(super) force: bool,
+    description: String,
+}
+
+/// Plans the replacement. Returns `None` if it is already running.
+pub(super) fn plan(observed: &Observed) -> Result<Option<Plan>, String> {
+    let Observed { member, record, claims, .. } = observed;
+    let running = record.intent.as_ref().map(|intent| &intent.kind);
+    if running.is_some_and(|kind| kind.replaces().is_some() && kind.subject().name == *member) {
+        return Ok(None);
+    }
+    let Some(recorded) = record.members.get(member) else {
+        let members: Vec<&str> = record.members.keys().map(PilotName::as_str).collect();
+        return Err(format!("{member} is not a member: the members are {}", members.join(", ")));
+    };
+    check_down(observed, &recorded.identity)?;
+    let mut plan =
+        Plan { member: member.clone(), identity: recorded.identity.clone(), deletions: Vec::new(), request: None };
+    if pending_approval(record, member)?.is_some() {
+        plan.request = record.condition(DATA_LOST).map(|condition| condition.message.clone());
+        return Ok(Some(plan));
+    }
+    check_other_replicas(observed)?;
+    let (data, others): (Vec<&Value>, Vec<&Value>) =
+        claims.iter().partition(|claim| claim["metadata"]["uid"] == recorded.claim.as_str());
+    if !data.is_empty() {
+        // The data PVC goes last: once it is gone, a repeated run deletes nothing.
+        plan.deletions.extend(others.into_iter().chain(data).map(delete_claim));
+        plan.deletions.extend(observed.pod.iter().map(|pod| delete_pod(pod, observed.node_is_down)));
+    }
+    Ok(Some(plan))
+}
+
+/// The approval that replaces this member alone. Fails if another is pending, because that one needs the user's judgment.
+pub(super) fn pending_approval<'a>(
+    record: &'a ClusterRecord,
+    member: &PilotName,
+) -> Result<Option<&'a Approval>, String> {
+    let Some((condition, approval)) = record.awaited().find(|(condition, _)| condition.kind == DATA_LOST) else {
+        return Ok(None);
+    };
+    let name = approval.operation.as_str().split_once('-').map_or("", |(_number, name)| name);
+    if name == format!("repair-and-replace-{member}") || name == format!("replace-{member}") {
+        return Ok(Some(approval));
+    }
+    Err(format!("{member} cannot be replaced on its own: {}", quiet(&condition.message)))
+}
+
+fn live_report<'a>(state: &'a StateDocument, name: &PilotName) -> Option<&'a Report> {
+    state.members.iter().find(|member| member.name == *name && member.liveness == Liveness::Live)?.report.as_deref()
+}
+
+fn check_down(observed: &Observed, identity: &DatabaseIdentity) -> Result<(), String> {
+    let Observed { member, record, state, .. } = observed;
+    if live_report(state, member).is_some_and(|report| report.database.phase == DatabasePhase::Serving) {
+        return Err(format!("{member} is serving, so it needs no replacement. To restart it, delete its pod"));
+    }
+    for peer in record.members.keys().filter(|name| *name != member) {
+        let ring = live_report(state, peer).and_then(|report| report.ring.as_deref()).unwrap_or_default();
+        if ring.iter().any(|entry| entry.identity == *identity && entry.up == Some(true)) {
+            return Err(format!("{peer} still sees {member} as up: stop its process, or wait if it has just stopped"));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses if the member's volume may hold the last replica of some data.
+fn check_other_replicas(observed: &Observed) -> Result<(), String> {
+    let Observed { member, record, state, .. } = observed;
+    let refuse = |why: &str| Err(format!("{member} may hold the last replica of some data: {why}. {MANUAL}"));
+    if record.members.len() < 2 {
+        return refuse("it is the only member");
+    }
+    for peer in record.members.keys().filter(|name| *name != member) {
+        let database = live_report(state, peer).map(|report| &report.database);
+        let Some(database) = database.filter(|database| database.phase == DatabasePhase::Serving) else {
+            return refuse(&format!("{peer} is not serving either"));
+        };
+        match &database.search {
+            Some(search) if search.health.as_ref().is_none_or(|health| health.status == HealthStatus::Red) => {
+                return refuse("the cluster is red or has no manager");
+            }
+            None if database.unreplicated => return refuse("no keyspace has a second replica"),
+            Some(_) | None => {}
+        }
+    }
+    Ok(())
+}
+
+fn delete_claim(claim: &Value) -> Deletion {
+    let name = name_of(claim);
+    let size = claim["spec"]["resources"]["requests"]["storage"].as_str().unwrap_or("size unknown");
+    Deletion {
+        resource: format!("persistentvolumeclaims/{name}"),
+        uid: claim["metadata"]["uid"].clone(),
+        force: false,
+        description: format!("Delete PVC {name} ({size}) and the data on it."),
+    }
+}
+
+fn delete_pod(pod: &Value, force: bool) -> Deletion {
+    let (name, node) = (name_of(pod), pod["spec"]["nodeName"].as_str().unwrap_or_default());
+    let description = if force {
+        format!("Force-delete pod {name}, because node {node} is down.")
+    } else {
+        format!("Delete pod {name}.")
+    };
+    Deletion { resource: format!("pods/{name}"), uid: pod["metadata"]["uid"].clone(), force, description }
+}
+
+impl Plan {
+    /// The numbered steps and their warnings.
+    pub(super) fn describe(&self, namespace: &str) -> String {
+        let mut lines =
+            vec![format!("To replace {} (host ID {}) in namespace {namespace}:", self.member, self.identity)];
+        let approve = "Approve the replacement. The new member gets its data from the other members.";
+        let steps = self.deletions.iter().map(|deletion| deletion.description.as_str()).chain([approve]);
+        lines.extend(steps.zip(1..).map(|(step, number)| format!("  {number}. {step}")));
+        lines.extend(self.request.iter().map(|message| format!("The coordinator reports: {message}")));
+        lines.push("Data with a single replica on this member will be lost.".to_owned());
+        lines.push("The old process must never run again: if its node is unreachable, power it off first.".to_owned());
+        if self.deletions.iter().any(|deletion| deletion.force) {
+            lines.push("With network storage, force-delete only the pod instead: it keeps its data.".to_owned());
+        }
+        lines.iter().map(|line| quiet(line) + "\n").collect()
+    }
+}

@@ -1,0 +1,85 @@
+use super::plan::{Observed, plan};
+use crate::http::sample::{name, state};
+use protocol::database::{DatabasePhase, RingMember, RingStatus};
+use protocol::id::DatabaseIdentity;
+use protocol::report::Report;
+use protocol::view::Liveness;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+fn object(name: &str, uid: &str) -> Value {
+    json!({ "metadata": { "name": name, "uid": uid } })
+}
+
+/// Three members, of which orders-2 is on a dead node.
+fn dead_node() -> Observed {
+    let member = |n: u32| json!({ "claim": format!("claim-{n}"), "identity": format!("id-{n}") });
+    let record = json!({
+        "cluster": "c", "epoch": 7, "roster": [], "roster_revision": 1, "next_operation": 7,
+        "members": { "orders-0": member(0), "orders-1": member(1), "orders-2": member(2) },
+    });
+    Observed {
+        member: name(2),
+        record: serde_json::from_value(record).expect("a record"),
+        state: state(),
+        pod: Some(object("orders-2", "pod")),
+        claims: vec![object("data-orders-2", "claim-2"), object("commitlog-orders-2", "log")],
+        node_is_down: true,
+    }
+}
+
+fn peer(observed: &mut Observed) -> &mut Report {
+    Arc::make_mut(observed.state.members[0].report.as_mut().expect("a report"))
+}
+
+fn request_approval(observed: &mut Observed, operation: &str) {
+    let approval = json!({ "operation": operation, "claim": "data-orders-2" });
+    let condition = json!({ "type": "DataLost", "status": true, "reason": "", "message": "", "approval": approval });
+    observed.record.say(serde_json::from_value(condition).expect("a condition"));
+}
+
+fn deletions(change: impl FnOnce(&mut Observed)) -> Result<Vec<(String, bool)>, String> {
+    let mut observed = dead_node();
+    change(&mut observed);
+    let plan = plan(&observed)?.expect("not yet running");
+    Ok(plan.deletions.into_iter().map(|deletion| (deletion.resource, deletion.force)).collect())
+}
+
+#[test]
+fn all_pvcs_are_deleted_and_the_pod_is_forced_only_on_a_dead_node() {
+    for is_down in [true, false] {
+        let expected = vec![
+            ("persistentvolumeclaims/commitlog-orders-2".to_owned(), false),
+            ("persistentvolumeclaims/data-orders-2".to_owned(), false),
+            ("pods/orders-2".to_owned(), is_down),
+        ];
+        assert_eq!(deletions(|observed| observed.node_is_down = is_down), Ok(expected));
+    }
+}
+
+#[test]
+fn nothing_is_deleted_if_the_volume_is_already_new_or_empty() {
+    assert_eq!(deletions(|observed| observed.claims[0] = object("data-orders-2", "new")), Ok(vec![]));
+    assert_eq!(deletions(|observed| request_approval(observed, "7-repair-and-replace-orders-2")), Ok(vec![]));
+}
+
+#[test]
+fn unsafe_replacement_is_refused_with_the_reason() {
+    let refused = |expected: &str, change: fn(&mut Observed)| {
+        let error = deletions(change).expect_err(expected);
+        assert!(error.contains(expected), "{error}");
+    };
+    refused("not a member", |o| o.member = name(3));
+    refused("is serving", |o| o.state.members[2].liveness = Liveness::Live);
+    refused("orders-0 still sees", |o| {
+        let entry = RingMember { identity: DatabaseIdentity::new("id-2"), status: RingStatus::Normal, up: Some(true) };
+        peer(o).ring = Some(RingMember::in_order(vec![entry]));
+    });
+    refused("orders-0 is not serving", |o| o.state.members[0].liveness = Liveness::Silent);
+    refused("orders-0 is not serving", |o| peer(o).database.phase = DatabasePhase::Starting);
+    refused("second replica", |o| peer(o).database.unreplicated = true);
+    refused("no manager", |o| peer(o).database.search = Some(Box::default()));
+    refused("only member", |o| o.record.members.retain(|member, _| *member == name(2)));
+    refused("on its own", |o| request_approval(o, "7-repair-and-replace-orders-1+orders-2"));
+    refused("on its own", |o| request_approval(o, "7-start-orders-2"));
+}

@@ -1,0 +1,97 @@
+//! Chooses the pilot that a command reads: one at a URL, or one behind the API server's pod proxy.
+
+use super::cluster::{self, Cluster, KubeArgs};
+use super::objects::{self, name_of};
+use super::{AskArgs, fetch};
+use bootstrap::pod::HTTP_PORT;
+use futures_util::{StreamExt, stream};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::time::Duration;
+
+/// How many pilots are queried at once, so that a dead node does not delay the answer.
+const PARALLEL: usize = 4;
+
+/// One pilot's HTTP endpoints.
+pub(super) enum Source {
+    Url(AskArgs),
+    Pod { cluster: Cluster, pod: String, port: u16, timeout: Duration },
+}
+
+impl Source {
+    /// The best pilot of the cluster that `name` belongs to.
+    pub(super) async fn connect(kube: &KubeArgs, name: Option<&str>, timeout: Duration) -> Result<Self, String> {
+        Self::best(&Cluster::connect(kube, name).await?, timeout).await
+    }
+
+    /// The coordinator if it answers, otherwise any pilot that does.
+    pub(super) async fn best(cluster: &Cluster, timeout: Duration) -> Result<Self, String> {
+        let mut pods = cluster.pods().await?;
+        pods.retain(|pod| cluster::agent(pod).is_some() && pod["status"]["podIP"].is_string());
+        pods.sort_by_key(|pod| !cluster::is_ready(pod));
+        let query = async |pod: &Value| {
+            let source = Self::pod(cluster, pod, timeout);
+            source.get::<Value>("/state").await.map(|state| (source, state))
+        };
+        let mut answers = stream::iter(&pods).map(&query).buffer_unordered(PARALLEL);
+        let mut best = Err(format!(
+            "cluster {} has no running pilot: it is stopped or still starting; see `kubectl -n {} get pods`",
+            cluster.name, cluster.namespace
+        ));
+        while let Some(answer) = answers.next().await {
+            match answer {
+                Err(error) => best = best.or(Err(error)),
+                Ok((source, state)) => match pods.iter().find(|pod| state["coordinator"]["pilot"] == name_of(pod)) {
+                    Some(pod) if state["self"]["name"] == name_of(pod) => return Ok(source),
+                    Some(pod) => return Ok(query(pod).await.map_or(source, |(coordinator, _)| coordinator)),
+                    // This pilot may be cut off from a coordinator that the others know.
+                    None => best = Ok(source),
+                },
+            }
+        }
+        best
+    }
+
+    /// The pilot in this pod.
+    pub(super) fn pod(cluster: &Cluster, pod: &Value, timeout: Duration) -> Self {
+        let listen = cluster::agent(pod).and_then(|agent| cluster::flag(agent, "--http-listen", "PILOT_HTTP_LISTEN"));
+        let port = listen.and_then(|address| address.rsplit(':').next()?.parse().ok()).unwrap_or(HTTP_PORT);
+        Self::Pod { cluster: cluster.clone(), pod: name_of(pod).to_owned(), port, timeout }
+    }
+
+    /// The cluster, if it was found through the kubeconfig.
+    pub(super) fn cluster(&self) -> Option<&Cluster> {
+        match self {
+            Self::Url(_) => None,
+            Self::Pod { cluster, .. } => Some(cluster),
+        }
+    }
+
+    /// Reads a JSON endpoint.
+    pub(super) async fn get<T: DeserializeOwned>(&self, endpoint: &str) -> Result<T, String> {
+        match self {
+            Self::Url(ask) => fetch::get(ask, endpoint).await,
+            Self::Pod { pod, .. } => fetch::parse(self.text(endpoint).await?.as_bytes(), &format!("pod {pod}")),
+        }
+    }
+
+    /// Reads any endpoint.
+    pub(super) async fn text(&self, endpoint: &str) -> Result<String, String> {
+        match self {
+            Self::Url(ask) => Ok(String::from_utf8_lossy(&fetch::bytes(ask, endpoint).await?).into_owned()),
+            Self::Pod { cluster, pod, port, timeout } => {
+                let path = cluster.path(&format!("pods/{pod}:{port}/proxy{endpoint}"));
+                let answer = tokio::time::timeout(*timeout, objects::read_text(&cluster.client, &path)).await;
+                let late = |_| Err(format!("no answer within {}", humantime::format_duration(*timeout)));
+                answer.unwrap_or_else(late).map_err(|why| {
+                    format!(
+                        "cannot read the pilot of {pod}: {why}. You need permission to get pods/proxy, and the API \
+                         server must reach port {port} of the pods. Otherwise run `kubectl -n {} exec {pod} -c pilot \
+                         -- /pilot status`",
+                        cluster.namespace
+                    )
+                })
+            }
+        }
+    }
+}
