@@ -37,6 +37,7 @@ const TYPED: &[(&str, &[&str])] = &[
             "cargo test --workspace --test decoders",
         ],
     ),
+    ("simulation/tests/release.rs", &[".ci/release "]),
     // These two read the flags and run nothing: it would take half an hour, or as long as one likes.
     ("simulation/src/bench/cli.rs", &["cargo run --release --bin bench"]),
     ("simulation/src/bin/fuzz.rs", &["cargo run -p simulation --bin fuzz"]),

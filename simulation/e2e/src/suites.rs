@@ -76,6 +76,13 @@ pub(crate) const SUITES: &[Suite] = &[
         command: "cargo test --workspace --test sandbox_cli -- --include-ignored",
     },
     Suite {
+        name: "install",
+        tier: Tier::E2e,
+        about: "a cluster run from the release archive, and from `cargo install --git`",
+        inputs: OTHERS,
+        command: "cargo test --workspace --test release -- --ignored --test-threads=1",
+    },
+    Suite {
         name: "in-process",
         tier: Tier::E2e,
         about: "the real agent on a model machine, with a delay, error or crash injected at every await",
