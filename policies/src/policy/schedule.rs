@@ -2,7 +2,7 @@
 
 use croner::parser::{CronParser, Seconds, Year};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use std::fmt;
 
 /// A valid cron expression: five fields, or a nickname such as `@daily`.
@@ -24,7 +24,7 @@ impl Cron {
         let parsed = parser.parse(&text).ok().filter(|_| text.is_ascii()).ok_or(
             "write minute (0-59), hour (0-23), day of month, month and day of week, for example \"0 3 * * SUN\"",
         )?;
-        match parsed.find_next_occurrence(&Zoned::new(Timestamp::UNIX_EPOCH, TimeZone::UTC), true) {
+        match parsed.find_next_occurrence(&ZonedDateTime::new(Timestamp::UNIX_EPOCH, TimeZone::UTC), true) {
             Ok(_) => Ok(Self { text, parsed }),
             Err(_) => Err("it matches no date, so check the day and the month".to_owned()),
         }
@@ -100,7 +100,7 @@ impl Schedule {
     ///
     /// A fixed time of day occurs once on a day on which daylight saving time starts or ends.
     pub fn next_after(&self, unix: u64) -> Option<u64> {
-        let from = Zoned::new(timestamp(unix)?, self.zone.0.clone());
+        let from = ZonedDateTime::new(timestamp(unix)?, self.zone.0.clone());
         let next = self.cron.parsed.find_next_occurrence(&from, false).ok()?;
         u64::try_from(next.timestamp().as_second()).ok()
     }
