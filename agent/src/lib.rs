@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod answered;
+pub mod backup;
 pub mod caught;
 pub mod cli;
 pub mod driver;

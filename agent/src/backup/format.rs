@@ -1,0 +1,207 @@
+//! The stored types of a backup. Released backups must stay readable: add fields only with a default.
+
+use protocol::backup::Summary;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The version of the format.
+pub const VERSION: u32 = 1;
+/// The size of every chunk but a file's last, in bytes.
+pub const CHUNK_SIZE: usize = 4 << 20;
+/// Appended to a chunk's name for an empty object that marks the chunk as corrupt.
+pub(super) const DAMAGED: &str = ".damaged";
+
+/// The object that makes a backup complete. It is never encrypted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Marker {
+    /// [`VERSION`].
+    pub format: u32,
+    /// The backup's name.
+    pub name: String,
+    /// The cluster's namespace.
+    pub namespace: String,
+    /// When the backup was started, in Unix seconds.
+    pub created: u64,
+    /// One more than that of the previous complete backup. It orders a cluster's backups without a clock.
+    pub generation: u32,
+    /// The ID of the encryption key.
+    pub key_id: Option<String>,
+    /// The members, by host ID.
+    pub members: BTreeMap<String, MemberSummary>,
+}
+
+impl Marker {
+    /// The backup as the cluster state lists it.
+    pub fn summary(&self) -> Summary {
+        let sum = |bytes: fn(&MemberSummary) -> u64| self.members.values().map(bytes).fold(0, u64::saturating_add);
+        let (bytes, added_bytes) = (sum(|member| member.bytes), sum(|member| member.added_bytes));
+        Summary { name: self.name.clone(), created: self.created, bytes, added_bytes, ..Summary::default() }
+    }
+}
+
+/// A member's part of a backup.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct MemberSummary {
+    /// The member.
+    #[serde(flatten)]
+    pub member: Member,
+    /// The size of its files.
+    pub bytes: u64,
+    /// The size of the chunks that the previous backup did not have.
+    pub added_bytes: u64,
+}
+
+/// A member at the time of its snapshot.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Member {
+    /// The pod's name.
+    pub pod: String,
+    /// The database's own name for the cluster.
+    pub cluster_name: String,
+    /// The database's version.
+    pub version: String,
+    /// `storage_compatibility_mode`, if the version has it.
+    pub compatibility_mode: Option<String>,
+    /// The partitioner's class.
+    pub partitioner: String,
+    /// The schema version, which all members of a backup share.
+    pub schema_version: String,
+    /// Its datacenter.
+    pub datacenter: String,
+    /// Its rack.
+    pub rack: String,
+    /// Its tokens, sorted as text.
+    pub tokens: Vec<String>,
+}
+
+/// A member's snapshot.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Manifest {
+    /// The generation of the chunks that this backup added.
+    pub generation: u32,
+    /// The member.
+    pub member: Member,
+    /// The schema.
+    pub schema: Schema,
+    /// The rows of `system_auth` as JSON, by table. Empty without passwords or a superuser.
+    pub roles: BTreeMap<String, Vec<String>>,
+    /// The files.
+    pub files: Vec<File>,
+}
+
+/// The schema of the user's keyspaces.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Schema {
+    /// Each keyspace's replication options.
+    pub replication: BTreeMap<String, BTreeMap<String, String>>,
+    /// Keyspaces, types, functions, tables, indexes and views, in an order in which they can be created.
+    pub objects: Vec<SchemaObject>,
+    /// Tables and views, by `KEYSPACE.NAME`.
+    pub tables: BTreeMap<String, Table>,
+}
+
+/// A row of `DESCRIBE SCHEMA WITH INTERNALS`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SchemaObject {
+    /// The keyspace, unquoted.
+    pub keyspace: String,
+    /// Such as `table` or `index`.
+    pub kind: String,
+    /// The name, unquoted.
+    pub name: String,
+    /// The `KEYSPACE.NAME` of the table that it is or belongs to.
+    pub table: Option<String>,
+    /// The statements that create it.
+    pub cql: String,
+}
+
+/// A table or materialized view.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Table {
+    /// The folder of its files, `KEYSPACE/NAME-ID`.
+    pub folder: String,
+    /// For a view, the `KEYSPACE.NAME` of its base table.
+    pub base: Option<String>,
+    /// `gc_grace_seconds`.
+    pub gc_grace: i32,
+    /// The primary key's columns, each with its kind, position, order and type.
+    pub key: Vec<String>,
+    /// The kind and type of each other column.
+    pub columns: BTreeMap<String, String>,
+    /// The names of dropped columns, which SSTables may still hold.
+    pub dropped: Vec<String>,
+}
+
+/// A file of a snapshot.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct File {
+    /// Its path, relative to the data directory.
+    pub path: String,
+    /// Its size in bytes.
+    pub size: u64,
+    /// Its inode and modification time. If these and the size are unchanged, a large file is not read again.
+    pub stamp: String,
+    /// Its content.
+    pub chunks: Vec<Chunk>,
+}
+
+impl File {
+    /// The offset and length of each chunk.
+    pub(super) fn extents(&self) -> impl Iterator<Item = (u64, usize)> + use<> {
+        let size = self.size;
+        (0..size)
+            .step_by(CHUNK_SIZE)
+            .map(move |at| (at, usize::try_from(size - at).map_or(CHUNK_SIZE, |left| left.min(CHUNK_SIZE))))
+    }
+
+    /// Each chunk with its offset and length.
+    pub(super) fn parts(&self) -> impl Iterator<Item = (Chunk, u64, usize)> {
+        self.chunks.iter().zip(self.extents()).map(|(chunk, (offset, length))| (*chunk, offset, length))
+    }
+
+    /// Whether its chunks cover it, and its path stays inside the directory that it is written to.
+    pub(super) fn is_valid(&self) -> bool {
+        let is_relative = self.path.split('/').all(|part| !["", ".", ".."].contains(&part));
+        is_relative && self.size.div_ceil(CHUNK_SIZE as u64) == self.chunks.len() as u64
+    }
+}
+
+/// The name of a chunk, `HASH-GENERATION`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Chunk {
+    pub(super) hash: [u8; 32],
+    pub(super) generation: u32,
+}
+
+impl Chunk {
+    pub(super) fn parse(name: &str) -> Option<Self> {
+        let (hash, generation) = name.split_once('-')?;
+        Some(Self { hash: hex::FromHex::from_hex(hash).ok()?, generation: generation.parse().ok()? })
+    }
+}
+
+impl fmt::Display for Chunk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}", hex::encode(self.hash), self.generation)
+    }
+}
+
+impl From<Chunk> for String {
+    fn from(chunk: Chunk) -> Self {
+        chunk.to_string()
+    }
+}
+
+impl TryFrom<String> for Chunk {
+    type Error = &'static str;
+
+    fn try_from(name: String) -> Result<Self, Self::Error> {
+        Self::parse(&name).ok_or("invalid chunk name")
+    }
+}

@@ -1,0 +1,331 @@
+//! Backup, verification and restore jobs, as they are requested, recorded and gossiped.
+//!
+//! A [`Task`] is a fixed list of [`Step`]s. The coordinator records each step before it gossips it as an [`Assignment`], and
+//! goes on when the members report it done. A member persists its [`Checkpoint`] before it starts or reports a step.
+
+use crate::epoch::Epoch;
+use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotName};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The name that stands for the newest complete backup.
+pub const LATEST: &str = "latest";
+
+/// What a backup task does.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(rename = "BackupAction")]
+pub enum Action {
+    /// Takes a backup.
+    #[default]
+    Create,
+    /// Reads a backup back and checks it.
+    Verify,
+    /// Deletes a backup.
+    Delete,
+    /// Adds a backup's data to the cluster.
+    Restore,
+    /// Replaces the cluster's data with a backup's, after an approval.
+    Replace,
+    /// An action of a newer pilot.
+    #[serde(other)]
+    Unknown,
+}
+
+impl Action {
+    /// Whether it loads data into the cluster.
+    pub fn restores(self) -> bool {
+        matches!(self, Self::Restore | Self::Replace)
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Create => "backup",
+            Self::Verify => "verification",
+            Self::Delete => "deletion",
+            Self::Restore | Self::Replace => "restore",
+            Self::Unknown => "task",
+        })
+    }
+}
+
+/// A step of a backup task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(rename = "BackupStep")]
+pub enum Step {
+    /// Waiting for the members to be ready.
+    Queued,
+    /// Taking snapshots.
+    Snapshot,
+    /// Uploading them.
+    Upload,
+    /// Marking the backup as complete.
+    Commit,
+    /// Finding the backup, and checking that it is complete and usable.
+    Check,
+    /// Reading the backup back.
+    Verify,
+    /// Deleting the backup, and the data that only it needs.
+    Delete,
+    /// Checking disk space, and downloading the data.
+    Download,
+    /// Waiting for approval. No data has changed yet.
+    Approval,
+    /// Creating the schema, or closing the indices to replace.
+    Prepare,
+    /// Loading the data.
+    Load,
+    /// Making the restored replicas consistent.
+    Repair,
+    /// Checking the result against the backup.
+    Confirm,
+    /// A step of a newer pilot.
+    #[serde(other)]
+    Unknown,
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Queued => "queued",
+            Self::Snapshot => "taking snapshots",
+            Self::Upload => "uploading",
+            Self::Commit => "marking the backup complete",
+            Self::Check => "checking the backup",
+            Self::Verify => "reading the backup back",
+            Self::Delete => "deleting",
+            Self::Download => "downloading",
+            Self::Approval => "waiting for approval",
+            Self::Prepare => "preparing the database",
+            Self::Load => "loading the data",
+            Self::Repair => "repairing",
+            Self::Confirm => "checking the result",
+            Self::Unknown => "in a step that this pilot does not know",
+        })
+    }
+}
+
+/// What to do, and with which backup.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "BackupWork")]
+pub struct Work {
+    /// What to do.
+    pub action: Action,
+    /// The backup's name, or `latest` until it has been looked up.
+    pub backup: String,
+    /// The name of the cluster that took the backup, if that is another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
+    /// The keyspaces, tables or indices to restore. Empty means all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub only: Vec<String>,
+}
+
+/// The unfinished task, as recorded.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Task {
+    /// Its name, which is also what a restore is approved by.
+    pub id: OperationId,
+    /// The ID of the request, unless the pilots started it themselves.
+    pub request: Option<String>,
+    /// What it does.
+    pub work: Work,
+    /// The current step.
+    pub step: Step,
+    /// The members that take part. The first runs the steps that only one member runs.
+    pub members: BTreeMap<PilotName, DatabaseIdentity>,
+    /// When the step started, in Unix seconds.
+    pub step_started: u64,
+    /// When the task left the queue.
+    pub started: u64,
+    /// The progress of the step, or what it waits for.
+    pub progress: String,
+    /// When `progress` was written.
+    pub progress_at: u64,
+}
+
+impl Task {
+    /// Whether the step depends on which member owns which data, so that none may join or leave.
+    pub fn holds_membership(&self) -> bool {
+        self.step == Step::Snapshot || self.work.action.restores() && self.step > Step::Queued
+    }
+}
+
+/// A complete backup.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(rename = "BackupSummary")]
+pub struct Summary {
+    /// Its name.
+    pub name: String,
+    /// When it was started, in Unix seconds. It holds every write that was acknowledged before.
+    pub created: u64,
+    /// The size of its data on all members, in bytes.
+    pub bytes: u64,
+    /// The part of `bytes` that the previous backup did not have.
+    pub added_bytes: u64,
+    /// When it last passed a verification, in Unix seconds.
+    pub verified: Option<u64>,
+    /// True if its last verification could not read it.
+    pub damaged: bool,
+}
+
+/// A finished task.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outcome {
+    /// The ID of its request.
+    pub request: Option<String>,
+    /// What it was to do.
+    pub work: Work,
+    /// When it ended, in Unix seconds.
+    pub ended: u64,
+    /// Why it failed, if it did.
+    pub error: Option<String>,
+}
+
+/// The `jobs.backups` field of the cluster state.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct BackupsRecord {
+    /// Rises with every step, so that members can tell a stale assignment.
+    pub sequence: u64,
+    /// The unfinished task.
+    pub task: Option<Task>,
+    /// The complete backups, in the order in which they were taken.
+    pub complete: Vec<Summary>,
+    /// The last finished tasks, oldest first.
+    pub outcomes: Vec<Outcome>,
+    /// A digest of the last request that was taken up.
+    pub request: Option<String>,
+    /// The cluster was created with `restoreFrom`, and that restore has not succeeded yet.
+    pub awaits_restore: bool,
+    /// When backups were first configured, in Unix seconds.
+    pub since: u64,
+    /// When the schedule last started a backup.
+    pub last_scheduled: u64,
+    /// When the schedule last started a verification.
+    pub last_verify_scheduled: u64,
+    /// When a verification last succeeded.
+    pub last_verified: Option<u64>,
+}
+
+/// What a pilot with a backup destination gossips.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct BackupReport {
+    /// The `CLUSTER/BACKUP` that a new cluster is to be restored from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore_from: Option<String>,
+    /// True while the pod is kept unready, because a restore has yet to load the data.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub restoring: bool,
+    /// This member's part in the current task.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub own: Option<StepStatus>,
+    /// The cluster's backups, if this pilot is the coordinator.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub coordinated: Option<Overview>,
+}
+
+/// The state of a cluster's backups.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "BackupOverview")]
+pub struct Overview {
+    /// The coordinator's epoch and the number of steps so far. Members ignore an overview that is older than one they have seen.
+    pub revision: (Epoch, u64),
+    /// When the newest complete backup was started, in Unix seconds.
+    pub newest: Option<u64>,
+    /// When the newest verified backup was started, in Unix seconds.
+    pub newest_verified: Option<u64>,
+    /// True while a restore of the whole cluster has yet to load the data.
+    pub restoring: bool,
+    /// The unfinished task.
+    pub task: Option<Assignment>,
+}
+
+/// The current step of a backup task.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "BackupAssignment")]
+pub struct Assignment {
+    /// The task's name.
+    pub id: OperationId,
+    /// The cluster ID.
+    pub cluster: ClusterId,
+    /// What the task does.
+    pub work: Work,
+    /// The step.
+    pub step: Step,
+    /// When the task left the queue, in Unix seconds.
+    pub started: u64,
+    /// The member that runs the step. Null if all do.
+    pub member: Option<PilotName>,
+    /// The number of members that take part in the task.
+    pub members: usize,
+    /// True while the cluster is paused.
+    pub paused: bool,
+}
+
+/// A member's progress in a step of a backup task.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "BackupStepStatus")]
+pub struct StepStatus {
+    /// The task's name.
+    pub task: OperationId,
+    /// The step.
+    pub step: Step,
+    /// Present once the step is done. `check` and `commit` describe the backup in it.
+    pub done: Option<Summary>,
+    /// The bytes processed so far.
+    pub bytes_done: u64,
+    /// The bytes to process.
+    pub bytes_total: u64,
+    /// Failed attempts since the step last made progress.
+    pub failures: u32,
+    /// Why the last attempt failed.
+    pub error: Option<Failure>,
+}
+
+/// Why a step of a backup task failed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema, thiserror::Error)]
+#[schemars(rename = "BackupFailure")]
+#[error("{message}")]
+pub struct Failure {
+    /// The problem and its remedy.
+    pub message: String,
+    /// True if another attempt cannot succeed until you change something.
+    pub permanent: bool,
+}
+
+impl Failure {
+    /// A failure that another attempt may not have.
+    pub fn transient(message: impl fmt::Display) -> Self {
+        Self { message: message.to_string(), permanent: false }
+    }
+
+    /// A failure that needs the user.
+    pub fn permanent(message: impl fmt::Display) -> Self {
+        Self { message: message.to_string(), permanent: true }
+    }
+}
+
+/// How far a member has come, as kept in its state file.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Checkpoint {
+    /// The newest [`Overview::revision`] that it has seen.
+    pub revision: (Epoch, u64),
+    /// That overview's `restoring`.
+    pub restoring: bool,
+    /// The step that it started last, until it has cleaned up after the task.
+    pub step: Option<(OperationId, Step)>,
+    /// The result of that step.
+    pub done: Option<Summary>,
+}
