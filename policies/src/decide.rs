@@ -27,6 +27,7 @@ type Step = fn(&Context<'_>, &mut Plan) -> Result<Option<Plan>, Outranked>;
 const ALWAYS: &[Step] = &[
     |cx, plan| fence_cluster_state(cx, plan),
     |cx, plan| fence_stateful_sets(cx.world, plan),
+    |cx, plan| job::backup::enable(cx, plan),
     |cx, plan| sets::follow(plan, cx.world),
     |cx, plan| Ok(wait_for_missing_stateful_set(cx, plan)),
     versions::tell,
@@ -73,6 +74,7 @@ pub fn decide(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
         (None, None) => begin_operation(cx, plan)?,
     };
     let plan = search::report(cx, admin::maintain(cx, plan))?;
+    let plan = job::backup::advance(cx, plan)?;
     housekeeping(job::advance(cx, plan)?, world)
 }
 

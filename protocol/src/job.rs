@@ -4,6 +4,7 @@
 //! each finished piece, so a restart repeats at most one. Assignments and progress travel by gossip: a piece is safe to repeat,
 //! and safe to run for a coordinator that has been replaced.
 
+use crate::backup::{BackupReport, BackupsRecord};
 use crate::id::{DatabaseIdentity, OperationId, PilotName};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -84,6 +85,9 @@ pub struct JobsReport {
     /// The unfinished job, if this pilot is the coordinator.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub coordinated: Option<JobAssignment>,
+    /// Its part in backups, if it has a destination.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<Box<BackupReport>>,
 }
 
 impl JobsReport {
@@ -162,6 +166,9 @@ pub struct JobAssignment {
 /// The `jobs` field of the cluster record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobsRecord {
+    /// Backups and restores, once a destination is configured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backups: Option<Box<BackupsRecord>>,
     /// The last cleanup that was started. Without one, no member counts as cleaned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<CleanupRecord>,
@@ -173,7 +180,7 @@ pub struct JobsRecord {
 impl JobsRecord {
     /// Whether no job was ever recorded.
     pub fn is_empty(&self) -> bool {
-        self.cleanup.is_none() && self.later.is_empty()
+        *self == Self::default()
     }
 }
 

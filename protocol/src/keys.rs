@@ -18,6 +18,10 @@ pub const WHY: &str = "why";
 pub const JOBS: &str = "jobs";
 /// Its search node: [`crate::search::SearchReport`] as JSON. Absent for other databases.
 pub const SEARCH: &str = "search";
+/// Its part in backups: [`crate::backup::BackupReport`] as JSON. Absent without a destination.
+pub const BACKUP: &str = "backup";
+/// The backups that it coordinates: [`crate::backup::Overview`] as JSON, or `null`. Absent without a destination.
+pub const BACKUPS: &str = "backups";
 
 /// Longest key and value together, in bytes. A value that fits no datagram is never sent, and everything after it waits behind it.
 pub const LONGEST_VALUE: usize = 1024;

@@ -5,6 +5,7 @@ mod budget;
 
 pub use among::{Identities, RingSet};
 
+use crate::backup::BackupReport;
 use crate::database::{DatabasePhase, Disk, Progress, RingMember, Versions, VolumeState};
 use crate::epoch::Epoch;
 use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, Uid};
@@ -261,8 +262,13 @@ impl Report {
         budget::put_shortened(&mut values, keys::MESH, self.mesh.clone(), budget::shorten_mesh)?;
         budget::put_shortened(&mut values, keys::OPERATION, self.operation.clone(), budget::shorten_operation)?;
         budget::put_shortened(&mut values, keys::WHY, self.why.clone(), budget::shorten_list)?;
-        if !self.jobs.is_empty() {
-            budget::put_shortened(&mut values, keys::JOBS, self.jobs.clone(), budget::shorten_jobs)?;
+        let mut jobs = self.jobs.clone();
+        if let Some(mut backup) = jobs.backup.take() {
+            budget::put_shortened(&mut values, keys::BACKUPS, backup.coordinated.take(), |all| all.take().is_some())?;
+            budget::put_shortened(&mut values, keys::BACKUP, *backup, budget::shorten_backup)?;
+        }
+        if !jobs.is_empty() {
+            budget::put_shortened(&mut values, keys::JOBS, jobs, budget::shorten_jobs)?;
         }
         budget::put_ring(&mut values, self.ring.as_deref())?;
         Ok(values)
@@ -293,6 +299,9 @@ impl Report {
             }
         };
         let search = values.get(keys::SEARCH).map(|text| parse(keys::SEARCH, text)).transpose()?;
+        let jobs = values.get(keys::JOBS).map(|text| parse(keys::JOBS, text)).transpose()?.unwrap_or_default();
+        let backup = values.get(keys::BACKUP).map(|text| parse(keys::BACKUP, text)).transpose()?;
+        let coordinated = values.get(keys::BACKUPS).map(|text| parse(keys::BACKUPS, text)).transpose()?.flatten();
         Ok(Self {
             about: get(values, keys::ABOUT)?,
             database: DatabaseReport { search, ..get(values, keys::DATABASE)? },
@@ -300,7 +309,7 @@ impl Report {
             mesh: get(values, keys::MESH)?,
             operation: get(values, keys::OPERATION)?,
             why: get(values, keys::WHY)?,
-            jobs: values.get(keys::JOBS).map(|text| parse(keys::JOBS, text)).transpose()?.unwrap_or_default(),
+            jobs: JobsReport { backup: backup.map(|own| Box::new(BackupReport { coordinated, ..own })), ..jobs },
         })
     }
 }

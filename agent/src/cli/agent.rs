@@ -4,6 +4,7 @@ mod check;
 
 pub use check::{ArgFaults, CheckedArgs, DatabaseKind};
 
+use crate::backup::{BackupSettings, StorageArgs, parse_source};
 use crate::driver::Driver;
 use crate::driver::cassandra::{Cassandra, Ports, Run, Settings};
 use crate::driver::model::Model;
@@ -120,6 +121,12 @@ pub struct AgentArgs {
     /// --database-settings, set `tls.client` in that file instead.
     #[arg(long, env = "PILOT_DATABASE_TLS", value_name = "DIR")]
     pub database_tls: Option<String>,
+    /// Where backups are stored.
+    #[command(flatten)]
+    pub storage: StorageArgs,
+    /// Restore this backup from --backup-destination when the cluster is created. An existing cluster ignores it.
+    #[arg(long, env = "PILOT_RESTORE_FROM", value_name = "CLUSTER[/BACKUP]", value_parser = parse_source, requires = "destination")]
+    pub restore_from: Option<String>,
     /// A kubeconfig file. Default: the pod's ServiceAccount.
     #[arg(long, env = "KUBECONFIG", value_name = "FILE")]
     pub kubeconfig: Option<String>,
@@ -133,19 +140,28 @@ pub struct AgentArgs {
 
 /// Runs the agent to its end.
 pub(super) fn run(args: AgentArgs) -> ExitCode {
+    let (storage, restore_from) = (args.storage.clone(), args.restore_from.clone());
     let args = match args.check() {
         Ok(args) => args,
         Err(faults) => return super::fail(&faults, super::USAGE),
     };
-    match start(args) {
+    let backups = storage.destination.is_some().then(|| BackupSettings {
+        storage,
+        namespace: args.namespace.clone(),
+        cluster: args.set.clone(),
+        pod: args.pod.to_string(),
+        restore_from,
+        workspace: args.state_dir.join("backup"),
+    });
+    match start(args, backups) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => super::fail(&error, super::FAILED),
     }
 }
 
-fn start(args: CheckedArgs) -> Result<(), String> {
+fn start(args: CheckedArgs, backups: Option<BackupSettings>) -> Result<(), String> {
     super::logs(args.json_logs)?;
-    let driver = driver(&args)?;
+    let driver = driver(&args, backups)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         // A pilot waits more than it works; the second thread answers probes while the first is busy.
         .worker_threads(2)
@@ -155,12 +171,14 @@ fn start(args: CheckedArgs) -> Result<(), String> {
     super::finish(runtime, runtime::run(Host, args.settings(driver))).map_err(|error| error.to_string())
 }
 
-fn driver(args: &CheckedArgs) -> Result<Arc<dyn Driver>, String> {
+fn driver(args: &CheckedArgs, backups: Option<BackupSettings>) -> Result<Arc<dyn Driver>, String> {
     match (args.database, &args.database_settings) {
-        (DatabaseKind::Cassandra, Some(path)) => Ok(Arc::new(Cassandra::new(read(path)?))),
-        (DatabaseKind::Cassandra, None) => Ok(Arc::new(Cassandra::new(stock_cassandra(args)))),
-        (DatabaseKind::OpenSearch, _) => Ok(Arc::new(search_driver(Product::OpenSearch, args)?)),
-        (DatabaseKind::Elasticsearch, _) => Ok(Arc::new(search_driver(Product::Elasticsearch, args)?)),
+        (DatabaseKind::Cassandra, Some(path)) => Ok(Arc::new(Cassandra::new(read(path)?).with_backups(backups))),
+        (DatabaseKind::Cassandra, None) => Ok(Arc::new(Cassandra::new(stock_cassandra(args)).with_backups(backups))),
+        (DatabaseKind::OpenSearch, _) => Ok(Arc::new(search_driver(Product::OpenSearch, args)?.with_backups(backups))),
+        (DatabaseKind::Elasticsearch, _) => {
+            Ok(Arc::new(search_driver(Product::Elasticsearch, args)?.with_backups(backups)))
+        }
         (DatabaseKind::Model, Some(path)) => Ok(Arc::new(Model::new(read(path)?))),
         (DatabaseKind::Model, None) => {
             Err("--database is `model` but its program is not set: name it in a file passed with --database-settings"

@@ -5,6 +5,7 @@
 
 pub mod agent;
 pub mod approve;
+pub mod backup;
 mod cluster;
 mod completions;
 pub mod deploy;
@@ -103,6 +104,12 @@ pub enum Command {
     Replace(replace::ReplaceArgs),
     /// List operations awaiting approval, or approve one.
     Approve(approve::ApproveArgs),
+    /// Take, list, verify, restore and export backups.
+    Backup {
+        /// What to do.
+        #[command(subcommand)]
+        command: Box<backup::BackupCommand>,
+    },
     /// Validate, explain and compare policy files.
     Policy {
         /// What to do with them.
@@ -255,6 +262,7 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> 
         Command::Why(args) => blocking(why::run(args)),
         Command::Replace(args) => blocking(replace::run(args)),
         Command::Approve(args) => blocking(approve::run(args)),
+        Command::Backup { command } => blocking(backup::run(*command)),
         Command::Policy { command } => policy::run(command),
         Command::Completions(args) => completions::run(&args),
         Command::Version(args) => version(args.output),

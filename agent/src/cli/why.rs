@@ -153,6 +153,8 @@ fn meaning(rule: Rule) -> &'static str {
         Rule::AdoptWhole => {
             "an existing cluster is adopted when every member has a pilot, is serving, and sees no other members"
         }
+        Rule::Backup => "one backup task runs at a time, and joins and decommissions wait for its snapshots",
+        Rule::Restore => "a restore is checked before it changes data, and needs an approval to replace any",
         Rule::OneAtATime => "only one operation runs at a time",
         Rule::AllServing => "operations wait until all members see each other up and serving",
         Rule::SchemaAgreed => "joins and decommissions wait for schema agreement",

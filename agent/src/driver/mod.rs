@@ -4,6 +4,7 @@
 //! [`protocol::database`]; it contains no policy, and no decision is hidden in it. Whatever it cannot tell is said as
 //! `Unknown` or `None`, never guessed.
 
+mod backup;
 pub mod cassandra;
 mod credentials;
 mod figure;
@@ -14,6 +15,7 @@ pub mod search;
 mod tls;
 mod volume;
 
+pub use backup::BackupDriver;
 pub use figure::{Figure, FigureKind};
 pub use job::{JobContext, JobDriver};
 
@@ -186,6 +188,11 @@ pub trait Driver: Send + Sync {
 
     /// The jobs that this database needs, such as a cleanup after each join. None by default.
     fn jobs(&self) -> Option<&dyn JobDriver> {
+        None
+    }
+
+    /// Backups and restores, if a destination is configured. None by default.
+    fn backups(&self) -> Option<&dyn BackupDriver> {
         None
     }
 

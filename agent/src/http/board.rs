@@ -217,7 +217,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Whether two documents tell the same but for figures that change with every look at a clock.
 fn differ_in_clocks_only(a: &StateDocument, b: &StateDocument) -> bool {
-    let StateDocument { version, me, coordinator, members, operation, jobs, policy, roster, cluster, gossip } = a;
+    let StateDocument { version, me, coordinator, members, operation, jobs, backups, policy, roster, cluster, gossip } =
+        a;
     let still = |me: &SelfState| SelfState { now: Timestamp::default(), ..me.clone() };
     *version == b.version
         && still(me) == still(&b.me)
@@ -233,6 +234,7 @@ fn differ_in_clocks_only(a: &StateDocument, b: &StateDocument) -> bool {
         })
         && *operation == b.operation
         && *jobs == b.jobs
+        && *backups == b.backups
         && *policy == b.policy
         && *roster == b.roster
         && *cluster == b.cluster

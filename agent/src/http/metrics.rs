@@ -24,6 +24,7 @@ pub(super) fn render(board: &Board) -> String {
     let mut metrics = Metrics::default();
     if let Some(published) = &latest {
         mesh(&mut metrics, &published.document);
+        backups(&mut metrics, &published.document);
     }
     happened(&mut metrics, &board.counters());
     if let Some(gossip) = board.gossip() {
@@ -35,6 +36,24 @@ pub(super) fn render(board: &Board) -> String {
     of_database(&mut metrics, &board.figures());
     own_process(&mut metrics, process::look());
     metrics.end()
+}
+
+fn backups(metrics: &mut Metrics, state: &StateDocument) {
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    let (newest, verified) = state.backups.as_ref().map_or((None, None), |all| (all.newest, all.newest_verified));
+    for (name, help, started) in [
+        ("pilot_backup_age_seconds", "The age of the newest complete backup; absent if there is none.", newest),
+        (
+            "pilot_backup_verified_age_seconds",
+            "The age of the newest verified backup; absent if there is none.",
+            verified,
+        ),
+    ] {
+        let mut family = metrics.family(name, Kind::Gauge, "seconds", help);
+        if let Some(started) = started {
+            family.sample("", &[], now.saturating_sub(started));
+        }
+    }
 }
 
 fn mesh(metrics: &mut Metrics, state: &StateDocument) {

@@ -130,6 +130,7 @@ pub(crate) fn state() -> StateDocument {
     members[4].report = None;
     members[4].database = None;
     StateDocument {
+        backups: None,
         version: 1,
         me: SelfState {
             name: name(1),

@@ -270,7 +270,10 @@ impl<M: Machine> Agent<M> {
         board.set_streams(self.executor.streams.counters());
         let state = self.pilot.state(self.now());
         let own = state.members.iter().find(|member| member.name == self.pilot.id().name);
-        let health = health(own.and_then(|member| member.database.as_ref()), self.launcher_status.is_some());
+        let mut health = health(own.and_then(|member| member.database.as_ref()), self.launcher_status.is_some());
+        if own.and_then(|member| member.report.as_ref()?.jobs.backup.as_ref()).is_some_and(|backup| backup.restoring) {
+            health.ready.push(("restore".to_owned(), Err("the backup has not been loaded yet".to_owned())));
+        }
         board.set(state, self.pilot.decisions(), health);
     }
 

@@ -2,7 +2,7 @@
 
 use super::api::Api;
 use super::member::{self, Place};
-use super::{jobs, log_text};
+use super::{backups, jobs, log_text};
 use crate::caught::caught;
 use crate::effect::{Effect, LocalAct, StartAs};
 use crate::event::{CallId, Event};
@@ -25,7 +25,8 @@ use protocol::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use tokio::sync::mpsc;
+use steps::backup::{BackupCall, StepRun};
+use tokio::sync::{mpsc, oneshot};
 
 /// The adapters that effects go to.
 pub(super) struct Executor<M> {
@@ -39,6 +40,8 @@ pub(super) struct Executor<M> {
     pub(super) state_writer: mpsc::UnboundedSender<(u64, Box<Durable>)>,
     pub(super) board: Board,
     pub(super) peers: Peers,
+    /// Aborts the running backup call when it is dropped.
+    pub(super) backup_call: Option<oneshot::Sender<()>>,
 }
 
 /// Where the peers are, according to the newest gossip view.
@@ -84,6 +87,9 @@ impl<M: Machine> Executor<M> {
                     let (driver, launcher, events) = (self.driver.clone(), self.launcher.clone(), self.events.clone());
                     tokio::spawn(jobs::call(call, driver, self.place.address, launcher, events));
                 }
+                Effect::Backup(BackupCall::Run(run)) => self.start_backup_call(Some(*run)),
+                Effect::Backup(BackupCall::CleanUp) => self.start_backup_call(None),
+                Effect::Backup(BackupCall::Abort) => self.backup_call = None,
                 Effect::Decided(entry) => self.log_decision(&entry),
                 Effect::Exit => outcome.exit = true,
             }
@@ -186,6 +192,12 @@ impl<M: Machine> Executor<M> {
             }
             let _ = events.send(Event::Repaired { operation, result }).await;
         });
+    }
+
+    fn start_backup_call(&mut self, run: Option<StepRun>) {
+        let (driver, events) = (self.driver.clone(), self.events.clone());
+        let tools = member::ThroughLauncher(self.launcher.clone());
+        self.backup_call = Some(backups::Worker { driver, address: self.place.address, tools, events }.start(run));
     }
 
     fn log_decision(&self, entry: &Entry) {

@@ -2,6 +2,7 @@
 
 pub mod api;
 mod applied;
+mod backups;
 mod cuts;
 mod event_loop;
 mod executor;

@@ -79,6 +79,10 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
         machine.serve(settings.http, board.clone()).await.map_err(|e| AgentError::Http(e.to_string()))?;
 
     let pilot = Pilot::new(cx.setup(memory.durable, streams.address(), http)).with_profile(cx.profile());
+    let pilot = match settings.driver.backups() {
+        Some(backups) => pilot.with_backups(backups.settings().restore_from.clone()),
+        None => pilot,
+    };
     let (state_writer, state_writes) = machine.keep(memory.disk);
     let (events, inbox) = mpsc::channel::<Event>(256);
     let executor = Executor {
@@ -92,6 +96,7 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
         state_writer,
         board,
         peers: Peers::default(),
+        backup_call: None,
     };
     spawn_permission_check(account, executor.events.clone());
     let probe_target = spawn_probes(&executor, pilot.durable());

@@ -1,5 +1,6 @@
 //! All that a pilot may want done. The runtime does it and decides nothing.
 
+use crate::backup::BackupCall;
 use crate::event::CallId;
 use crate::job::JobCall;
 use crate::kubernetes::call::Call;
@@ -42,6 +43,8 @@ pub enum Effect {
     Repair(OperationId),
     /// Plan, run or cancel a piece of a job. The reply comes back as [`crate::event::Event::Job`].
     Job(JobCall),
+    /// Run or stop a step of a backup task. Its news comes back as [`crate::event::Event::Backup`].
+    Backup(BackupCall),
     /// A decision for the log and the story.
     Decided(Box<Entry>),
     /// End this process.

@@ -1,5 +1,6 @@
 //! All that can wake a pilot. A closed list: what is not here cannot move it.
 
+use crate::backup::BackupReply;
 use crate::job::JobReply;
 use crate::kubernetes::call::{Answer, Failure};
 use protocol::database::{DatabaseState, Versions, VolumeState};
@@ -70,6 +71,8 @@ pub enum Event {
     },
     /// The driver has answered a [`crate::job::JobCall`].
     Job(JobReply),
+    /// News of a [`crate::backup::BackupCall`].
+    Backup(BackupReply),
     /// The policy was replaced by a checked one.
     Policy(Box<crate::pilot::Rules>),
     /// This process was told to end.

@@ -2,6 +2,7 @@
 //!
 //! A crate of its own, so that what decides cannot reach what translates, and the simulator is built without it.
 
+pub mod backup;
 pub mod database;
 pub mod effect;
 pub mod event;

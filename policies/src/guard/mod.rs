@@ -130,6 +130,16 @@ pub(crate) fn version_fits(cx: &Context<'_>, name: &PilotName) -> Check {
     wait_if(Rule::VersionFits, upgrade::goes_too_far(cx.world, name))
 }
 
+/// No backup or restore depends on the present token ranges. This defers, because a restart may be what lets it finish.
+pub(crate) fn no_snapshot_or_restore(cx: &Context<'_>) -> Check {
+    let task = cx.record.jobs.backups.as_ref().and_then(|backups| backups.task.as_ref());
+    let Some(task) = task.filter(|task| task.holds_membership() && !cx.world.capabilities.administered) else {
+        return Ok(());
+    };
+    let rule = if task.work.action.restores() { Rule::Restore } else { Rule::Backup };
+    Err(Blocked::defer(rule, format!("waiting for {}, which is {}", task.id, task.step)))
+}
+
 /// Every host ID in the ring is recorded.
 pub(crate) fn no_unknown_ring_member(cx: &Context<'_>) -> Check {
     let Some((identity, _)) = strangers(cx.world, cx.record).into_iter().next() else { return Ok(()) };

@@ -3,6 +3,7 @@
 //! A job never occupies the record's `intent`. It yields to operations and resumes afterwards, and an operation may require
 //! that it has finished.
 
+pub mod backup;
 pub mod cleanup;
 pub(crate) mod repair;
 

@@ -208,6 +208,10 @@ pub enum Rule {
     DriftCorrected,
     /// Members are cleaned up after a join, and before any decommission or replacement.
     CleanupFirst,
+    /// One backup, verification or deletion runs at a time. Joins and decommissions wait while snapshots are taken.
+    Backup,
+    /// A restore is checked before it changes data, and needs an approval to replace any. Joins and decommissions wait for it.
+    Restore,
     /// A search node's shards move to other members before its decommission is granted. Raising the size cancels this.
     DrainFirst,
     /// Replica allocation is held while a search node restarts, and resumes before the next one does.
@@ -226,7 +230,7 @@ pub enum Rule {
 
 impl Rule {
     /// All of them.
-    pub const ALL: [Self; 38] = [
+    pub const ALL: [Self; 40] = [
         Self::FoundOnce,
         Self::AdoptWhole,
         Self::OneAtATime,
@@ -258,6 +262,8 @@ impl Rule {
         Self::RacksBalanced,
         Self::DriftCorrected,
         Self::CleanupFirst,
+        Self::Backup,
+        Self::Restore,
         Self::DrainFirst,
         Self::AllocationHeld,
         Self::ExclusionsCleared,
@@ -301,6 +307,8 @@ impl Rule {
             Self::RacksBalanced => "RacksBalanced",
             Self::DriftCorrected => "DriftCorrected",
             Self::CleanupFirst => "CleanupFirst",
+            Self::Backup => "Backup",
+            Self::Restore => "Restore",
             Self::DrainFirst => "DrainFirst",
             Self::AllocationHeld => "AllocationHeld",
             Self::ExclusionsCleared => "ExclusionsCleared",

@@ -2,6 +2,7 @@
 //! back as a whole because one part of it has grown.
 
 use super::{MeshReport, OperationReport, ReportError, Role, put};
+use crate::backup::BackupReport;
 use crate::database::{RingMember, RingStatus};
 use crate::id::DatabaseIdentity;
 use crate::job::JobsReport;
@@ -63,6 +64,11 @@ pub(super) fn shorten_operation(operation: &mut Option<OperationReport>) -> bool
 pub(super) fn shorten_jobs(jobs: &mut JobsReport) -> bool {
     let own = jobs.own.iter_mut().flat_map(|own| own.piece.iter_mut().chain(&mut own.error));
     own.chain(jobs.coordinated.iter_mut().map(|job| &mut job.step)).max_by_key(|text| text.len()).is_some_and(halve)
+}
+
+/// Halves the error of a backup step.
+pub(super) fn shorten_backup(backup: &mut BackupReport) -> bool {
+    backup.own.as_mut().and_then(|own| own.error.as_mut()).is_some_and(|error| halve(&mut error.message))
 }
 
 /// Halves the longest of the explanations and index names.

@@ -9,6 +9,8 @@
 //!
 //! Different lines can run at the same time in separate processes.
 
+#[path = "stories/backup/mod.rs"]
+mod backup;
 #[path = "stories/search.rs"]
 mod search;
 
@@ -112,7 +114,12 @@ const SMOKE: &[Story] = &[
     (Members(4), "the_fourth_leaves_confirmed_by_peers_before_its_pod_ends", |s| Box::pin(steps::scale(s, 3))),
     (Members(3), "no_database_ended_that_nobody_killed", |s| Box::pin(rows::restarts(s))),
     (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(rows::all_rows(s))),
+    RESTORE,
 ];
+
+const RESTORE: Story = (Nothing, "deleted_data_is_restored_from_a_backup", |s| {
+    Box::pin(simulation::scenario::sandbox::backup::delete_and_restore(s))
+});
 
 /// One mesh from nothing, through everything that may befall it.
 const FIRST: &[Story] = &[
@@ -250,6 +257,9 @@ async fn run() -> ExitCode {
                 let why = format!("too slow to run by default (PILOT_STORIES={name} shows them)");
                 summary::skipped(line.stories.len(), &format!("sandbox scenarios, {name}"), &why);
             }
+        } else if name == "cassandra-backup" && simulation::sandbox::s3::S3Server::find().is_none() {
+            summary::skipped(stories.len(), "Cassandra backups", "MinIO is not installed (.ci/minio installs it)");
+            summary.skipped += stories.len();
         } else if let Err(error) = line.run(&stories, &mut summary).await {
             summary.failed.push(format!("{name}: cannot start the sandbox: {error}"));
             summary.blocked += stories.len();
@@ -259,7 +269,7 @@ async fn run() -> ExitCode {
 }
 
 fn all_lines() -> impl Iterator<Item = &'static Line> {
-    LINES.iter().chain(search::LINES)
+    LINES.iter().chain(search::LINES).chain(backup::LINES)
 }
 
 impl Line {

@@ -160,6 +160,18 @@ pub(crate) const SUITES: &[Suite] = &[
         inputs: REAL,
         command: "cargo test --workspace --test sandbox_cli --no-run && ${CARGO_TARGET_DIR:-target}/debug/sandbox",
     },
+    Suite {
+        name: "cassandra-backup",
+        tier: Tier::E2e,
+        about: "real Cassandra and MinIO: interrupted and failing backups, restores in place and into new clusters",
+        inputs: REAL,
+        command: "PILOT_E2E_MINIO=$(.ci/minio) PILOT_STORIES=cassandra-backup cargo test --workspace --test stories",
+    },
+    search!("opensearch-backup", "real OpenSearch: snapshots, retention, restores in place and into a new cluster"),
+    search!(
+        "elasticsearch-backup",
+        "real Elasticsearch: snapshots, retention, restores in place and into a new cluster"
+    ),
     search!("opensearch-operations", "real OpenSearch: scaling, interrupted drains, a broken setting, lost volumes"),
     search!("opensearch-upgrade", "real OpenSearch: minor and major upgrades, refused versions"),
     search!("opensearch-pools", "real OpenSearch: scaling and rolling pools of managers and data nodes"),

@@ -161,6 +161,7 @@ impl Story {
                     }
                     Effect::Local(id, _) => events.push_back(Event::Local { id, result: Ok(()) }),
                     Effect::Repair(operation) => events.push_back(Event::Repaired { operation, result: Ok(()) }),
+                    Effect::Backup(call) => panic!("{call:?} of a pilot without a backup destination"),
                     Effect::Job(call) => panic!("{call:?} of a pilot that runs no jobs"),
                     Effect::Send(to, message) => {
                         let bytes = encode(&message).expect("what a pilot says is not too long");

@@ -158,6 +158,11 @@ impl RowWriter {
         Self { log, contacts, settings, task }
     }
 
+    /// The numbers of the rows that have been acknowledged.
+    pub fn numbers(&self) -> BTreeSet<u64> {
+        self.log.lock().iter().map(|(number, _)| *number).collect()
+    }
+
     /// Time since the writer began: the clock of everything it says.
     pub fn elapsed(&self) -> Duration {
         self.log.began.elapsed()
@@ -212,7 +217,7 @@ impl RowWriter {
     /// # Errors
     /// When some rows could not be read for a minute and a half.
     pub async fn read_back(&self) -> Result<ReadBack, ReadBackError> {
-        let expected: BTreeSet<u64> = self.log.lock().iter().map(|(number, _)| *number).collect();
+        let expected = self.numbers();
         let ends = Instant::now() + READ_BACK_WITHIN;
         let mut last = "no address is known".to_owned();
         while Instant::now() < ends {
@@ -241,7 +246,11 @@ impl Drop for RowWriter {
     }
 }
 
-async fn read_all(contacts: &[SocketAddr], settings: &WriterSettings) -> Result<BTreeSet<u64>, String> {
+/// The numbers of all rows that these members have.
+///
+/// # Errors
+/// If they cannot be read.
+pub async fn read_all(contacts: &[SocketAddr], settings: &WriterSettings) -> Result<BTreeSet<u64>, String> {
     Rows::connect(contacts, settings, REQUEST_TIMEOUT).await?.read_all().await
 }
 

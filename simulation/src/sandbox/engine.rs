@@ -13,6 +13,7 @@ use crate::kubernetes::{ModelApi, ModelTime, Request, controllers};
 use crate::scenario;
 use agent::pilot::state::{DecisionsDocument, StateDocument};
 pub use beat::DATABASE_SETTINGS;
+pub(crate) use beat::pilot_command;
 use beat::{beat, image, variable};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,5 +1,6 @@
 //! Real pilots and real databases as processes of this machine.
 
+pub mod backups;
 pub mod certificates;
 pub mod cli;
 pub mod client;
@@ -13,6 +14,7 @@ pub mod manifests;
 pub mod multicall;
 pub mod process;
 pub mod running;
+pub mod s3;
 pub mod search;
 pub mod show;
 pub mod stop;

@@ -9,7 +9,7 @@ use super::show::tale::Tale;
 use super::show::{Form, say};
 use super::stop::Stop;
 use crate::scenario::evidence::Evidence;
-use crate::scenario::sandbox::{StoryError, search, steps};
+use crate::scenario::sandbox::{StoryError, backup, search, steps};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -21,7 +21,7 @@ const STREAMING: u32 = 1;
 /// The pods' grace period in seconds. On a busy machine a decommission can take more than two minutes.
 const GRACE: u64 = 180;
 
-const CHAPTERS: [&str; 9] = [
+const CHAPTERS: [&str; 10] = [
     "create a cluster of three: the members join one at a time",
     "write numbered rows at QUORUM until the tour ends",
     "scale out to four",
@@ -31,9 +31,10 @@ const CHAPTERS: [&str; 9] = [
     "scale in, and kill -9 the coordinator during the decommission",
     "stop the Kubernetes API for 20 s",
     "read back every acknowledged row",
+    "take a backup, delete all data, and restore it",
 ];
 
-const SEARCH_CHAPTERS: [&str; 10] = [
+const SEARCH_CHAPTERS: [&str; 11] = [
     CHAPTERS[0],
     "index numbered documents until the tour ends",
     CHAPTERS[2],
@@ -44,6 +45,7 @@ const SEARCH_CHAPTERS: [&str; 10] = [
     "change a setting: the members restart, the elected manager last",
     CHAPTERS[7],
     "read back every acknowledged document",
+    CHAPTERS[9],
 ];
 
 fn is_search(database: Kind) -> bool {
@@ -51,7 +53,12 @@ fn is_search(database: Kind) -> bool {
 }
 
 fn chapters(database: Kind) -> &'static [&'static str] {
-    if is_search(database) { &SEARCH_CHAPTERS } else { &CHAPTERS }
+    match database {
+        Kind::Cassandra => &CHAPTERS,
+        Kind::OpenSearch | Kind::Elasticsearch => &SEARCH_CHAPTERS,
+        // It has no backups.
+        Kind::Model => &CHAPTERS[..9],
+    }
 }
 
 /// How the tour is told.
@@ -107,7 +114,7 @@ pub async fn run(options: TourOptions) -> Result<ExitCode, RunError> {
     let footer = "Ctrl-C or q ends the tour: databases drain and all processes stop".to_owned();
     let mut running = Running::start(plan, form, Tale::new(chapters(options.database)), footer, stop.clone()).await?;
     let result = tokio::select! {
-        result = story(&mut running, is_search(options.database)) => result,
+        result = story(&mut running, options.database) => result,
         () = stop.wanted(1) => Err(StoryError::Wrong("the tour was interrupted".to_owned())),
     };
     if let Err(error) = &result {
@@ -139,7 +146,8 @@ pub async fn run(options: TourOptions) -> Result<ExitCode, RunError> {
     Ok(if good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-async fn story(running: &mut Running, is_search: bool) -> Result<(), StoryError> {
+async fn story(running: &mut Running, database: Kind) -> Result<(), StoryError> {
+    let is_search = is_search(database);
     let tale = running.tale.clone();
     let stage = &mut running.stage;
     let next = || {
@@ -177,6 +185,10 @@ async fn story(running: &mut Running, is_search: bool) -> Result<(), StoryError>
     steps::api_outage(stage, OUTAGE).await?;
     next();
     steps::settle_accounts(stage).await?;
+    if database != Kind::Model {
+        next();
+        backup::delete_and_restore(stage).await?;
+    }
     tale.send_modify(|tale| tale.end(true));
     Ok(())
 }

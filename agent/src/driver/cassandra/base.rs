@@ -26,6 +26,8 @@ pub(super) struct Base {
     pub(super) path: String,
     /// Its top-level settings. Dotted names such as `client_encryption_options.enabled` are nested.
     pub(super) settings: Map<String, Value>,
+    /// The tokens that a new member takes from a backup. They are not from the file, but are read with it before each start.
+    pub(super) tokens: Vec<String>,
     /// The original lines of each setting. Parsing and printing would change a password such as `0123` or `no`.
     lines: BTreeMap<String, String>,
 }
@@ -71,7 +73,7 @@ impl Base {
             let (name, value) = mapping(&block).ok()?.into_iter().next()?;
             (block.starts_with(&name) && settings.get(&name) == Some(&value)).then_some((name, block))
         });
-        Ok(Self { path: path.to_owned(), lines: lines.collect(), settings })
+        Ok(Self { path: path.to_owned(), lines: lines.collect(), settings, tokens: Vec::new() })
     }
 
     /// The original lines of a setting, if the file gives it this value and the lines can stand alone.

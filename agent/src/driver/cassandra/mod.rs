@@ -5,6 +5,7 @@
 //! run for it, beside the looks, and seldom ([`MODE_EVERY`]). Acts (drain, leave) go through `nodetool` too.
 
 mod as_before;
+mod backup;
 mod base;
 mod certificates;
 mod connections;
@@ -39,9 +40,10 @@ pub use modes::MODE_EVERY;
 pub use settings::{Ports, Run, Settings, Timing};
 pub use tls::{ClientTls, InternodeTls, PlainText, Tls};
 
+use crate::backup::BackupSettings;
 use crate::driver::{
-    BoxFuture, Driver, Figure, JobDriver, LocalStep, Look, MovedAside, RenderError, StartContext, ToolError,
-    ToolRunner, VolumeError,
+    BackupDriver, BoxFuture, Driver, Figure, JobDriver, LocalStep, Look, MovedAside, RenderError, StartContext,
+    ToolError, ToolRunner, VolumeError,
 };
 use certificates::Certificates;
 use cql::Node;
@@ -66,6 +68,7 @@ use wire::{Access, Connection, CqlError};
 /// The driver of one member's Cassandra.
 pub struct Cassandra {
     settings: Settings,
+    backups: Option<backup::Backups>,
     /// Clock of this driver: only differences of it are used.
     began: Instant,
     memory: AsyncMutex<Memory>,
@@ -151,11 +154,18 @@ impl Cassandra {
     pub fn new(settings: Settings) -> Self {
         Self {
             settings,
+            backups: None,
             began: Instant::now(),
             memory: AsyncMutex::new(Memory::new()),
             figures: Arc::default(),
             base: Mutex::default(),
         }
+    }
+
+    /// Adds backups, if there are settings for them.
+    #[must_use]
+    pub fn with_backups(self, settings: Option<BackupSettings>) -> Self {
+        Self { backups: settings.map(|settings| backup::Backups { database: self.settings.clone(), settings }), ..self }
     }
 
     /// The settings of the user's that are left out because the pilot sets them, in order; for a line in the log.
@@ -369,6 +379,10 @@ impl Driver for Cassandra {
     ) -> BoxFuture<'a, Result<StartContext, String>> {
         Box::pin(async move {
             self.load_base(&context, tools.as_ref()).await?;
+            if let Some(backups) = &self.backups {
+                let tokens = backups.initial_tokens(&context).await;
+                self.base().tokens = tokens;
+            }
             self.prepare(context).await
         })
     }
@@ -453,6 +467,10 @@ impl Driver for Cassandra {
 
     fn jobs(&self) -> Option<&dyn JobDriver> {
         Some(self)
+    }
+
+    fn backups(&self) -> Option<&dyn BackupDriver> {
+        Some(self.backups.as_ref()?)
     }
 
     fn step(&self, step: &LocalStep) -> Result<Program, RenderError> {

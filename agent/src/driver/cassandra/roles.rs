@@ -134,11 +134,11 @@ fn chore(ring: &[RingMember], own: &str, copies: usize, repaired: Option<usize>)
 }
 
 /// A name as CQL takes any.
-fn name(text: &str) -> String {
+pub(super) fn name(text: &str) -> String {
     format!("\"{}\"", text.replace('"', "\"\""))
 }
 
-fn literal(text: &str) -> String {
+pub(super) fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 

@@ -153,7 +153,16 @@ impl Connection {
 
     /// The rows of a statement without values, as this node alone has them.
     pub(super) async fn rows(&mut self, statement: &str) -> Result<DeserializedMetadataAndRawRows, CqlError> {
-        let parameters = QueryParameters { consistency: Consistency::One, ..QueryParameters::default() };
+        self.rows_at(Consistency::One, statement).await
+    }
+
+    /// The rows of a statement without values, at this consistency level.
+    pub(super) async fn rows_at(
+        &mut self,
+        consistency: Consistency,
+        statement: &str,
+    ) -> Result<DeserializedMetadataAndRawRows, CqlError> {
+        let parameters = QueryParameters { consistency, ..QueryParameters::default() };
         let answer = self.ask(&Query { contents: statement.into(), parameters }).await?;
         let Response::Result(Answer::Rows((rows, _))) = answer else { return Err(CqlError::Unexpected("no rows")) };
         Ok(rows.deserialize_metadata()?)

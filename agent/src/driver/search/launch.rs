@@ -84,6 +84,9 @@ impl Search {
             return Err(RenderError::NobodyToJoin { address: context.address });
         }
         let mut server = if self.member.adopted { Flat::new() } else { self.server_settings(context) };
+        for (name, value) in self.backups.iter().flat_map(|backups| backups.server_settings()) {
+            server.entry(name.to_owned()).or_insert(value.into());
+        }
         if context.kind == StartKind::Found {
             server.insert(self.product.initial_managers().to_owned(), json!(self.member.name));
         }

@@ -3,6 +3,7 @@
 //! The driver reads the cluster state over HTTP and makes the admin calls that [`steps::database::search`] derives from it. The
 //! launcher starts the server through `pilot search` ([`Task`]), which configures it and then becomes the image's entrypoint.
 
+mod backup;
 mod calls;
 mod client;
 mod cluster;
@@ -24,9 +25,10 @@ pub use container::Task;
 pub use product::Product;
 pub use settings::{Archive, Certificate, Member, Settings, Tls};
 
+use crate::backup::BackupSettings;
 use crate::driver::{
-    BoxFuture, Driver, Figure, LocalStep, Look, MovedAside, RenderError, StartContext, ToolError, ToolRunner,
-    VolumeError, notes,
+    BackupDriver, BoxFuture, Driver, Figure, LocalStep, Look, MovedAside, RenderError, StartContext, ToolError,
+    ToolRunner, VolumeError, notes,
 };
 use bootstrap::pod::SUPERUSER_AT;
 use client::{ApiError, Client};
@@ -65,6 +67,7 @@ pub struct Search {
     product: Product,
     member: Member,
     settings: Settings,
+    backups: Option<backup::Backups>,
     overrides: settings::Flat,
     prober: tokio::sync::Mutex<Option<Prober>>,
     shared: Arc<Mutex<Shared>>,
@@ -96,7 +99,13 @@ impl Search {
     pub fn new(product: Product, member: Member, settings: Settings) -> Result<Self, String> {
         let overrides = settings.validate(member.adopted)?;
         let (prober, shared, called) = Default::default();
-        Ok(Self { product, member, settings, overrides, prober, shared, called })
+        Ok(Self { product, member, settings, backups: None, overrides, prober, shared, called })
+    }
+
+    /// Adds backups, if there are settings for them.
+    #[must_use]
+    pub fn with_backups(self, settings: Option<BackupSettings>) -> Self {
+        Self { backups: settings.map(|settings| backup::Backups { server: self.settings.clone(), settings }), ..self }
     }
 
     fn shared(&self) -> MutexGuard<'_, Shared> {
@@ -311,6 +320,10 @@ impl Driver for Search {
     fn data_versions(&self) -> Versions {
         let last = volume::version(self.product, &self.settings.volume);
         Versions { program: None, readable_from: last.clone(), last }
+    }
+
+    fn backups(&self) -> Option<&dyn BackupDriver> {
+        Some(self.backups.as_ref()?)
     }
 
     fn step(&self, step: &LocalStep) -> Result<Program, RenderError> {

@@ -48,6 +48,9 @@ pub struct Durable {
     /// How far this member has come in its last job.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub job: Option<Checkpoint>,
+    /// How far it has come in the current backup or restore.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<protocol::backup::Checkpoint>,
 }
 
 /// Raise this if a release corrects the drain or leave program: running launchers are then given the new programs, without a restart

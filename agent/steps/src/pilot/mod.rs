@@ -240,6 +240,7 @@ pub struct Pilot {
     absences: coordinator::absences::Absences,
     repairing: member::repairing::Repairing,
     jobs: member::jobs::Jobs,
+    backups: Option<member::backups::Backups>,
     mesh: election::mesh::Mesh,
     orders: orders::Orders,
 
@@ -289,6 +290,7 @@ impl Pilot {
             absences: coordinator::absences::Absences::default(),
             repairing: member::repairing::Repairing::default(),
             jobs: member::jobs::Jobs::default(),
+            backups: None,
             mesh: election::mesh::Mesh::default(),
             orders: orders::Orders::new(nonce),
             pending: BTreeMap::new(),
@@ -337,6 +339,7 @@ impl Pilot {
             Event::Local { id, result } => self.take_local(now, id, result),
             Event::Repaired { operation, result } => self.take_repaired(now, operation, result),
             Event::Job(reply) => self.take_job_reply(now, reply),
+            Event::Backup(reply) => self.take_backup_reply(now, reply),
             Event::Policy(rules) => self.setup.rules = *rules,
             Event::Terminate => self.terminate(now),
         }
@@ -354,6 +357,7 @@ impl Pilot {
         self.elect(now);
         self.coordinate(now);
         self.run_jobs(now);
+        self.run_backups(now);
         self.keep_streams();
         self.publish(now);
         self.end_in_time(now);
@@ -568,6 +572,7 @@ pub fn is_news(old: &Report, new: &Report) -> bool {
         || old.about != new.about
         || old.mesh.obeyed != new.mesh.obeyed
         || old.jobs.own != new.jobs.own
+        || member::backups::is_news(old, new)
         || old.ring != new.ring
 }
 

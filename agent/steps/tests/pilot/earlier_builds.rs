@@ -147,6 +147,7 @@ fn builds_that_follow_each_other_read_each_others_records() {
             behind: Some("5.0".to_owned()),
             conditions: vec![condition],
             jobs: JobsRecord {
+                backups: None,
                 cleanup: Some(CleanupRecord { job: job(), members: BTreeMap::from([(identity(), true)]) }),
                 later: BTreeMap::new(),
             },
@@ -226,6 +227,7 @@ fn builds_that_follow_each_other_read_each_others_reports() {
             }),
             why: vec![Brief { epoch: Epoch(3), number: 1, text: "c-2 leaves".to_owned() }],
             jobs: JobsReport {
+                backup: None,
                 supported: vec![JobKind::Cleanup, JobKind::Repair],
                 own: Some(JobStatus {
                     job: job(),
@@ -257,6 +259,7 @@ fn builds_that_follow_each_other_read_each_others_memory() {
     holds(
         "pilot-memory",
         &Durable {
+            backup: None,
             generation: Some(Generation(5)),
             pod: Some(pod.clone()),
             shown: Some((pod.clone(), 9)),

@@ -42,6 +42,7 @@ fn the_lease_holds_for_what_was_written_and_not_for_what_the_policy_says_since()
         step: Duration::from_secs(1),
         limits: LIMITS,
         hash: "longer".to_owned(),
+        policy: Default::default(),
     };
     story.tell(Event::Policy(Box::new(longer)));
     story.pass(12 * SECOND);

@@ -441,6 +441,7 @@ impl Story {
                     }
                     Effect::Local(id, act) => self.acts.push((id, act)),
                     Effect::Repair(operation) => self.repairs.push(operation),
+                    Effect::Backup(call) => panic!("{call:?} of a pilot without a backup destination"),
                     Effect::Job(call) => self.jobs.push(call),
                     Effect::Send(to, message) => {
                         events.extend(self.promised(&to, &message));

@@ -35,6 +35,7 @@ const GUARDS: &[fn(&Context<'_>, &Candidate<'_>) -> Check] = &[
     |cx, _| guard::schema_agreed(cx.world, cx.record, None),
     |cx, _| ring_is_recorded(cx),
     |cx, _| guard::members_listed(cx),
+    |cx, _| guard::no_snapshot_or_restore(cx),
 ];
 
 /// Where a pod that is not a member stands.

@@ -18,6 +18,7 @@ const GUARDS: &[Guard] = &[
     |cx, name| guard::schema_agreed(cx.world, &without_deleted_pods(cx), Some(name)),
     |cx, _| guard::no_unknown_ring_member(cx),
     |cx, _| guard::members_listed(cx),
+    |cx, _| guard::no_snapshot_or_restore(cx),
 ];
 
 /// Opens a decommission if a member is above the desired size and may leave.

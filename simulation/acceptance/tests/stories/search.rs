@@ -29,11 +29,11 @@ pub(super) const LINES: &[Line] = &[
     line("elasticsearch-security", SECURITY, 35, || secure(Release::ELASTICSEARCH)),
 ];
 
-const fn line(name: &'static str, stories: &'static [Story], octet: u8, database: fn() -> Fetched) -> Line {
+pub(super) const fn line(name: &'static str, stories: &'static [Story], octet: u8, database: fn() -> Fetched) -> Line {
     Line { name, stories, database, octet, settings: Some("node.attr.rolled: never\n"), ..SMOKE_LINE }
 }
 
-fn servers(release: Release) -> Result<Servers, Box<dyn Error>> {
+pub(super) fn servers(release: Release) -> Result<Servers, Box<dyn Error>> {
     Ok(Servers::plain(ensure_search(release, Progress::Shown)?))
 }
 
@@ -66,7 +66,7 @@ const EPOCHS: Story = (Check, "no_deposed_coordinator_wrote", |s| Box::pin(rows:
 const READ: Story = (Check, "every_acknowledged_document_is_found", |s| Box::pin(rows::all_rows(s)));
 
 const SMOKE: &[Story] =
-    &[FORM, WRITE, (Members(3), "scale_in_drains_a_member", |s| Box::pin(scaling::scale(s, 2))), READ];
+    &[FORM, WRITE, (Members(3), "scale_in_drains_a_member", |s| Box::pin(scaling::scale(s, 2))), READ, super::RESTORE];
 
 const OPERATIONS: &[Story] = &[
     FORM,

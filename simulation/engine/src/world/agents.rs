@@ -119,6 +119,7 @@ impl World {
         };
         self.tell(format!("{id} starts"));
         self.oracle.lives.insert(life, id.clone());
+        let pilot = Pilot::new(setup);
         let agent = Agent {
             life,
             gossip: gossip::Gossip::of(id.generation),
@@ -126,7 +127,7 @@ impl World {
             place: name.clone(),
             pod: pod.clone(),
             claim: claim.clone(),
-            pilot: Pilot::new(setup),
+            pilot: if self.backups.enabled { pilot.with_backups(self.backups.restore_from.clone()) } else { pilot },
             paused: false,
             inbox: VecDeque::new(),
             late: Vec::new(),
@@ -281,6 +282,7 @@ impl World {
                 self.tell(format!("{id} has its member repaired, for {operation}"));
                 self.after(repairs::TAKES, Happening::Repaired(life, operation));
             }
+            Effect::Backup(call) => self.call_backup(life, call),
             Effect::Job(call) => self.call_job(life, call),
             Effect::Decided(entry) => {
                 let id = agent.id.clone();

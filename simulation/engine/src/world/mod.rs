@@ -111,6 +111,8 @@ pub(crate) enum Happening {
     MoveAside(Life, u64),
     /// The repair that a pilot had begun comes to its end.
     Repaired(Life, OperationId),
+    /// This agent's backup call ends.
+    BackupCallEnds(Life),
     /// The piece of a job on this pod ends.
     PieceEnds(PilotName),
     /// One round of the databases' own gossip, and their turns.
@@ -253,6 +255,8 @@ pub struct World {
     rows: database::rows::Rows,
     deletes: database::stale::Deletes,
     pieces: database::jobs::RunningPieces,
+    /// The backup destination.
+    pub backups: database::backups::BackupModel,
     watch: invariant::members::Watch,
     /// Who owned data on a disk that is lost.
     lost_identities: BTreeSet<DatabaseIdentity>,
@@ -325,6 +329,7 @@ impl World {
             steps: plan::Steps::default(),
             rows: database::rows::Rows::default(),
             deletes: database::stale::Deletes::default(),
+            backups: Default::default(),
             pieces: BTreeMap::new(),
             watch: invariant::members::Watch::default(),
             lost_identities: BTreeSet::new(),
@@ -412,6 +417,7 @@ impl World {
             Happening::Ask(life, local, ask) => self.ask_launcher(life, local, *ask),
             Happening::MoveAside(life, local) => self.move_aside(life, local),
             Happening::Repaired(life, operation) => self.repaired(life, operation),
+            Happening::BackupCallEnds(life) => self.end_backup_call(life),
             Happening::PieceEnds(pod) => self.end_piece(&pod),
             Happening::Ring => {
                 self.turn_databases();

@@ -6,6 +6,7 @@ use crate::kubernetes::server::ServerHandle;
 use crate::kubernetes::{ModelApi, controllers};
 use crate::sandbox::manifests::{self, PORTS};
 use crate::sandbox::process::{self, Ended, Signal, Start};
+use crate::sandbox::search;
 use agent::driver::cassandra::{Ports, Run, Settings as CassandraSettings, Timing};
 use agent::driver::model::{Behaviour, Settings as ModelSettings};
 use serde_json::Value;
@@ -196,7 +197,8 @@ fn launch(
         .flat_map(|kind| spec[kind].as_array().into_iter().flatten())
         .find(|c| c["name"] == run.container.as_str())
         .ok_or_else(|| io::Error::other(format!("the pod has no container {}", run.container)))?;
-    let (mut argv, env) = process::resolve(pod, container, &address.to_string(), &given);
+    let (mut argv, mut env) = process::resolve(pod, container, &address.to_string(), &given);
+    env.extend(crate::sandbox::backups::variables(layout)?);
     if argv.first().map(String::as_str) == Some("pilot") {
         argv.splice(0..1, pilot_command(options)?);
     }
@@ -212,7 +214,7 @@ fn launch(
     )
 }
 
-fn pilot_command(options: &Options) -> io::Result<Vec<String>> {
+pub(crate) fn pilot_command(options: &Options) -> io::Result<Vec<String>> {
     Ok(match &options.pilot {
         Some(program) => vec![program.to_string_lossy().into_owned()],
         // The sandbox carries the pilot in itself, so that one build is enough.
@@ -258,6 +260,8 @@ fn database_settings(
             settings.ports = Ports { jmx: jmx_port(address), ..Ports::default() };
             settings.heap = Some("256M".to_owned());
             settings.frugal = true;
+            let secret = |user| Some(search::secret(&options.layout, user)).filter(|secret| secret.exists());
+            (settings.credentials, settings.superuser) = (secret(search::PILOT_USER), secret(search::ADMIN_USER));
             settings.jvm_options.clone_from(&home.jvm_options);
             settings.overrides = variable(container, DATABASE_SETTINGS).map(str::to_owned);
             settings.timing = if options.stock_timing { Timing::Stock } else { Timing::Short };

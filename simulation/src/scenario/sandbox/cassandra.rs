@@ -29,7 +29,7 @@ pub(super) async fn nodetool(stage: &Stage, pod: &str, arguments: &[&str]) -> Re
 }
 
 /// Runs `nodetool` against every pod in turn.
-pub(super) async fn nodetool_on_all(stage: &Stage, arguments: &[&str]) -> Result<(), StoryError> {
+pub async fn nodetool_on_all(stage: &Stage, arguments: &[&str]) -> Result<(), StoryError> {
     for pod in stage.sandbox.pods() {
         nodetool(stage, &pod.name, arguments).await?;
     }
@@ -102,7 +102,7 @@ fn statement(cql: String, consistency: Consistency) -> Statement {
 }
 
 /// The lines of a pod's pilot log, over all its restarts, that contain this text.
-pub(super) fn logged(stage: &Stage, pod: &str, text: &str) -> Vec<String> {
+pub fn logged(stage: &Stage, pod: &str, text: &str) -> Vec<String> {
     let log = std::fs::read_to_string(stage.sandbox.options().layout.log(pod, "pilot")).unwrap_or_default();
     log.lines().filter(|line| line.contains(text)).map(str::to_owned).collect()
 }

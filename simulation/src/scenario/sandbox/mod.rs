@@ -1,7 +1,8 @@
 //! Stories: what is done to a running mesh, and what must come of it. The tour tells them, the tests demand them.
 
 pub mod audit;
-mod cassandra;
+pub mod backup;
+pub mod cassandra;
 pub mod cleanup;
 pub mod coordinators;
 pub mod deaths;

@@ -53,7 +53,7 @@ impl Server<'_> {
 }
 
 /// The output of a successful `nodetool`, or the line that says why it failed. A stack trace follows that line.
-fn output(outcome: ToolOutcome) -> Result<String, String> {
+pub(super) fn output(outcome: ToolOutcome) -> Result<String, String> {
     if outcome.timed_out {
         return Err("timed out".to_owned());
     }

@@ -130,6 +130,7 @@ impl Leadership {
     /// Updates the repair request and the job assignment that the coordinator gossips.
     fn assign_jobs(&mut self, cx: &Context<'_>) {
         let record = cx.world.record.as_ref().map(|facts| &facts.record);
+        self.backups = record.and_then(|record| job::backup::overview(cx.world, record));
         self.repair = record.and_then(|record| replace::repair_wanted(cx.world, record));
         self.job = record.and_then(|record| job::assignment(cx.setup.rules.limits, cx.world, record));
     }

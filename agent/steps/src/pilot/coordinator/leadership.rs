@@ -107,6 +107,8 @@ pub(crate) struct Leadership {
     pub(crate) repair: Option<RepairWish>,
     /// The unfinished job, and which member it is assigned to.
     pub(crate) job: Option<JobAssignment>,
+    /// The state of the cluster's backups.
+    pub(crate) backups: Option<protocol::backup::Overview>,
     /// What the last look found that may be done without a majority, until it is done.
     pub(crate) harmless: Plan,
     /// Whom it told to drain and return, and when.
@@ -257,6 +259,7 @@ impl Leadership {
             degraded: None,
             repair: None,
             job: None,
+            backups: None,
             harmless: Plan::default(),
             told_to_return: BTreeMap::new(),
             told_to_join: BTreeMap::new(),

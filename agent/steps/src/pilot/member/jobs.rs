@@ -247,7 +247,12 @@ impl Pilot {
 
     /// What this pilot gossips about jobs.
     pub(crate) fn jobs_report(&self, coordinated: Option<JobAssignment>) -> JobsReport {
-        JobsReport { supported: self.setup.jobs.clone(), own: self.job_status(), coordinated }
+        JobsReport {
+            supported: self.setup.jobs.clone(),
+            own: self.job_status(),
+            coordinated,
+            backup: self.backup_report(),
+        }
     }
 
     /// The progress of a repair job in the form that pilots of every release understand.

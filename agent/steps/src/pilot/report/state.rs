@@ -33,6 +33,10 @@ pub struct StateDocument {
     /// Unfinished jobs, such as the cleanup after a join. Each member's own progress is in its `report.jobs.own`.
     #[serde(default)]
     pub jobs: Vec<JobAssignment>,
+    /// The newest backups and the running backup task, if a destination is configured. Each member's progress is in its
+    /// `report.jobs.backup.own`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backups: Option<protocol::backup::Overview>,
     /// The policy in effect on this pilot.
     pub policy: PolicyState,
     /// The voting members, as last announced by the coordinator.
@@ -210,6 +214,7 @@ impl Pilot {
             coordinator,
             operation,
             jobs: self.current_job(now).into_iter().cloned().collect(),
+            backups: self.backup_overview().cloned(),
             policy: PolicyState {
                 differing: members
                     .iter()

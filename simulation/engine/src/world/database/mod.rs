@@ -1,6 +1,7 @@
 //! A model of a Cassandra-like database: a ring that every process knows by gossip of its own, joins and leaves that
 //! take time and can be cut off, and an identity that lives on the volume.
 
+pub mod backups;
 pub mod consensus;
 pub(super) mod elasticsearch;
 pub(super) mod etcd;

@@ -1,0 +1,161 @@
+//! `pilot backup`: requests to a running cluster, and direct access to a destination.
+
+mod offline;
+mod requests;
+mod view;
+
+use super::cluster::Cluster;
+use super::{Done, KubeArgs, Output};
+use crate::backup::StorageArgs;
+use clap::{Args, Subcommand};
+use policies::job::backup::request::Request;
+use protocol::backup::{Action, LATEST};
+use std::path::PathBuf;
+
+/// What `pilot backup` can do.
+#[derive(Debug, Subcommand)]
+pub enum BackupCommand {
+    /// Take a backup now.
+    Create {
+        /// The cluster.
+        #[command(flatten)]
+        target: Target,
+        /// Whether to wait.
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// List the complete backups and the running task. With --backup-destination, list a Cassandra destination directly.
+    List {
+        /// The cluster.
+        #[command(flatten)]
+        target: Target,
+        /// The destination.
+        #[command(flatten)]
+        storage: StorageArgs,
+    },
+    /// Describe one backup. With --backup-destination, also its members and tables.
+    Show(Selection),
+    /// Read a backup back and check it: in the cluster or, with --backup-destination, on this machine.
+    Verify {
+        /// The backup.
+        #[command(flatten)]
+        selection: Selection,
+        /// Whether to wait.
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Delete a backup. The newest one is always kept.
+    Delete {
+        /// The cluster.
+        #[command(flatten)]
+        target: Target,
+        /// The backup's name.
+        backup: String,
+        /// Whether to wait.
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Restore a backup into the running cluster. Without --replace, no existing data is removed.
+    Restore {
+        /// The cluster.
+        #[command(flatten)]
+        target: Target,
+        /// The backup's name, or `latest`.
+        backup: String,
+        /// Restore only these keyspaces, tables (`KEYSPACE.TABLE`) or indices. A name may end with `*`.
+        #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+        only: Vec<String>,
+        /// Use a backup of this other cluster in the same destination.
+        #[arg(long, value_name = "CLUSTER")]
+        from: Option<String>,
+        /// Replace the data, losing all writes since the backup. After its checks, the restore waits for `pilot approve`.
+        #[arg(long)]
+        replace: bool,
+        /// Whether to wait.
+        #[command(flatten)]
+        wait: Wait,
+    },
+    /// Follow the running task to its end. If there is none, report the last one.
+    Wait(Target),
+    /// Cancel the running task.
+    Cancel(Target),
+    /// Write a Cassandra backup as plain SSTables. This needs --backup-destination, and no cluster.
+    Export {
+        /// The backup.
+        #[command(flatten)]
+        selection: Selection,
+        /// A new or empty directory. An interrupted export resumes in the same one.
+        #[arg(long, value_name = "DIR", requires = "destination")]
+        to: PathBuf,
+    },
+}
+
+/// The cluster of a backup command.
+#[derive(Debug, Args)]
+pub struct Target {
+    /// The cluster's name.
+    cluster: String,
+    #[command(flatten)]
+    kube: KubeArgs,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
+}
+
+/// One backup, in a cluster or a destination.
+#[derive(Debug, Args)]
+pub struct Selection {
+    #[command(flatten)]
+    target: Target,
+    /// The backup's name.
+    #[arg(default_value = LATEST)]
+    backup: String,
+    #[command(flatten)]
+    storage: StorageArgs,
+}
+
+/// Whether a command follows its task.
+#[derive(Debug, Args)]
+pub struct Wait {
+    /// Return once the request is written.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+impl Target {
+    async fn connect(&self) -> Result<Cluster, String> {
+        Cluster::connect(&self.kube, Some(&self.cluster)).await
+    }
+}
+
+pub(super) async fn run(command: BackupCommand) -> Done {
+    let request =
+        |action, backup| Request { id: format!("{:08x}", rand::random::<u32>()), action, backup, ..Request::default() };
+    let is_offline = |storage: &StorageArgs| storage.destination.is_some();
+    match command {
+        BackupCommand::List { target, storage } if is_offline(&storage) => offline::list(&target, &storage).await,
+        BackupCommand::Show(selection) if is_offline(&selection.storage) => offline::show(&selection).await,
+        BackupCommand::Verify { selection, .. } if is_offline(&selection.storage) => offline::verify(&selection).await,
+        BackupCommand::Export { selection, to } => offline::export(&selection, &to).await,
+        BackupCommand::List { target, .. } => {
+            view::list(&requests::state(&target.connect().await?).await?, target.output)
+        }
+        BackupCommand::Show(Selection { target, backup, .. }) => {
+            let state = requests::state(&target.connect().await?).await?;
+            view::show(requests::listed(&state, &backup)?, None, target.output)
+        }
+        BackupCommand::Create { target, wait } => requests::submit(&target, request(Action::Create, None), &wait).await,
+        BackupCommand::Verify { selection, wait } => {
+            requests::submit(&selection.target, request(Action::Verify, Some(selection.backup)), &wait).await
+        }
+        BackupCommand::Delete { target, backup, wait } => {
+            requests::submit(&target, request(Action::Delete, Some(backup)), &wait).await
+        }
+        BackupCommand::Restore { target, backup, only, from, replace, wait } => {
+            let action = if replace { Action::Replace } else { Action::Restore };
+            requests::submit(&target, Request { only, from, ..request(action, Some(backup)) }, &wait).await
+        }
+        BackupCommand::Wait(target) => requests::wait(&target).await,
+        BackupCommand::Cancel(target) => requests::cancel(&target).await,
+    }
+}

@@ -1,0 +1,80 @@
+//! Reads a Cassandra backup destination without a cluster.
+
+use super::{Selection, Target, view};
+use crate::backup::download::Reader;
+use crate::backup::{self, Backup, Meter, Repository, StorageArgs};
+use crate::cli::Done;
+use crate::cli::text::{bytes, quiet};
+use policies::job::backup::request::check_name;
+use protocol::backup::{BackupsRecord, Failure};
+use serde_json::json;
+use std::path::Path;
+use std::time::Duration;
+
+fn message(failure: Failure) -> String {
+    quiet(&failure.message)
+}
+
+async fn open(target: &Target, storage: &StorageArgs) -> Result<(Repository, Vec<String>), String> {
+    check_name(&target.cluster)?;
+    let repository = Repository::open(storage).map_err(message)?;
+    let homes = repository.homes(&target.cluster).await.map_err(message)?;
+    Ok((repository, homes))
+}
+
+async fn find(selection: &Selection) -> Result<(Repository, Backup), String> {
+    check_name(&selection.backup)?;
+    let (repository, homes) = open(&selection.target, &selection.storage).await?;
+    let backup = repository.find(&homes, &selection.backup).await.map_err(message)?;
+    Ok((repository, backup))
+}
+
+async fn with_progress(meter: &Meter, work: impl Future<Output = backup::Result<()>>) -> Result<(), String> {
+    let report = |done, total| eprintln!("{} of {}", bytes(done), bytes(total));
+    meter.watch(Duration::from_secs(2), report, work).await.map_err(message)
+}
+
+pub(super) async fn list(target: &Target, storage: &StorageArgs) -> Done {
+    let (repository, homes) = open(target, storage).await?;
+    let mut state = BackupsRecord::default();
+    for home in homes {
+        state
+            .complete
+            .extend(repository.list(&home).await.map_err(message)?.iter().map(|backup| backup.marker.summary()));
+    }
+    state.complete.sort_by_key(|backup| backup.created);
+    view::list(&state, target.output)
+}
+
+pub(super) async fn show(selection: &Selection) -> Done {
+    let (repository, backup) = find(selection).await?;
+    let first = backup.marker.members.keys().next().ok_or("the backup has no members")?;
+    let manifest = repository.manifest(&backup, first).await.map_err(message)?;
+    view::show(&backup.marker.summary(), Some((&backup.marker, &manifest)), selection.target.output)
+}
+
+pub(super) async fn verify(selection: &Selection) -> Done {
+    let ((repository, backup), meter) = (&find(selection).await?, &Meter::new(None));
+    meter.set(0, backup.marker.summary().bytes);
+    let work = async {
+        for host in backup.marker.members.keys() {
+            Reader { repository, backup, host, meter }.verify(&repository.manifest(backup, host).await?.files).await?;
+        }
+        Ok(())
+    };
+    with_progress(meter, work).await?;
+    let name = &backup.marker.name;
+    view::print(
+        selection.target.output,
+        &json!({ "action": "verify", "backup": name }),
+        &format!("backup {name} is intact"),
+    )
+}
+
+pub(super) async fn export(selection: &Selection, folder: &Path) -> Done {
+    let ((repository, backup), meter) = (find(selection).await?, Meter::new(None));
+    with_progress(&meter, repository.export(&backup, folder, &meter)).await?;
+    let name = backup.marker.name;
+    let text = format!("backup {name} is exported to {}", folder.display());
+    view::print(selection.target.output, &json!({ "action": "export", "backup": name }), &text)
+}

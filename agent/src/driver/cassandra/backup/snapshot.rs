@@ -1,0 +1,107 @@
+//! Takes, uploads and clears this member's snapshot.
+
+use super::{Task, roles, schema};
+use crate::backup::format::Manifest;
+use crate::backup::upload::Target;
+use crate::backup::{Result, Workspace, disk_space, io_failure};
+use crate::driver::cassandra::settings::Settings;
+use protocol::backup::Failure;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use walkdir::WalkDir;
+
+/// Starts the tag of every snapshot that a backup takes.
+const TAG: &str = "pilotmesh-backup-";
+/// The workspace entry with the manifest and the snapshot's files.
+const SAVED: &str = "snapshot";
+
+pub(super) async fn take(task: &Task<'_>) -> Result<()> {
+    let server = task.server;
+    clear(server.settings)?;
+    let mut session = server.session().await?;
+    let member = session.member(&task.settings.pod).await?;
+    let schema = schema::read(&mut session).await?;
+    // The `nodetool` of an agent that was killed may still be running, so each attempt has a tag of its own.
+    let tag = format!("{TAG}{}-{:04x}", task.run.task.work.backup, rand::random::<u16>());
+    if !schema.tables.is_empty() {
+        // Cassandra removes the snapshot itself if no pilot does.
+        let ttl = format!("{}m", task.run.deadline.as_secs() / 60 + 60);
+        let keyspaces = schema.replication.keys().map(String::as_str);
+        server
+            .nodetool(&["snapshot", "-t", &tag, "--ttl", &ttl, "--"].into_iter().chain(keyspaces).collect::<Vec<_>>())
+            .await?;
+    }
+    if session.member("").await?.schema_version != member.schema_version {
+        return Err(Failure::transient("the schema changed during the snapshot"));
+    }
+    let mut files = BTreeMap::new();
+    for table in schema.tables.values() {
+        let folder = server.settings.folder("data").join(&table.folder).join("snapshots").join(&tag);
+        files
+            .extend(files_in(&folder)?.into_iter().map(|name| (format!("{}/{name}", table.folder), folder.join(name))));
+    }
+    // A superuser whose password was changed must not stop the backups of the data.
+    let roles = roles::read(server).await.unwrap_or_else(|error| {
+        tracing::warn!(%error, "this member's part of the backup has no roles: the pilot cannot read system_auth");
+        roles::Rows::new()
+    });
+    task.workspace.save(SAVED, &(Manifest { member, schema, roles, ..Manifest::default() }, files))
+}
+
+/// The relative paths of a table's snapshot, which must hold every SSTable that Cassandra lists for it.
+fn files_in(folder: &Path) -> Result<Vec<String>> {
+    let list = folder.join("manifest.json");
+    let listed: serde_json::Value = serde_json::from_slice(&std::fs::read(&list).map_err(io_failure("read", &list))?)
+        .map_err(|error| io_failure("parse", &list)(error.into()))?;
+    let mut names = listed["files"].as_array().into_iter().flatten().filter_map(|name| name.as_str());
+    if let Some(name) = names.find(|name| !folder.join(name).exists()) {
+        return Err(Failure::permanent(format!(
+            "{name} is not in {}: backups need a single data directory",
+            folder.display()
+        )));
+    }
+    let mut files = Vec::new();
+    for entry in WalkDir::new(folder) {
+        let entry = entry.map_err(Failure::transient)?;
+        // The list has a timestamp, so it would be uploaded again for every table and backup.
+        if entry.file_type().is_file() && entry.path() != list {
+            files.push(entry.path().strip_prefix(folder).map_err(Failure::permanent)?.to_string_lossy().into_owned());
+        }
+    }
+    Ok(files)
+}
+
+pub(super) async fn upload(task: &Task<'_>) -> Result<()> {
+    let (manifest, files): (Manifest, BTreeMap<String, PathBuf>) = task.workspace.require(SAVED)?;
+    let target = Target { home: &task.home, name: &task.run.task.work.backup, host: task.run.host.as_str() };
+    tokio::select! {
+        result = task.repository.upload(target, manifest, &files, task.meter) => result,
+        result = watch_disk(&task.server.settings.volume) => result,
+    }
+}
+
+/// Fails when the volume fills up: a snapshot keeps the files that compaction has replaced. A volume that is nearly full
+/// and stays so can still be backed up.
+async fn watch_disk(volume: &Path) -> Result<()> {
+    let (at_start, total) = disk_space(volume)?;
+    while disk_space(volume)?.0 >= (at_start / 2).min(total / 20) {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+    }
+    Err(Failure::permanent(
+        "the data volume is more than 95% full and filling, so the snapshot was dropped: expand the volume",
+    ))
+}
+
+/// Removes the snapshots of backups. This needs no running database.
+pub(super) fn clear(settings: &Settings) -> Result<()> {
+    // Tables come and go meanwhile, and `lost+found` cannot be read.
+    for table in WalkDir::new(settings.folder("data")).min_depth(2).max_depth(2).into_iter().flatten() {
+        for snapshot in std::fs::read_dir(table.path().join("snapshots")).into_iter().flatten().flatten() {
+            if snapshot.file_name().to_string_lossy().starts_with(TAG) {
+                Workspace(&snapshot.path()).remove()?;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,102 @@
+//! Requests for backups, with errors that say whether to try again.
+
+use crate::backup::Result;
+use crate::driver::search::client::{ApiError, Client, Endpoint};
+use hyper::{Method, StatusCode};
+use protocol::backup::Failure;
+use serde::Deserialize;
+use serde_json::Value;
+use std::time::Duration;
+
+pub(super) const POLL_EVERY: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(600);
+
+pub(super) struct Api(Client);
+
+/// A snapshot, as the server lists it.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Snapshot {
+    pub(super) snapshot: String,
+    pub(super) state: String,
+    pub(super) indices: Vec<String>,
+    pub(super) data_streams: Vec<String>,
+    reason: Option<String>,
+    failures: Vec<Value>,
+}
+
+impl Snapshot {
+    pub(super) fn succeeded(&self) -> bool {
+        self.state == "SUCCESS"
+    }
+}
+
+fn failure(error: ApiError) -> Failure {
+    // The servers answer 500 for an unusable repository or snapshot, and 503 while they have no manager.
+    let is_final = |status: &StatusCode| [400, 404, 500].contains(&status.as_u16());
+    let permanent = matches!(&error, ApiError::Status { status, .. } if is_final(status));
+    let hint = if matches!(error, ApiError::Denied(_)) {
+        ". Backups log in with the superuser Secret, if there is one"
+    } else {
+        ""
+    };
+    Failure { message: format!("{error}{hint}"), permanent }
+}
+
+impl Api {
+    pub(super) fn new(endpoint: Endpoint) -> Self {
+        Self(Client::new(endpoint))
+    }
+
+    async fn ask(&mut self, method: Method, path: &str, body: Option<Value>) -> std::result::Result<Value, ApiError> {
+        tokio::time::timeout(TIMEOUT, self.0.ask(method, path, body.as_ref())).await.unwrap_or(Err(ApiError::TimedOut))
+    }
+
+    pub(super) async fn send(&mut self, method: Method, path: &str, body: Option<Value>) -> Result<Value> {
+        self.ask(method, path, body).await.map_err(failure)
+    }
+
+    /// Null if the object does not exist.
+    async fn send_if_found(&mut self, method: Method, path: &str) -> Result<Value> {
+        match self.ask(method, path, None).await {
+            Err(ApiError::Status { status: StatusCode::NOT_FOUND, .. }) => Ok(Value::Null),
+            result => result.map_err(failure),
+        }
+    }
+
+    pub(super) async fn get(&mut self, path: &str) -> Result<Value> {
+        self.send_if_found(Method::GET, path).await
+    }
+
+    pub(super) async fn delete(&mut self, path: &str) -> Result<()> {
+        self.send_if_found(Method::DELETE, path).await.map(drop)
+    }
+
+    pub(super) async fn snapshots(&mut self, path: &str) -> Result<Vec<Snapshot>> {
+        Option::deserialize(&self.get(path).await?["snapshots"])
+            .map(Option::unwrap_or_default)
+            .map_err(Failure::transient)
+    }
+
+    pub(super) async fn snapshot(&mut self, path: &str) -> Result<Option<Snapshot>> {
+        Ok(self.snapshots(path).await?.pop())
+    }
+
+    /// A snapshot that holds every shard. `PARTIAL` counts as failed.
+    pub(super) async fn complete_snapshot(&mut self, path: &str) -> Result<Snapshot> {
+        let name = path.rsplit('/').next().unwrap_or_default();
+        let missing = || {
+            Failure::permanent(format!(
+                "the destination has no complete backup `{name}` of that cluster: check both names"
+            ))
+        };
+        let snapshot = self.snapshot(path).await?.ok_or_else(missing)?;
+        if snapshot.succeeded() {
+            return Ok(snapshot);
+        }
+        let shard =
+            snapshot.failures.first().map(|failure| format!("index {}: {}", failure["index"], failure["reason"]));
+        let why = shard.or(snapshot.reason).unwrap_or_default();
+        Err(Failure::permanent(format!("snapshot {name} is {}, so it cannot be used: {why}", snapshot.state)))
+    }
+}

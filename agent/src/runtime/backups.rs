@@ -1,0 +1,60 @@
+//! Passes the state machine's backup calls to the driver, on a thread that may block.
+
+use super::member::ThroughLauncher;
+use crate::backup::{Meter, Result};
+use crate::caught::caught;
+use crate::driver::{Driver, JobContext};
+use crate::event::Event;
+use protocol::backup::{Failure, Summary};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use steps::backup::{BackupReply, StepRun};
+use tokio::sync::{mpsc, oneshot};
+
+const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+
+/// What a backup call runs with.
+pub(super) struct Worker {
+    pub(super) driver: Arc<dyn Driver>,
+    pub(super) address: IpAddr,
+    pub(super) tools: ThroughLauncher,
+    pub(super) events: mpsc::Sender<Event>,
+}
+
+impl Worker {
+    /// Starts a step, or the cleanup if there is none. Dropping the returned sender aborts it.
+    pub(super) fn start(self, run: Option<StepRun>) -> oneshot::Sender<()> {
+        let (handle, aborted) = oneshot::channel();
+        tokio::task::spawn_blocking(move || {
+            let work = async {
+                tokio::select! {
+                    result = caught(self.work(run.as_ref())) => result.unwrap_or_else(|panic| Err(Failure::transient(panic))),
+                    _ = aborted => Err(Failure::transient("aborted")),
+                }
+            };
+            let runtime = tokio::runtime::Builder::new_current_thread().max_blocking_threads(2).enable_all().build();
+            let result = runtime.map_err(Failure::transient).and_then(|runtime| runtime.block_on(work));
+            let step =
+                run.map_or_else(|| "cleaning up".to_owned(), |run| format!("{}: {}", run.task.id, run.task.step));
+            match &result {
+                Ok(_) => tracing::info!(step, "backup step finished"),
+                Err(error) => tracing::warn!(step, %error, "backup step failed"),
+            }
+            // The send fails only if the agent is shutting down.
+            let _ = self.events.blocking_send(Event::Backup(BackupReply::Ended(result)));
+        });
+        handle
+    }
+
+    async fn work(&self, run: Option<&StepRun>) -> Result<Summary> {
+        let driver = self.driver.backups().ok_or_else(|| Failure::permanent("no backup destination is configured"))?;
+        let context = JobContext { address: self.address, tools: &self.tools };
+        let Some(run) = run else { return driver.clean_up(context).await.map(|()| Summary::default()) };
+        tracing::info!(step = format!("{}: {}", run.task.id, run.task.step), "backup step started");
+        let meter = Meter::new(run.bandwidth);
+        // If the queue is full, the next report replaces this one.
+        let report = |done, total| drop(self.events.try_send(Event::Backup(BackupReply::Progress(done, total))));
+        meter.watch(PROGRESS_EVERY, report, driver.run(run, context, &meter)).await
+    }
+}

@@ -1,0 +1,220 @@
+//! Runs this member's steps of backup tasks, and cleans up after each task.
+//!
+//! Assignments arrive by gossip, and one step of a restore drops tables. So a member never goes back to an older revision, and
+//! it starts or reports a step only once its state file says so. A step that the coordinator saw done never runs again.
+
+use crate::backup::{BackupCall, BackupReply, StepRun};
+use crate::effect::Effect;
+use crate::pilot::Pilot;
+use crate::pilot::pause::doubled;
+use protocol::backup::{Assignment, BackupReport, Checkpoint, Failure, Overview, Step, StepStatus};
+use protocol::database::RingStatus;
+use protocol::id::OperationId;
+use protocol::report::Report;
+use protocol::time::Timestamp;
+use std::time::Duration;
+
+/// The pause after a failed attempt, doubled with each failure in a row up to [`RETRY_TO`].
+const RETRY_FROM: Duration = Duration::from_secs(2);
+const RETRY_TO: Duration = Duration::from_secs(60);
+/// The longest error in a report, in characters.
+const LONGEST_ERROR: usize = 480;
+
+/// The backup state of a pilot that has a destination.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Backups {
+    restore_from: Option<String>,
+    /// The newest overview, which is kept while there is no coordinator.
+    overview: Option<Overview>,
+    attempts: Attempts,
+    /// When the state file may be written again, if writing it fails.
+    save_after: Timestamp,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+enum Goal {
+    #[default]
+    Idle,
+    Run(OperationId, Step),
+    CleanUp,
+}
+
+/// The attempts at one goal.
+#[derive(Debug, Clone, Default)]
+struct Attempts {
+    goal: Goal,
+    running: bool,
+    aborted: bool,
+    bytes: (u64, u64),
+    failures: u32,
+    error: Option<Failure>,
+    not_before: Timestamp,
+}
+
+/// Whether a step has ended or failed between two reports of a pilot.
+pub(in crate::pilot) fn is_news(old: &Report, new: &Report) -> bool {
+    let state = |report: &Report| {
+        report.jobs.backup.as_ref()?.own.as_ref().map(|own| (own.step, own.done.is_some(), own.failures))
+    };
+    state(old) != state(new)
+}
+
+impl Pilot {
+    /// Lets the pilot take part in backups. `restore_from` is the `CLUSTER/BACKUP` for a new cluster.
+    #[must_use]
+    pub fn with_backups(mut self, restore_from: Option<String>) -> Self {
+        self.backups = Some(Backups { restore_from, ..Backups::default() });
+        self
+    }
+
+    /// Starts, stops or cleans up after this member's step.
+    pub(crate) fn run_backups(&mut self, now: Timestamp) {
+        let Some(mut backups) = self.backups.take() else { return };
+        let mut checkpoint = self.durable.backup.clone().unwrap_or_default();
+        let announced = match &self.leadership {
+            Some(leading) => leading.backups.as_ref(),
+            None => self.coordinator_report(now).and_then(|report| report.jobs.backup.as_ref()?.coordinated.as_ref()),
+        };
+        // Without a coordinator a running step goes on, and nothing starts.
+        if let Some(overview) = announced.filter(|overview| overview.revision >= checkpoint.revision).cloned() {
+            (checkpoint.revision, checkpoint.restoring) = (overview.revision, overview.restoring);
+            let call = self.next_backup_call(now, &mut backups.attempts, &mut checkpoint, overview.task.as_ref());
+            self.out.extend(call.map(Effect::Backup));
+            backups.overview = Some(overview);
+            if self.durable.backup.as_ref() != Some(&checkpoint)
+                && (self.disk_trouble.is_none() || now >= backups.save_after)
+            {
+                backups.save_after = now.plus(RETRY_FROM);
+                self.durable.backup = Some(checkpoint);
+                self.keep_then(Vec::new());
+            }
+        }
+        self.backups = Some(backups);
+    }
+
+    fn next_backup_call(
+        &self,
+        now: Timestamp,
+        attempts: &mut Attempts,
+        checkpoint: &mut Checkpoint,
+        task: Option<&Assignment>,
+    ) -> Option<BackupCall> {
+        let goal = self.backup_goal(checkpoint, task);
+        if attempts.running {
+            let must_abort = attempts.goal != goal && !attempts.aborted;
+            attempts.aborted |= must_abort;
+            return must_abort.then_some(BackupCall::Abort);
+        }
+        if attempts.goal != goal {
+            *attempts = Attempts { goal: goal.clone(), ..Attempts::default() };
+        }
+        let call = match goal {
+            Goal::Idle => return None,
+            Goal::CleanUp => BackupCall::CleanUp,
+            Goal::Run(id, step) => {
+                let step = Some((id, step));
+                if checkpoint.step != step {
+                    (checkpoint.step, checkpoint.done) = (step, None);
+                }
+                if checkpoint.done.is_some() || attempts.error.as_ref().is_some_and(|error| error.permanent) {
+                    return None;
+                }
+                BackupCall::Run(Box::new(self.step_run(task?)?))
+            }
+        };
+        attempts.running = now >= attempts.not_before && self.on_disk.backup.as_ref() == Some(checkpoint);
+        attempts.running.then_some(call)
+    }
+
+    fn backup_goal(&self, checkpoint: &Checkpoint, task: Option<&Assignment>) -> Goal {
+        if checkpoint.step.as_ref().is_some_and(|(last, _)| task.is_none_or(|task| task.id != *last)) {
+            return Goal::CleanUp;
+        }
+        let Some(task) = task else { return Goal::Idle };
+        let is_work = !task.paused && !matches!(task.step, Step::Queued | Step::Approval | Step::Unknown);
+        let is_mine = task.member.as_ref().is_none_or(|member| member == self.own());
+        if is_work && is_mine { Goal::Run(task.id.clone(), task.step) } else { Goal::Idle }
+    }
+
+    fn step_run(&self, task: &Assignment) -> Option<StepRun> {
+        let ring = self.database.ring.iter().flat_map(|ring| ring.iter());
+        let owners = ring.filter(|member| !matches!(member.status, RingStatus::Joining | RingStatus::Left));
+        let policy = &self.setup.rules.policy.backup;
+        Some(StepRun {
+            task: task.clone(),
+            host: self.database.identity.clone().or_else(|| self.durable.identity.clone())?,
+            ring: owners.map(|member| member.identity.clone()).collect(),
+            bandwidth: policy.bandwidth.map(|limit| limit.0),
+            deadline: policy.deadline,
+        })
+    }
+
+    /// Takes the driver's news of the outstanding call.
+    pub(crate) fn take_backup_reply(&mut self, now: Timestamp, reply: BackupReply) {
+        let Some(Backups { attempts, .. }) = &mut self.backups else { return };
+        let result = match reply {
+            BackupReply::Ended(result) => result,
+            BackupReply::Progress(done, total) => {
+                if done > attempts.bytes.0 {
+                    (attempts.failures, attempts.error) = (0, None);
+                }
+                attempts.bytes = (done.max(attempts.bytes.0), total);
+                return;
+            }
+        };
+        attempts.running = false;
+        match (result, std::mem::take(&mut attempts.aborted)) {
+            (Ok(summary), _) => {
+                (attempts.failures, attempts.error, attempts.bytes.0) = (0, None, attempts.bytes.1);
+                // The step is repeated if its result cannot be saved.
+                attempts.not_before = now.plus(RETRY_FROM);
+                let checkpoint = self.durable.backup.get_or_insert_default();
+                match attempts.goal {
+                    Goal::Run(..) => checkpoint.done = Some(summary),
+                    Goal::CleanUp | Goal::Idle => (checkpoint.step, checkpoint.done) = (None, None),
+                }
+                self.keep_then(Vec::new());
+            }
+            (Err(_), true) => {}
+            (Err(failure), false) => {
+                attempts.not_before = now.plus(doubled(RETRY_FROM, attempts.failures, RETRY_TO));
+                attempts.failures = attempts.failures.saturating_add(1);
+                attempts.error =
+                    Some(Failure { message: failure.message.chars().take(LONGEST_ERROR).collect(), ..failure });
+            }
+        }
+        self.poke(now);
+    }
+
+    /// The state of the cluster's backups, as last announced.
+    pub(crate) fn backup_overview(&self) -> Option<&Overview> {
+        self.backups.as_ref()?.overview.as_ref()
+    }
+
+    /// What this pilot gossips about backups.
+    pub(crate) fn backup_report(&self) -> Option<Box<BackupReport>> {
+        let Backups { restore_from, overview, attempts, .. } = self.backups.as_ref()?;
+        let saved = self.on_disk.backup.as_ref();
+        let status = |task: &Assignment| {
+            let step = saved.filter(|saved| saved.step == Some((task.id.clone(), task.step)));
+            // A cleanup that fails holds up this task too.
+            let applies = [Goal::CleanUp, Goal::Run(task.id.clone(), task.step)].contains(&attempts.goal);
+            let attempts = if applies { attempts } else { &Attempts::default() };
+            StepStatus {
+                task: task.id.clone(),
+                step: task.step,
+                done: step.and_then(|saved| saved.done.clone()),
+                bytes_done: attempts.bytes.0,
+                bytes_total: attempts.bytes.1,
+                failures: attempts.failures,
+                error: attempts.error.clone(),
+            }
+        };
+        Some(Box::new(BackupReport {
+            restore_from: restore_from.clone(),
+            restoring: saved.is_some_and(|saved| saved.restoring),
+            own: overview.as_ref().and_then(|overview| overview.task.as_ref()).map(status),
+            coordinated: self.leadership.as_ref().and_then(|leading| leading.backups.clone()),
+        }))
+    }
+}

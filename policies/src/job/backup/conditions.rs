@@ -1,0 +1,103 @@
+//! The conditions about backups. Each is derived from the cluster state.
+
+use super::{Backups, describe, task};
+use crate::plan::{Decision, Plan, Rule};
+use crate::policy::schedule::Schedule;
+use protocol::backup::{Action, Step};
+use protocol::record::{Approval, Condition};
+
+/// The last backup, verification or deletion by retention failed.
+pub const BACKUP_FAILED: &str = "BackupFailed";
+/// A scheduled backup or verification has not succeeded within `backup.deadline`.
+pub const BACKUP_OVERDUE: &str = "BackupOverdue";
+/// The last restore failed, or the running one keeps failing.
+pub const RESTORE_FAILED: &str = "RestoreFailed";
+/// A restore that replaces data waits for approval.
+pub const RESTORE_PENDING: &str = "RestorePending";
+
+/// How long a failed restore is reported, in seconds. Unlike a backup, it may never be repeated.
+const RESTORE_FAILURE_SHOWN: u64 = 86_400;
+
+/// Plans a write for the first condition that differs from the recorded one.
+pub(super) fn update(backups: &Backups<'_>, plan: Plan) -> Decision {
+    let cx = backups.cx;
+    let (pending, approval) = pending_approval(backups).unzip();
+    let wanted = [
+        (RESTORE_PENDING, Rule::Restore, pending, approval),
+        (RESTORE_FAILED, Rule::Restore, restore_failure(backups), None),
+        (BACKUP_FAILED, Rule::Backup, backup_failure(backups), None),
+        (BACKUP_OVERDUE, Rule::Backup, overdue(backups), None),
+    ];
+    for (kind, rule, message, approval) in wanted {
+        if cx.record.condition(kind).map(|condition| &condition.message) == message.as_ref() {
+            continue;
+        }
+        let Some(message) = message else {
+            return cx.write(plan, |record| record.say_no_more(kind), rule, format!("{kind} no longer applies"));
+        };
+        let (kind, reason) = (kind.to_owned(), rule.word().to_owned());
+        let condition = Condition { kind, status: true, reason, message: message.clone(), approval };
+        return cx.write(plan, |record| record.say(condition), rule, message);
+    }
+    Ok(plan)
+}
+
+fn pending_approval(backups: &Backups<'_>) -> Option<(String, Approval)> {
+    let task = backups.state.task.as_ref().filter(|task| task.step == Step::Approval)?;
+    let claim = task::approval_claim(backups.cx.world, task)?.object.name.clone();
+    let what =
+        if task.work.only.is_empty() { "everything that it contains".to_owned() } else { task.work.only.join(", ") };
+    let message = format!(
+        "backup {} passed its checks and will replace {what}. Writes since that backup will be lost. Stop the clients and \
+         run `pilot approve {}`, or run `pilot backup cancel`",
+        task.work.backup, task.id
+    );
+    Some((message, Approval { operation: task.id.clone(), claim }))
+}
+
+fn restore_failure(backups: &Backups<'_>) -> Option<String> {
+    if let Some(task) = backups.state.task.as_ref().filter(|task| task::has_changed_data(task)) {
+        let member = task::failing_member(backups.cx.world, task)?;
+        let what = describe(&task.work);
+        return Some(format!(
+            "{what} keeps failing on {member} and is being retried: `pilot backup list` shows the error"
+        ));
+    }
+    let last = backups.last_outcome(&[Action::Restore, Action::Replace])?;
+    let error = last.error.as_ref().filter(|error| *error != task::CANCELLED)?;
+    (backups.now.abs_diff(last.ended) < RESTORE_FAILURE_SHOWN)
+        .then(|| format!("{} failed: {error}", describe(&last.work)))
+}
+
+fn backup_failure(backups: &Backups<'_>) -> Option<String> {
+    let failed = [Action::Create, Action::Verify, Action::Delete].into_iter().find_map(|action| {
+        // A mistyped name is reported to the user who typed it.
+        let last = backups.last_outcome(&[action]).filter(|last| action == Action::Create || last.request.is_none())?;
+        let error = last.error.as_ref().filter(|error| *error != task::CANCELLED)?;
+        Some(format!("{} failed: {error}", describe(&last.work)))
+    });
+    let damaged = backups.state.complete.last().filter(|newest| newest.damaged);
+    failed
+        .or(damaged
+            .map(|newest| format!("the newest backup, {}, failed its verification: take a new one", newest.name)))
+}
+
+fn overdue(backups: &Backups<'_>) -> Option<String> {
+    let Backups { cx, state, now } = *backups;
+    let policy = &cx.world.policy.backup;
+    let is_overdue = |schedule: Option<Schedule>, last: u64| {
+        let due = schedule.and_then(|schedule| schedule.next_after(last));
+        due.is_some_and(|due| now > due.saturating_add(policy.deadline.as_secs()))
+    };
+    let newest = state.complete.iter().rfind(|backup| !backup.damaged).map(|backup| backup.created);
+    let (what, setting) = if is_overdue(policy.schedule(), newest.unwrap_or(state.since)) {
+        ("backup", "schedule")
+    } else if newest.is_some() && is_overdue(policy.verify_schedule(), state.last_verified.unwrap_or(state.since)) {
+        ("verification", "verifySchedule")
+    } else {
+        return None;
+    };
+    Some(format!(
+        "no {what} has succeeded within `backup.deadline` of its time in `backup.{setting}`: run `pilot backup list`"
+    ))
+}

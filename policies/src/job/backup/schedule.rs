@@ -1,0 +1,83 @@
+//! The tasks that the pilots start by themselves: `restoreFrom`, the schedules and retention.
+
+use super::{Backups, reports};
+use crate::plan::{Decision, Plan, Rule};
+use crate::policy::schedule::Schedule;
+use protocol::backup::{Action, LATEST, Summary, Work};
+
+/// The most backups that are kept, because the cluster state lists them all.
+const MOST_KEPT: usize = 1000;
+/// The pause after a failed `restoreFrom`, in seconds.
+const RESTORE_RETRY: u64 = 30;
+/// The pause after a failed deletion, in seconds.
+const DELETE_RETRY: u64 = 3600;
+/// A recorded time that is further ahead than this many seconds came from a wrong clock.
+const CLOCK_SKEW: u64 = 3600;
+
+pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
+    let Backups { cx, state, now } = *backups;
+    if state.awaits_restore {
+        return restore_new_cluster(backups, plan);
+    }
+    let work = |action, backup: &str| Work { action, backup: backup.to_owned(), ..Work::default() };
+    let is_due = |schedule: Option<Schedule>, last: u64| {
+        let next = schedule.and_then(|schedule| schedule.next_after(last));
+        next.is_some_and(|next| next <= now || last > now.saturating_add(CLOCK_SKEW))
+    };
+    // Backups come last. If each takes longer than their interval, one is always due.
+    if let Some(expired) = expired(backups).filter(|_| !failed_lately(backups, Action::Delete, DELETE_RETRY)) {
+        let why = "by the retention policy";
+        return backups.open(plan, backups.next_state(), work(Action::Delete, &expired.name), None, why);
+    }
+    let policy = &cx.world.policy.backup;
+    let backup_is_due = is_due(policy.schedule(), state.last_scheduled);
+    let just_verified = state.outcomes.last().is_some_and(|outcome| outcome.work.action == Action::Verify);
+    let may_verify = !(state.complete.is_empty() || backup_is_due && just_verified);
+    let mut next = backups.next_state();
+    if may_verify && is_due(policy.verify_schedule(), state.last_verify_scheduled) {
+        next.last_verify_scheduled = now;
+        backups.open(plan, next, work(Action::Verify, LATEST), None, "by `backup.verifySchedule`")
+    } else if backup_is_due {
+        next.last_scheduled = now;
+        backups.open(plan, next, work(Action::Create, ""), None, "by `backup.schedule`")
+    } else {
+        Ok(plan)
+    }
+}
+
+fn restore_new_cluster(backups: &Backups<'_>, plan: Plan) -> Decision {
+    let world = backups.cx.world;
+    let mut state = backups.next_state();
+    let Some((cluster, backup)) = reports(world).find_map(|report| report.restore_from.as_ref()?.split_once('/'))
+    else {
+        state.awaits_restore = false;
+        let fact = "`restoreFrom` was removed: the cluster starts without a restore".to_owned();
+        return backups.write(plan, state, Action::Restore, fact);
+    };
+    if failed_lately(backups, Action::Restore, RESTORE_RETRY) {
+        return Ok(plan.wait(
+            &world.set.object.name,
+            Rule::Restore,
+            "the restore for `restoreFrom` failed and will be retried",
+        ));
+    }
+    let work =
+        Work { action: Action::Restore, backup: backup.to_owned(), from: Some(cluster.to_owned()), only: Vec::new() };
+    backups.open(plan, state, work, None, "by `restoreFrom`")
+}
+
+fn failed_lately(backups: &Backups<'_>, action: Action, pause: u64) -> bool {
+    let last = backups.last_outcome(&[action]).filter(|outcome| outcome.request.is_none());
+    last.is_some_and(|outcome| outcome.error.is_some() && backups.now.abs_diff(outcome.ended) < pause)
+}
+
+/// The oldest backup that neither `keep` nor `keepFor` covers. Damaged backups do not count towards `keep`, and the clock
+/// can only keep more.
+fn expired<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
+    let policy = &backups.cx.world.policy.backup;
+    let (oldest, newer) = backups.state.complete.split_first()?;
+    let keep = usize::try_from(policy.keep).unwrap_or(MOST_KEPT).max(1);
+    let is_surplus = newer.iter().filter(|backup| !backup.damaged).count() >= keep;
+    let is_recent = policy.keep_for.is_some_and(|age| backups.now.saturating_sub(oldest.created) < age.as_secs());
+    (newer.len() >= MOST_KEPT || is_surplus && !is_recent).then_some(oldest)
+}

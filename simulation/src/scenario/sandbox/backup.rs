@@ -1,0 +1,63 @@
+//! Backups and restores through the `pilot` CLI, as a user runs them.
+
+use super::cassandra::failed;
+use super::{PATIENCE, Stage, StoryError, must, search};
+use crate::sandbox::client::Rest;
+use crate::sandbox::engine::{Database, pilot_command};
+use crate::scenario::rows;
+use scylla::client::session_builder::SessionBuilder;
+use serde_json::Value;
+use std::time::Instant;
+
+/// Runs `pilot` with the sandbox's kubeconfig, and returns its JSON output.
+///
+/// # Errors
+/// With the last line of its error output, if it fails.
+pub async fn pilot(stage: &Stage, arguments: &[&str]) -> Result<Value, StoryError> {
+    let options = stage.sandbox.options();
+    let program = pilot_command(options).map_err(failed)?;
+    let mut command = tokio::process::Command::new(&program[0]);
+    command
+        .args(&program[1..])
+        .args(arguments)
+        .args(["-o", "json"])
+        .env("KUBECONFIG", options.layout.kubeconfig("admin"));
+    let output =
+        tokio::time::timeout(PATIENCE, command.kill_on_drop(true).output()).await.map_err(failed)?.map_err(failed)?;
+    must(output.status.success(), String::from_utf8_lossy(&output.stderr).lines().last().unwrap_or_default())?;
+    serde_json::from_slice(&output.stdout).map_err(failed)
+}
+
+/// Runs `pilot backup VERB CLUSTER ARGUMENTS`, given as `VERB ARGUMENTS`.
+///
+/// # Errors
+/// As [`pilot`].
+pub async fn backup(stage: &Stage, command: &str) -> Result<Value, StoryError> {
+    let mut words: Vec<&str> = ["backup"].into_iter().chain(command.split(' ')).collect();
+    words.insert(2, stage.sandbox.options().database.set());
+    stage.say(format!("pilot {}", words.join(" ")));
+    pilot(stage, &words).await
+}
+
+/// Backs up what the stopped writer has written, deletes it all, and restores it.
+///
+/// # Errors
+/// If anything is missing afterwards.
+pub async fn delete_and_restore(stage: &mut Stage) -> Result<(), StoryError> {
+    let begun = Instant::now();
+    let created = backup(stage, "create").await?;
+    let size = format!("{} bytes in the sandbox's `backups` directory", created["summary"]["bytes"]);
+    stage.evidence.step("back up", begun.elapsed(), None, size);
+    let contacts = stage.sandbox.contacts().borrow().clone();
+    if let Database::Search(_) = stage.sandbox.options().database {
+        Rest::new(&contacts, &search::admin(stage)?).ask(http::Method::DELETE, "/tour", Value::Null).await?;
+    } else {
+        let session = SessionBuilder::new().known_nodes_addr(contacts).disallow_shard_aware_port(true).build().await;
+        session.map_err(failed)?.query_unpaged("DROP KEYSPACE tour", &[]).await.map_err(failed)?;
+    }
+    let begun = Instant::now();
+    backup(stage, "restore latest").await?;
+    stage.evidence.step("delete all data, and restore", begun.elapsed(), None, "into the running cluster".to_owned());
+    let writer = stage.writer.as_ref().ok_or_else(|| failed("nothing was written"))?;
+    must(rows::read_back(writer, "read back after the restore", &mut stage.evidence).await?, "the restore lost data")
+}
