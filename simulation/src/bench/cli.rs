@@ -4,7 +4,7 @@ use super::figures::{Figure, load};
 use super::mesh::{BenchError, Mesh};
 use super::notice::{self, Fault};
 use super::takeover::{self, Way};
-use super::{idle, search, serf, table::table};
+use super::{backup, idle, search, serf, table::table};
 use crate::sandbox::home::Kind;
 use crate::sandbox::multicall;
 use crate::sandbox::stop::Stop;
@@ -33,6 +33,12 @@ struct Cli {
     /// indices.
     #[arg(long, value_enum, value_name = "SERVER", conflicts_with_all = ["pilots", "serf"])]
     search: Option<Server>,
+    /// Measure a backup and a restore of this much data on one real Cassandra member instead. Needs `minio` in PATH.
+    #[arg(long, value_name = "MEGABYTES", conflicts_with_all = ["pilots", "serf", "search"], value_parser = clap::value_parser!(u32).range(1..=20_000))]
+    backup: Option<u32>,
+    /// The `medusa` program to compare `--backup` against (PyPI package `cassandra-medusa`).
+    #[arg(long, value_name = "PATH", requires = "backup")]
+    medusa: Option<PathBuf>,
     /// How many indices `--search` creates.
     #[arg(long, value_name = "N", default_value_t = 1_000, requires = "search", value_parser = clap::value_parser!(u32).range(2..=2_000))]
     indices: u32,
@@ -106,6 +112,8 @@ async fn run(cli: &Cli) -> ExitCode {
     let mut results = Results::default();
     if cli.search.is_some() {
         pilots(cli, search::MEMBERS, &stop, &mut results).await;
+    } else if cli.backup.is_some() {
+        pilots(cli, 1, &stop, &mut results).await;
     } else {
         for size in &cli.pilots {
             let size = usize::try_from(*size).unwrap_or(usize::MAX);
@@ -122,6 +130,7 @@ async fn run(cli: &Cli) -> ExitCode {
 async fn pilots(cli: &Cli, size: usize, stop: &Stop, results: &mut Results) {
     eprintln!("{size} pilots: starting the cluster (load {:.1})", load().unwrap_or(f64::NAN));
     let kind = match cli.search {
+        None if cli.backup.is_some() => Kind::Cassandra,
         None => Kind::Model,
         Some(Server::OpenSearch) => Kind::OpenSearch,
         Some(Server::Elasticsearch) => Kind::Elasticsearch,
@@ -150,6 +159,10 @@ async fn measure(cli: &Cli, mesh: &Mesh, figures: &mut Vec<Figure>) -> Result<()
     let repeat = usize::try_from(cli.repeat).unwrap_or(usize::MAX);
     if cli.search.is_some() {
         return search::measure(mesh, repeat, cli.indices, Duration::from_secs(u64::from(cli.idle)), figures).await;
+    }
+    if let Some(megabytes) = cli.backup {
+        let measured = backup::measure(mesh, megabytes, cli.medusa.as_deref(), figures).await;
+        return measured.map_err(|error| BenchError::Ended(error.to_string()));
     }
     eprintln!("{} pilots: idle for {} s", mesh.size, cli.idle);
     figures.extend(idle::measure(mesh, Duration::from_secs(u64::from(cli.idle))).await?);

@@ -24,7 +24,7 @@ apiVersion: pilotmesh.io/v1alpha1
 kind: ClusterPolicy
 metadata: { name: bench }
 spec:
-  scale: { bounds: { min: 3, max: 100 }, settle: 0s }
+  scale: { bounds: { min: 1, max: 100 }, settle: 0s }
   rollout: { settle: 0s }
 ";
 /// Quiet after a mesh has come to rest: detectors see regular rounds again before the next fault.

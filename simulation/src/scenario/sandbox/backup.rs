@@ -3,7 +3,7 @@
 use super::cassandra::failed;
 use super::{PATIENCE, Stage, StoryError, must, search};
 use crate::sandbox::client::Rest;
-use crate::sandbox::engine::{Database, pilot_command};
+use crate::sandbox::engine::{Database, Options, pilot_command};
 use crate::scenario::rows;
 use scylla::client::session_builder::SessionBuilder;
 use serde_json::Value;
@@ -14,7 +14,10 @@ use std::time::Instant;
 /// # Errors
 /// With the last line of its error output, if it fails.
 pub async fn pilot(stage: &Stage, arguments: &[&str]) -> Result<Value, StoryError> {
-    let options = stage.sandbox.options();
+    run_pilot(stage.sandbox.options(), arguments).await
+}
+
+pub(crate) async fn run_pilot(options: &Options, arguments: &[&str]) -> Result<Value, StoryError> {
     let program = pilot_command(options).map_err(failed)?;
     let mut command = tokio::process::Command::new(&program[0]);
     command

@@ -1,6 +1,7 @@
 //! CQL and `nodetool` for scenarios on real Cassandra.
 
 use super::{PATIENCE, Stage, StoryError, must};
+use crate::sandbox::engine::Sandbox;
 use agent::driver::cassandra::{Cassandra, Settings};
 use agent::driver::{Driver, LocalStep};
 use scylla::client::session::Session;
@@ -16,12 +17,20 @@ pub(super) fn failed(error: impl Display) -> StoryError {
     StoryError::Wrong(error.to_string())
 }
 
+/// The command that runs `nodetool` against a pod's database.
+pub(crate) fn nodetool_command(sandbox: &Sandbox, pod: &str) -> Result<Vec<String>, StoryError> {
+    let uid = sandbox.pod(pod).ok_or_else(|| failed(format!("there is no pod {pod}")))?.uid;
+    let file = sandbox.options().layout.driver_settings(&uid);
+    let settings: Settings = serde_json::from_slice(&std::fs::read(file).map_err(failed)?).map_err(failed)?;
+    let mut status = Cassandra::new(settings).step(&LocalStep::Status).map_err(failed)?.argv;
+    status.pop();
+    Ok(status)
+}
+
 /// Runs `nodetool` against a pod's database and returns its output.
 pub(super) async fn nodetool(stage: &Stage, pod: &str, arguments: &[&str]) -> Result<String, StoryError> {
-    let file = stage.sandbox.options().layout.pod(&stage.pod(pod)?.uid).join("database.json");
-    let settings: Settings = serde_json::from_slice(&std::fs::read(file).map_err(failed)?).map_err(failed)?;
-    let status = Cassandra::new(settings).step(&LocalStep::Status).map_err(failed)?.argv;
-    let [program, options @ .., _status] = status.as_slice() else { return Err(failed("nodetool has no command")) };
+    let command = nodetool_command(&stage.sandbox, pod)?;
+    let [program, options @ ..] = command.as_slice() else { return Err(failed("nodetool has no command")) };
     let output = tokio::process::Command::new(program).args(options).args(arguments).output().await.map_err(failed)?;
     let errors = String::from_utf8_lossy(&output.stderr);
     must(output.status.success(), format!("nodetool {} failed on {pod}: {errors}", arguments.join(" ")))?;
