@@ -28,6 +28,18 @@ const READ_ONLY: &[&str] =
 /// Which file types the command that begins so. The beginning stands in that file, as it is here or word by word.
 const TYPED: &[(&str, &[&str])] = &[
     (".ci/run", &["cargo test --workspace", ".ci/lint"]),
+    (
+        "simulation/acceptance/tests/kubernetes_backup.rs",
+        &[
+            "kubectl -n shop create secret generic orders-backup-keys ",
+            "pilot backup create ",
+            "pilot backup verify ",
+            "pilot backup list ",
+            "pilot backup restore -n shop orders latest --only ",
+            "pilot backup restore -n shop orders latest --replace",
+            "pilot backup wait ",
+        ],
+    ),
     (".ci/kubernetes", &["cargo test -p acceptance --test conformance"]),
     (
         "simulation/e2e/src/suites.rs",
@@ -244,6 +256,9 @@ const HERE: &[&str] = &[
 /// Not typed as they stand, and why.
 const NOT_TYPED: &[(&str, &str)] = &[
     ("cargo build --profile dist ", "the same as with RUSTFLAGS, which is typed"),
+    ("kubectl -n shop create secret generic orders-s3 ", "S3 is tested in the sandbox, with the mounted files"),
+    ("pilot approve -n shop restore-", "the tests approve the name that the restore prints"),
+    ("pilot backup export ", "the cassandra-backup suite runs it with its own server's address"),
     ("cargo e2e", "it takes hours"),
     ("cargo soak", "it takes hours, and runs this test"),
     ("cargo run --release --bin sandbox -- up ", "it stays: simulation/tests/sandbox_cli.rs runs the built program"),

@@ -62,6 +62,7 @@ const ACCEPTANCE: &[(&str, &str)] = &[
     ("cassandra_driver", "cassandra_driver*"),
     ("conformance", "conformance"),
     ("in_process", "in_process"),
+    ("kubernetes_backup", "kubernetes_backup.rs"),
     ("kubernetes_cli", "kubernetes_cli.rs"),
     ("kubernetes_search", "kubernetes_search"),
     ("kubernetes_story", "kubernetes_story"),

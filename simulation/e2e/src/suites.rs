@@ -183,6 +183,14 @@ pub(crate) const SUITES: &[Suite] = &[
     search!("elasticsearch-upgrade", "real Elasticsearch: minor and major upgrades, refused versions"),
     search!("elasticsearch-pools", "real Elasticsearch: scaling and rolling pools of managers and data nodes"),
     search!("elasticsearch-security", "real Elasticsearch: users, TLS, certificate reload, keystore"),
+    Suite {
+        name: "kubernetes-backup",
+        tier: Tier::E2e,
+        about: "a backup on Kubernetes, restored in place and into a new cluster",
+        inputs: REAL_AND_PAGES,
+        command: "cargo test --workspace --test kubernetes_backup --no-run && \
+                  .ci/with-kubernetes cargo test --workspace --test kubernetes_backup -- --ignored --nocapture",
+    },
     kubernetes!("conformance", E2e, "a real Kubernetes responds like the model API server"),
     kubernetes!("parallel", E2e, "installation, adoption and operations on Kubernetes, several clusters at a time"),
     kubernetes!("disruptive", E2e, "control plane outages, concurrent failures and power loss, on one shared cluster"),

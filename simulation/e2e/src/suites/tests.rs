@@ -57,6 +57,7 @@ fn prefix_prefers_the_suites_of_the_running_command() {
     assert_eq!(
         selected("kubernetes", Tier::E2e),
         [
+            "kubernetes-backup",
             "kubernetes-conformance",
             "kubernetes-parallel",
             "kubernetes-disruptive",

@@ -71,6 +71,16 @@ impl BackupModel {
 }
 
 impl World {
+    /// A user approves the open restore.
+    pub fn approve_restore(&mut self) {
+        let Some(task) = self.cluster.record().and_then(|record| record.jobs.backups.as_ref()?.task.clone()) else {
+            return;
+        };
+        if let Some(claim) = task.members.keys().next().map(crate::world::cluster::claim_name) {
+            self.cluster.annotate_claim(self.now, &claim, policies::replace::APPROVE, task.id.as_str());
+        }
+    }
+
     pub(crate) fn call_backup(&mut self, life: Life, call: BackupCall) {
         if call != BackupCall::Abort {
             self.backups.calls.insert(life, call);
