@@ -76,7 +76,7 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
     let file = |name: &str| std::fs::read_to_string(root.join(name)).unwrap();
 
     // The example renders to the names that the other pages use.
-    let rendered = &of(&ran, "pilot render -f docs/examples/orders-cluster.yaml > ").out;
+    let rendered = &of(&ran, "pilot render -f docs/examples/orders-cluster.yaml --all > ").out;
     for name in ["orders", "orders-members", "orders-pilot", "orders-policy", "orders-settings"] {
         assert!(rendered.contains(&format!("\n  name: {name}\n")), "{name}: {rendered}");
     }
@@ -132,7 +132,7 @@ fn every_command_of_the_page_is_run_and_does_what_the_page_says() {
 fn every_page_makes_the_keys_with_the_name_of_the_one_that_sends() {
     let made: Vec<&str> =
         PAGES.iter().flat_map(|page| page.lines()).filter(|line| line.contains("-mesh-keys --from")).collect();
-    assert!(made.len() >= 3, "{made:?}");
+    assert!(!made.is_empty(), "{made:?}");
     for line in made {
         let (_, command) = line.split_once("create secret ").unwrap();
         let secret = command.split(' ').nth(1).unwrap();

@@ -7,6 +7,11 @@
 # The initial number of members, used only when the StatefulSet is created. Afterwards, use `kubectl scale` or an
 # autoscaler. Helm upgrades and rollbacks do not change the replica count.
 members: 3
+# The same under its Kubernetes name. It takes precedence.
+# replicas: 3
+
+# Whether all members are stopped. They keep their data.
+# stopped: true
 
 # The pilot image. None is published: docs/getting-started.md explains how to build it.
 pilot: {}
@@ -16,17 +21,20 @@ pilot: {}
   #   limits: { memory: 128Mi }
   # sidecar: plain          # before Kubernetes 1.33
 
-# Each member's PVC. Kubernetes does not allow changing this on an existing StatefulSet.
+# Each member's PVC. Only its size can change (docs/tasks/expand-volumes.md).
 storage: {}
   # size: 100Gi
   # class: fast
+
+# A second PVC for the commit log. Choose it at creation.
+# commitLog: { size: 16Gi, class: fast }
 
 # The Cassandra container's resources. The heap size is derived from limits.memory.
 resources: {}
   # requests: { cpu: 2, memory: 8Gi }
   # limits: { memory: 8Gi }
 
-# The Cassandra version, in quotes.
+# The Cassandra version, 4.1 or 5.0.
 # version: "5.0"
 # The Cassandra image. Default: cassandra:VERSION.
 # image: cassandra:5.0
@@ -40,6 +48,8 @@ resources: {}
 # Your own cassandra.yaml settings, merged over the image's file and the pilot's defaults.
 # settings:
 #   concurrent_reads: 32
+# Whether unknown and malformed settings are rejected.
+# checkSettings: false
 
 # Password authentication. Create two Secrets with `username` and `password`, one for the pilots' role and one for your
 # superuser. The pilots create both roles (docs/cassandra/security.md).
@@ -56,7 +66,8 @@ resources: {}
 #   internode:
 #     secret: orders-tls
 
-# Choose both at creation. Members with data keep their datacenter and rack.
+# Choose these at creation. Members with data keep their datacenter and rack, and do not start under another cluster name.
+# clusterName: Shop
 # dataCenter: datacenter1
 # rack: rack1
 
@@ -90,9 +101,8 @@ resources: {}
 # policy:
 #   scale: { bounds: { min: 3, max: 12 } }
 
-# The keys that encrypt and authenticate traffic between pilots. By default the chart creates the Secret NAME-mesh-keys
-# if it is missing, and upgrades, rollbacks and uninstalls leave it alone. Name your own Secret if the chart is rendered
-# without cluster access (`helm template`, some GitOps tools), or every render generates a different key.
+# The keys that encrypt and authenticate traffic between pilots. By default a Job creates the Secret NAME-mesh-keys if it
+# is missing, and upgrades, rollbacks and uninstalls leave it alone.
 # keys:
 #   secret: orders-mesh-keys
 
@@ -100,11 +110,24 @@ resources: {}
 # pilotmesh.io/client-of=NAME.
 # network:
 #   clients: namespace
+#   stateNamespaces: [monitoring]     # who may read port 7300; by default any client
 
+# Additions to the pods and Services (docs/tasks/customize.md).
 # pod:
 #   nodeSelector: { disk: ssd }
 #   tolerations: [{ key: dedicated, operator: Equal, value: db, effect: NoSchedule }]
 #   priorityClass: database
+#   labels: { team: web }
+#   platformIds: true       # on OpenShift
+# env: [{ name: TZ, value: UTC }]
+# envFrom: [{ configMapRef: { name: orders-env } }]
+# podTemplate: { spec: { runtimeClassName: gvisor } }
+# service: { type: LoadBalancer, annotations: {} }
+# headlessService: { labels: {} }
+# serviceAccount: { annotations: {} }
+
+# Adds the Secret NAME-binding, in the Service Binding format.
+# binding: { credentialsSecret: orders-application }
 
 # Where backups are stored. The policy sets their schedule and retention.
 # backup:
@@ -115,6 +138,9 @@ resources: {}
 # restoreFrom: { cluster: orders, backup: latest }
 
 # The remaining values exist only in the chart.
+
+# For the `condition` of a parent chart. This chart ignores it.
+# enabled: true
 
 # The database (cassandra, opensearch or elasticsearch). It cannot be changed after the installation.
 # database: cassandra

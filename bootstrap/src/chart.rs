@@ -38,6 +38,7 @@ pub fn values_schema() -> Result<Value, SchemaFault> {
             "then": { "$ref": format!("#/definitions/{}", profile.name) },
         }));
     }
+    branches.push(crate::cluster::check::kubernetes::schema()["properties"]["spec"].take());
     root["allOf"] = branches.into();
     root["properties"]["database"] = json!({
         "description": format!("The database. Do not change it. Default: {}.", database::DEFAULT.name),
@@ -84,11 +85,10 @@ fn database_schema(profile: &Profile) -> Result<Value, SchemaFault> {
         "settings".to_owned(),
         json!({
             "description": format!(
-                "Your own {} settings, merged over the pilot's. Settings that the pilot manages are rejected.",
+                "Your own {} settings, merged over the pilot's. It may be a whole file, as a mapping or as text.",
                 profile.config_file
             ),
-            "type": "object",
-            "propertyNames": { "not": { "enum": profile.reserved_settings } },
+            "type": ["object", "string", "null"],
         }),
     );
     properties.insert(
@@ -98,7 +98,7 @@ fn database_schema(profile: &Profile) -> Result<Value, SchemaFault> {
                 "The pods' termination grace period in hours, minutes and seconds, from 60s to 24h. Default: {}s.",
                 profile.grace
             ),
-            "type": "string",
+            "type": ["string", "integer"],
             "pattern": "^(?:[0-9]{1,5}[hms])(?: ?[0-9]{1,5}[ms])?(?: ?[0-9]{1,5}s)?$",
         }),
     );
@@ -106,10 +106,10 @@ fn database_schema(profile: &Profile) -> Result<Value, SchemaFault> {
         "version".to_owned(),
         json!({
             "description": format!(
-                "The {} version, in quotes: {}. Default: {}.",
+                "The {} version: {}. Default: {}.",
                 profile.title, profile.versions.description, profile.versions.default
             ),
-            "type": "string",
+            "type": ["string", "number"],
             "pattern": profile.versions.pattern,
         }),
     );
@@ -140,9 +140,34 @@ fn database_schema(profile: &Profile) -> Result<Value, SchemaFault> {
     );
     // What Helm itself hands to a chart that another one contains.
     properties.insert("global".to_owned(), json!({ "description": "Not used.", "type": "object" }));
+    properties.insert(
+        "enabled".to_owned(),
+        json!({ "description": "For the `condition` of a parent chart.", "type": "boolean" }),
+    );
+    add_spellings(&mut schema);
     nest_references(&mut schema, profile.name);
     schema["properties"]["policy"] = json!({ "$ref": "#/definitions/Policy" });
     Ok(schema)
+}
+
+/// Allows the names and units that `_normalize.tpl` translates.
+fn add_spellings(schema: &mut Value) {
+    for (owner, name, alias) in [
+        ("", "members", "replicas"),
+        ("/definitions/Pool", "members", "replicas"),
+        ("/definitions/Storage", "class", "storageClassName"),
+        ("/definitions/Pod", "priorityClass", "priorityClassName"),
+    ] {
+        if let Some(owner) = schema.pointer_mut(owner) {
+            owner["properties"][alias] = owner["properties"][name].clone();
+        }
+    }
+    if let Some(pool) = schema.pointer_mut("/definitions/Pool") {
+        pool["required"] = json!(["name"]);
+        pool["oneOf"] = json!([{ "required": ["members"] }, { "required": ["replicas"] }]);
+    }
+    schema["properties"]["heap"]["pattern"] = json!("^[0-9]{1,6}([mg]|[MG]i?)$");
+    schema["properties"]["imagePullSecrets"]["items"] = json!({ "type": ["string", "object"], "required": ["name"] });
 }
 
 /// The content of `chart/profiles/NAME.yaml`, from which the templates take all that they know about a database.

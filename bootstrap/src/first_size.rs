@@ -10,6 +10,8 @@ use std::fmt;
 
 /// The annotation of a set that tells its first size: the rule has been applied.
 pub const FIRST_SIZE: &str = "pilotmesh.io/first-size";
+/// The annotation with the replica count that a StatefulSet had before the chart stopped it.
+pub const STOPPED_SIZE: &str = "pilotmesh.io/size-before-stop";
 
 /// The set as it is.
 #[derive(Debug, Clone, PartialEq, Eq)]

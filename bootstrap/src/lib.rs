@@ -9,6 +9,7 @@ pub mod first_size;
 pub mod formation;
 pub mod image;
 pub mod inject;
+pub mod jvm;
 pub mod labels;
 pub mod manifest;
 pub mod names;
@@ -16,5 +17,6 @@ pub mod owned;
 pub mod pod;
 pub mod rbac;
 pub mod rights;
+mod setup;
 
 pub use database::cassandra;

@@ -69,6 +69,11 @@ pub fn members(set: &str) -> String {
     format!("{set}-members")
 }
 
+/// The Service that `pilot inject` adds if the StatefulSet's own hides pods that are not ready.
+pub fn discovery(set: &str) -> String {
+    format!("{set}-discovery")
+}
+
 /// Whether Kubernetes takes this as the name of an object whose name becomes a DNS label.
 pub fn is_label(name: &str) -> bool {
     let allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';

@@ -33,6 +33,8 @@ pub const CLIENT_TLS: &str = "pilot-client-tls";
 pub const INTERNODE_TLS: &str = "pilot-internode-tls";
 /// Keys and certificates in the form that the database reads.
 pub const TLS: &str = "pilot-tls";
+/// Files of an injected database that must stay off its PVC.
+pub const SCRATCH: &str = "pilot-scratch";
 /// The token for the Kubernetes API.
 pub const TOKEN: &str = "pilot-token";
 
@@ -85,6 +87,8 @@ pub const ROLES: &str = "--roles";
 pub const POOL_ZONE: &str = "--zone";
 /// The variable that names the rack where there is no such argument.
 pub const RACK_VARIABLE: &str = "PILOT_RACK";
+/// The prefix under which the pilot container gets copies of the database container's [`Profile::name_variables`].
+pub const INHERITED: &str = "PILOT_INHERITED_";
 /// The rack where neither names one.
 pub const DEFAULT_RACK: &str = "rack1";
 
@@ -182,7 +186,7 @@ pub fn restricted() -> Map {
 }
 
 /// A variable that Kubernetes fills in.
-fn downward(name: &str, field: &str) -> Map {
+pub(crate) fn downward(name: &str, field: &str) -> Map {
     map! { "name": name, "valueFrom": map! { "fieldRef": map! { "fieldPath": field } } }
 }
 

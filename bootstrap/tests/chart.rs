@@ -20,6 +20,10 @@ use std::sync::LazyLock;
 
 #[path = "chart/backup.rs"]
 mod backup;
+#[path = "chart/checks.rs"]
+mod checks;
+#[path = "chart/customize.rs"]
+mod customize;
 #[path = "chart/search.rs"]
 mod search;
 #[path = "chart/spec.rs"]
@@ -93,6 +97,7 @@ fn beside(program: &OsStr, mut there: Value) -> Command {
     for (version, kinds) in [
         ("v1", &["Pod", "Secret", "ConfigMap", "Service", "ServiceAccount"][..]),
         ("apps/v1", &["StatefulSet"]),
+        ("batch/v1", &["Job"]),
         ("policy/v1", &["PodDisruptionBudget"]),
         ("networking.k8s.io/v1", &["NetworkPolicy"]),
         ("rbac.authorization.k8s.io/v1", &["Role", "RoleBinding"]),
@@ -159,6 +164,20 @@ fn named(objects: impl IntoIterator<Item = Value>) -> BTreeMap<String, Value> {
     all
 }
 
+/// Helm and `kubectl apply` rerun and remove the setup Jobs by different means.
+fn without_lifecycle(mut object: Value) -> Value {
+    let name = object["metadata"]["name"].as_str().unwrap().to_owned();
+    let purpose = name.split('-').find(|word| ["keys", "bind"].contains(word));
+    if let Some(purpose) = purpose {
+        object["metadata"].as_object_mut().unwrap().remove("annotations");
+        if object["kind"] == "Job" {
+            object["metadata"]["name"] = json!(purpose);
+            object["spec"].as_object_mut().unwrap().remove("ttlSecondsAfterFinished");
+        }
+    }
+    object
+}
+
 fn is_hook(object: &Value) -> bool {
     object["metadata"]["annotations"]["helm.sh/hook"].is_string()
 }
@@ -176,20 +195,22 @@ fn values(document: &str) -> String {
 fn same(helm: Command, document: &str) {
     let mut cluster = Cluster::parse(document, "document").unwrap_or_else(|faults| panic!("{faults}"));
     cluster.metadata.namespace = Some(NAMESPACE.to_owned());
-    let rendered = named(objects(&print::yaml(&cluster.render().unwrap()).unwrap()));
+    let mut rendered = cluster.render().unwrap();
+    cluster.add_key_job(&mut rendered);
+    let rendered = named(objects(&print::yaml(&rendered).unwrap()).into_iter().map(without_lifecycle));
     let mut values = values(document);
     if cluster.profile != bootstrap::database::DEFAULT {
         values.push_str(&format!("database: {}\n", cluster.profile.name));
     }
     let text = template(helm, &cluster.metadata.name, &values).unwrap_or_else(|e| panic!("{e}\n{document}"));
-    let mut made = named(objects(&text).into_iter().filter(|object| !is_hook(object)));
+    let mut made = named(objects(&text).into_iter().map(without_lifecycle).filter(|object| !is_hook(object)));
     for (name, object) in &mut made {
         let labels = object["metadata"]["labels"].as_object_mut().unwrap();
         assert_eq!(labels.remove("app.kubernetes.io/managed-by"), Some(json!("Helm")), "{name}");
         assert_eq!(labels.remove("helm.sh/chart"), Some(json!("pilotmesh-cassandra-0.1.0")), "{name}");
         if object["kind"] == "StatefulSet" {
             assert_eq!(object["spec"].get("replicas"), None, "Helm would write it back");
-            object["spec"]["replicas"] = json!(cluster.spec.members);
+            object["spec"]["replicas"] = json!(if text.contains("- --stopped\n") { 0 } else { cluster.spec.members });
         }
     }
     assert_eq!(made.keys().collect::<Vec<_>>(), rendered.keys().collect::<Vec<_>>());
@@ -230,7 +251,7 @@ fn the_chart_makes_what_pilot_render_makes_of_the_same_words() {
         "network: {clients: anybody}",
         "network: {clients: namespace}",
         "settings: {}",
-        "settings: {a: 1048576, b: \"off\", c: 0.1, d: true, e: [1, {f: g}], h: \"1e3\"}",
+        "checkSettings: false\n  settings: {a: 1048576, b: \"off\", c: 0.1, d: true, e: [1, {f: g}], h: \"1e3\"}",
         "policy: {}",
         "policy: {restart: {backoff: {from: 2s, to: 1m}}}",
         "heap: 700M",
@@ -280,7 +301,8 @@ fn a_release_with_a_document_leaves_its_size_out_and_tells_the_set_of_what_it_wa
         let text = template(Command::new(helm.get_program()), "a", &format!("{}document: true\n", values(document)));
         let text = text.unwrap_or_else(|said| panic!("{said}"));
         let made = objects(&text);
-        let one = |kind: &str| made.iter().find(|object| object["kind"] == kind).unwrap_or_else(|| panic!("no {kind}"));
+        let one =
+            |kind: &str| made.iter().rfind(|object| object["kind"] == kind).unwrap_or_else(|| panic!("no {kind}"));
         let mut wanted = spec.clone();
         wanted.as_object_mut().unwrap().remove("members");
         assert_eq!(one("CassandraCluster")["spec"], wanted);
@@ -370,7 +392,7 @@ fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
         (format!("{least}rack: a\nspread: {{racks: zones}}\n"), "rack must be absent if spread.racks is zones"),
         (format!("{least}policy: {{scale: {{bound: {{min: 3}}}}}}\n"), "bound"),
         (format!("{least}policy: {{replace: {{after: 15m}}}}\n"), "replace"),
-        (format!("{least}settings: {{rpc_address: x}}\n"), "rpc_address"),
+        (format!("{least}settings: {{storage_port: 1}}\n"), "storage_port"),
         (format!("{least}{RACKS}\n"), "set document to true"),
         (format!("{least}{RACKS}\ndocument: true\nrack: a\n"), "racks cannot be combined with rack"),
         (format!("{least}{RACKS}\ndocument: true\n"), "racks has 2 entries but must not have more than members (1)"),
@@ -388,7 +410,7 @@ fn what_is_misspelt_or_out_of_bounds_is_refused_by_name() {
             format!("{least}settings: {{client_encryption_options: {{enabled: true}}}}\n"),
             "settings.client_encryption_options.enabled cannot be set directly: use tls.client",
         ),
-        (format!("{least}version: 5.0\n"), "/version"),
+        (format!("{least}version: 4.0\n"), "version is 4.0"),
         (format!("{least}version: \"4.0\"\n"), "/version"),
         (format!("{least}network: {{clients: all}}\n"), "/network/clients"),
         (format!("{least}heap: 1G\n"), "heap is 1G but must be at most three quarters of the memory limit (1Gi)"),
@@ -431,23 +453,24 @@ fn before_native_sidecars_a_release_is_made_with_plain_ones_only() {
 }
 
 #[test]
-fn the_key_is_no_part_of_the_release_and_none_is_made_where_the_values_name_one() {
+fn renderings_are_equal_and_only_a_job_creates_the_key() {
     let Some(helm) = helm() else { return };
-    let made = |values: &str| objects(&template(Command::new(helm.get_program()), "a", values).unwrap());
-    let secrets = |objects: Vec<Value>| objects.into_iter().filter(|o| o["kind"] == "Secret").collect::<Vec<_>>();
+    let made = |values: &str| template(Command::new(helm.get_program()), "a", values).unwrap();
     let least = values(LEAST);
-    let [secret] = &secrets(made(&least))[..] else { panic!("one Secret") };
-    assert_eq!(secret["metadata"]["name"], "a-mesh-keys");
-    let notes = &secret["metadata"]["annotations"];
-    assert_eq!(notes["helm.sh/hook"], "pre-install,pre-upgrade");
-    assert_eq!(notes["helm.sh/resource-policy"], "keep");
-    // Helm's default deletes the old one first.
-    assert_eq!(notes["helm.sh/hook-delete-policy"], "hook-failed");
-    let key = secret["stringData"]["first"].as_str().unwrap();
-    assert!(key.len() == 44 && key.ends_with('='), "32 bytes: {key}");
-    assert_eq!(secret["stringData"]["primary"], "first", "a key that is added sends when it is told to");
-    assert_ne!(secrets(made(&least))[0]["stringData"]["first"], key, "each key is another");
-    assert_eq!(secrets(made(&format!("{least}keys: {{secret: mine}}\n"))), [] as [Value; 0]);
+    let text = made(&least);
+    assert_eq!(text, made(&least));
+    assert!(!text.contains("kind: Secret"), "{text}");
+    let all = named(objects(&text));
+    assert_eq!(
+        all["Role a-keys"]["rules"],
+        json!([{ "apiGroups": [""], "resources": ["secrets"], "verbs": ["create"] }])
+    );
+    let job = all.keys().find(|name| name.starts_with("Job a-keys-")).unwrap();
+    assert!(!named(objects(&made(&least.replace("image: p", "image: q")))).contains_key(job), "a Job is immutable");
+
+    assert!(!made(&format!("{least}keys: {{secret: mine}}\n")).contains("a-keys"));
+    let there = json!({ "/api/v1/namespaces/shop/secrets/a-mesh-keys": { "apiVersion": "v1", "kind": "Secret" } });
+    assert!(!template(beside(helm.get_program(), there), "a", &least).unwrap().contains("a-keys"));
 }
 
 #[test]
@@ -502,7 +525,7 @@ fn every_object_is_in_the_namespace_and_every_container_passes_the_restricted_le
             assert_eq!(labels["labels"].get("app.kubernetes.io/instance"), None, "{kind} would count as a member");
         }
     }
-    assert_eq!(containers, 5, "three of a member, the first size, the test");
+    assert_eq!(containers, 6, "three of a member, the key, the first size, the test");
     for (rule, _) in rules(None, false) {
         for line in rule.why().lines() {
             assert!(text.contains(&format!("  # {line}\n")), "the Role does not tell: {line}");

@@ -260,7 +260,7 @@ fn foreign_fields_a_stricter_budget_and_what_a_person_has_taken_over_are_left_al
 
 /// A pool without a zone, and with its own size, resources and storage.
 fn large(name: &str) -> Pool {
-    let limits = Amounts { cpu: Quantity::parse("0.5"), memory: Quantity::parse("1.5Gi") };
+    let limits = Amounts { ephemeral_storage: None, cpu: Quantity::parse("0.5"), memory: Quantity::parse("1.5Gi") };
     Pool {
         name: name.into(),
         members: Some(4),

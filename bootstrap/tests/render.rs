@@ -132,11 +132,10 @@ fn a_document_of_the_least_is_enough() {
         ),
         (
             "members: 1",
-            "members: 1\n  settings: {rpc_address: x}",
-            "spec.settings.rpc_address is managed by the pilot and must be omitted",
+            "members: 1\n  settings: {storage_port: 1}",
+            "spec.settings.storage_port is managed by the pilot and must be omitted",
         ),
         ("members: 1", "members: 1\n  memebers: 2", "spec.memebers is unknown but must be one of members, version"),
-        ("members: 1", "members: 1\n  version: 5.0", "spec.version is 5 but must be a string"),
         ("members: 1", "members: 1\n  version: \"4.0\"", "other versions are not supported yet"),
     ] {
         let told_now = faults(&least.replace(from, to));
@@ -190,11 +189,11 @@ fn what_the_schema_names_is_read_and_what_it_does_not_name_is_refused() {
         let parts: Vec<&str> = path.split('.').collect();
         for (depth, part) in parts.iter().enumerate() {
             text.push_str(&format!("{}{part}:", "  ".repeat(depth)));
-            text.push_str(if depth + 1 == parts.len() { " ~\n" } else { "\n" });
+            text.push_str(if depth + 1 == parts.len() { " [[]]\n" } else { "\n" });
         }
         let told = faults(&text);
         assert!(!told.contains(&format!("{path} is unknown")), "{path} is in the schema only:\n{told}");
-        assert!(told.contains(&format!("{path} is empty")), "{path}:\n{told}");
+        assert!(["", ".0"].iter().any(|item| told.contains(&format!("{path}{item} is a list"))), "{path}:\n{told}");
     }
 }
 

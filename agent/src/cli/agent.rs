@@ -1,6 +1,7 @@
 //! `pilot agent`: its arguments, checked at the door, and its start.
 
 mod check;
+mod inherited;
 
 pub use check::{ArgFaults, CheckedArgs, DatabaseKind};
 
@@ -91,7 +92,7 @@ pub struct AgentArgs {
     #[arg(long, env = "PILOT_CLUSTER_NAME", value_name = "TEXT")]
     pub cluster_name: Option<String>,
     /// The member's datacenter. Applies only to a member without data.
-    #[arg(long, env = "PILOT_DATA_CENTER", value_name = "TEXT", default_value = "datacenter1")]
+    #[arg(long, env = "PILOT_DATA_CENTER", value_name = "TEXT", default_value = inherited::DEFAULT_DATA_CENTER)]
     pub data_center: String,
     /// The member's rack (failure domain). Applies only to a member without data.
     #[arg(long, env = bootstrap::pod::RACK_VARIABLE, value_name = "TEXT", default_value = bootstrap::pod::DEFAULT_RACK)]
@@ -159,9 +160,12 @@ pub(super) fn run(args: AgentArgs) -> ExitCode {
     }
 }
 
-fn start(args: CheckedArgs, backups: Option<BackupSettings>) -> Result<(), String> {
+fn start(mut args: CheckedArgs, backups: Option<BackupSettings>) -> Result<(), String> {
     super::logs(args.json_logs)?;
     let driver = driver(&args, backups)?;
+    if let Some(profile) = bootstrap::database::named(driver.name()) {
+        inherited::apply(&mut args, profile, |name| std::env::var(name).ok())?;
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         // A pilot waits more than it works; the second thread answers probes while the first is busy.
         .worker_threads(2)

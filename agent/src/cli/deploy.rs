@@ -6,19 +6,17 @@ mod backup;
 pub use backup::BackupFlags;
 
 use super::{Done, say};
-use bootstrap::cluster::{self, Cluster};
+use bootstrap::cluster::{self, Cluster, Loaded};
 use bootstrap::database::{self, Profile};
-use bootstrap::inject::{Extras, Options, component, inject_file_with, remove_file};
-use bootstrap::manifest::{self, Map, Value, print};
+use bootstrap::inject::{Companions, Extras, Options, component, inject_file_with, remove_file};
+use bootstrap::manifest::read::MAX_FILE_BYTES;
+use bootstrap::manifest::{Map, Value, print};
 use bootstrap::pod::Sidecar;
 use bootstrap::rbac::{self, Subject};
 use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
 use policies::document::Kept;
 use std::io::Read;
-
-/// Larger files are no manifests.
-const LONGEST: u64 = 32 * 1024 * 1024;
 
 /// The form of objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -72,6 +70,9 @@ pub struct RenderArgs {
     /// The file with the CassandraCluster, OpenSearchCluster or ElasticsearchCluster; `-` reads standard input.
     #[arg(short, long, value_name = "FILE", required_unless_present = "schema")]
     pub file: Option<String>,
+    /// Also print a Job that creates the mesh key in the cluster, so that nothing is left to do by hand.
+    #[arg(long, conflicts_with = "schema")]
+    pub all: bool,
     /// Print the JSON schema of such files instead.
     #[arg(long, conflicts_with = "file")]
     pub schema: bool,
@@ -102,6 +103,15 @@ pub struct InjectArgs {
     /// Remove the pilots and restore the original manifest.
     #[arg(long)]
     pub remove: bool,
+    /// Also print everything else that the pilots need: RBAC, the default policy, and a Job that creates the mesh key.
+    #[arg(long, conflicts_with_all = ["remove", "component"])]
+    pub all: bool,
+    /// Add no discovery Service. The StatefulSet's own must be headless and set `publishNotReadyAddresses`.
+    #[arg(long, conflicts_with_all = ["remove", "all"])]
+    pub statefulset_only: bool,
+    /// Add no `runAsUser`, `runAsGroup` or `fsGroup`, because the platform assigns them, as OpenShift does.
+    #[arg(long)]
+    pub platform_ids: bool,
     /// Print a unified diff instead of the changed manifest.
     #[arg(long)]
     pub diff: bool,
@@ -184,13 +194,18 @@ pub(super) fn tell(told: Result<Told, String>) -> Done {
 /// Where the text comes from; the text and what to call it.
 pub(super) fn read(file: &str) -> Result<(String, String), String> {
     let failed = |error: std::io::Error| format!("cannot read {file}: {error}");
-    let mut text = String::new();
-    if file == "-" {
-        std::io::stdin().lock().take(LONGEST).read_to_string(&mut text).map_err(failed)?;
-        return Ok((text, "standard input".to_owned()));
+    let (input, source): (Box<dyn Read>, _) = match file {
+        "-" => (Box::new(std::io::stdin()), "standard input"),
+        _ => (Box::new(std::fs::File::open(file).map_err(failed)?), file),
+    };
+    let mut bytes = Vec::new();
+    if input.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes).map_err(failed)? > MAX_FILE_BYTES {
+        return Err(format!(
+            "{source} is larger than {} MiB: pass only the objects that are needed",
+            MAX_FILE_BYTES >> 20
+        ));
     }
-    std::fs::File::open(file).map_err(failed)?.take(LONGEST).read_to_string(&mut text).map_err(failed)?;
-    Ok((text, file.to_owned()))
+    Ok((policies::policy::yaml::decode(bytes).map_err(failed)?, source.to_owned()))
 }
 
 fn objects(objects: &[Map], form: Form) -> Result<String, String> {
@@ -243,11 +258,14 @@ pub fn rbac(args: RbacArgs) -> Result<Told, String> {
 /// # Errors
 /// With every fault of the document.
 pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> Result<Told, String> {
-    let cluster = Cluster::parse(text, source).map_err(|faults| faults.to_string())?;
+    render_objects(text, source, document, form, false)
+}
+
+fn render_objects(text: &str, source: &str, document: Option<Kept>, form: Form, all: bool) -> Result<Told, String> {
+    let Loaded { cluster, document: object, warnings, .. } =
+        Cluster::load(text, source).map_err(|faults| faults.to_string())?;
     let Profile { kind, pools_field: pools, pools_guide: guide, .. } = cluster.profile;
     let rendered = if let Some(kept) = document {
-        let written = manifest::read::objects(text, source).map_err(|faults| faults.to_string())?;
-        let object = written.into_iter().find_map(|document| document.object).unwrap_or_default();
         cluster.render_with_document(object, kept)
     } else if !cluster.spec.pools.is_empty() {
         return Err(format!(
@@ -257,7 +275,10 @@ pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> R
     } else {
         cluster.render()
     };
-    let rendered = rendered.map_err(|error| error.to_string())?;
+    let mut rendered = rendered.map_err(|error| error.to_string())?;
+    if all {
+        cluster.add_key_job(&mut rendered);
+    }
     let shared = (cluster.spec.pools.len() > 1).then(|| {
         format!(
             "this manifest sets StatefulSet {} to its share of the members, {}. If it has more replicas now, \
@@ -267,7 +288,7 @@ pub fn render(text: &str, source: &str, document: Option<Kept>, form: Form) -> R
             cluster.spec.first_replicas()
         )
     });
-    Ok(Told { out: objects(&rendered, form)?, remarks: shared.into_iter().collect() })
+    Ok(Told { out: objects(&rendered, form)?, remarks: warnings.into_iter().chain(shared).collect() })
 }
 
 /// The kinds of the cluster document and of the pilots' objects, for a Kubernetes, and who may use them.
@@ -293,7 +314,7 @@ pub(super) fn run_render(args: RenderArgs) -> Result<Told, String> {
     match args.file {
         Some(file) => {
             let (text, source) = read(&file)?;
-            render(&text, &source, args.document, args.output)
+            render_objects(&text, &source, args.document, args.output, args.all)
         }
         None => {
             let profile = args.database.as_deref().and_then(database::named).unwrap_or(database::DEFAULT);
@@ -322,6 +343,16 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
         extras.superuser = args.superuser_secret.clone();
         extras.backup = args.backup.backup();
         extras.restore_from = args.backup.restore_from();
+        extras.platform_ids = args.platform_ids;
+        extras.companions = match args.output {
+            _ if args.all => Companions::All,
+            _ if args.statefulset_only || args.component => Companions::None,
+            // A program that passes one object expects one back, and not a List.
+            Form::Json => Companions::Required,
+            // Another argument for a regular container would restart the databases when the pilots are upgraded.
+            Form::Yaml if args.plain_container => Companions::Required,
+            Form::Yaml => Companions::Discovery,
+        };
         inject_file_with(text, source, &options(args), &extras)
     };
     let done = done.map_err(|faults| faults.to_string())?;
@@ -331,18 +362,27 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
             && object.get("metadata").and_then(Value::name) == Some(&done.set)
     };
     let object = || done.objects.iter().find(is_it).ok_or("the StatefulSet is missing from the result");
-    if !args.remove {
+    if !args.remove && !args.all {
         let set = &done.set;
-        let account = object()?.get("spec").and_then(|spec| spec.text_at(&["template", "spec", "serviceAccountName"]));
+        let namespace = object()?.get("metadata").and_then(|metadata| metadata.text_at(&["namespace"]));
+        let namespace = namespace
+            .filter(|name| bootstrap::names::is_label(name))
+            .map(|name| format!(" -n {name}"))
+            .unwrap_or_default();
+        let spec = object()?.get("spec");
+        let account = ["serviceAccountName", "serviceAccount"]
+            .iter()
+            .find_map(|field| spec?.text_at(&["template", "spec", field]));
         let own = account.filter(|account| *account != bootstrap::names::account(set));
         let to = own.map(|account| format!(" --service-account {account}")).unwrap_or_default();
         let database = database::of_stateful_set(&serde_json::json!(object()?)).rbac_argument();
         let keys = args.keys_secret.clone().unwrap_or_else(|| bootstrap::names::keys(set));
         let policy = args.policy_configmap.clone().unwrap_or_else(|| bootstrap::names::policy(set));
         remarks.push(format!(
-            "before you apply the StatefulSet, create in its namespace: the RBAC permissions (`pilot rbac {set}{database}{to} \
-             | kubectl apply -f -`), the Secret {keys} (`{}`) and the ConfigMap {policy} (`kubectl create configmap \
-             {policy} --from-file=policy.yaml`)",
+            "pass --all to also get the other objects that the pilots need. Or create them before you apply this: the RBAC \
+             permissions (`pilot rbac {set}{database}{to}{namespace} | kubectl apply -f -`), the Secret {keys} (`{}{namespace}`) and \
+             the ConfigMap {policy} (`kubectl create configmap {policy}{namespace} --from-literal=policy.yaml='{{apiVersion: \
+             pilotmesh.io/v1alpha1, kind: ClusterPolicy, metadata: {{name: {set}}}, spec: {{}}}}'`)",
             bootstrap::names::make_keys(&keys)
         ));
     }

@@ -7,7 +7,7 @@ use crate::kubernetes::translate::{WANTED_SIZE, noted};
 use crate::runtime::api;
 use bootstrap::cluster;
 use bootstrap::database::{self, Profile};
-use bootstrap::first_size::{FIRST_SIZE, FirstSize, RecordSeen, SetSeen, first_size};
+use bootstrap::first_size::{FIRST_SIZE, FirstSize, RecordSeen, STOPPED_SIZE, SetSeen, first_size};
 use clap::Args;
 use policies::world::Size;
 use serde_json::{Value, json};
@@ -33,6 +33,9 @@ pub struct FirstSizeArgs {
     /// The number of racks in that resource. The StatefulSet is the first rack and gets its share of the members.
     #[arg(long, value_name = "NUMBER", default_value_t = 1, requires = "document")]
     pub racks: usize,
+    /// Then scale the StatefulSet to zero. The next run without this flag restores its replica count.
+    #[arg(long)]
+    pub stopped: bool,
     /// The StatefulSet's namespace.
     #[arg(short, long, env = "POD_NAMESPACE", value_name = "NAME")]
     pub namespace: String,
@@ -43,7 +46,43 @@ pub struct FirstSizeArgs {
 
 pub(super) async fn run(args: FirstSizeArgs) -> Done {
     let client = api::client(args.kubeconfig.as_deref()).await.map_err(|error| error.to_string())?;
-    say(&format!("{}\n", give(&client, &args.namespace, &args.set, args.members, args.racks, args.document).await?))
+    let (namespace, set) = (&args.namespace, &args.set);
+    if !args.stopped {
+        follow_stopped(&client, namespace, set, false).await?;
+    }
+    let given = give(&client, namespace, set, args.members, args.racks, args.document).await?;
+    if args.stopped {
+        follow_stopped(&client, namespace, set, true).await?;
+    }
+    say(&format!("{given}\n"))
+}
+
+/// Scales to zero, or undoes that. If the chart rendered `replicas: 0` instead, Helm would conflict with the field's owner.
+async fn follow_stopped(client: &kube::Client, namespace: &str, set: &str, stopped: bool) -> Done {
+    let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{set}");
+    for _ in 0..TRIES {
+        let Some(found) = read(client, &path).await? else { return Ok(0) };
+        let Some((replicas, before)) = stop_or_start(&found, stopped) else { return Ok(0) };
+        let patch =
+            json!({ "metadata": { "annotations": { STOPPED_SIZE: before } }, "spec": { "replicas": replicas } });
+        if change(client, &path, "first-size", &found, patch).await? {
+            return say(&format!("scaled StatefulSet {set} to {replicas}, because stopped is {stopped}\n"));
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    Err(format!("StatefulSet {set} changed {TRIES} times while it was being scaled: try again"))
+}
+
+/// The new replica count and [`STOPPED_SIZE`], if they change. A stop by `kubectl scale` is not undone.
+fn stop_or_start(set: &Value, stopped: bool) -> Option<(u64, Option<String>)> {
+    let replicas = set["spec"]["replicas"].as_u64()?;
+    let before = set["metadata"]["annotations"][STOPPED_SIZE].as_str().and_then(|size| size.parse().ok());
+    match (stopped, replicas) {
+        (true, 0) => None,
+        (true, _) => Some((0, Some(replicas.to_string()))),
+        (false, 0) => Some((before?, None)),
+        (false, _) => before.map(|_| (replicas, None)),
+    }
 }
 
 /// Gives the first size where none was given yet, and tells what was done.
@@ -179,6 +218,16 @@ mod tests {
     async fn a_document_that_comes_to_a_running_cluster_gets_the_size_that_there_is() {
         assert_eq!(written(json!({})).await, [json!({ "members": 4 })]);
         assert_eq!(written(json!({ "members": 5 })).await, [] as [Value; 0], "somebody has set one");
+    }
+
+    #[test]
+    fn only_the_charts_own_stop_is_undone() {
+        let set = |replicas: u32, before: Option<&str>| json!({ "metadata": { "annotations": { STOPPED_SIZE: before } }, "spec": { "replicas": replicas } });
+        assert_eq!(stop_or_start(&set(5, None), true), Some((0, Some("5".to_owned()))));
+        assert_eq!(stop_or_start(&set(0, Some("5")), true), None);
+        assert_eq!(stop_or_start(&set(0, Some("5")), false), Some((5, None)));
+        assert_eq!(stop_or_start(&set(6, Some("5")), false), Some((6, None)));
+        assert_eq!(stop_or_start(&set(0, None), false), None);
     }
 
     #[test]

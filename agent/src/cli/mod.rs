@@ -18,6 +18,7 @@ mod paint;
 mod policy;
 pub mod reference;
 mod replace;
+pub mod setup;
 mod source;
 mod status;
 mod table;
@@ -88,6 +89,9 @@ pub enum Command {
     Image(image::ImageArgs),
     /// Set the initial replica count of a new StatefulSet, once. The Helm chart's Job runs this.
     FirstSize(first_size::FirstSizeArgs),
+    /// Write the mesh key or the Service Binding Secret. Jobs in the rendered manifests run this.
+    #[command(subcommand)]
+    Setup(setup::SetupCommand),
     /// Print the Kubernetes manifests for a cluster resource in a file, ready for `kubectl apply`.
     Render(deploy::RenderArgs),
     /// Add pilots to an existing StatefulSet manifest, or remove them.
@@ -254,6 +258,7 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> 
         Command::Install { folder } => install::run(&folder),
         Command::Image(args) => image::run(&args),
         Command::FirstSize(args) => blocking(first_size::run(args)),
+        Command::Setup(command) => blocking(setup::run(command)),
         Command::Render(args) => deploy::tell(deploy::run_render(args)),
         Command::Inject(args) => deploy::tell(deploy::run_inject(&args)),
         Command::Rbac(args) => deploy::tell(deploy::rbac(args)),

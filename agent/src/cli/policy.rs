@@ -6,10 +6,6 @@ use super::{Done, FAILED, Output, PolicyCommand, document, say};
 use policies::fault::Faults;
 use policies::policy::{Explained, Policy, Preset};
 use serde_json::json;
-use std::io::Read;
-
-/// Larger files are no policies.
-const LONGEST: u64 = 4 * 1024 * 1024;
 
 pub(super) fn run(command: PolicyCommand) -> Done {
     match command {
@@ -28,14 +24,7 @@ fn text(file: &str) -> Result<(String, String), String> {
         })?;
         return Ok((preset.text().to_owned(), file.to_owned()));
     }
-    let failed = |error: std::io::Error| format!("cannot read {file}: {error}");
-    let mut text = String::new();
-    if file == "-" {
-        std::io::stdin().lock().take(LONGEST).read_to_string(&mut text).map_err(failed)?;
-        return Ok((text, "standard input".to_owned()));
-    }
-    std::fs::File::open(file).map_err(failed)?.take(LONGEST).read_to_string(&mut text).map_err(failed)?;
-    Ok((text, file.to_owned()))
+    super::deploy::read(file)
 }
 
 fn parse(file: &str) -> Result<Result<Policy, Faults>, String> {

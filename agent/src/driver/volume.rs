@@ -1,6 +1,7 @@
 //! What lies on the volume, and moving a retired identity's data out of the way.
 
 use crate::driver::{MovedAside, VolumeError};
+use bootstrap::cassandra::SIDE_DIRECTORY;
 use protocol::database::VolumeState;
 use protocol::id::DatabaseIdentity;
 use std::fs::{self, File};
@@ -58,7 +59,14 @@ impl Layout {
         for folder in self.data.iter().chain(self.companions) {
             let from = volume.join(folder);
             let to = unfinished.join(folder);
-            if !exists(&from)? {
+            // An empty directory may be where the database container mounts another volume, and the mount would move with it.
+            if !exists(&from)? || fs::read_dir(&from).is_ok_and(|mut entries| entries.next().is_none()) {
+                continue;
+            }
+            // This directory is the PVC itself. A rename cannot leave its mount, so the target is reached from inside.
+            if exists(&from.join(SIDE_DIRECTORY))? {
+                let inside = from.join(SIDE_DIRECTORY).join(RETIRED).join(format!("{label}{UNFINISHED}"));
+                move_entries(&from, &inside.join(folder))?;
                 continue;
             }
             // A rename onto a folder that holds something would fail; onto an empty one it would hide what happened.
@@ -92,6 +100,26 @@ impl Layout {
     }
 }
 
+/// Whether this entry of a data directory belongs to the pilot or the file system, as it can if the directory is a whole PVC.
+pub(super) fn is_reserved(path: &Path) -> bool {
+    path.ends_with(SIDE_DIRECTORY) || path.ends_with("lost+found")
+}
+
+fn move_entries(from: &Path, to: &Path) -> Result<(), VolumeError> {
+    fs::create_dir_all(to).map_err(|e| failed("create", to, e))?;
+    let entries =
+        fs::read_dir(from).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(|e| failed("read", from, e))?;
+    for entry in entries.iter().filter(|entry| !is_reserved(&entry.path())) {
+        let path = to.join(entry.file_name());
+        if exists(&path)? {
+            return Err(VolumeError::Occupied { path });
+        }
+        fs::rename(entry.path(), path).map_err(|e| failed("move", &entry.path(), e))?;
+    }
+    sync(to)?;
+    sync(from)
+}
+
 fn any_unfinished_move(volume: &Path) -> io::Result<bool> {
     let entries = match fs::read_dir(volume.join(RETIRED)) {
         Ok(entries) => entries,
@@ -115,7 +143,7 @@ pub(super) fn any_file(folder: &Path) -> io::Result<bool> {
     };
     for entry in entries {
         let entry = entry?;
-        if !entry.file_type()?.is_dir() || any_file(&entry.path())? {
+        if !is_reserved(&entry.path()) && (!entry.file_type()?.is_dir() || any_file(&entry.path())?) {
             return Ok(true);
         }
     }

@@ -51,6 +51,8 @@ pub(super) struct Agent<M: Machine> {
     pub(super) cut_file: Option<CutFile>,
     /// Tells the task that probes the database what to expect.
     pub(super) probe_target: watch::Sender<Watched>,
+    /// The `--seed` arguments.
+    pub(super) seed_names: Vec<String>,
     /// `None` while the launcher is not connected.
     pub(super) launcher_status: Option<LauncherStatus>,
     pub(super) logged_phase: Option<DatabasePhase>,
@@ -268,7 +270,10 @@ impl<M: Machine> Agent<M> {
         self.refreshed_at = Instant::now();
         let board = &self.executor.board;
         board.set_streams(self.executor.streams.counters());
-        let state = self.pilot.state(self.now());
+        let mut state = self.pilot.state(self.now());
+        let (addresses, pilots) =
+            (self.sources.seeds.borrow().len(), state.members.iter().filter(|member| member.report.is_some()).count());
+        state.me.trouble = state.me.trouble.or_else(|| super::discovery::problem(&self.seed_names, addresses, pilots));
         let own = state.members.iter().find(|member| member.name == self.pilot.id().name);
         let mut health = health(own.and_then(|member| member.database.as_ref()), self.launcher_status.is_some());
         if own.and_then(|member| member.report.as_ref()?.jobs.backup.as_ref()).is_some_and(|backup| backup.restoring) {

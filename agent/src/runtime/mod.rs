@@ -4,6 +4,7 @@ pub mod api;
 mod applied;
 mod backups;
 mod cuts;
+mod discovery;
 mod event_loop;
 mod executor;
 mod health;

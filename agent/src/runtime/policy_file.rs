@@ -41,7 +41,7 @@ impl PolicyFile {
             }
         };
         let (accepted, newest) = watch::channel(before.clone().unwrap_or_default());
-        let found = std::fs::read_to_string(path);
+        let found = std::fs::read(path).and_then(policies::policy::yaml::decode);
         let judged = match &found {
             Ok(text) => judge(path, text, &accepted),
             Err(error) => Err(format!("cannot read the policy file {}: {error}", path.display())),
@@ -61,7 +61,7 @@ impl PolicyFile {
 
     /// Looks again: nothing where the file is as it was.
     pub(super) fn look(&mut self) -> Option<Result<Policy, String>> {
-        match std::fs::read_to_string(&self.path) {
+        match std::fs::read(&self.path).and_then(policies::policy::yaml::decode) {
             Ok(text) => {
                 self.unread = 0;
                 if self.text.as_ref() == Some(&text) {

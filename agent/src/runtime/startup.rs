@@ -124,6 +124,7 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
         policy_file,
         cut_file: settings.cuts.clone().map(CutFile::new),
         probe_target,
+        seed_names: settings.seeds.clone(),
         launcher_status: None,
         logged_phase: None,
         last_report: None,

@@ -3,6 +3,10 @@
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
 mod backup;
+mod companions;
+mod files;
+mod template;
+mod volumes;
 
 use bootstrap::database::Profile;
 use serde_json::{Value, json};

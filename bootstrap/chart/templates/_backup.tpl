@@ -26,11 +26,9 @@
 {{- if $db.backsUpItself }}{{ $databaseMounts = list $mount }}{{ else }}{{ $pilotMounts = append $pilotMounts $mount }}{{ end -}}
 {{- $volumes = append $volumes (dict "name" "pilot-backup" "persistentVolumeClaim" (dict "claimName" .claim)) -}}
 {{- end -}}
-{{- $set := dict -}}
-{{- range $field, $value := . }}{{ if $value }}{{ $_ := set $set $field $value }}{{ end }}{{ end -}}
 metadata:
   annotations:
-    pilotmesh.io/backup: {{ toJson $set | sha256sum | trunc 16 | quote }}
+    pilotmesh.io/backup: {{ include "pilotmesh.nonEmpty" . | sha256sum | trunc 16 | quote }}
 spec:
   volumes: {{ toJson $volumes }}
   containers:

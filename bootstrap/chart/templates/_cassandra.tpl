@@ -95,6 +95,16 @@ another version of the chart writes there besides is no reason to restart a data
 {{- if $said }}{{ toJson $said | sha256sum | trunc 16 }}{{ end -}}
 {{- end -}}
 
+{{/* Takes the values. Drops the stock file's TLS sections, which turn TLS off, for each side that `tls` turns on. */}}
+{{- define "pilotmesh.cassandra.dropStockSettings" -}}
+{{- if and (.tls).client (eq ((.settings.client_encryption_options).enabled | toString) "false") -}}
+{{- $_ := unset .settings "client_encryption_options" }} client_encryption_options
+{{- end -}}
+{{- if and (.tls).internode (eq ((.settings.server_encryption_options).internode_encryption | toString) "none") -}}
+{{- $_ := unset .settings "server_encryption_options" }} server_encryption_options
+{{- end -}}
+{{- end -}}
+
 {{/* The rules that the schema cannot express. */}}
 {{- define "pilotmesh.cassandra.check" -}}
 {{- $members := int64 .Values.members -}}
@@ -121,9 +131,23 @@ another version of the chart writes there besides is no reason to restart a data
 {{- end -}}
 {{- $tls := .Values.tls | default dict -}}
 {{- $settings := .Values.settings | default dict -}}
+{{- $reserved := (include "pilotmesh.profile" . | fromYaml).reservedSettings -}}
+{{- range $name, $value := $settings -}}
+{{- if has $name $reserved -}}
+{{- fail (printf "settings.%s is managed by the pilot, which needs another value: remove it" $name) -}}
+{{- end -}}
+{{- $needsLogin := regexMatch "^(authenticator|(network_|cidr_)?authorizer)(\\.class_name)?$" $name -}}
+{{- if and $needsLogin $value (not $.Values.authentication) (not (contains "AllowAll" (toString $value))) -}}
+{{- fail (printf "settings.%s must come with credentials for the pilots: set authentication" $name) -}}
+{{- end -}}
+{{- $isPeriod := and (hasPrefix "commitlog_sync_period" $name) (regexMatch "^[1-9]" (toString $value)) -}}
+{{- if and $isPeriod (ne ($settings.commitlog_sync | default "periodic" | toString | lower) "periodic") -}}
+{{- fail (printf "settings.%s must be omitted unless commitlog_sync is periodic: remove it" $name) -}}
+{{- end -}}
+{{- end -}}
 {{- $set := list "enabled" "internode_encryption" "keystore" "keystore_password" "legacy_ssl_storage_port_enabled" "optional" "outbound_keystore" "require_client_auth" "ssl_context_factory" "store_type" "truststore" "truststore_password" -}}
 {{- range $side, $setting := dict "client" "client_encryption_options" "internode" "server_encryption_options" -}}
-{{- $options := get $settings $setting | default dict -}}
+{{- $options := kindIs "map" (get $settings $setting) | ternary (get $settings $setting) dict -}}
 {{- range $name, $_ := $options -}}
 {{- if and (hasKey $tls $side) (has $name $set) -}}
 {{- fail (printf "settings.%s.%s cannot be combined with tls.%s, which sets it: remove one of the two" $setting $name $side) -}}

@@ -1,8 +1,16 @@
 {{/*
 The profile of the release's database, as YAML. Templates take what they know about a database from it, and from the templates
-named pilotmesh.FAMILY.*, which are in _FAMILY.tpl.
+named pilotmesh.FAMILY.*, which are in _FAMILY.tpl. The first call also normalizes the values, so a template makes it before it reads them.
 */}}
 {{- define "pilotmesh.profile" -}}
+{{- $profile := include "pilotmesh.profileFile" . -}}
+{{- if not (hasKey . "IgnoredSettings") -}}
+{{- $_ := set . "IgnoredSettings" (include "pilotmesh.normalize" (dict "values" .Values "db" (fromYaml $profile))) -}}
+{{- end -}}
+{{- $profile -}}
+{{- end -}}
+
+{{- define "pilotmesh.profileFile" -}}
 {{- if .Values.database -}}
 {{- .Files.Get (printf "profiles/%s.yaml" .Values.database) | required (printf "database %s is not supported: see values.yaml" .Values.database) -}}
 {{- else -}}
@@ -39,6 +47,16 @@ app.kubernetes.io/part-of: pilotmesh
 {{ include "pilotmesh.chart" . }}
 {{- end -}}
 
+{{/* Takes the root and a value with the user's `labels` and `annotations`, or nothing. The chart's own labels win. */}}
+{{- define "pilotmesh.metadata" -}}
+labels:
+  {{- merge (include "pilotmesh.labels" (first .) | fromYaml) ((last .).labels | default dict) | toYaml | nindent 2 }}
+{{- with (last .).annotations }}
+annotations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
 {{- define "pilotmesh.chart" -}}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
@@ -52,7 +70,7 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 
 {{/* The `spec` of the cluster's document, as JSON: the values that are its own. */}}
 {{- define "pilotmesh.document" -}}
-{{- $spec := omit .Values "database" "members" "name" "networkPolicy" "document" "global" | deepCopy -}}
+{{- $spec := omit .Values "database" "enabled" "members" "name" "networkPolicy" "document" "global" | deepCopy -}}
 {{- /* The Kubernetes API takes an amount as a text or as a whole number, and nothing else. */ -}}
 {{- range $of := concat (list $spec $spec.pilot) ($spec.pools | default list) -}}
 {{- range $amounts := $of.resources -}}
@@ -129,10 +147,15 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 
 {{/* An amount of memory in bytes. */}}
 {{- define "pilotmesh.bytes" -}}
+{{- include "pilotmesh.number" . | float64 | floor | int64 -}}
+{{- end -}}
+
+{{/* An amount without its suffix. */}}
+{{- define "pilotmesh.number" -}}
 {{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 "Ei" 1152921504606846976 -}}
 {{- $text := include "pilotmesh.amount" . | trimAll "\"" -}}
 {{- $unit := regexFind "[A-Za-z]*$" $text -}}
-{{- mulf (float64 (trimSuffix $unit $text)) (get $units $unit) | floor | int64 -}}
+{{- mulf (float64 (trimSuffix $unit $text)) (get $units $unit) -}}
 {{- end -}}
 
 {{/* Fails if `heap` leaves too little of the memory limit. */}}
@@ -189,6 +212,7 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- include (printf "pilotmesh.%s.check" $db.family) . -}}
 {{- include "pilotmesh.checkHeap" . -}}
 {{- include "pilotmesh.checkBackup" . -}}
+{{- include "pilotmesh.checkStart" . -}}
 {{- end -}}
 
 {{/* One rule of spreading; nothing where it is off. An `off` without quotes comes here as false. */}}
@@ -299,6 +323,9 @@ tolerations:
     - --database-settings=/etc/pilot/settings/driver.yaml
     {{- if .Values.document }}
     - --document=object
+    {{- end }}
+    {{- with .Values.clusterName }}
+    - {{ printf "--cluster-name=%s" . | quote }}
     {{- end }}
     {{- with include (printf "pilotmesh.%s.agentArgs" $db.family) . }}
     {{- . | trim | nindent 4 }}

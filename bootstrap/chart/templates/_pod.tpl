@@ -1,13 +1,33 @@
 {{/* The members' pod template: the base below, with the patches of optional values. */}}
 {{- define "pilotmesh.podTemplate" -}}
 {{- $base := include "pilotmesh.basePod" . -}}
-{{- with list (include "pilotmesh.backupPatch" . | fromYaml) | compact -}}
+{{- with list (include "pilotmesh.backupPatch" . | fromYaml) (include "pilotmesh.podPatch" . | fromJson) (.Values.podTemplate | default dict | deepCopy) | compact -}}
 {{- $template := fromYaml $base -}}
 {{- range . }}{{ include "pilotmesh.merge" (dict "into" $template "patch" .) }}{{ end -}}
 {{- toYaml $template -}}
 {{- else -}}
 {{- $base -}}
 {{- end -}}
+{{- end -}}
+
+{{/* What the values `pod`, `env`, `envFrom` and `commitLog` add, as JSON. */}}
+{{- define "pilotmesh.podPatch" -}}
+{{- $pod := .Values.pod | default dict -}}
+{{- $mounts := $pod.volumeMounts | default list -}}
+{{- if .Values.commitLog -}}
+{{- $mounts = prepend $mounts (dict "name" "commitlog" "mountPath" (print (include "pilotmesh.profile" . | fromYaml).dataDir "/commitlog")) -}}
+{{- end -}}
+{{- $database := include "pilotmesh.nonEmpty" (set (pick .Values "env" "envFrom") "volumeMounts" $mounts) | fromJson -}}
+{{- $spec := include "pilotmesh.nonEmpty" (pick $pod "affinity" "securityContext" "initContainers" "containers" "volumes") | fromJson -}}
+{{- with $database }}{{ $_ := set $spec "containers" (prepend ($spec.containers | default list) (set . "name" "database")) }}{{ end -}}
+{{- include "pilotmesh.nonEmpty" (dict "spec" $spec "metadata" (include "pilotmesh.nonEmpty" (pick $pod "labels" "annotations") | fromJson)) -}}
+{{- end -}}
+
+{{/* The fields of a mapping that are not empty, as JSON. */}}
+{{- define "pilotmesh.nonEmpty" -}}
+{{- $kept := dict -}}
+{{- range $field, $value := . }}{{ if $value }}{{ $_ := set $kept $field $value }}{{ end }}{{ end -}}
+{{- toJson $kept -}}
 {{- end -}}
 
 {{- define "pilotmesh.basePod" -}}
@@ -30,9 +50,11 @@ spec:
   terminationGracePeriodSeconds: {{ include "pilotmesh.grace" . }}
   securityContext:
     runAsNonRoot: true
+    {{- if not (.Values.pod).platformIds }}
     runAsUser: {{ $db.user }}
     runAsGroup: {{ $db.group }}
     fsGroup: {{ $db.user }}
+    {{- end }}
     fsGroupChangePolicy: OnRootMismatch
     seccompProfile:
       type: RuntimeDefault

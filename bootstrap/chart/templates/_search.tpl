@@ -82,6 +82,13 @@ cluster_settings: |
 {{- end -}}
 {{- end -}}
 
+{{/* Takes the values. Drops the switch for security if it agrees with `tls`. */}}
+{{- define "pilotmesh.search.dropStockSettings" -}}
+{{- range $switch, $value := dict "xpack.security.enabled" (empty .tls | not) "plugins.security.disabled" (empty .tls) -}}
+{{- if eq (get $.settings $switch | toString) (toString $value) }}{{ $_ := unset $.settings $switch }} {{ $switch }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The errors in `pools`, one per line. */}}
 {{- define "pilotmesh.search.poolErrors" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
@@ -142,6 +149,8 @@ the first pool must remain {{ (first $before).name }}, because it is the cluster
 {{- if and $set (not $before) (or $first.roles $first.zone $first.storage) (not (contains "pools=" (dig "metadata" "annotations" "pilotmesh.io/document" "" $set))) }}
 the existing members become the first pool: omit its roles, zone and storage
 {{- end }}
+{{- /* Volumes can grow. */}}
+{{- range concat $before $pools }}{{ with .storage }}{{ $_ := unset . "size" }}{{ end }}{{ end }}
 {{- range $old := $before }}
 {{- range $new := $pools }}
 {{- range $field := list "roles" "zone" "storage" }}

@@ -1,9 +1,9 @@
 {{- /*
 Gives the set its first size. Kubernetes makes a set without `replicas` with one pod; this raises it once to `members`, or
 to the size that the cluster's record tells where the cluster was there before. What it did is noted on the set, so that
-running it again changes nothing.
+running it again changes nothing. It also scales to zero and back when `stopped` changes.
 */ -}}
-{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- $_ := include "pilotmesh.profile" . -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -21,6 +21,10 @@ spec:
     metadata:
       labels:
         {{- include "pilotmesh.otherPodLabels" . | nindent 8 }}
+        # A service mesh's proxy would keep the Job from completing.
+        sidecar.istio.io/inject: "false"
+      annotations:
+        linkerd.io/inject: disabled
     spec:
       restartPolicy: Never
       # The pilots' Role includes the permissions that this Job needs.
@@ -28,11 +32,7 @@ spec:
       automountServiceAccountToken: true
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: {{ $db.user }}
-        runAsGroup: {{ $db.group }}
-        seccompProfile:
-          type: RuntimeDefault
+        {{- (include "pilotmesh.podTemplate" . | fromYaml).spec.securityContext | toYaml | nindent 8 }}
       {{- with include "pilotmesh.pullSecrets" . }}
       {{- . | trim | nindent 6 }}
       {{- end }}
@@ -51,6 +51,9 @@ spec:
             {{- end }}
             {{- with .Values.racks }}
             - --racks={{ len . }}
+            {{- end }}
+            {{- if .Values.stopped }}
+            - --stopped
             {{- end }}
           env:
             - name: POD_NAMESPACE

@@ -1,26 +1,12 @@
 {{- /*
-The keys of the mesh, where the values name no Secret and there is none yet. A hook, not a part of the release: Helm makes
-it and then forgets it. As a part of the release it would hold, in each stored revision, the keys of that time, and a
-rollback would bring back keys that were rotated away. The policy of deletion says "after a failure" because Helm's
-default is to delete an object of that name before it makes one.
+A Job creates the mesh key inside the cluster, so that it is in no manifest and no Helm revision, and every rendering is the same. The
+Job may only create Secrets, so it cannot change an existing key. It is not a hook: it must run after a parent chart's image pull
+Secret exists, and before the pods are ready.
 */ -}}
-{{- if not .Values.keys -}}
-{{- if not (lookup "v1" "Secret" .Release.Namespace (include "pilotmesh.keys" .)) -}}
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ include "pilotmesh.keys" . | quote }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "pilotmesh.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/hook: pre-install,pre-upgrade
-    helm.sh/hook-weight: "-10"
-    helm.sh/hook-delete-policy: hook-failed
-    helm.sh/resource-policy: keep
-stringData:
-  first: {{ randBytes 32 | quote }}
-  # The key used for sending. During a rotation, change it only after all pilots have the new key.
-  primary: first
-{{- end }}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- $secret := include "pilotmesh.keys" . -}}
+{{- if not (or .Values.keys (lookup "v1" "Secret" .Release.Namespace $secret)) -}}
+{{- $rule := dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "create") -}}
+{{- $labels := printf "--labels=app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s" $db.name (include "pilotmesh.name" .) -}}
+{{- include "pilotmesh.job" (dict "root" . "purpose" "keys" "rules" (list $rule) "args" (list "setup" "keys" $secret $labels)) }}
 {{- end }}

@@ -46,4 +46,14 @@ spec:
     - ports:
         - port: 7300
           protocol: TCP
+      {{- if kindIs "slice" (.Values.network).stateNamespaces }}
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "pilotmesh.selector" . | nindent 14 }}
+        - podSelector: { matchLabels: { pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }} } }
+        {{- range .Values.network.stateNamespaces }}
+        - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: {{ quote . }} } }
+        {{- end }}
+      {{- end }}
 {{- end }}

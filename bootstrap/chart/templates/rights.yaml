@@ -4,8 +4,7 @@ kind: ServiceAccount
 metadata:
   name: {{ include "pilotmesh.account" . }}
   namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "pilotmesh.labels" . | nindent 4 }}
+  {{- include "pilotmesh.metadata" (list . .Values.serviceAccount) | nindent 2 }}
 # Only the pilot container mounts a token; the database container gets none.
 automountServiceAccountToken: false
 ---

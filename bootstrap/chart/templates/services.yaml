@@ -5,8 +5,7 @@ kind: Service
 metadata:
   name: {{ include "pilotmesh.name" . }}-members
   namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "pilotmesh.labels" . | nindent 4 }}
+  {{- include "pilotmesh.metadata" (list . .Values.headlessService) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -17,6 +16,10 @@ spec:
       port: {{ $db.clientPort.number }}
     - name: pilot
       port: 7300
+    # A service mesh passes only the ports that a Service declares.
+    - { name: {{ $db.peerPort.name }}, port: {{ $db.peerPort.number }}, appProtocol: tcp }
+    - { name: stream, port: 7301, appProtocol: tcp }
+    - { name: gossip, port: 7302, protocol: UDP }
 ---
 # The client Service. It routes only to serving members.
 apiVersion: v1
@@ -24,9 +27,13 @@ kind: Service
 metadata:
   name: {{ include "pilotmesh.name" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "pilotmesh.labels" . | nindent 4 }}
+  {{- include "pilotmesh.metadata" (list . .Values.service) | nindent 2 }}
 spec:
+  {{- range $field, $value := pick (.Values.service | default dict) "type" "loadBalancerSourceRanges" }}
+  {{- with $value }}
+  {{ $field }}: {{ toJson . }}
+  {{- end }}
+  {{- end }}
   selector:
     {{- include "pilotmesh.selector" . | nindent 4 }}
   ports:

@@ -3,7 +3,7 @@ A set without `replicas` begins with one pod. Where a set was deleted and its po
 end all but the first, before the Job of first-size.yaml can give it their number.
 */ -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
-{{- $version := .Values.version | default $db.versions.default -}}
+{{- $version := .Values.version | default (include "pilotmesh.imageFacts" . | fromYaml).supported | default $db.versions.default -}}
 {{- $name := include "pilotmesh.name" . -}}
 {{- $pool := include "pilotmesh.firstPool" . | fromJson -}}
 {{- if not (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
@@ -21,8 +21,13 @@ metadata:
   labels:
     {{- include "pilotmesh.labels" . | nindent 4 }}
     app.kubernetes.io/version: {{ $version | quote }}
-  {{- if .Values.document }}
+  {{- if or .Values.document .Values.stopped }}
   annotations:
+  {{- end }}
+  {{- if .Values.stopped }}
+    pilotmesh.io/stopped: "true"
+  {{- end }}
+  {{- if .Values.document }}
     pilotmesh.io/document: {{ include "pilotmesh.documentDigests" . | quote }}
   {{- end }}
 spec:
@@ -42,13 +47,15 @@ spec:
   template:
     {{- include "pilotmesh.podTemplate" . | nindent 4 }}
   volumeClaimTemplates:
+    {{- range $number, $storage := list $pool.storage .Values.commitLog | compact }}
     - metadata:
-        name: data
+        name: {{ index (list "data" "commitlog") $number }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with $pool.storage.class }}
+        {{- with .class }}
         storageClassName: {{ . | quote }}
         {{- end }}
         resources:
           requests:
-            storage: {{ include "pilotmesh.amount" $pool.storage.size }}
+            storage: {{ include "pilotmesh.amount" .size }}
+    {{- end }}

@@ -96,6 +96,11 @@ pub fn roles() -> [Value; 2] {
     ]
 }
 
+/// The CEL rule that an optional field is neither added, removed nor changed.
+pub(crate) fn unchanged(field: &str) -> String {
+    format!("has(self.{field}) == has(oldSelf.{field}) && (!has(self.{field}) || self.{field} == oldSelf.{field})")
+}
+
 pub(crate) fn documents(profile: &Profile) -> Value {
     let settings = SchemaSettings::draft07().with(|settings| settings.inline_subschemas = true);
     let mut spec = spec_schema(profile, settings);
@@ -105,11 +110,15 @@ pub(crate) fn documents(profile: &Profile) -> Value {
         needed.retain(|name| name != "members");
     }
     spec["properties"]["storage"]["x-kubernetes-validations"] = json!([{
-        "rule": "self == oldSelf",
-        "message": "storage is immutable because a StatefulSet's volumeClaimTemplates are: see docs/tasks/expand-volumes.md",
+        "rule": unchanged("class"),
+        "message": "storage.class is immutable, because a PVC cannot move to another StorageClass",
     }]);
     profile.resource.add_validations(&mut spec);
     crate::backup::add_validations(&mut spec, profile);
+    if let Some(rules) = spec["x-kubernetes-validations"].as_array_mut() {
+        let message = "clusterName is immutable, because members do not start under another name";
+        rules.push(json!({ "rule": unchanged("clusterName"), "message": message }));
+    }
     let names = json!({ "kind": profile.kind, "plural": profile.plural, "shortNames": [profile.short_name], "categories": ["all"] });
     let schema = json!({
         "type": "object",

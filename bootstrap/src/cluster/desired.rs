@@ -1,11 +1,11 @@
 //! A validated cluster resource of any database: the input of rendering.
 
+use super::input::Input;
 use super::{Apart, Features, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
-use crate::database::{self, DatabaseSpec, Profile};
-use crate::manifest::{Map, Value};
+use crate::database::{DatabaseSpec, Profile};
+use crate::manifest::Map;
 use crate::pod::{POOL_ZONE, ROLES};
 use policies::fault::Faults;
-use policies::policy::nearest;
 use policies::racks::{Rack, share};
 
 /// A validated cluster resource.
@@ -126,12 +126,7 @@ impl Cluster {
     /// # Errors
     /// With every validation error, each with its position, the rule and the remedy.
     pub fn parse(text: &str, source: &str) -> Result<Self, Faults> {
-        let root = policies::file::read(text).ok().map(|root| Value::from(&root));
-        let kind = root.as_ref().and_then(|root| root.text_at(&["kind"]));
-        // A misspelled kind is an error, but the other fields are still checked for the database that was meant.
-        let kinds: Vec<&str> = database::ALL.iter().map(|profile| profile.kind).collect();
-        let profile =
-            kind.and_then(|kind| nearest(kind, &kinds)).and_then(database::of_kind).unwrap_or(database::DEFAULT);
-        profile.resource.parse(profile, text, source)
+        let Input { profile, root, .. } = Input::read(text, source)?;
+        profile.resource.parse(profile, &root, source)
     }
 }

@@ -1,8 +1,12 @@
 //! The cluster document: what one database cluster shall be, as a person writes it, and the objects made of it.
 
+pub(crate) mod check;
+mod customize;
 pub(crate) mod definition;
 mod desired;
 pub(crate) mod features;
+pub(crate) mod input;
+pub(crate) mod normalize;
 mod quantity;
 pub(crate) mod read;
 pub(crate) mod reader;
@@ -15,7 +19,8 @@ pub use crate::database::cassandra::{ClientTls, InternodeTls, PlainText, Tls, re
 pub use crate::database::unprofiled::definitions;
 pub use definition::{all_definitions, digests, roles};
 pub use desired::{Cluster, Pool, SharedSpec, pool_fields};
-pub use features::Features;
+pub use features::{Binding, Features, ObjectMetadata, Service};
+pub use input::Loaded;
 pub use quantity::Quantity;
 pub use spec::*;
 
@@ -29,6 +34,8 @@ pub const PILOTS: &str = "pilots";
 pub const DOCUMENT: &str = "pilotmesh.io/document";
 /// The annotation of a set's pods that changes with the database's settings, so that a change of these is rolled like any other.
 pub const SETTINGS: &str = "pilotmesh.io/settings";
+/// The annotation of a StatefulSet that was rendered with `stopped: true`.
+pub const STOPPED: &str = "pilotmesh.io/stopped";
 
 /// The key of a document in its ConfigMap.
 pub const TEXT: &str = "cluster.yaml";

@@ -33,16 +33,21 @@ impl Quantity {
     /// Reads an amount; none where it is no number with a known suffix, is negative, or is beyond all that there is.
     pub fn parse(text: &str) -> Option<Self> {
         let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-        let (_, unit) = UNITS.iter().find(|(suffix, _)| *suffix == &text[number.len()..])?;
+        let (number, unit) = match text.split_once(['e', 'E']).filter(|_| number == text) {
+            Some((number, exponent)) => {
+                (number, 10_u128.checked_pow(u32::try_from(exponent.parse::<i16>().ok()?.checked_add(3)?).ok()?)?)
+            }
+            None => (number, UNITS.iter().find(|(suffix, _)| *suffix == &text[number.len()..])?.1),
+        };
         let (whole, part) = number.split_once('.').unwrap_or((number, ""));
-        let digits = |text: &str| text.chars().all(|c| c.is_ascii_digit()) && text.len() <= 9;
+        let digits = |text: &str| text.chars().all(|c| c.is_ascii_digit()) && text.len() <= 18;
         if (whole.is_empty() && part.is_empty()) || !digits(whole) || !digits(part) {
             return None;
         }
         let whole: u128 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
         let parts: u128 = if part.is_empty() { 0 } else { part.parse().ok()? };
         let scale = 10_u128.checked_pow(u32::try_from(part.len()).ok()?)?;
-        let thousandths = whole.checked_mul(*unit)?.checked_add(parts.checked_mul(*unit)? / scale)?;
+        let thousandths = whole.checked_mul(unit)?.checked_add(parts.checked_mul(unit)? / scale)?;
         Some(Self { text: text.to_owned(), thousandths })
     }
 
@@ -67,6 +72,9 @@ impl Quantity {
         let candidates = UNITS.iter().filter(|(suffix, _)| suffix.is_empty() || suffix.ends_with('i') == is_binary);
         let fitting = candidates.filter(|(_, unit)| self.thousandths.is_multiple_of(*unit));
         let (suffix, unit) = fitting.max_by_key(|(_, unit)| *unit).unwrap_or(&("m", 1));
+        if self.text.contains(['e', 'E']) && self.text.ends_with(|c: char| c.is_ascii_digit()) && !suffix.is_empty() {
+            return format!("{}e{}", self.thousandths / unit, i64::from(unit.ilog10()) - 3);
+        }
         format!("{}{suffix}", self.thousandths / unit)
     }
 
@@ -91,7 +99,7 @@ impl JsonSchema for Quantity {
         json_schema!({
             "description": "A Kubernetes quantity: a number with an optional suffix (m, k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei).",
             "type": ["string", "number"],
-            "pattern": r"^([0-9]+\.?[0-9]*|\.[0-9]+)(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$",
+            "pattern": r"^([0-9]+\.?[0-9]*|\.[0-9]+)(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei|[eE][-+]?[0-9]+)?$",
         })
     }
 }
@@ -102,9 +110,15 @@ mod tests {
 
     #[test]
     fn canonical_form_is_the_api_servers() {
-        for (text, stored) in
-            [("0.5", "500m"), ("2000m", "2"), ("1.5Gi", "1536Mi"), ("2048Mi", "2Gi"), ("1000M", "1G"), ("1024", "1024")]
-        {
+        for (text, stored) in [
+            ("4.5e9", "4500e6"),
+            ("0.5", "500m"),
+            ("2000m", "2"),
+            ("1.5Gi", "1536Mi"),
+            ("2048Mi", "2Gi"),
+            ("1000M", "1G"),
+            ("1024", "1024"),
+        ] {
             assert_eq!(Quantity::parse(text).unwrap().canonical(), stored, "{text}");
         }
     }
@@ -116,12 +130,14 @@ mod tests {
             ("1.5Gi", Some(3 << 29)),
             ("500m", Some(0)),
             ("2", Some(2)),
+            ("4e9", Some(4_000_000_000)),
+            ("10737418240", Some(10 << 30)),
             ("1G", Some(1_000_000_000)),
             (".5k", Some(500)),
         ] {
             assert_eq!(Quantity::parse(text).map(|q| q.units()), units, "{text}");
         }
-        for wrong in ["", "Gi", "10GB", "-1", "1e3", "1.2.3", "10 Gi", "9999999999", "."] {
+        for wrong in ["", "Gi", "10GB", "-1", "1e3Gi", "1e99", "1.2.3", "10 Gi", "."] {
             assert_eq!(Quantity::parse(wrong), None, "{wrong}");
         }
         let more = |a: &str, b: &str| Quantity::parse(a).unwrap().exceeds(&Quantity::parse(b).unwrap());

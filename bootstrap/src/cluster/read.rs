@@ -2,7 +2,7 @@
 
 use super::reader::{Found, Reader, Section};
 use super::spec::{Amounts, Apart, Clients, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
-use super::{API_VERSION, Quantity};
+use super::{API_VERSION, ObjectMetadata, Quantity};
 use crate::database::{self, Profile};
 use crate::manifest::Map;
 use crate::names::{MAX_SET_CHARS, is_image, is_label, is_service};
@@ -20,18 +20,12 @@ pub(crate) const LIST_ZONES: &str = "`kubectl get nodes -L topology.kubernetes.i
 /// Reads a resource of this database. `spec` reads its `spec`, given the cluster's name.
 pub(crate) fn parse<T>(
     profile: &'static Profile,
-    text: &str,
+    root: &Node,
     source: &str,
     spec: impl FnOnce(&mut Reader, &Found<'_>, &str) -> Option<T>,
 ) -> Result<(Metadata, T), Faults> {
     let mut reader = Reader { profile, faults: Vec::new() };
-    let cluster = match policies::file::read(text) {
-        Ok(root) => reader.document(&root, spec),
-        Err(fault) => {
-            reader.faults.push(fault);
-            None
-        }
-    };
+    let cluster = reader.document(root, spec);
     match (Faults::collect(source, reader.faults), cluster) {
         (None, Some(cluster)) => Ok(cluster),
         (Some(faults), _) => Err(faults),
@@ -78,7 +72,8 @@ impl Reader {
     }
 
     fn metadata(&mut self, found: &Found<'_>) -> Option<Metadata> {
-        let section = self.section(found, &["name", "namespace"])?;
+        let section = self.section(found, &["name", "namespace", "labels", "annotations"])?;
+        let common = self.labels_and_annotations(&section);
         let name = self.needed(&section, "name", "add the line \"name: orders\"").and_then(|found| {
             let rule = format!(
                 "be 1 to {MAX_SET_CHARS} lower-case letters, digits and dashes, starting with a letter and not \
@@ -90,7 +85,7 @@ impl Reader {
             let rule = "be 1 to 63 lower-case letters, digits and dashes, without a dash at either end";
             self.text_like(&found, is_label, rule, "use the name of the namespace")
         });
-        Some(Metadata { name: name?, namespace: all(namespace)? })
+        Some(Metadata { name: name?, namespace: all(namespace)?, common })
     }
 
     pub(crate) fn image(&mut self, found: &Found<'_>) -> Option<String> {
@@ -156,9 +151,11 @@ impl Reader {
         let limits = s.get("limits").map(|found| self.amounts(&found));
         let resources = Resources { requests: all(requests)?, limits: all(limits)? };
         if let (Some(requests), Some(limits)) = (&resources.requests, &resources.limits) {
-            for (name, request, limit) in
-                [("cpu", &requests.cpu, &limits.cpu), ("memory", &requests.memory, &limits.memory)]
-            {
+            for (name, request, limit) in [
+                ("cpu", &requests.cpu, &limits.cpu),
+                ("memory", &requests.memory, &limits.memory),
+                ("ephemeral-storage", &requests.ephemeral_storage, &limits.ephemeral_storage),
+            ] {
                 if let (Some(request), Some(limit)) = (request, limit)
                     && request.exceeds(limit)
                 {
@@ -173,10 +170,11 @@ impl Reader {
     }
 
     fn amounts(&mut self, found: &Found<'_>) -> Option<Amounts> {
-        let s = self.section(found, &["cpu", "memory"])?;
+        let s = self.section(found, &["cpu", "memory", "ephemeral-storage"])?;
         let cpu = s.get("cpu").map(|found| self.quantity(&found, "500m"));
         let memory = s.get("memory").map(|found| self.quantity(&found, "8Gi"));
-        Some(Amounts { cpu: all(cpu)?, memory: all(memory)? })
+        let scratch = s.get("ephemeral-storage").map(|found| self.quantity(&found, "2Gi"));
+        Some(Amounts { cpu: all(cpu)?, memory: all(memory)?, ephemeral_storage: all(scratch)? })
     }
 
     /// As the Java machine takes it: a whole number with one letter.
@@ -287,15 +285,31 @@ impl Reader {
     }
 
     pub(crate) fn network(&mut self, found: &Found<'_>) -> Option<Network> {
-        let s = self.section(found, &["clients"])?;
+        let s = self.section(found, &["clients", "stateNamespaces"])?;
         let words = [("namespace", Clients::Namespace), ("anybody", Clients::Anybody), ("labelled", Clients::Labelled)];
-        let clients = self.needed(&s, "clients", "set which clients may connect, or remove the section");
-        let clients = clients.and_then(|found| self.one_of(&found, &words));
-        Some(Network { clients: clients? })
+        let clients = s.get("clients").map_or(Some(Clients::Namespace), |found| self.one_of(&found, &words));
+        let state_namespaces = s.get("stateNamespaces").and_then(|found| self.texts(&found));
+        Some(Network { clients: clients?, state_namespaces })
     }
 
     pub(crate) fn pod(&mut self, found: &Found<'_>) -> Option<Pod> {
-        let s = self.section(found, &["nodeSelector", "tolerations", "priorityClass"])?;
+        let s = self.section(
+            found,
+            &[
+                "nodeSelector",
+                "tolerations",
+                "priorityClass",
+                "labels",
+                "annotations",
+                "affinity",
+                "securityContext",
+                "platformIds",
+                "initContainers",
+                "containers",
+                "volumes",
+                "volumeMounts",
+            ],
+        )?;
         let node_selector = s.get("nodeSelector").map(|found| {
             let map = self.map(&found, "node labels")?;
             if map.entries().iter().any(|entry| entry.value.text().is_none()) {
@@ -308,7 +322,17 @@ impl Reader {
             let rule = "be the name of a PriorityClass";
             self.text_like(&found, |name| name.split('.').all(is_label), rule, "use the name of the PriorityClass")
         });
+        let ObjectMetadata { labels, annotations } = self.labels_and_annotations(&s);
         Some(Pod {
+            labels,
+            annotations,
+            affinity: s.get("affinity").and_then(|found| self.map(&found, "affinity rules")),
+            security_context: s.get("securityContext").and_then(|found| self.map(&found, "security settings")),
+            platform_ids: s.get("platformIds").and_then(|found| self.flag(&found)),
+            init_containers: self.maps(&s, "initContainers"),
+            containers: self.maps(&s, "containers"),
+            volumes: self.maps(&s, "volumes"),
+            volume_mounts: self.maps(&s, "volumeMounts"),
             node_selector: all(node_selector)?,
             tolerations: all(tolerations)?,
             priority_class: all(priority_class)?,

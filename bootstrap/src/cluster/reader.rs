@@ -3,6 +3,7 @@
 use super::Quantity;
 use crate::database::Profile;
 use crate::manifest::Map;
+use crate::manifest::node::NodeExt;
 use policies::fault::{Fault, FaultKind, Position, quoted};
 use policies::file::{Entry, Node, Written, path_of};
 use policies::policy::nearest;
@@ -26,6 +27,20 @@ pub(crate) struct Section<'n> {
 pub(crate) struct Found<'n> {
     pub(crate) path: String,
     pub(crate) node: &'n Node,
+}
+
+impl<'n> Found<'n> {
+    /// The value below this one, by keys that are separated by dots.
+    pub(crate) fn find(&self, path: &str) -> Option<Found<'n>> {
+        let node = self.node.find(path)?;
+        Some(Found { path: path.split('.').fold(self.path.clone(), |above, key| path_of(&above, key)), node })
+    }
+
+    /// The items of a list; none for any other value.
+    pub(crate) fn items(&self) -> Vec<Found<'n>> {
+        let item = |(number, node)| Found { path: format!("{}.{number}", self.path), node };
+        self.node.items().iter().enumerate().map(item).collect()
+    }
 }
 
 impl<'n> Section<'n> {
@@ -230,6 +245,15 @@ impl Reader {
         };
         self.duplicates(found);
         Some(map)
+    }
+
+    /// An optional list of any mappings.
+    pub(crate) fn maps(&mut self, section: &Section<'_>, name: &str) -> Option<Vec<Map>> {
+        let found = section.get(name)?;
+        if !matches!(found.node.value, Written::List(_)) {
+            self.wrong_type(&found, "be a list", "start each item with a dash");
+        }
+        Some(found.items().iter().filter_map(|item| self.map(item, "Kubernetes fields")).collect())
     }
 
     fn duplicates(&mut self, found: &Found<'_>) {

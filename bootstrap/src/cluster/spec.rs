@@ -1,6 +1,6 @@
 //! The parts of a cluster resource that all databases share. The comments here are the reference that people read.
 
-use super::Quantity;
+use super::{ObjectMetadata, Quantity};
 use crate::manifest::Map;
 use crate::pod::Sidecar;
 use schemars::JsonSchema;
@@ -15,6 +15,9 @@ pub struct Metadata {
     /// The namespace of all objects. Default: none, so `kubectl apply` decides.
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,
+    /// The labels and annotations of every rendered object.
+    #[schemars(flatten)]
+    pub common: ObjectMetadata,
 }
 
 /// The pilot sidecar.
@@ -33,7 +36,6 @@ pub struct Pilot {
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 pub struct Storage {
     /// The volume size. At least 1Gi.
-    #[schemars(description = "The volume size, for data, {contents}. At least 1Gi.")]
     pub size: Quantity,
     /// The StorageClass. Default: the Kubernetes cluster's default class.
     pub class: Option<String>,
@@ -55,6 +57,9 @@ pub struct Amounts {
     pub cpu: Option<Quantity>,
     /// Memory.
     pub memory: Option<Quantity>,
+    /// Space on the node for logs and temporary files.
+    #[schemars(rename = "ephemeral-storage")]
+    pub ephemeral_storage: Option<Quantity>,
 }
 
 /// A duration in whole seconds, with a unit: `300s`, `5m`.
@@ -78,7 +83,7 @@ pub enum Apart {
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 pub struct Keys {
     /// The Secret with the mesh keys, one per entry. You create this Secret. If `keys` is omitted, its name is
-    /// `NAME-mesh-keys`.
+    /// `NAME-mesh-keys`, and the chart or `pilot render --all` has it created.
     pub secret: String,
 }
 
@@ -86,8 +91,15 @@ pub struct Keys {
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 pub struct Network {
     /// Which clients may connect to the database.
-    #[schemars(description = "Which clients may connect to {database}.")]
+    #[schemars(
+        description = "Which clients may connect to {database}. Default: `namespace`.",
+        with = "Option<Clients>"
+    )]
     pub clients: Clients,
+    /// The namespaces whose pods may read the pilots' state and metrics on port 7300. The cluster's own pods always may.
+    /// Default: any client.
+    #[schemars(rename = "stateNamespaces")]
+    pub state_namespaces: Option<Vec<String>>,
 }
 
 /// Which clients may connect to the database.
@@ -102,7 +114,7 @@ pub enum Clients {
     Labelled,
 }
 
-/// Pod scheduling.
+/// Scheduling of the members' pods, and additions to them.
 #[derive(Debug, Clone, PartialEq, Default, JsonSchema)]
 #[schemars(rename_all = "camelCase")]
 pub struct Pod {
@@ -112,4 +124,22 @@ pub struct Pod {
     pub tolerations: Option<Vec<Map>>,
     /// The pods' PriorityClass.
     pub priority_class: Option<String>,
+    /// Extra labels.
+    pub labels: Option<Map>,
+    /// Extra annotations.
+    pub annotations: Option<Map>,
+    /// The pods' `affinity`, in addition to `spread`.
+    pub affinity: Option<Map>,
+    /// Merged over the pods' `securityContext`.
+    pub security_context: Option<Map>,
+    /// Whether to leave `runAsUser`, `runAsGroup` and `fsGroup` to the platform, as OpenShift requires. Default: `false`.
+    pub platform_ids: Option<bool>,
+    /// Extra init containers, which run before the pilot's.
+    pub init_containers: Option<Vec<Map>>,
+    /// Extra containers.
+    pub containers: Option<Vec<Map>>,
+    /// Extra volumes.
+    pub volumes: Option<Vec<Map>>,
+    /// Extra mounts of the database container.
+    pub volume_mounts: Option<Vec<Map>>,
 }

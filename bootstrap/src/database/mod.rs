@@ -4,6 +4,7 @@
 
 pub mod cassandra;
 mod profile;
+pub(crate) mod rules;
 pub mod search;
 pub(crate) mod unprofiled;
 

@@ -1,15 +1,18 @@
 //! What shared code knows about a database.
 
-use crate::cluster::{Cluster, Pool};
+use super::rules::Rules;
+use crate::cluster::reader::{Found, Reader};
+use crate::cluster::{Cluster, Pool, Storage};
 use crate::inject::Options;
 use crate::inject::Work;
-use crate::inject::database::Image;
+use crate::inject::database::{Data, Image};
 use crate::inject::facts::Judge;
 use crate::labels::Labels;
 use crate::manifest::Map;
 use crate::manifest::print::PrintError;
 use crate::pod::PilotParts;
 use policies::fault::Faults;
+use policies::file::Node;
 use schemars::generate::SchemaSettings;
 use serde::Serialize;
 use serde_json::Value;
@@ -71,6 +74,9 @@ pub struct Profile {
     pub config_file: &'static str,
     /// The settings that the pilot manages, which `spec.settings` must not contain.
     pub reserved_settings: &'static [&'static str],
+    /// The variables of the official image that set the cluster name, the datacenter and the rack.
+    #[serde(skip)]
+    pub name_variables: [&'static [&'static str]; 3],
     /// The roles that a pool can have, beginning with the one that the first pool needs. Empty if all members are alike.
     pub roles: &'static [&'static str],
     /// What the spec calls a pool.
@@ -79,6 +85,7 @@ pub struct Profile {
     pub pools_field: &'static str,
     /// The page that explains pools.
     pub pools_guide: &'static str,
+    pub(crate) rules: Rules,
     #[serde(skip)]
     pub(crate) resource: &'static dyn Resource,
     #[serde(skip)]
@@ -100,10 +107,8 @@ pub struct Versions {
     /// The version of a spec that names none. Changing it would restart such clusters on another image.
     pub default: &'static str,
     /// A regular expression that matches them.
-    #[serde(skip)]
     pub pattern: &'static str,
     /// The same in words.
-    #[serde(skip)]
     pub description: &'static str,
 }
 
@@ -136,7 +141,13 @@ impl fmt::Debug for Profile {
 /// Parsing and schemas of a database's resource.
 pub(crate) trait Resource: Sync {
     /// Reads and validates a resource, and reports every error.
-    fn parse(&self, profile: &'static Profile, text: &str, source: &str) -> Result<Cluster, Faults>;
+    fn parse(&self, profile: &'static Profile, root: &Node, source: &str) -> Result<Cluster, Faults>;
+
+    /// Drops the settings of a stock configuration file that other fields of the spec replace, and returns their names.
+    fn drop_stock_settings(&self, spec: &mut Node) -> Vec<String>;
+
+    /// Rejects what the database cannot start with, beyond its [`Rules`].
+    fn check(&self, _reader: &mut Reader, _spec: &Found<'_>, _warnings: &mut Vec<String>) {}
 
     /// The JSON schema of `metadata` and `spec`. Placeholders in descriptions, such as `{database}`, are filled in later.
     fn schema(&self, settings: SchemaSettings) -> Value;
@@ -172,6 +183,11 @@ pub(crate) trait DatabaseSpec: fmt::Debug + Send + Sync {
     /// Sets the Secrets that the pilot mounts and the member's place in the topology.
     fn configure(&self, parts: &mut PilotParts);
 
+    /// A directory of the data volume that gets a PVC of its own, with the same name.
+    fn second_volume(&self) -> Option<(&'static str, &Storage)> {
+        None
+    }
+
     /// The Secrets with the entries of the database's keystore. Only the database container mounts them.
     fn keystore(&self) -> &[String] {
         &[]
@@ -183,8 +199,13 @@ pub(crate) trait Injection: Sync {
     /// Whether the image's name is this database's, even if its version or layout is not supported.
     fn recognizes(&self, image: &Image<'_>) -> bool;
 
-    /// Rejects a recognized image whose name shows an unsupported version or another layout than the official one.
-    fn check_image(&self, judge: &mut Judge<'_>, container: &str, image: &Image<'_>);
+    /// The directories of the data volume that may be volumes of their own.
+    fn separable_directories(&self) -> &'static [&'static str] {
+        &[]
+    }
+
+    /// Adapts the data volume's mounts to the layout that the driver expects, or rejects them.
+    fn locate_data(&self, _judge: &mut Judge<'_>, _container: &str, _data: &mut Data, _options: &Options) {}
 
     /// Rejects what would keep the pilot from starting or reaching the database. `data` is the data volume's mount path.
     fn check_container(&self, judge: &mut Judge<'_>, container: &str, data: Option<&str>, options: &Options);
@@ -192,14 +213,14 @@ pub(crate) trait Injection: Sync {
     /// Rejects a configuration that cannot work under a pilot, and returns notes about the rest.
     fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, options: &Options) -> Vec<String>;
 
-    /// Copies what the pilot needs from the database container, before that is changed.
-    fn take_over(&self, work: &mut Work, parts: &mut PilotParts);
+    /// Completes the pilot's parts for this database.
+    fn configure(&self, _parts: &mut PilotParts) {}
 
     /// What the launcher runs instead of the container's own command, and where that command's settings belong.
     fn instead_of_command(&self) -> &'static str;
 
     /// Adds the last edits and notes, after the launcher has replaced the container's command.
-    fn finish(&self, work: &mut Work, parts: &PilotParts);
+    fn finish(&self, _work: &mut Work, _parts: &PilotParts) {}
 
     /// What to do before a cluster that pilots initialized runs without them.
     fn removal_note(&self) -> &'static str;

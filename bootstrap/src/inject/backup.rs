@@ -22,7 +22,7 @@ impl Judge<'_> {
             self.refuse(&keys(&["--restore-from"]), FaultKind::Unsupported, "invalid", rule, remedy);
         }
         let Some(backup) = &extras.backup else { return };
-        for Problem { field, rule, remedy } in backup.problems(self.profile, &facts.data) {
+        for Problem { field, rule, remedy } in backup.problems(self.profile, &facts.data.path) {
             let flag = format!("--backup-{}", field.replace('S', "-s").replace('C', "-c"));
             self.refuse(&keys(&[&flag]), FaultKind::Unsupported, "missing or invalid", rule, remedy);
         }

@@ -3,6 +3,7 @@
 use super::Options;
 use super::edit::{Step, find, keys};
 use super::facts::{Judge, in_container, in_pod};
+use crate::database::rules::ImageKind;
 use crate::database::{self, Profile};
 use crate::manifest::tree::{Map, Value};
 use policies::fault::quoted;
@@ -17,7 +18,7 @@ pub(crate) struct Image<'a> {
 }
 
 impl<'a> Image<'a> {
-    fn parse(whole: &'a str) -> Self {
+    pub(crate) fn parse(whole: &'a str) -> Self {
         let image = whole.split('@').next().unwrap_or(whole);
         match image.rsplit_once(':') {
             Some((repository, tag)) if !tag.contains('/') => Self { whole, repository, tag: Some(tag) },
@@ -29,6 +30,21 @@ impl<'a> Image<'a> {
     pub(crate) fn name(&self) -> &'a str {
         self.repository.rsplit('/').next().unwrap_or_default()
     }
+}
+
+/// Where the data volume is mounted.
+pub(crate) struct Data {
+    /// Its claim template.
+    pub(crate) claim: String,
+    /// The driver's directory, in both containers.
+    pub(crate) path: String,
+    pub(crate) sub_path: Option<String>,
+    /// Whether it was chosen among several mounts of PVCs.
+    pub(crate) has_siblings: bool,
+    /// The user's own mount, if that is below `path`. The injection then adds the one at `path`.
+    pub(crate) inner_mount: Option<Map>,
+    /// A directory that must stay off the PVC.
+    pub(crate) scratch: Option<String>,
 }
 
 /// The database whose image a StatefulSet runs, in the container that the options name or else in any.
@@ -92,9 +108,14 @@ impl Judge<'_> {
         let (profile, before) = (self.profile, self.faults.len());
         let image = Image::parse(name);
         if options.known_layout {
-            return true;
+            if matches!(profile.image_kind(&image), ImageKind::Foreign | ImageKind::Unsupported(_)) {
+                self.notes.push(format!(
+                    "image {} is not supported, to judge by its name, but --database overrides that",
+                    quoted(name)
+                ));
+            }
         } else if profile.injection.recognizes(&image) {
-            profile.injection.check_image(self, container, &image);
+            self.check_image(container, &image);
         } else {
             let known: Vec<&str> = database::ALL.iter().map(|profile| profile.name).collect();
             let rule = format!("be a known database image ({})", known.join(", "));
@@ -104,14 +125,25 @@ impl Judge<'_> {
         self.faults.len() == before
     }
 
-    /// Claim template, mount path and part of the volume.
-    pub(super) fn data(&mut self, container: &str, options: &Options) -> Option<(String, String, Option<String>)> {
-        let templates: Vec<&str> = self
-            .set
-            .list_at(&["spec", "volumeClaimTemplates"])
-            .iter()
-            .filter_map(|template| template.text_at(&["metadata", "name"]))
-            .collect();
+    fn check_image(&mut self, container: &str, image: &Image<'_>) {
+        let (at, profile) = (in_container(container, &["image"]), self.profile);
+        let official = format!("{}:{}", profile.image, profile.versions.default);
+        match profile.image_kind(image) {
+            ImageKind::Supported(_) => {}
+            ImageKind::Unknown => self.notes.push(profile.unknown_version(image)),
+            ImageKind::Foreign => {
+                self.conflict(&at, &quoted(image.whole), "have the official image's layout", &format!("use {official}"))
+            }
+            ImageKind::Unsupported(version) => {
+                let remedy =
+                    format!("use {official} for a new cluster; upgrade a running one first, with your current tooling");
+                self.conflict(&at, &quoted(version), &format!("be {}", profile.versions.description), &remedy);
+            }
+        }
+    }
+
+    pub(super) fn data(&mut self, container: &str, options: &Options) -> Option<Data> {
+        let templates = self.claim_templates();
         let mounts_at = in_container(container, &["volumeMounts"]);
         let none = Vec::new();
         let mounts = match find(self.set, &mounts_at) {
@@ -123,11 +155,9 @@ impl Judge<'_> {
             .filter(|mount| mount.name().is_some_and(|name| templates.contains(&name)))
             .filter(|mount| options.claim_template.as_deref().is_none_or(|wanted| mount.name() == Some(wanted)))
             .collect();
-        let usual: Vec<&Value> = of_claims
-            .iter()
-            .filter(|mount| mount.text_at(&["mountPath"]) == Some(self.profile.data_dir))
-            .copied()
-            .collect();
+        let mounted_at = |path: &str| self.mount_at(container, path).filter(|mount| of_claims.contains(mount));
+        let usual =
+            mounted_at(self.profile.data_dir).or_else(|| mounted_at(&format!("{}/data", self.profile.data_dir)));
         let chosen = match (of_claims.as_slice(), usual.as_slice()) {
             ([one], _) | (_, [one]) => one,
             ([], _) => {
@@ -142,9 +172,11 @@ impl Judge<'_> {
             }
         };
         let path = chosen.text_at(&["mountPath"])?.trim_end_matches('/').to_owned();
+        let injection = self.profile.injection;
         let lies_below = |mount: &&Value| {
             let at = mount.text_at(&["mountPath"]).unwrap_or_default();
-            at.strip_prefix(path.as_str()).is_some_and(|rest| rest.trim_end_matches('/').starts_with('/'))
+            let below = at.trim_end_matches('/').strip_prefix(path.as_str()).and_then(|rest| rest.strip_prefix('/'));
+            below.is_some_and(|below| !injection.separable_directories().contains(&below))
         };
         if let Some(part) = mounts.iter().find(lies_below) {
             let found = quoted(part.text_at(&["mountPath"]).unwrap_or_default());
@@ -160,7 +192,16 @@ impl Judge<'_> {
             let rule = "be writable and use a fixed path, because the pilot stores its state files there";
             self.conflict(&mounts_at, "read-only or uses subPathExpr", rule, "remove readOnly and subPathExpr");
         }
-        Some((chosen.name()?.to_owned(), path, chosen.text_at(&["subPath"]).map(str::to_owned)))
+        let mut data = Data {
+            claim: chosen.name()?.to_owned(),
+            path,
+            sub_path: chosen.text_at(&["subPath"]).map(str::to_owned),
+            has_siblings: of_claims.len() > 1,
+            inner_mount: None,
+            scratch: None,
+        };
+        injection.locate_data(self, container, &mut data, options);
+        Some(data)
     }
 
     fn no_claim(&mut self, container: &str, mounts: &[Value], options: &Options) {
@@ -200,8 +241,14 @@ impl Judge<'_> {
         };
         let ((own_user, user), (own_group, group)) = (effective("runAsUser"), effective("runAsGroup"));
         own = own.with("runAsUser", own_user.cloned()).with("runAsGroup", own_group.cloned());
+        // What lets the database container pass a Pod Security level or an SELinux policy must hold for the pilot's too.
+        for field in ["runAsNonRoot", "seccompProfile", "seLinuxOptions"] {
+            let of_pod = find(self.set, &in_pod(&["securityContext", field]));
+            own = own.with(field, effective(field).0.filter(|value| Some(*value) != of_pod).cloned());
+        }
         let fs_group = in_pod(&["securityContext", "fsGroup"]);
         let for_volumes = |group: Option<&Value>| match find(self.set, &fs_group) {
+            _ if self.extras.platform_ids => None,
             Some(_) => None,
             None => group.cloned(),
         };
@@ -217,6 +264,7 @@ impl Judge<'_> {
                 let group = for_volumes(group.or(user));
                 Some((own, group))
             }
+            None if self.extras.platform_ids => Some((own, None)),
             None if options.known_layout => {
                 let rule = "be set, because the image's entry point, which would switch the user, is not run";
                 self.missing(&at, rule, &remedy);

@@ -1,27 +1,29 @@
 //! What of a StatefulSet decides whether pilots may be brought into it, and every reason why not.
 
+use super::companions::{can_discover, identity, selector};
+use super::database::Data;
 use super::edit::{Step, find, keys, written};
-use super::{INJECTED, Options};
+use super::{Companions, Extras, INJECTED, Options};
 use crate::database::Profile;
 use crate::manifest::tree::{Map, Value};
 use crate::names;
 use crate::pod;
 use policies::fault::{Fault, FaultKind, Position, quoted};
 
+/// What a Service must do for the pilots.
+const DISCOVERY: &str = "select the pods and have clusterIP: None and publishNotReadyAddresses: true, so that pilots find each other before any pod is ready";
+
 /// A set into which pilots may be brought.
 pub(crate) struct Facts {
     /// Its name.
     pub(crate) set: String,
     /// Its headless Service.
-    pub(crate) service: String,
+    pub(crate) service: Option<String>,
     /// The database's container.
     pub(crate) container: String,
-    /// The claim template of its data.
-    pub(crate) claim_template: String,
-    /// Where that is mounted.
-    pub(crate) data: String,
-    /// Which part of the volume.
-    pub(crate) sub_path: Option<String>,
+    /// Whether the pilots need a Service of their own.
+    pub(crate) needs_discovery: bool,
+    pub(crate) data: Data,
     /// User and group that the database's container and the pilot's get for themselves.
     pub(crate) run_as: Map,
     /// The grace period that it has.
@@ -36,8 +38,7 @@ pub(crate) struct Facts {
 pub(crate) struct Judge<'a> {
     /// The database that the set runs.
     pub(crate) profile: &'static Profile,
-    /// [`super::Extras::superuser`].
-    pub(crate) superuser: Option<&'a str>,
+    pub(crate) extras: &'a Extras,
     pub(crate) set: &'a Value,
     /// The objects in the same file.
     pub(crate) others: &'a [&'a Map],
@@ -46,6 +47,7 @@ pub(crate) struct Judge<'a> {
     /// Pilots were injected before.
     pub(crate) had_pilots: bool,
     pub(crate) faults: Vec<Fault>,
+    pub(crate) notes: Vec<String>,
 }
 
 /// Steps into the pod template's spec.
@@ -126,7 +128,7 @@ impl Judge<'_> {
         self.network();
         self.retention();
         let set = self.name();
-        let service = self.service();
+        let (service, needs_discovery) = self.service();
         let container = self.container(options);
         let data = container.as_deref().and_then(|container| self.data(container, options));
         let run_as = container.as_deref().and_then(|container| self.run_as(container, options));
@@ -138,22 +140,17 @@ impl Judge<'_> {
             ]);
             self.in_the_way(container);
             let profile = self.profile;
-            profile.injection.check_container(
-                self,
-                container,
-                data.as_ref().map(|(_, path, _)| path.as_str()),
-                options,
-            );
+            profile.injection.check_container(self, container, data.as_ref().map(|data| data.path.as_str()), options);
         }
         let grace = find(self.set, &in_pod(&["terminationGracePeriodSeconds"])).and_then(Value::whole);
-        let account = find(self.set, &in_pod(&["serviceAccountName"])).and_then(Value::text);
+        let account =
+            ["serviceAccountName", "serviceAccount"].iter().find_map(|field| find(self.set, &in_pod(&[field]))?.text());
         let facts = Facts {
             set: set?,
-            service: service?,
+            service,
+            needs_discovery,
             container: container?,
-            claim_template: data.as_ref()?.0.clone(),
-            data: data.as_ref()?.1.clone(),
-            sub_path: data?.2,
+            data: data?,
             run_as: run_as.as_ref()?.0.clone(),
             grace: grace.and_then(|grace| u64::try_from(grace).ok()),
             account: account.filter(|account| !account.is_empty() && *account != "default").map(str::to_owned),
@@ -236,7 +233,20 @@ impl Judge<'_> {
                 }
             }
         }
-        for name in [pod::BIN, pod::RUN, pod::POLICY, pod::SETTINGS, pod::KEYS, pod::CREDENTIALS, pod::TOKEN] {
+        for name in [
+            pod::BIN,
+            pod::RUN,
+            pod::POLICY,
+            pod::SETTINGS,
+            pod::KEYS,
+            pod::CREDENTIALS,
+            pod::SUPERUSER,
+            pod::CLIENT_TLS,
+            pod::INTERNODE_TLS,
+            pod::TLS,
+            pod::SCRATCH,
+            pod::TOKEN,
+        ] {
             let mut at = in_pod(&["volumes"]);
             at.push(Step::named(name));
             if find(self.set, &at).is_some() {
@@ -298,33 +308,37 @@ impl Judge<'_> {
         }
     }
 
-    fn service(&mut self) -> Option<String> {
+    /// The StatefulSet's Service, and whether the pilots need another.
+    fn service(&mut self) -> (Option<String>, bool) {
         let at = keys(&["spec", "serviceName"]);
-        let Some(name) = find(self.set, &at).and_then(Value::text).filter(|name| !name.is_empty()) else {
-            let remedy = "create a headless Service with publishNotReadyAddresses: true, and name it here";
-            self.missing(&at, "be set, because pilots find each other through this Service", remedy);
-            return None;
-        };
-        let name = name.to_owned();
-        let is_it = |object: &&&Map| {
-            object.get("kind").and_then(Value::text) == Some("Service")
-                && object.get("metadata").and_then(Value::name) == Some(name.as_str())
-        };
-        if let Some(service) = self.others.iter().find(is_it) {
-            let spec = service.get("spec");
-            let says = |key: &str| spec.and_then(|spec| spec.at(&[key]));
-            let headless = says("clusterIP").and_then(Value::text) == Some("None");
-            if !headless || says("publishNotReadyAddresses") != Some(&Value::Flag(true)) {
-                self.conflict(
-                    &at,
-                    &format!("Service {name}, which is not headless or hides pods that are not ready,"),
-                    "have clusterIP: None and publishNotReadyAddresses: true, so that pilots find each other \
-                     before any pod is ready",
-                    "set both, and add a second Service for clients that need ready members only",
-                );
+        let name = find(self.set, &at).and_then(Value::text).filter(|name| !name.is_empty());
+        let is_suitable = name.map_or(Some(false), |name| Some(can_discover(self.other("Service", name)?, self.set)));
+        let needs_discovery = match (is_suitable, self.extras.companions) {
+            (Some(true), _) => false,
+            (None, Companions::None | Companions::Required) => {
+                self.notes.push(format!(
+                    "Service {} is not in the input: unless you pass --all, it must {DISCOVERY}",
+                    name.unwrap_or_default()
+                ));
+                false
             }
+            (Some(false), Companions::None) => {
+                let remedy = "set both, or inject without --statefulset-only and --component to get a second Service";
+                match name {
+                    Some(name) => {
+                        let found = format!("Service {name}, which is not headless or hides pods that are not ready,");
+                        self.conflict(&at, &found, DISCOVERY, remedy);
+                    }
+                    None => self.missing(&at, &format!("name a Service, which must {DISCOVERY}"), remedy),
+                }
+                false
+            }
+            (_, Companions::Required | Companions::Discovery | Companions::All) => true,
+        };
+        if needs_discovery && selector(self.set).is_none() {
+            self.missing(&keys(&["spec", "selector"]), "select the pods", "label them; Kubernetes requires it too");
         }
-        Some(name)
+        (name.map(str::to_owned), needs_discovery)
     }
 
     /// What of the database's container stands where ours must, or keeps the pilot from its database.
@@ -360,8 +374,20 @@ impl<'a> Judge<'a> {
         find(self.set, &in_container(container, &[list])).map(|list| list.list_at(&[])).unwrap_or_default()
     }
 
-    pub(crate) fn variable(&self, container: &str, name: &str) -> Option<&'a str> {
-        self.in_database(container, "env").iter().find(|variable| variable.name() == Some(name))?.text_at(&["value"])
+    /// An object of the input that can be in the StatefulSet's namespace.
+    pub(crate) fn other(&self, kind: &str, name: &str) -> Option<&'a Map> {
+        self.others.iter().copied().find(|object| identity(object) == (kind, name))
+    }
+
+    pub(crate) fn mount_at(&self, container: &str, path: &str) -> Option<&'a Value> {
+        let is_there =
+            |mount: &&Value| mount.text_at(&["mountPath"]).is_some_and(|own| own.trim_end_matches('/') == path);
+        self.in_database(container, "volumeMounts").iter().find(is_there)
+    }
+
+    pub(crate) fn claim_templates(&self) -> Vec<&'a str> {
+        let templates = self.set.list_at(&["spec", "volumeClaimTemplates"]);
+        templates.iter().filter_map(|template| template.text_at(&["metadata", "name"])).collect()
     }
 
     /// The content of a file in a mount's volume, if that is a ConfigMap in the same manifest.
@@ -372,10 +398,6 @@ impl<'a> Judge<'a> {
             [] => file,
             items => items.iter().find(|item| item.text_at(&["path"]) == Some(file))?.text_at(&["key"])?,
         };
-        let config_map = self.others.iter().find(|object| {
-            object.get("kind").and_then(Value::text) == Some("ConfigMap")
-                && object.get("metadata").and_then(Value::name) == source.name()
-        })?;
-        config_map.get("data")?.text_at(&[key])
+        self.other("ConfigMap", source.name()?)?.get("data")?.text_at(&[key])
     }
 }

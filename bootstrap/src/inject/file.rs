@@ -1,13 +1,15 @@
 //! Injection into a file: one StatefulSet of it is changed, all other documents pass as they were written.
 
+use super::companions::{identity, is_generated_for};
 use super::edit::Step;
-use super::{Extras, Fault, INJECTED, Options, inject_with, remove};
+use super::{Extras, Fault, INJECTED, Options, inject_with, remove, warnings};
 use crate::database::{self, Profile};
 use crate::manifest::print::{self, PrintError};
-use crate::manifest::read::{self, Document};
+use crate::manifest::read::{self, Document, Tree};
 use crate::manifest::tree::{Map, Value};
 use policies::fault::{FaultKind, Faults, Position};
 use policies::file::{Node, Written};
+use policies::policy::yaml::Dialect;
 
 /// What came of it.
 #[derive(Debug, Clone, PartialEq)]
@@ -50,12 +52,52 @@ pub fn inject_file_for(
 /// # Errors
 /// As [`inject_file`].
 pub fn inject_file_with(text: &str, source: &str, options: &Options, extras: &Extras) -> Result<Done, Faults> {
-    let documents = read_file(text, source)?;
-    let (number, object) = choose(&documents, options.set.as_deref()).map_err(|fault| faults(source, vec![fault]))?;
-    let others: Vec<&Map> = documents.iter().filter_map(|document| document.object.as_ref()).collect();
-    let place = |at: &[Step]| place(&documents[number], at);
-    let done = inject_with(extras, object, &others, &place, options).map_err(|found| faults(source, found))?;
-    finish(&documents, number, done.object, done.notes).map_err(|error| faults(source, vec![super::unwritable(&error)]))
+    let (mut documents, trees) = read_file(text, source)?;
+    let (mut number, object) =
+        choose(&documents, options.set.as_deref()).map_err(|fault| faults(source, vec![fault]))?;
+    let others = documents.iter().filter_map(|document| document.object.as_ref());
+    let others: Vec<&Map> = others.filter(|other| shares_namespace(other, object)).collect();
+    let root = trees[number].node.as_ref();
+    let done = inject_with(extras, object, &others, &|at| place(root, at), options);
+    let (mut done, companions) = done.map_err(|found| faults(source, found))?;
+    root.into_iter().for_each(|root| warnings::repeated_keys(root, &mut done.notes));
+    let before = whole(&documents, number, object);
+    for companion in companions {
+        let (kind, name) = identity(&companion);
+        // A Job's name changes with its content.
+        let is_earlier = |old: &Map| {
+            belongs_to(old, &done.object) && identity(old).0 == kind && (kind == "Job" || identity(old).1 == name)
+        };
+        let earlier = documents.iter().position(|document| document.object.as_ref().is_some_and(is_earlier));
+        match (earlier, kind) {
+            (None, "Service") => done.notes.push(format!("Service {name} is added, so that pilots find each other before any pod is ready")),
+            (None, "ConfigMap") => done.notes.push(format!(
+                "applying this sets ConfigMap {name} to the default policy: to keep your own, add it to the input or pass --policy-configmap"
+            )),
+            (_, _) => {}
+        }
+        let document = Document { line: 0, text: String::new(), object: Some(companion) };
+        match earlier {
+            Some(earlier) => documents[earlier] = document,
+            None => {
+                documents.insert(number, document);
+                number += 1;
+            }
+        }
+    }
+    finish(before, &documents, number, done.object, done.notes)
+        .map_err(|error| faults(source, vec![super::unwritable(&error)]))
+}
+
+/// Whether two objects can end up in the same namespace.
+fn shares_namespace(one: &Map, other: &Map) -> bool {
+    let [one, other] = [one, other].map(|object| object.get("metadata")?.text_at(&["namespace"]));
+    one.zip(other).is_none_or(|(one, other)| one == other)
+}
+
+/// Whether an earlier injection into this StatefulSet added the object.
+fn belongs_to(object: &Map, set: &Map) -> bool {
+    is_generated_for(object, name(set)) && shares_namespace(object, set)
 }
 
 /// Takes pilots out of the StatefulSet of a file.
@@ -63,9 +105,9 @@ pub fn inject_file_with(text: &str, source: &str, options: &Options, extras: &Ex
 /// # Errors
 /// When there is none, or what was replaced cannot be understood.
 pub fn remove_file(text: &str, source: &str, set: Option<&str>) -> Result<Done, Faults> {
-    let documents = read_file(text, source)?;
+    let (mut documents, trees) = read_file(text, source)?;
     let (number, object) = choose(&documents, set).map_err(|fault| faults(source, vec![fault]))?;
-    let place = |at: &[Step]| place(&documents[number], at);
+    let place = |at: &[Step]| place(trees[number].node.as_ref(), at);
     let mut done = remove(object, &place).map_err(|found| faults(source, found))?;
     if super::annotation(object).is_none() {
         done.notes.push(format!("the StatefulSet has no {INJECTED} annotation, so there is nothing to remove"));
@@ -89,14 +131,25 @@ pub fn remove_file(text: &str, source: &str, set: Option<&str>) -> Result<Done, 
             metadata.remove("uid");
         }
     }
-    finish(&documents, number, done.object, done.notes).map_err(|error| faults(source, vec![super::unwritable(&error)]))
+    let before = whole(&documents, number, object);
+    let stays = |document: &Document| !document.object.as_ref().is_some_and(|other| belongs_to(other, &done.object));
+    let dropped = documents.iter().filter(|document| !stays(document)).flat_map(|document| &document.object);
+    let dropped: Vec<String> = dropped.map(identity).map(|(kind, name)| format!("{kind} {name}")).collect();
+    if !dropped.is_empty() {
+        done.notes.push(format!("once no pod has a pilot, delete {}", dropped.join(", ")));
+    }
+    let number = documents[..number].iter().filter(|document| stays(document)).count();
+    documents.retain(stays);
+    finish(before, &documents, number, done.object, done.notes)
+        .map_err(|error| faults(source, vec![super::unwritable(&error)]))
 }
 
 /// What only a cluster writes into an object, which would refuse it when it comes back. The `uid` stays: by it a set that is there is known.
 const OF_THE_CLUSTER: [&str; 5] = ["resourceVersion", "generation", "creationTimestamp", "managedFields", "selfLink"];
 
-fn read_file(text: &str, source: &str) -> Result<Vec<Document>, Faults> {
-    let mut documents = read::objects(text, source)?;
+fn read_file(text: &str, source: &str) -> Result<(Vec<Document>, Vec<Tree>), Faults> {
+    let trees = read::trees(text, source, Dialect::Kubectl)?;
+    let mut documents: Vec<Document> = trees.iter().map(Tree::document).collect();
     for object in documents.iter_mut().filter_map(|document| document.object.as_mut()) {
         object.remove("status");
         if let Some(metadata) = object.get_mut("metadata").and_then(Value::map_mut) {
@@ -112,7 +165,7 @@ fn read_file(text: &str, source: &str) -> Result<Vec<Document>, Faults> {
             pod.remove("serviceAccount");
         }
     }
-    Ok(documents)
+    Ok((documents, trees))
 }
 
 fn faults(source: &str, found: Vec<Fault>) -> Faults {
@@ -143,6 +196,7 @@ fn choose<'d>(documents: &'d [Document], wanted: Option<&str>) -> Result<(usize,
         rule: rule.into(),
         remedy: remedy.into(),
     };
+    let objects = documents.iter().filter_map(|document| document.object.as_ref());
     let matching: Vec<&(usize, &Map)> =
         sets.iter().filter(|(_, set)| wanted.is_none_or(|wanted| name(set) == wanted)).collect();
     match (matching.as_slice(), wanted) {
@@ -158,9 +212,9 @@ fn choose<'d>(documents: &'d [Document], wanted: Option<&str>) -> Result<(usize,
         )),
         ([], None) => Err(fault(
             FaultKind::Missing,
-            "a manifest without a StatefulSet (apps/v1)".into(),
-            "contain the database's StatefulSet",
-            "check that this is the right file",
+            format!("a manifest with {}", read::contents(objects.clone())),
+            "contain the database's StatefulSet (apps/v1)",
+            objects.clone().find_map(instead_of_a_set).unwrap_or("check that this is the right file"),
         )),
         (_, _) => Err(fault(
             FaultKind::Conflict,
@@ -171,20 +225,31 @@ fn choose<'d>(documents: &'d [Document], wanted: Option<&str>) -> Result<(usize,
     }
 }
 
-fn finish(documents: &[Document], number: usize, object: Map, notes: Vec<String>) -> Result<Done, PrintError> {
+/// What to do with an object that was passed in place of a StatefulSet.
+fn instead_of_a_set(object: &Map) -> Option<&'static str> {
+    match identity(object).0 {
+        "StatefulSet" => Some("set its apiVersion to apps/v1, and give it a spec.selector"),
+        "Deployment" | "DaemonSet" | "ReplicationController" => {
+            Some("convert it, so that each member has its own name and PVC")
+        }
+        "Kustomization" => Some("pass the output of `kubectl kustomize`"),
+        kind => database::of_kind(kind).map(|_| "use `pilot render` for a cluster resource"),
+    }
+}
+
+fn finish(
+    before: Result<String, PrintError>,
+    documents: &[Document],
+    number: usize,
+    object: Map,
+    notes: Vec<String>,
+) -> Result<Done, PrintError> {
     let set = name(&object).to_owned();
     let mut objects: Vec<Map> = documents.iter().filter_map(|document| document.object.clone()).collect();
-    let before = documents[number].object.clone().unwrap_or_default();
     // Documents without an object are not among the objects.
     let index = documents[..number].iter().filter(|document| document.object.is_some()).count();
     objects[index] = object.clone();
-    Ok(Done {
-        set,
-        before: whole(documents, number, &before)?,
-        after: whole(documents, number, &object)?,
-        objects,
-        notes,
-    })
+    Ok(Done { set, before: before?, after: whole(documents, number, &object)?, objects, notes })
 }
 
 /// The file, with this object in place of the document of that number.
@@ -208,10 +273,8 @@ fn whole(documents: &[Document], number: usize, object: &Map) -> Result<String, 
 }
 
 /// Where something stands in the file: as near to it as there is anything.
-fn place(document: &Document, at: &[Step]) -> Position {
-    let mut position = Position { line: document.line, column: 1 };
-    let Ok(root) = policies::file::read_object(&document.text) else { return position };
-    let mut node: &Node = &root;
+fn place(root: Option<&Node>, at: &[Step]) -> Position {
+    let Some(mut node) = root else { return Position::START };
     for step in at {
         let next = match (step, &node.value) {
             (Step::Key(key), Written::Map(entries)) => {
@@ -227,7 +290,5 @@ fn place(document: &Document, at: &[Step]) -> Position {
             None => break,
         }
     }
-    position.line = position.line.saturating_add(node.at.line).saturating_sub(1);
-    position.column = node.at.column;
-    position
+    node.at
 }

@@ -5,12 +5,16 @@
 //! somebody has changed in it since stays, which is why the annotation also keeps what was put in.
 
 mod backup;
+mod companions;
 mod component;
 pub(crate) mod database;
 pub mod edit;
+mod environment;
 pub(crate) mod facts;
 mod file;
+mod warnings;
 
+pub use companions::Companions;
 pub use component::component;
 pub use file::{Done, inject_file, inject_file_for, inject_file_with, remove_file};
 
@@ -21,6 +25,7 @@ use crate::manifest::tree::{Map, Value, map};
 use crate::names;
 use crate::pod::{self, PilotParts, Sidecar};
 use edit::{Change, Editor, Step, alike, find, keys, merged, record, recorded, undo};
+use environment::Names;
 use facts::{Facts, Judge, in_container, in_pod};
 use policies::fault::{Fault, FaultKind, Position};
 use serde::Serialize;
@@ -74,6 +79,10 @@ pub struct Extras {
     pub backup: Option<Backup>,
     /// The backup that a new cluster restores. It needs `backup`.
     pub restore_from: Option<RestoreFrom>,
+    /// Which objects to add to a file beside the StatefulSet.
+    pub companions: Companions,
+    /// Whether to leave the user and group IDs to the platform.
+    pub platform_ids: bool,
 }
 
 /// A set with pilots.
@@ -108,16 +117,17 @@ pub fn inject(
     place: &dyn Fn(&[Step]) -> Position,
     options: &Options,
 ) -> Result<Injected, Vec<Fault>> {
-    inject_with(&Extras::default(), object, others, place, options)
+    inject_with(&Extras::default(), object, others, place, options).map(|(injected, _)| injected)
 }
 
+/// Also returns the [`Companions`].
 fn inject_with(
     extras: &Extras,
     object: &Map,
     others: &[&Map],
     place: &dyn Fn(&[Step]) -> Position,
     options: &Options,
-) -> Result<Injected, Vec<Fault>> {
+) -> Result<(Injected, Vec<Map>), Vec<Fault>> {
     let (had_pilots, adopted) = (annotation(object).is_some(), was_adopted(object));
     let earlier = earlier(object);
     // Who was adopted keeps its own configuration for good: without it the database would not start on its data.
@@ -127,15 +137,8 @@ fn inject_with(
     notes.extend(dropped);
     let root = Value::Map(object);
     let profile = extras.profile.unwrap_or_else(|| database::detect(&root, options));
-    let mut judge = Judge {
-        profile,
-        superuser: extras.superuser.as_deref(),
-        set: &root,
-        others,
-        place,
-        faults: Vec::new(),
-        had_pilots,
-    };
+    let mut judge =
+        Judge { profile, extras, notes: Vec::new(), set: &root, others, place, faults: Vec::new(), had_pilots };
     if options.adopt && had_pilots && !adopted {
         judge.founded();
     }
@@ -145,10 +148,11 @@ fn inject_with(
         notes.extend(profile.injection.review_configuration(&mut judge, &facts.container, options));
     }
     let Some(facts) = facts.filter(|_| judge.faults.is_empty()) else { return Err(judge.faults) };
-    let Value::Map(object) = root else { return Err(Vec::new()) };
+    let Value::Map(object) = root.clone() else { return Err(Vec::new()) };
     let mut work =
         Work { profile, editor: Editor::new(object), notes: Vec::new(), container: facts.container.clone(), earlier };
     work.bring(&facts, options, extras, had_pilots);
+    notes.append(&mut judge.notes);
     notes.extend(work.notes);
     let (mut object, log) = work.editor.finish();
     if let Some(annotations) = object
@@ -159,7 +163,9 @@ fn inject_with(
     {
         annotations.set(INJECTED, json(&record(&log)).map_err(|error| vec![unwritable(&error)])?);
     }
-    Ok(Injected { object, notes })
+    notes.extend(warnings::of(&judge, &facts, &object));
+    let companions = companions::objects(&judge, &facts, &object, options);
+    Ok((Injected { object, notes }, companions))
 }
 
 /// Takes pilots out of a set again; a set without any is given back as it is.
@@ -269,7 +275,11 @@ pub(crate) struct Work {
 impl Work {
     fn bring(&mut self, facts: &Facts, options: &Options, extras: &Extras, had_pilots: bool) {
         let (profile, mut parts) = (self.profile, self.parts(facts, options, extras));
-        profile.injection.take_over(self, &mut parts);
+        profile.injection.configure(&mut parts);
+        // In an adopted cluster, the image's entry point still reads these variables.
+        let database = find(self.editor.root(), &in_container(&facts.container, &[])).filter(|_| !options.adopt);
+        let names = Names::of(database.unwrap_or(&Value::Nothing), profile.name_variables);
+        names.add_arguments(&mut parts);
         self.editor.make(&keys(&["metadata", "annotations"]), &Value::Map(Map::default()));
         let manages = keys(&["spec", "podManagementPolicy"]);
         if !options.adopt && !had_pilots && find(self.editor.root(), &manages).and_then(Value::text) != Some("Parallel")
@@ -297,6 +307,11 @@ impl Work {
         };
         self.bring_container("initContainers", parts.install());
         let mut agent = parts.agent_for(profile);
+        if facts.needs_discovery && facts.service.is_some() {
+            agent.append("args", [format!("--seed={}:{}", names::discovery(&facts.set), pod::GOSSIP_PORT)]);
+        }
+        self.inherit(names, &mut agent);
+        self.mount_parent(&facts.data, &mut agent);
         if let Some(backup) = &extras.backup {
             backup.add_to_pilot(&mut agent, profile, extras.restore_from.as_ref());
             self.bring_backup(backup);
@@ -304,6 +319,46 @@ impl Work {
         self.bring_container(list, agent);
         for volume in parts.volumes_for(profile) {
             self.bring_volume(volume);
+        }
+    }
+
+    /// Lets the pilot resolve the names that are not plain values, unless that would rename a cluster that pilots already run.
+    fn inherit(&mut self, names: Names, agent: &mut Map) {
+        if !names.is_dynamic() {
+            return;
+        }
+        let variables = self.profile.name_variables.concat().join(", ");
+        let pilot = self.earlier.iter().find(|earlier| earlier.name == pod::PILOT);
+        let before = pilot.map(|pilot| serde_json::json!(pilot.now).to_string());
+        let now = serde_json::json!(agent).to_string();
+        let had_them = |before: String| {
+            [pod::INHERITED, "--cluster-name=", "--data-center=", "--rack="]
+                .iter()
+                .any(|word| before.contains(word) && !now.contains(word))
+        };
+        if before.is_none_or(had_them) {
+            names.add_variables(agent);
+            self.notes.push(format!(
+                "the pilot container reads {variables} from the same sources as container {}",
+                self.container
+            ));
+        } else {
+            self.notes.push(format!(
+                "only plain values of {variables} have an effect, because the cluster must keep its names"
+            ));
+        }
+    }
+
+    /// Adds the mounts for a PVC that the user mounts below the driver's directory.
+    fn mount_parent(&mut self, data: &database::Data, agent: &mut Map) {
+        let Some(inner) = &data.inner_mount else { return };
+        agent.append("volumeMounts", [inner.clone()]);
+        let mounts = in_container(&self.container, &["volumeMounts"]);
+        let parent = map! { "name": &data.claim, "mountPath": &data.path }.with("subPath", data.sub_path.as_ref());
+        self.editor.append(&mounts, "mountPath", parent);
+        if let Some(scratch) = &data.scratch {
+            self.editor.append(&mounts, "mountPath", map! { "name": pod::SCRATCH, "mountPath": scratch });
+            self.bring_volume(map! { "name": pod::SCRATCH, "emptyDir": map! {} });
         }
     }
 
@@ -356,10 +411,10 @@ impl Work {
             image: options.image.clone(),
             pull_policy: options.pull_policy.clone(),
             sidecar: options.sidecar,
-            service: facts.service.clone(),
-            claim_template: facts.claim_template.clone(),
-            data: facts.data.clone(),
-            sub_path: facts.sub_path.clone(),
+            service: facts.service.clone().unwrap_or_else(|| names::discovery(&facts.set)),
+            claim_template: facts.data.claim.clone(),
+            data: facts.data.path.clone(),
+            sub_path: facts.data.sub_path.clone(),
             grace: facts.grace.unwrap_or_default().max(self.profile.grace),
             policy: options.policy.clone().unwrap_or_else(|| names::policy(&facts.set)),
             settings: options.settings.clone(),

@@ -1,12 +1,20 @@
 //! A file of manifests, cut into its documents: each with its text as written, and its tree. A `List`, as `kubectl get` prints
 //! several objects, is as many documents as it has items.
 
+use super::node::NodeExt;
+use super::split;
 use super::tree::{Map, Value};
-use policies::fault::{Fault, FaultKind, Faults, Position};
-use policies::file::{Node, Written, read_object};
+use policies::fault::{Fault, FaultKind, Faults, Position, quiet};
+use policies::file::{MAX_OBJECT_DEPTH, Node, Written};
+use policies::policy::yaml::{self, Budget, Dialect};
 
 /// The largest file that is read, in bytes.
 pub const MAX_FILE_BYTES: usize = 16 * 1024 * 1024;
+/// The most keys and values in a file, with its aliases expanded.
+const MAX_VALUES: usize = 1_000_000;
+const MAX_DOCUMENTS: usize = 10_000;
+/// Reading stops after this many malformed documents.
+const MAX_MALFORMED: usize = 5;
 
 /// One document of a file.
 #[derive(Debug, Clone, PartialEq)]
@@ -24,81 +32,97 @@ pub struct Document {
 /// # Errors
 /// With a fault for every document that cannot be read or is no mapping.
 pub fn objects(text: &str, source: &str) -> Result<Vec<Document>, Faults> {
-    let mut faults = Vec::new();
-    let mut documents = Vec::new();
+    Ok(trees(text, source, Dialect::Kubectl)?.iter().map(Tree::document).collect())
+}
+
+/// A [`Document`] whose values still have their positions in the file.
+pub(crate) struct Tree {
+    line: u64,
+    text: String,
+    pub(crate) node: Option<Node>,
+}
+
+impl Tree {
+    pub(crate) fn document(&self) -> Document {
+        let object = self.node.as_ref().and_then(|node| Value::from(node).map_mut().map(std::mem::take));
+        Document { line: self.line, text: self.text.clone(), object }
+    }
+}
+
+/// Reads the documents of a file, within one budget.
+pub(crate) fn trees(text: &str, source: &str, dialect: Dialect) -> Result<Vec<Tree>, Faults> {
+    let too_large = |found: &str, rule| failure(source, syntax(1, found.into(), rule, "split the file"));
     if text.len() > MAX_FILE_BYTES {
-        faults.push(syntax(
-            1,
-            format!("{} bytes long", text.len()),
-            format!("be no longer than {MAX_FILE_BYTES} bytes"),
-            "split the file",
-        ));
-    } else {
-        for (line, text) in cut(text) {
-            let node = tree(line, &text, &mut faults);
-            match node.as_ref().and_then(listed) {
-                Some(items) => {
-                    for item in items {
-                        let line = line.saturating_add(item.at.line).saturating_sub(1);
-                        documents.push(Document { line, object: object(item, line, &mut faults), text: String::new() });
-                    }
-                }
-                None => {
-                    let object = node.and_then(|node| object(&node, node.at.line, &mut faults));
-                    documents.push(Document { line, object, text });
-                }
+        return Err(too_large("too large", format!("be no longer than {MAX_FILE_BYTES} bytes")));
+    }
+    let documents = split::documents(text);
+    if documents.len() > MAX_DOCUMENTS {
+        return Err(too_large("too long", format!("have at most {MAX_DOCUMENTS} documents")));
+    }
+    // Aliases may add 100,000 values to those that a file of this length could hold anyway.
+    let mut budget = Budget::new((100_000 + text.len() / 4).min(MAX_VALUES), MAX_OBJECT_DEPTH);
+    let (mut trees, mut faults) = (Vec::new(), Vec::new());
+    for (line, text) in documents {
+        match yaml::parse(&text, dialect, &mut budget) {
+            Ok(mut node) => {
+                node.shift(line - 1);
+                collect(line, text, node, &mut trees, &mut faults);
             }
+            Err(fault) => faults.push(Fault { at: Position { line: fault.at.line + line - 1, ..fault.at }, ..fault }),
+        }
+        // A malformed document is not charged to the budget, so their number is limited too.
+        if budget.is_spent() || faults.len() >= MAX_MALFORMED {
+            break;
         }
     }
-    match Faults::collect(source, faults) {
-        Some(faults) => Err(faults),
-        None => Ok(documents),
+    Faults::collect(source, faults).map_or(Ok(trees), Err)
+}
+
+/// Adds an object, or the items of a list.
+fn collect(line: u64, text: String, mut node: Node, trees: &mut Vec<Tree>, faults: &mut Vec<Fault>) {
+    let is_list = node.scalar_at("kind").is_some_and(|kind| kind.ends_with("List"));
+    if let Some(Node { value: Written::List(items), .. }) = node.find_mut("items").filter(|_| is_list) {
+        return items.drain(..).for_each(|item| collect(item.at.line, String::new(), item, trees, faults));
+    }
+    match node.value {
+        Written::Map(_) => trees.push(Tree { line, text, node: Some(node) }),
+        Written::Nothing => trees.push(Tree { line, text, node: None }),
+        Written::Flag(_) | Written::Whole(_) | Written::Fraction(_) | Written::Text(_) | Written::List(_) => {
+            faults.push(syntax(
+                node.at.line,
+                node.value.describe(),
+                "be a Kubernetes object".into(),
+                "is it the right file?",
+            ));
+        }
     }
 }
 
-fn tree(line: u64, text: &str, faults: &mut Vec<Fault>) -> Option<Node> {
-    let blank = |line: &str| {
-        let line = line.trim();
-        line.is_empty() || line.starts_with('#')
+/// What a file holds, for a message: `Service orders (v1), Deployment web (apps/v1)`.
+pub(crate) fn contents<'a>(mut objects: impl Iterator<Item = &'a Map>) -> String {
+    let describe = |object: &Map| {
+        let text = |field| object.get(field).and_then(Value::text).map(quiet);
+        let Some(kind) = text("kind") else {
+            let keys: Vec<String> = object.entries().iter().take(4).map(|entry| quiet(&entry.key)).collect();
+            return format!("a mapping that has no kind ({})", keys.join(", "));
+        };
+        let name = object.get("metadata").and_then(Value::name).map_or("without a name".to_owned(), quiet);
+        format!("{kind} {name} ({})", text("apiVersion").unwrap_or("no apiVersion".to_owned()))
     };
-    if text.lines().all(blank) {
-        return None;
-    }
-    match read_object(text) {
-        Ok(mut node) => {
-            node.at.line = node.at.line.saturating_add(line).saturating_sub(1);
-            Some(node)
-        }
-        Err(mut fault) => {
-            fault.at.line = fault.at.line.saturating_add(line).saturating_sub(1);
-            faults.push(fault);
-            None
-        }
+    let shown = objects.by_ref().take(8).map(describe).collect::<Vec<_>>().join(", ");
+    match objects.count() {
+        0 if shown.is_empty() => "no objects".to_owned(),
+        0 => shown,
+        more => format!("{shown} and {more} more"),
     }
 }
 
-/// The items of a `List`.
-fn listed(node: &Node) -> Option<&[Node]> {
-    let Written::Map(entries) = &node.value else { return None };
-    let of = |name: &str| entries.iter().find(|entry| entry.name() == name).map(|entry| &entry.value.value);
-    match (of("kind"), of("items")) {
-        (Some(Written::Text(kind)), Some(Written::List(items))) if kind == "List" => Some(items),
-        (_, _) => None,
-    }
+/// A report of one error.
+pub(crate) fn failure(source: &str, fault: Fault) -> Faults {
+    Faults { source: quiet(source), faults: vec![fault], omitted: 0 }
 }
 
-fn object(node: &Node, line: u64, faults: &mut Vec<Fault>) -> Option<Map> {
-    match Value::from(node) {
-        Value::Map(map) => Some(map),
-        Value::Nothing => None,
-        Value::Flag(_) | Value::Whole(_) | Value::Fraction(_) | Value::Text(_) | Value::List(_) => {
-            faults.push(syntax(line, node.value.describe(), "be a Kubernetes object".into(), "is it the right file?"));
-            None
-        }
-    }
-}
-
-fn syntax(line: u64, found: String, rule: String, remedy: &str) -> Fault {
+pub(crate) fn syntax(line: u64, found: String, rule: String, remedy: &str) -> Fault {
     Fault {
         at: Position { line, column: 1 },
         path: String::new(),
@@ -107,26 +131,6 @@ fn syntax(line: u64, found: String, rule: String, remedy: &str) -> Fault {
         rule,
         remedy: remedy.into(),
     }
-}
-
-/// Cuts at lines that begin with `---`: in YAML these part documents wherever they stand, also within a text.
-fn cut(text: &str) -> Vec<(u64, String)> {
-    let mut documents = vec![(1, String::new())];
-    for (number, line) in (1_u64..).zip(text.split_inclusive('\n')) {
-        let marker = line.strip_prefix("---").filter(|rest| rest.is_empty() || rest.starts_with(char::is_whitespace));
-        match (marker, documents.last_mut()) {
-            (Some(rest), _) => {
-                // What follows on the marker's own line belongs to the document.
-                let rest = if rest.trim().is_empty() { String::new() } else { format!("   {rest}") };
-                documents.push((if rest.is_empty() { number + 1 } else { number }, rest));
-            }
-            (None, Some((_, document))) => document.push_str(line),
-            (None, None) => {}
-        }
-    }
-    // Before a first marker there is usually nothing.
-    documents.retain(|(_, text)| !text.trim().is_empty());
-    documents
 }
 
 #[cfg(test)]
@@ -167,7 +171,7 @@ mod tests {
 
     #[test]
     fn every_unreadable_document_is_named_with_its_line_in_the_file() {
-        let faults = objects("kind: A\n---\nkind: {\n---\n- a\n---\na: 1\na: 2\n", "f.yaml").unwrap_err();
+        let faults = objects("kind: A\n---\nkind: {\n---\n- a\n---\na: 1\nb: *c\n", "f.yaml").unwrap_err();
         let lines: Vec<u64> = faults.faults.iter().map(|f| f.at.line).collect();
         assert_eq!(faults.count(), 3, "{faults}");
         assert_eq!((lines[1], lines[2]), (5, 8), "{faults}");

@@ -219,8 +219,14 @@ impl From<&Node> for Value {
             Written::List(items) => Self::List(items.iter().map(Self::from).collect()),
             Written::Map(entries) => {
                 let mut map = Map::default();
+                let mut places = std::collections::BTreeMap::new();
                 for entry in entries {
-                    map.set(&entry.name(), Self::from(&entry.value));
+                    let (key, value) = (entry.name(), Self::from(&entry.value));
+                    let place = *places.entry(key.clone()).or_insert(map.entries.len());
+                    match map.entries.get_mut(place) {
+                        Some(earlier) => earlier.value = value,
+                        None => map.entries.push(Entry { key, why: None, value }),
+                    }
                 }
                 Self::Map(map)
             }

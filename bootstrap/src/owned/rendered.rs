@@ -6,13 +6,25 @@ use super::{merge, owner, remove};
 use crate::database::Profile;
 use crate::manifest::tree::{Map, list, map};
 use crate::names;
-use crate::pod::HTTP_PORT;
+use crate::pod::{GOSSIP_PORT, HTTP_PORT, STREAM_PORT};
 use policies::drift::{Drift, Owned};
 use policies::world::ObjectRead;
 use serde_json::{Value, json};
 
 /// With this annotation, `ignore`, a person takes one of them over.
 pub const DRIFT: &str = "pilotmesh.io/drift";
+
+/// Every port on which members reach each other. A service mesh passes only those that a Service declares.
+pub(crate) fn member_ports(profile: &Profile) -> Vec<Map> {
+    let (client, peer) = (profile.client_port, profile.peer_port);
+    vec![
+        map! { "name": client.name, "port": client.number },
+        map! { "name": "pilot", "port": HTTP_PORT },
+        map! { "name": peer.name, "port": peer.number, "appProtocol": "tcp" },
+        map! { "name": "stream", "port": STREAM_PORT, "appProtocol": "tcp" },
+        map! { "name": "gossip", "port": GOSSIP_PORT, "protocol": "UDP" },
+    ]
+}
 
 /// Those of the cluster of this name.
 pub fn objects_for(profile: &Profile, set: &str, namespace: Option<&String>) -> [(Owned, Map); 3] {
@@ -25,7 +37,7 @@ pub fn objects_for(profile: &Profile, set: &str, namespace: Option<&String>) -> 
         "clusterIP": "None",
         "publishNotReadyAddresses": true,
         "selector": labels.selector(),
-        "ports": list![map! { "name": client.name, "port": client.number }, map! { "name": "pilot", "port": HTTP_PORT }],
+        "ports": member_ports(profile),
     };
     let clients = map! {
         "selector": labels.selector(),

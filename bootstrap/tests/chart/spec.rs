@@ -17,7 +17,7 @@ pub(super) fn resource(profile: &Profile, fields: &str) -> String {
 /// The objects, which the chart must render alike.
 pub(super) fn accepted(profile: &Profile, fields: &str) -> Vec<Value> {
     let text = resource(profile, fields);
-    let cluster = Cluster::parse(&text, "orders.yaml").unwrap_or_else(|errors| panic!("{errors}"));
+    let cluster = Cluster::load(&text, "orders.yaml").unwrap_or_else(|errors| panic!("{errors}")).cluster;
     if let Some(helm) = helm() {
         same(helm, &text);
     }
@@ -32,7 +32,7 @@ pub(super) fn pod_template(profile: &Profile, fields: &str) -> Value {
 /// Checks that both refuse the fields with a message that contains `expected`, and returns that of `pilot render`.
 pub(super) fn refused(profile: &Profile, fields: &str, expected: &str) -> String {
     let text = resource(profile, fields);
-    let errors = Cluster::parse(&text, "orders.yaml").expect_err(fields).to_string();
+    let errors = Cluster::load(&text, "orders.yaml").expect_err(fields).to_string();
     assert!(errors.contains(expected), "{fields}\n{errors}");
     if let Some(helm) = helm() {
         let values = format!("{}database: {}\n", values(&text), profile.name);

@@ -18,7 +18,7 @@ spec:
   grace: 300s
   spread: { zones: sometimes }
   settings:
-    seed_provider: []
+    storage_port: 7001
     client_encryption_options: { enabled: true }
     server_encryption_options: { internode_encryption: all, cipher_suites: [] }
   tls:
@@ -28,4 +28,4 @@ spec:
     scale: { bounds: { min: 5, max: 3 } }
     backup: {}
     rollout: { setle: 3s }
-  network: {}
+  network: { clients: all }

@@ -10,8 +10,8 @@ spec:
   heap: 2G
   jvmOptions: ["-Da=b -Dc=d"]
   settings:
-    cluster:
-      initial_master_nodes: [orders-0]
+    discovery:
+      type: single-node
     node.roles: [data]
     cluster.routing.allocation.exclude._id: abc
     plugins.security.ssl.http.enabled: true

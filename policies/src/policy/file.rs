@@ -3,9 +3,10 @@
 //! Nothing is judged here but whether the text is one YAML document. Duplicated names, unknown names and wrong types are
 //! all kept, so that whoever reads the tree can report every fault together instead of the first.
 
-use crate::policy::fault::{Fault, FaultKind, Position, quiet, quiet_up_to, quoted};
+use crate::policy::fault::{Fault, FaultKind, Position, quiet, quoted};
+use crate::policy::yaml::{self, Budget, Dialect};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
-use serde_saphyr::{DuplicateKeyPolicy, MergeKeyPolicy, NonFiniteFloatPolicy, Spanned};
+use serde_saphyr::Spanned;
 use std::fmt;
 
 /// How large a policy file may be. The largest preset, comments and all, is a tenth of it.
@@ -96,27 +97,7 @@ pub fn read(text: &str) -> Result<Node, Fault> {
         let remedy = "remove everything that is not a policy setting";
         return Err(too_long(text, MAX_BYTES, remedy));
     }
-    let budget = serde_saphyr::budget! {
-        max_depth: MAX_DEPTH,
-        max_nodes: 10_000,
-        max_events: 40_000,
-        max_aliases: 100,
-        max_anchors: 100,
-        flow_nesting_limit: MAX_DEPTH,
-    };
-    let options = serde_saphyr::options! {
-        budget: budget,
-        duplicate_keys: DuplicateKeyPolicy::PassThrough,
-        merge_keys: MergeKeyPolicy::AsOrdinary,
-        strict_booleans: true,
-        leading_zero_numbers_as_strings: true,
-        underscored_numbers_as_strings: true,
-        non_finite_float_policy: NonFiniteFloatPolicy::AsString,
-        reject_unsupported_tags: true,
-        with_snippet: false,
-        emit_comments: false,
-    };
-    serde_saphyr::from_str_with_options::<Node>(text, options).map_err(|error| explain(&error))
+    yaml::parse(text, Dialect::Policy, &mut Budget::new(10_000, MAX_DEPTH))
 }
 
 /// Reads one Kubernetes object into a tree, as kubectl would read it: `yes` is true, `0440` is octal, merge keys are
@@ -129,60 +110,11 @@ pub fn read_object(text: &str) -> Result<Node, Fault> {
         let remedy = "check that this is the right file; Kubernetes accepts no larger object";
         return Err(too_long(text, MAX_OBJECT_BYTES, remedy));
     }
-    let budget = serde_saphyr::budget! {
-        max_depth: MAX_OBJECT_DEPTH,
-        max_nodes: 100_000,
-        max_events: 400_000,
-        max_aliases: 1_000,
-        max_anchors: 1_000,
-        flow_nesting_limit: MAX_OBJECT_DEPTH,
-    };
-    let options = serde_saphyr::options! {
-        budget: budget,
-        duplicate_keys: DuplicateKeyPolicy::Error,
-        merge_keys: MergeKeyPolicy::Merge,
-        strict_booleans: false,
-        legacy_octal_numbers: true,
-        underscored_numbers_as_strings: true,
-        non_finite_float_policy: NonFiniteFloatPolicy::AsString,
-        reject_unsupported_tags: true,
-        with_snippet: false,
-        emit_comments: false,
-    };
-    serde_saphyr::from_str_with_options::<Node>(text, options).map_err(|error| explain(&error))
+    yaml::parse(text, Dialect::Kubectl, &mut Budget::new(100_000, MAX_OBJECT_DEPTH))
 }
 
 fn too_long(text: &str, most: usize, remedy: &str) -> Fault {
     syntax(Position::START, format!("{} bytes long", text.len()), format!("be no longer than {most} bytes"), remedy)
-}
-
-/// The parser's error in our words; what it says is kept, since it knows best what it met.
-fn explain(error: &serde_saphyr::Error) -> Fault {
-    let at = error.location().map_or(Position::START, position);
-    let error = error.without_snippet();
-    if matches!(error, serde_saphyr::Error::MultipleDocuments { .. }) {
-        return syntax(
-            at,
-            "more than one YAML document".into(),
-            "be one".into(),
-            "remove the \"---\" before this position and everything after it",
-        );
-    }
-    let said = error.render_with_options(serde_saphyr::render_options! {
-        snippets: serde_saphyr::SnippetMode::Off,
-    });
-    let first = said.lines().next().unwrap_or_default();
-    let reason = match first.rfind(" at line ") {
-        Some(end) => first.get(..end).unwrap_or(first),
-        None => first,
-    };
-    let reason = quiet_up_to(160, reason);
-    syntax(
-        at,
-        format!("not readable as YAML ({})", reason.trim_end_matches(['.', ':', ' '])),
-        "be one YAML document".into(),
-        "fix the syntax here; the rest is validated once the file parses",
-    )
 }
 
 fn syntax(at: Position, found: String, rule: String, remedy: &str) -> Fault {

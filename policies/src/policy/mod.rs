@@ -15,6 +15,7 @@ pub mod schedule;
 mod sections;
 pub mod setting;
 pub mod text;
+pub mod yaml;
 
 pub use backup::*;
 pub use limits::{Limits, Roll};

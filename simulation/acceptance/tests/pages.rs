@@ -99,6 +99,10 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "simulation/acceptance/tests/kubernetes_story/platform.rs",
+        &["pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.1.0 --all | "],
+    ),
+    (
         "simulation/acceptance/tests/kubernetes_story/readme.rs",
         &["helm install orders bootstrap/chart -n shop --create-namespace "],
     ),
@@ -188,7 +192,7 @@ const TYPED: &[(&str, &[&str])] = &[
     (
         "simulation/acceptance/tests/kubernetes_story/story.rs",
         &[
-            "pilot render -f docs/examples/orders-cluster.yaml | ",
+            "pilot render -f docs/examples/orders-cluster.yaml --all | ",
             "kubectl -n shop create secret generic orders-mesh-keys ",
             "kubectl -n shop apply -f orders-manifest.yaml",
             "kubectl -n shop scale statefulset orders --replicas=4",

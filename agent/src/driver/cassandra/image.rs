@@ -30,6 +30,14 @@ if grep -qs '^ *<appender-ref  *ref="STDOUT"' "$conf/logback.xml"; then
 fi
 "#;
 
+/// Removes the image's garbage collector if the user has chosen one. Turning it off by an option would need to know which
+/// collectors this Java version still has.
+const YIELD_COLLECTOR: &str = r#"
+if echo "${JVM_OPTS:-} $JVM_EXTRA_OPTS" | grep -qE -e "$collector"; then
+  for file in "$conf"/jvm*-server.options; do if [ -f "$file" ]; then sed -i -E "/^$collector/d" "$file"; fi; done
+fi
+"#;
+
 /// Sizes the JVM by the container's limits (cgroup v2 or v1), with the shares that `cassandra-env.sh` takes of the whole node: half
 /// of the memory for the heap, a quarter for direct memory, one GC thread for each CPU. Whatever the user has set is left alone.
 ///
@@ -78,9 +86,11 @@ pub(super) fn server(settings: &Settings, conf: &Path, context: &StartContext) -
         ("CASSANDRA_LOG_DIR".to_owned(), text(&settings.config.join("logs"))),
     ]);
     env.extend(settings.heap.clone().map(|heap| ("MAX_HEAP_SIZE".to_owned(), heap)));
+    let collector = format!("collector='-XX:[+]Use({})GC'{YIELD_COLLECTOR}", bootstrap::jvm::COLLECTORS.join("|"));
     let sizes = heap::BOTH_SIZES;
-    let script =
-        format!("{COPY_CONFIGURATION}{FIT_CONTAINER}if {USES_G1}; then :; else{sizes}fi{ALLOW_GROUP_0}exec \"$@\"\n");
+    let script = format!(
+        "{COPY_CONFIGURATION}{collector}{FIT_CONTAINER}if {USES_G1}; then :; else{sizes}fi{ALLOW_GROUP_0}exec \"$@\"\n"
+    );
     let (rendered, live) = (text(&settings.config.join("rendered")), text(&settings.image_conf()));
     let argv = ["sh", "-c", &script, "cassandra", &text(conf), &rendered, &live, CGROUP, "cassandra", "-f"];
     Program { argv: argv.map(str::to_owned).to_vec(), env }

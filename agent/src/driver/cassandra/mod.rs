@@ -8,6 +8,7 @@ mod as_before;
 mod backup;
 mod base;
 mod certificates;
+mod commit_log;
 mod connections;
 mod cql;
 mod facts;

@@ -2,7 +2,7 @@
 
 use super::base::Base;
 use super::settings::{Run, Settings, text};
-use super::{as_before, image, java, notes, tools, yaml};
+use super::{as_before, commit_log, image, java, notes, tools, yaml};
 use crate::driver::{RenderError, StartContext};
 use protocol::launcher::{DatabaseProgram, Program};
 use std::collections::BTreeMap;
@@ -51,9 +51,11 @@ pub(super) fn program(
         Run::Image { conf } => image::server(settings, conf, context),
         Run::EntryPoint => {
             let program = as_before::program(settings, context)?;
-            return Ok(DatabaseProgram { run: knowing_nobody_at_first(settings, context, program.run), ..program });
+            let run = commit_log::without_foreign_files(settings, context, program.run);
+            return Ok(DatabaseProgram { run: knowing_nobody_at_first(settings, context, run), ..program });
         }
     };
+    let run = commit_log::without_foreign_files(settings, context, run);
     let run = knowing_nobody_at_first(settings, context, run);
     check_name("the cluster name", &context.cluster_name)?;
     check_name("the datacenter", &context.data_center)?;

@@ -49,7 +49,11 @@ fn streamed_keyspaces(settings: &Settings) -> io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for keyspace in entries(&data)? {
         let is_local = LOCAL_KEYSPACES.contains(&name(&keyspace));
-        if !is_local && keyspace.is_dir() && super::volume::any_file(&keyspace)? {
+        if !is_local
+            && !crate::driver::volume::is_reserved(&keyspace)
+            && keyspace.is_dir()
+            && super::volume::any_file(&keyspace)?
+        {
             found.push(keyspace);
         }
     }

@@ -124,6 +124,24 @@ mod tests {
     }
 
     #[test]
+    fn mount_points_stay_when_data_is_moved_aside() {
+        let claim = Volume::new();
+        claim.write(".pilotmesh/pilot/state");
+        claim.write("lost+found/x");
+        let volume = claim.path().join(".pilotmesh");
+        // Stands in for the second mount of the PVC.
+        std::os::unix::fs::symlink(claim.path(), volume.join("data")).expect("link");
+        fs::create_dir(volume.join("commitlog")).expect("folder");
+        assert_eq!(look(&volume, None), VolumeState::Empty);
+        claim.write("store/items/x.db");
+        assert_eq!(look(&volume, None), VolumeState::HoldsUnknown);
+        move_aside(&volume, "abc").expect("moves");
+        assert_eq!(look(&volume, None), VolumeState::Empty);
+        assert!(claim.has(".pilotmesh/retired/abc/data/store/items/x.db") && !claim.has("store"));
+        assert!(claim.has(".pilotmesh/commitlog") && claim.has(".pilotmesh/pilot/state"));
+    }
+
+    #[test]
     fn a_label_cannot_lead_out_of_the_volume() {
         let volume = Volume::new();
         for label in ["", "..", "a/b", ".hidden", "x.moving"] {

@@ -1,4 +1,4 @@
-{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- $_ := include "pilotmesh.profile" . -}}
 # `helm test` passes if a pilot answers and there is a coordinator that can make decisions.
 apiVersion: v1
 kind: Pod
@@ -16,11 +16,7 @@ spec:
   automountServiceAccountToken: false
   enableServiceLinks: false
   securityContext:
-    runAsNonRoot: true
-    runAsUser: {{ $db.user }}
-    runAsGroup: {{ $db.group }}
-    seccompProfile:
-      type: RuntimeDefault
+    {{- (include "pilotmesh.podTemplate" . | fromYaml).spec.securityContext | toYaml | nindent 4 }}
   {{- with include "pilotmesh.pullSecrets" . }}
   {{- . | trim | nindent 2 }}
   {{- end }}

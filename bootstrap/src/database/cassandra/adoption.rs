@@ -1,7 +1,6 @@
 //! What of a set that runs already would keep its database from starting under a pilot as it started without one.
 
-use super::DATA_DIR;
-use crate::inject::edit::{find, keys};
+use crate::inject::edit::find;
 use crate::inject::facts::{Judge, in_container};
 use crate::manifest::tree::Value;
 use policies::fault::quoted;
@@ -32,16 +31,5 @@ pub(super) fn starts_as_before(judge: &mut Judge<'_>, container: &str) {
         let rule = "be absent or `cassandra -f`, which is what the launcher passes to the entry point";
         let remedy = "move the options to JVM_EXTRA_OPTS, and roll that out first";
         judge.conflict(&in_container(container, &["args"]), &quoted(&args.join(" ")), rule, remedy);
-    }
-}
-
-/// The data lies where a pilot looks for it.
-pub(super) fn lies_as_before(judge: &mut Judge<'_>, data: &str) {
-    if data != DATA_DIR {
-        let rule = format!("be {DATA_DIR}, with data, commitlog, hints and saved_caches on that one PVC");
-        let remedy = "this layout cannot be adopted; migrate the data to a new StatefulSet, for example as a second \
-         datacenter";
-        let at = keys(&["spec", "volumeClaimTemplates"]);
-        judge.conflict(&at, &format!("mounted at {data}"), &rule, remedy);
     }
 }

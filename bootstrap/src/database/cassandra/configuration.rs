@@ -21,6 +21,49 @@ struct Problem {
     remedy: &'static str,
 }
 
+/// What a mount contributes to the configuration.
+struct Mounted<'a> {
+    directory: &'a str,
+    /// Whether it mounts just a `cassandra.yaml`.
+    is_file: bool,
+    /// Whether Cassandra looks in this directory.
+    is_read: bool,
+    /// Its `cassandra.yaml`, if that is in the input.
+    content: Option<&'a str>,
+}
+
+impl<'a> Mounted<'a> {
+    fn of(judge: &Judge<'a>, container: &str, mount: &'a Value) -> Self {
+        let path = mount.text_at(&["mountPath"]).unwrap_or_default();
+        let single_file = path.strip_suffix(FILE).and_then(|directory| directory.strip_suffix('/'));
+        let directory = single_file.unwrap_or(path).trim_end_matches('/');
+        let key = single_file.and(mount.text_at(&["subPath"])).unwrap_or(FILE);
+        let is_read = DIRECTORIES.contains(&directory)
+            || judge.variable(container, "CASSANDRA_CONF").as_deref() == Some(directory);
+        Self { directory, is_file: single_file.is_some(), is_read, content: judge.config_map_entry(mount, key) }
+    }
+}
+
+/// The `cassandra.yaml` that the container mounts, if it is in the input. The entrypoint edits the file, so an init container
+/// usually copies it from a ConfigMap to a writable volume.
+pub(super) fn mounted<'a>(judge: &Judge<'a>, container: &str) -> Option<&'a str> {
+    let mounts = judge.in_database(container, "volumeMounts").iter().map(|mount| Mounted::of(judge, container, mount));
+    let read = mounts.filter(|mounted| mounted.is_read).max_by_key(|mounted| mounted.is_file)?;
+    let volumes = judge.set.list_at(&["spec", "template", "spec", "volumes"]);
+    read.content.or_else(|| volumes.iter().find_map(|volume| judge.config_map_entry(volume, FILE)))
+}
+
+/// Notes about what would keep the pilot from reaching an adopted member.
+pub(super) fn review_adopted(judge: &Judge<'_>, container: &str, options: &Options) -> Vec<String> {
+    let problems = mounted(judge, container).map(|content| unmet_needs(content, &[], options)).unwrap_or_default();
+    let note = |Problem { found, .. }| {
+        format!(
+            "container {container} has {found}: the rollout stops at the first pod unless you meet the prerequisites in docs/cassandra/adopt.md"
+        )
+    };
+    problems.into_iter().map(note).collect()
+}
+
 /// Rejects a configuration that cannot work, and returns notes about the rest.
 ///
 /// Problems are only notes with a `driver.yaml`, which may solve them, and for a StatefulSet that has pilots, which must stay
@@ -32,12 +75,9 @@ pub(super) fn review(judge: &mut Judge<'_>, container: &str, options: &Options) 
         if path.ends_with(RACK_FILE) {
             notes.push(format!("{path} is replaced by the pilot's: set CASSANDRA_DC and CASSANDRA_RACK instead"));
         }
-        let single_file = path.strip_suffix(FILE).and_then(|directory| directory.strip_suffix('/'));
-        let directory = single_file.unwrap_or(path).trim_end_matches('/');
-        let key = single_file.and(mount.text_at(&["subPath"])).unwrap_or(FILE);
-        let content = judge.config_map_entry(mount, key);
-        if !DIRECTORIES.contains(&directory) && judge.variable(container, "CASSANDRA_CONF") != Some(directory) {
-            if single_file.is_some() || content.is_some() {
+        let Mounted { directory, is_file, is_read, content } = Mounted::of(judge, container, mount);
+        if !is_read {
+            if is_file || content.is_some() {
                 notes.push(format!(
                     "{directory}/{FILE} is not read: mount it at /etc/cassandra/{FILE}, or set run.image.conf in driver.yaml"
                 ));

@@ -3,10 +3,12 @@
 mod adoption;
 mod configuration;
 mod inject;
+mod layout;
 mod racks;
 mod read;
 mod render;
 mod resource;
+mod rules;
 mod spec;
 mod tls;
 
@@ -24,6 +26,9 @@ pub const PLURAL: &str = "cassandraclusters";
 
 /// Where the official image keeps everything that must last.
 const DATA_DIR: &str = "/var/lib/cassandra";
+
+/// On a PVC that is mounted as the data directory itself, the subdirectory with everything else. No keyspace can have this name.
+pub const SIDE_DIRECTORY: &str = ".pilotmesh";
 
 /// The profile of Cassandra.
 pub static PROFILE: Profile = Profile {
@@ -53,10 +58,12 @@ pub static PROFILE: Profile = Profile {
     peer_port: Port { name: "intra", number: 7000 },
     config_file: "cassandra.yaml",
     reserved_settings: &OWNED,
+    name_variables: [&["CASSANDRA_CLUSTER_NAME"], &["CASSANDRA_DC"], &["CASSANDRA_RACK"]],
     roles: &[],
     pool_noun: "rack",
     pools_field: "racks",
     pools_guide: "docs/cassandra/racks.md",
+    rules: rules::RULES,
     resource: &Cassandra,
     injection: &Cassandra,
 };

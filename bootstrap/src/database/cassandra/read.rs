@@ -2,11 +2,12 @@
 
 use super::{Authentication, CassandraCluster, OWNED, PROFILE, Racks, Spec, Spread, racks, tls};
 use crate::cluster::features;
+use crate::cluster::input::Input;
 use crate::cluster::read::{ADD_MEMORY_LIMIT, all, parse};
 use crate::cluster::reader::{Found, Reader, Section};
 use crate::manifest::Map;
 use policies::fault::{FaultKind, Faults};
-use policies::file::Written;
+use policies::file::{Node, Written};
 
 impl CassandraCluster {
     /// Reads and validates a resource.
@@ -14,12 +15,16 @@ impl CassandraCluster {
     /// # Errors
     /// With every validation error, each with its position, the rule and the remedy.
     pub fn parse(text: &str, source: &str) -> Result<Self, Faults> {
-        parse(&PROFILE, text, source, read_spec).map(|(metadata, spec)| Self { metadata, spec })
+        Self::from_node(&Input::read(text, source)?.root, source)
+    }
+
+    pub(super) fn from_node(root: &Node, source: &str) -> Result<Self, Faults> {
+        parse(&PROFILE, root, source, read_spec).map(|(metadata, spec)| Self { metadata, spec })
     }
 }
 
 fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec> {
-    const NAMES: [&str; 22] = [
+    const NAMES: [&str; 23] = [
         "members",
         "version",
         "image",
@@ -27,6 +32,7 @@ fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec>
         "imagePullSecrets",
         "pilot",
         "storage",
+        "commitLog",
         "resources",
         "heap",
         "jvmOptions",
@@ -88,6 +94,7 @@ fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec>
     racks::check_placement(reader, &s, spread.flatten(), pod.as_ref().and_then(Option::as_ref));
     Some(Spec {
         features: reader.features(&s),
+        commit_log: s.get("commitLog").and_then(|found| reader.storage(&found)),
         members: members?,
         version: all(version)?,
         image: all(image)?,
@@ -126,7 +133,7 @@ fn read_settings(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
                 FaultKind::Unsupported,
                 "managed by the pilot".into(),
                 "be omitted",
-                "remove it; the pilot sets each member's addresses, seeds, directories and names",
+                "remove it; the pilot sets each member's ports, snitch and tokens, and spec.clusterName the name",
             );
         }
     }

@@ -1,7 +1,7 @@
 //! What a `CassandraCluster` adds to the rendered objects: `driver.yaml`, Secrets, datacenter and rack.
 
 use super::{CassandraCluster, PROFILE, PlainText, Racks, Spec, Tls};
-use crate::cluster::{Cluster, Pool, Quantity, SharedSpec};
+use crate::cluster::{Cluster, Pool, Quantity, SharedSpec, Storage};
 use crate::database::DatabaseSpec;
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, map};
@@ -99,6 +99,10 @@ impl DatabaseSpec for Spec {
             .with("jvmOptions", self.jvm_options.clone().filter(|options| !options.is_empty()))
             .with("settings", self.settings.clone().filter(|settings| !settings.is_empty()))
             .with("tls", self.tls.as_ref().and_then(driver_tls))
+    }
+
+    fn second_volume(&self) -> Option<(&'static str, &Storage)> {
+        Some(("commitlog", self.commit_log.as_ref()?))
     }
 
     fn configure(&self, parts: &mut PilotParts) {

@@ -1,16 +1,27 @@
 //! The schemas and CEL rules of a `CassandraCluster`.
 
-use super::{Cassandra, CassandraCluster, Spec};
+use super::{Cassandra, CassandraCluster, Spec, rules};
 use crate::cluster::Cluster;
+use crate::cluster::definition::unchanged;
+use crate::cluster::reader::{Found, Reader};
 use crate::database::{Profile, Resource};
 use crate::pod::DEFAULT_RACK;
 use policies::fault::Faults;
+use policies::file::Node;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
 impl Resource for Cassandra {
-    fn parse(&self, _: &'static Profile, text: &str, source: &str) -> Result<Cluster, Faults> {
-        CassandraCluster::parse(text, source).map(Cluster::from)
+    fn parse(&self, _: &'static Profile, root: &Node, source: &str) -> Result<Cluster, Faults> {
+        CassandraCluster::from_node(root, source).map(Cluster::from)
+    }
+
+    fn drop_stock_settings(&self, spec: &mut Node) -> Vec<String> {
+        rules::drop_disabled_tls(spec)
+    }
+
+    fn check(&self, reader: &mut Reader, spec: &Found<'_>, warnings: &mut Vec<String>) {
+        rules::check(reader, spec, warnings);
     }
 
     fn schema(&self, settings: SchemaSettings) -> Value {
@@ -34,6 +45,9 @@ impl Resource for Cassandra {
                 "the first rack cannot be renamed, because its members stay in it; its name is {DEFAULT_RACK} if none \
                  was set (docs/cassandra/racks.md)"
             ),
+        }, {
+            "rule": unchanged("commitLog"),
+            "message": "commitLog is immutable, because a StatefulSet's volumeClaimTemplates are",
         }]);
         spec["properties"]["racks"]["x-kubernetes-validations"] = json!([{
             "rule": "self.all(one, self.exists_one(other, other.name == one.name))",

@@ -34,8 +34,10 @@ pub struct Spec {
     pub image_pull_secrets: Option<Vec<String>>,
     /// The pilot sidecar.
     pub pilot: Pilot,
-    /// Each member's PVC. Kubernetes does not allow changing this on an existing StatefulSet.
+    /// Each member's PVC, for data, {contents}. Only its size can change (docs/tasks/expand-volumes.md).
     pub storage: Storage,
+    /// A second PVC for the commit log. Choose it at creation. Default: the commit log is on the data volume.
+    pub commit_log: Option<Storage>,
     /// The Cassandra container's resources. `limits.memory` is required because the heap size is derived from it.
     pub resources: Resources,
     /// The Java heap size (minimum and maximum) in `M` or `G`, where `4G` is 4 GiB. At most three quarters of the
@@ -44,8 +46,8 @@ pub struct Spec {
     pub heap: Option<Quantity>,
     /// Extra JVM options, appended after the pilot's.
     pub jvm_options: Option<Vec<String>>,
-    /// Your own `cassandra.yaml` settings, merged over the image's file and the pilot's defaults. Settings that the pilot manages (addresses, seeds,
-    /// directories, cluster name, snitch) are rejected.
+    /// Your own `cassandra.yaml` settings, merged over the image's file and the pilot's defaults. It may be a whole file.
+    /// Addresses, seeds and directories are ignored, and other ports or another snitch are rejected.
     pub settings: Option<Map>,
     /// Password authentication. Without it, any client that can connect has full access, as in stock Cassandra.
     pub authentication: Option<Authentication>,
@@ -73,7 +75,7 @@ pub struct Spec {
     pub keys: Option<Keys>,
     /// Which clients the NetworkPolicy admits. Default: all pods in the namespace.
     pub network: Option<Network>,
-    /// Pod scheduling: node selector, tolerations and priority.
+    /// Scheduling of the members' pods, and additions to them.
     pub pod: Option<Pod>,
     /// The optional fields that every database has.
     #[schemars(flatten)]

@@ -34,27 +34,20 @@ impl Product {
                 judge.conflict(&in_container(container, &[part]), "set", rule, remedy);
             }
         }
-        let data_dir = self.profile.data_dir;
+        let data_dir = configuration.get("path.data").unwrap_or(self.profile.data_dir).trim_end_matches('/');
         if let Some(data) = data.filter(|data| *data != data_dir) {
             let (at, found) = (keys(&["spec", "volumeClaimTemplates"]), format!("mounted at {data}"));
-            judge.conflict(
-                &at,
-                &found,
-                &format!("be mounted at {data_dir}"),
-                "move the mount, and roll that out first",
-            );
+            let rule = format!("be mounted at {data_dir}, the server's path.data");
+            let remedy = "if a ConfigMap sets another path, add it to the input; if the data is in a subdirectory of the PVC, mount that with subPath";
+            judge.conflict(&at, &found, &rule, remedy);
         }
-        for (name, expected) in [
-            ("path.data", data_dir.to_owned()),
-            ("http.port", HTTP_PORT.to_string()),
-            ("transport.port", TRANSPORT_PORT.to_string()),
-        ] {
+        for (name, expected) in [("http.port", HTTP_PORT.to_string()), ("transport.port", TRANSPORT_PORT.to_string())] {
             if let Some(value) = configuration.get(name).filter(|value| *value != expected) {
                 let (found, rule) = (format!("{name}: {}", quoted(value)), format!("leave {name} at {expected}"));
                 judge.conflict(&in_container(container, &[]), &found, &rule, "change it, and roll that out first");
             }
         }
-        if judge.variable(container, "discovery.type") == Some("single-node") {
+        if judge.variable(container, "discovery.type").as_deref() == Some("single-node") {
             let (rule, remedy) =
                 ("be absent, because such a server accepts no members", "remove it, and roll that out first");
             judge.conflict(&in_env(container, "discovery.type"), "single-node", rule, remedy);

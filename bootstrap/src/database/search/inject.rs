@@ -56,17 +56,6 @@ impl Injection for Product {
         image.name() == self.profile.name
     }
 
-    fn check_image(&self, judge: &mut Judge<'_>, container: &str, image: &Image<'_>) {
-        let (at, profile) = (in_container(container, &["image"]), self.profile);
-        let remedy = format!("use {}:{}", profile.image, profile.versions.default);
-        if image.repository.contains("bitnami") {
-            let rule = format!("have the official image's layout, with the server in /usr/share/{}", profile.name);
-            judge.conflict(&at, &quoted(image.whole), &rule, &remedy);
-        } else if let Some(tag) = image.tag.filter(|tag| self.is_other_version(tag)) {
-            judge.conflict(&at, &quoted(tag), &format!("be {}", profile.versions.description), &remedy);
-        }
-    }
-
     fn check_container(&self, judge: &mut Judge<'_>, container: &str, data: Option<&str>, options: &Options) {
         let at = in_container(container, &["securityContext", "readOnlyRootFilesystem"]);
         if find(judge.set, &at) == Some(&Value::Flag(true)) {
@@ -91,7 +80,7 @@ impl Injection for Product {
                 judge.conflict(&in_container(container, &[part]), "a command that adds plugins or keys", rule, remedy);
             }
         }
-        let secrets = [options.credentials.as_deref(), judge.superuser, options.tls.as_deref()];
+        let secrets = [options.credentials.as_deref(), judge.extras.superuser.as_deref(), options.tls.as_deref()];
         if secrets.iter().all(Option::is_none) {
             self.check_security_is_off(judge, container, &configuration);
         } else if secrets.contains(&None) || options.settings.is_none() {
@@ -105,11 +94,20 @@ impl Injection for Product {
         if options.adopt {
             return Vec::new();
         }
-        let variables = judge.in_database(container, "env").iter().filter_map(Value::name);
-        let dropped: Vec<&str> = variables.filter(|name| is_owned(&setting_of(name))).collect();
+        let variables = judge.environment(container).variables.into_keys();
+        let dropped: Vec<String> = variables.filter(|name| is_owned(&setting_of(name))).collect();
         let mut notes = Vec::new();
         if !dropped.is_empty() {
             notes.push(format!("the pilot overrides or removes these variables: {}", dropped.join(", ")));
+        }
+        let file = self.file_settings(judge).into_iter().map(|setting| setting.name);
+        let overridden: Vec<String> = file.filter(|name| is_owned(name)).collect();
+        if !overridden.is_empty() {
+            notes.push(format!(
+                "the pilot manages these settings of {}: {}",
+                self.profile.config_file,
+                overridden.join(", ")
+            ));
         }
         if !judge.had_pilots {
             notes.push(format!(
@@ -121,13 +119,10 @@ impl Injection for Product {
         notes
     }
 
-    fn take_over(&self, work: &mut Work, parts: &mut PilotParts) {
-        if parts.adopt {
-            return;
+    fn configure(&self, parts: &mut PilotParts) {
+        if !parts.adopt {
+            parts.internode_tls = parts.client_tls.clone();
         }
-        let name = find(work.editor.root(), &in_env(&work.container, "cluster.name"));
-        parts.cluster_name = name.and_then(|variable| variable.text_at(&["value"])).map(str::to_owned);
-        parts.internode_tls = parts.client_tls.clone();
     }
 
     fn instead_of_command(&self) -> &'static str {
@@ -166,16 +161,13 @@ impl Injection for Product {
 }
 
 impl Product {
-    /// Whether an image tag names an unsupported version. A tag such as `latest` or `2` does not tell.
-    fn is_other_version(&self, tag: &str) -> bool {
-        let mut numbers = tag.split(['.', '-']).map(str::parse::<u32>);
-        let Some(Ok(major)) = numbers.next() else { return false };
-        !self.supports(major, numbers.next().and_then(Result::ok).unwrap_or(self.oldest.1))
-    }
-
     fn configuration(&self, judge: &Judge<'_>, container: &str) -> Configuration {
-        let variable = |one: &Value| Some((setting_of(one.name()?), one.text_at(&["value"]).map(str::to_owned)));
-        let variables = judge.in_database(container, "env").iter().filter_map(variable).collect();
+        let variables = judge
+            .environment(container)
+            .variables
+            .into_iter()
+            .map(|(name, value)| (setting_of(&name), value))
+            .collect();
         Configuration { variables, file: self.file_settings(judge) }
     }
 
@@ -214,9 +206,10 @@ impl Product {
 
 /// A StatefulSet with only some roles is one group of a larger cluster. With pilots, it would form a cluster of its own.
 fn check_roles(judge: &mut Judge<'_>, container: &str) {
-    for variable in judge.in_database(container, "env") {
-        let Some(name) = variable.name().filter(|name| setting_of(name) == "node.roles") else { continue };
-        let value = variable.text_at(&["value"]).unwrap_or_default();
+    for (name, value) in
+        judge.environment(container).variables.iter().filter(|(name, _)| setting_of(name) == "node.roles")
+    {
+        let value = value.as_deref().unwrap_or_default();
         let has = |role: &str| value.split(',').any(|one| one.trim_matches([' ', '[', ']', '"']) == role);
         if !(has("data") && (has("master") || has("cluster_manager"))) {
             let rule =

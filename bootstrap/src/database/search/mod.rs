@@ -5,6 +5,7 @@ mod inject;
 mod pools;
 mod read;
 mod render;
+mod rules;
 mod security;
 mod settings;
 mod spec;
@@ -48,10 +49,12 @@ pub static OPENSEARCH: Profile = Profile {
     peer_port: TRANSPORT,
     config_file: "opensearch.yml",
     reserved_settings: &OWNED,
+    name_variables: [&["cluster.name"], &[], &[]],
     roles: &["cluster_manager", "data", "ingest", "ml", "remote_cluster_client", "search", "warm", pools::COORDINATING],
     pool_noun: "pool",
     pools_field: "pools",
     pools_guide: GUIDE,
+    rules: rules::OPENSEARCH,
     resource: &OPENSEARCH_PRODUCT,
     injection: &OPENSEARCH_PRODUCT,
 };
@@ -85,6 +88,7 @@ pub static ELASTICSEARCH: Profile = Profile {
     peer_port: TRANSPORT,
     config_file: "elasticsearch.yml",
     reserved_settings: &OWNED,
+    name_variables: [&["cluster.name", "ES_SETTING_CLUSTER_NAME"], &[], &[]],
     roles: &[
         "master",
         "data",
@@ -102,6 +106,7 @@ pub static ELASTICSEARCH: Profile = Profile {
     pool_noun: "pool",
     pools_field: "pools",
     pools_guide: GUIDE,
+    rules: rules::ELASTICSEARCH,
     resource: &ELASTICSEARCH_PRODUCT,
     injection: &ELASTICSEARCH_PRODUCT,
 };

@@ -37,7 +37,7 @@ pub(super) struct Pool {
     zone: Option<String>,
     /// The {database} container's resources, including `limits.memory`. Default: `spec.resources`.
     resources: Option<Resources>,
-    /// Each member's PVC. Immutable. Default: `spec.storage`.
+    /// Each member's PVC. Only its size can change. Default: `spec.storage`.
     storage: Option<Storage>,
 }
 
@@ -205,13 +205,15 @@ pub(super) fn add_validations(spec: &mut Value, roles: &[&str]) {
     pools["items"]["properties"]["roles"]["items"]["enum"] = json!(roles);
     let immutable = |field: &str| {
         json!({
-            "rule": format!(
-                "has(self.{field}) == has(oldSelf.{field}) && (!has(self.{field}) || self.{field} == oldSelf.{field})"
-            ),
+            "rule": cluster::definition::unchanged(field),
             "message": format!("a pool's {field} cannot be changed: add a new pool, then remove this one"),
         })
     };
-    pools["items"]["x-kubernetes-validations"] = json!(["roles", "zone", "storage"].map(immutable));
+    pools["items"]["x-kubernetes-validations"] = json!([immutable("roles"), immutable("zone"), {
+        "rule": "has(self.storage) == has(oldSelf.storage)",
+        "message": "a pool's storage cannot be added or removed: add a new pool, then remove this one",
+    }]);
+    pools["items"]["properties"]["storage"]["x-kubernetes-validations"] = json!([immutable("class")]);
     let rules = [
         json!({
             "rule": "!has(self.pools) || !has(self.members) || has(oldSelf.members) && self.members == oldSelf.members",

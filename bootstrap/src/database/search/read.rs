@@ -1,7 +1,7 @@
 //! Parsing, validation and schemas of an `OpenSearchCluster` or `ElasticsearchCluster`.
 
 use super::spec::{SearchCluster, Spec, Spread};
-use super::{Product, pools, security, settings, status};
+use super::{Product, pools, rules, security, settings, status};
 use crate::cluster::features;
 use crate::cluster::read::{ADD_MEMORY_LIMIT, all, parse};
 use crate::cluster::reader::{Found, Reader};
@@ -9,6 +9,7 @@ use crate::cluster::{Cluster, Pool};
 use crate::database::{Profile, Resource};
 use crate::names::is_label;
 use policies::fault::{Fault, Faults};
+use policies::file::Node;
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
@@ -41,9 +42,13 @@ const FIELDS: &[&str] = &[
 const ADD_STORAGE: &str = "add the line \"storage: { size: 100Gi }\"";
 
 impl Resource for Product {
-    fn parse(&self, profile: &'static Profile, text: &str, source: &str) -> Result<Cluster, Faults> {
-        let (metadata, spec) = parse(profile, text, source, |reader, found, name| self.read_spec(reader, found, name))?;
+    fn parse(&self, profile: &'static Profile, root: &Node, source: &str) -> Result<Cluster, Faults> {
+        let (metadata, spec) = parse(profile, root, source, |reader, found, name| self.read_spec(reader, found, name))?;
         Ok(SearchCluster { metadata, spec }.into_cluster(profile))
+    }
+
+    fn drop_stock_settings(&self, spec: &mut Node) -> Vec<String> {
+        rules::drop_security_switch(spec)
     }
 
     fn schema(&self, settings: SchemaSettings) -> Value {
@@ -68,7 +73,8 @@ impl Resource for Product {
         // Lines and columns would refer to this JSON text, which the user never sees.
         let describe =
             |Fault { path, found, rule, remedy, .. }: &Fault| format!("{path} is {found} but must {rule}: {remedy}");
-        let node = policies::file::read(&fields.to_string()).map_err(|fault| describe(&fault))?;
+        let mut node = policies::file::read(&fields.to_string()).map_err(|fault| describe(&fault))?;
+        crate::cluster::normalize::spellings(&mut node);
         let mut reader = Reader { profile: self.profile, faults: Vec::new() };
         let pools = self.read_stored_pools(&mut reader, &Found { path: "spec".to_owned(), node: &node }, cluster);
         pools

@@ -41,7 +41,7 @@ pub(super) struct Spec {
     pub(super) image_pull_secrets: Option<Vec<String>>,
     /// The pilot sidecar.
     pub(super) pilot: Pilot,
-    /// Each member's PVC. Kubernetes does not allow changing this on an existing StatefulSet.
+    /// Each member's PVC, for data, {contents}. Only its size can change (docs/tasks/expand-volumes.md).
     pub(super) storage: Storage,
     /// The {database} container's resources. `limits.memory` is required because the heap size is derived from it.
     pub(super) resources: Resources,
@@ -52,8 +52,8 @@ pub(super) struct Spec {
     /// Extra JVM options, one per item and without whitespace.
     #[schemars(inner(regex(pattern = r"^\S+$")))]
     pub(super) jvm_options: Option<Vec<String>>,
-    /// Your own `{config}` settings, with dotted or nested names. A change starts a rolling restart. Settings that the
-    /// pilot manages (names, roles, addresses, discovery, data path, TLS) are rejected.
+    /// Your own `{config}` settings, with dotted or nested names. A change starts a rolling restart. Node names,
+    /// addresses, seeds and the data path are ignored. Other settings that the pilot manages (roles, ports, TLS) are rejected.
     pub(super) settings: Option<Map>,
     /// Dynamic settings, with dotted or nested names. The pilots apply them as persistent cluster settings without a
     /// restart, in about a minute, and reset those that you remove.
@@ -83,7 +83,7 @@ pub(super) struct Spec {
     pub(super) keys: Option<Keys>,
     /// Which clients the NetworkPolicy admits. Default: all pods in the namespace.
     pub(super) network: Option<Network>,
-    /// Pod scheduling: node selector, tolerations and priority.
+    /// Scheduling of the members' pods, and additions to them.
     pub(super) pod: Option<Pod>,
     /// The optional fields that every database has.
     #[schemars(flatten)]

@@ -199,8 +199,10 @@ impl Story {
         let before = self.hosts().await?;
         let begun = Instant::now();
         self.take_live("docs/examples/orders.yaml")?;
-        let inject = "pilot inject -f docs/examples/orders.yaml --adopt --image registry.example/pilot:0.1.0 > ";
-        self.types(inject, &[(IMAGE, &format!("{} --image-pull-policy IfNotPresent", self.images.pilot))])?;
+        let inject = "pilot inject -f docs/examples/orders.yaml --adopt --image registry.example/pilot:0.1.0 --all > ";
+        // The other objects are created by hand below.
+        let only_set = ("--all", "--statefulset-only");
+        self.types(inject, &[(IMAGE, &format!("{} --image-pull-policy IfNotPresent", self.images.pilot)), only_set])?;
         self.tell_more("orders-adopted.yaml")?;
         self.provide_for_pilots()?;
         self.types("kubectl -n shop apply -f orders-adopted.yaml", &[])?;

@@ -34,6 +34,7 @@ mod manifest;
 mod outage;
 mod pages;
 mod pairs;
+mod platform;
 mod power;
 mod racks;
 mod readme;
@@ -41,6 +42,7 @@ mod rolls;
 mod story;
 mod target;
 mod typed;
+mod values;
 mod watch;
 mod webhook;
 
@@ -68,6 +70,9 @@ const LINES: &[Line] = &[
     Line { name: "manifest", parts: MANIFEST, needs: || Ok(()) },
     Line { name: "adopt", parts: ADOPT, needs: || Ok(()) },
     Line { name: "inject", parts: INJECT, needs: || Ok(()) },
+    Line { name: "platform", parts: PLATFORM, needs: platform::needs },
+    Line { name: "layout", parts: LAYOUT, needs: || Ok(()) },
+    Line { name: "values", parts: VALUES, needs: helm::needs },
     Line { name: "document", parts: DOCUMENT, needs: || Ok(()) },
     Line { name: "webhook", parts: WEBHOOK, needs: webhook::needs },
     Line { name: "helm", parts: HELM, needs: helm::needs },
@@ -116,6 +121,22 @@ const INJECT: &[Part] = &[
     (Members(3), "one_pilot_is_restarted_by_another_image_in_its_pod", |s| Box::pin(s.restart_one_pilot())),
     (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
     (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(s.all_rows())),
+];
+
+const PLATFORM: &[Part] = &[
+    (Setup, "one_command_forms_a_cluster_beside_an_ordinary_service", |s| Box::pin(s.inject_with_one_command())),
+    (Check, "members_use_the_assigned_uid_their_variables_and_the_commit_log_volume", |s| {
+        Box::pin(s.template_keeps_its_meaning())
+    }),
+    (Check, "applying_again_keeps_the_mesh_key_and_the_pods", |s| Box::pin(s.inject_again())),
+];
+
+const LAYOUT: &[Part] =
+    &[(Setup, "pvc_at_the_data_directory_is_adopted_and_survives_a_crash", |s| Box::pin(s.adopt_data_directory()))];
+
+const VALUES: &[Part] = &[
+    (Setup, "jobs_create_the_mesh_key_and_fill_the_binding_secret", |s| Box::pin(s.install_with_binding())),
+    (Previous, "stopped_value_stops_and_returns_the_same_member", |s| Box::pin(s.stop_and_start_by_values())),
 ];
 
 const ADOPT: &[Part] = &[

@@ -111,7 +111,7 @@ impl Story {
     pub(crate) async fn form(&mut self) -> Outcome {
         // As it is offered it wants more memory than a test has: that the cluster would take it is shown all the same.
         let only_asked = [(" apply", " apply --dry-run=server")];
-        self.types("pilot render -f docs/examples/orders-cluster.yaml | ", &only_asked)?;
+        self.types("pilot render -f docs/examples/orders-cluster.yaml --all | ", &only_asked)?;
         self.types("kubectl -n shop create secret generic orders-mesh-keys ", &[])?;
         self.desk.put("orders-manifest.yaml", &objects(&self.images)?.to_string())?;
         self.types("kubectl -n shop apply -f orders-manifest.yaml", &[])?;

@@ -162,3 +162,15 @@ fn reloading_seeds_changes_nothing_else() {
     assert_eq!(written, format!("a: 1\nauthenticator: Mine\n{entry}"));
     assert!(entry.contains("10.0.0.3:7000,10.0.0.2:7000"), "{entry}");
 }
+
+#[test]
+fn chosen_collector_replaces_that_of_the_image() {
+    let stock = "-XX:+UseConcMarkSweepGC\n-Xss256k\n";
+    for (option, expected) in [("-XX:+UseG1GC", "-Xss256k\n"), ("-XX:+UseNUMA", stock)] {
+        let mut container = Container::with(&[("stock/jvm11-server.options", stock)]);
+        container.settings.jvm_options = vec![option.to_owned()];
+        container.start(&[]);
+        let file = container.settings.image_conf().join("jvm11-server.options");
+        assert_eq!(fs::read_to_string(file).expect("a file"), expected);
+    }
+}

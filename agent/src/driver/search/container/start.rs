@@ -147,6 +147,10 @@ fn configure_security(launch: &Launch, settings: &mut Flat) -> Result<(), String
 fn jvm_options(launch: &Launch, inherited: &str, memory_limit: Option<u64>) -> String {
     let mut options: Vec<String> = inherited.split_whitespace().map(str::to_owned).collect();
     options.extend(launch.jvm_options.iter().cloned());
+    // Both images choose G1, and Java refuses to start with two collectors.
+    if bootstrap::jvm::collectors(&options).iter().any(|chosen| !chosen.contains("G1")) {
+        options.insert(0, "-XX:-UseG1GC".to_owned());
+    }
     // Elasticsearch sizes its own heap. OpenSearch would take 1 GiB in any container.
     let automatic = launch.product == Product::OpenSearch && !options.iter().any(|option| option.starts_with("-Xmx"));
     let half = memory_limit.filter(|_| automatic).map(|bytes| format!("{}m", (bytes >> 21).min(LARGEST_HEAP)));
@@ -244,6 +248,7 @@ mod tests {
         assert_eq!(jvm_options(&launch, "", Some(256 << 30)), "-Xms30720m -Xmx30720m");
         assert_eq!(jvm_options(&launch, "-Xmx1g", Some(4 << 30)), "-Xmx1g");
         assert_eq!(jvm_options(&launch, "", None), "");
+        assert_eq!(jvm_options(&launch, "-XX:+UseZGC", None), "-XX:-UseG1GC -XX:+UseZGC");
         launch.heap = Some("3g".into());
         assert_eq!(jvm_options(&launch, "-Da=b", Some(4 << 30)), "-Da=b -Xms3g -Xmx3g");
     }

@@ -1,0 +1,36 @@
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- if hasKey .Values "binding" -}}
+{{- if and .Values.authentication (not .Values.binding.credentialsSecret) -}}
+{{- fail "binding.credentialsSecret must be set with authentication: name the Secret with the applications' username and password" -}}
+{{- end -}}
+{{- $name := printf "%s-binding" (include "pilotmesh.name" .) -}}
+{{- $host := printf "%s.%s.svc" (include "pilotmesh.name" .) .Release.Namespace -}}
+{{- $tls := (.Values.tls).client -}}
+# How applications connect, in the Service Binding format. A Job adds the credentials and the CA certificate.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "pilotmesh.labels" . | nindent 4 }}
+type: servicebinding.io/{{ $db.name }}
+stringData:
+  type: {{ $db.name }}
+  provider: pilotmesh
+  host: {{ $host }}
+  port: {{ $db.clientPort.number | quote }}
+  ssl: {{ empty $tls | not | quote }}
+  {{- if eq $db.clientPort.name "http" }}
+  uri: http{{ if $tls }}s{{ end }}://{{ $host }}:{{ $db.clientPort.number }}
+  {{- end }}
+{{- $sources := list }}
+{{- range list (list .Values.binding.credentialsSecret "username" "password") (list ($tls).secret "ca.crt") }}
+{{- $items := list }}
+{{- range rest . }}{{ $items = append $items (dict "key" . "path" .) }}{{ end }}
+{{- with first . }}{{ $sources = append $sources (dict "secret" (dict "name" . "items" $items)) }}{{ end }}
+{{- end }}
+{{- $rule := dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" (list $name) "verbs" (list "patch") }}
+{{- $args := list "setup" "binding" $name "/etc/pilot/binding" }}
+{{- include "pilotmesh.job" (dict "root" . "purpose" "bind" "hook" "post-install,post-upgrade,post-rollback" "rules" (list $rule) "args" $args "sources" $sources) }}
+{{- end }}

@@ -1,0 +1,86 @@
+//! The images and settings that Cassandra cannot start with under a pilot.
+
+use super::inject::DEAD_VARIABLES;
+use super::{CLIENT_TLS, INTERNODE_TLS};
+use crate::cluster::reader::{Found, Reader};
+use crate::database::rules::Rules;
+use crate::manifest::node::NodeExt;
+use policies::file::Node;
+
+pub(super) const RULES: Rules = Rules {
+    foreign_images: ".*(bitnami|google[-_](samples|containers)/|dse-server|scylladb/).*",
+    tags: r"4|5|(4\.1|5\.0)(\..*)?",
+    cluster_name_setting: "cluster_name",
+    stock_cluster_name: "Test Cluster",
+    ignored_settings: &[
+        ("(listen|rpc|broadcast|broadcast_rpc)_address|(listen|rpc)_interface|seed_provider", ".*"),
+        ("data_file_directories|(cdc_raw|commitlog|hints|local_system_data_file|saved_caches)_directory", ".*"),
+        ("auto_bootstrap|start_native_transport", "true"),
+        ("endpoint_snitch", r"(.*\.)?(Simple|GossipingPropertyFile)Snitch"),
+        ("initial_token", ""),
+        ("native_transport_port", "9042"),
+        ("storage_port", "7000"),
+    ],
+    invalid_settings: ".*",
+    fixed_heap: false,
+    catalogs: &[
+        ("4", include_str!("../../../chart/settings/cassandra-4.yaml")),
+        ("5", include_str!("../../../chart/settings/cassandra-5.yaml")),
+    ],
+};
+
+/// Drops the stock file's TLS sections, which turn TLS off, for each side that `spec.tls` turns on.
+pub(super) fn drop_disabled_tls(spec: &mut Node) -> Vec<String> {
+    let mut dropped = Vec::new();
+    for (side, setting, switch, off) in
+        [("client", CLIENT_TLS, "enabled", "false"), ("internode", INTERNODE_TLS, "internode_encryption", "none")]
+    {
+        let is_off = spec.scalar_at(&format!("settings.{setting}.{switch}")).as_deref() == Some(off);
+        if is_off && spec.find(&format!("tls.{side}")).is_some() {
+            spec.find_mut("settings").into_iter().for_each(|settings| settings.retain(|name, _| name != setting));
+            dropped.push(setting.to_owned());
+        }
+    }
+    dropped
+}
+
+pub(super) fn check(reader: &mut Reader, spec: &Found<'_>, warnings: &mut Vec<String>) {
+    let settings = spec.node.find("settings").map(NodeExt::entries).unwrap_or_default();
+    for entry in settings.iter().filter(|_| spec.find("authentication").is_none()) {
+        let name = entry.name();
+        let needs_login = ["authenticator", "authorizer", "network_authorizer", "cidr_authorizer"];
+        let node = entry.value.find("class_name").unwrap_or(&entry.value);
+        let is_on = node.scalar().is_some_and(|class| !class.contains("AllowAll"));
+        if is_on && needs_login.contains(&name.trim_end_matches(".class_name")) {
+            let found = Found { path: format!("spec.settings.{name}"), node };
+            reader.beyond(&found, "come with credentials for the pilots", "set spec.authentication");
+        }
+    }
+    let mode = spec.node.scalar_at("settings.commitlog_sync").map(|mode| mode.to_lowercase());
+    for period in ["", "_in_ms"].iter().filter_map(|unit| spec.find(&format!("settings.commitlog_sync_period{unit}"))) {
+        let is_set = period.node.scalar().is_some_and(|value| !value.starts_with('0'));
+        if is_set && mode.as_ref().is_some_and(|mode| mode != "periodic") {
+            reader.beyond(&period, "be omitted unless commitlog_sync is periodic", "remove it");
+        }
+    }
+    if mode.as_deref() == Some("periodic") {
+        warnings.push(
+            "spec.settings.commitlog_sync is periodic, so a power failure can lose acknowledged writes: remove it and its \
+             period for the pilot's default, batch"
+                .to_owned(),
+        );
+    }
+    let names = [
+        ("CASSANDRA_CLUSTER_NAME", "set spec.clusterName"),
+        ("CASSANDRA_DC", "set spec.dataCenter"),
+        ("CASSANDRA_RACK", "set spec.rack"),
+        ("CASSANDRA_NUM_TOKENS", "set spec.settings.num_tokens"),
+        ("JVM_EXTRA_OPTS", "set spec.jvmOptions"),
+        ("MAX_HEAP_SIZE", "set spec.heap"),
+    ];
+    for variable in spec.node.find("env").into_iter().flat_map(NodeExt::items).filter_map(|one| one.scalar_at("name")) {
+        if let Some((_, instead)) = names.iter().chain(&DEAD_VARIABLES).find(|(name, _)| *name == variable) {
+            warnings.push(format!("variable {variable} in spec.env has no effect: {instead}"));
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! The Jobs that write Secrets inside the cluster, so that no key or password is ever rendered.
+//!
+//! Each has its own ServiceAccount: the pilots' has no access to Secrets.
+
+use crate::cluster::definition::digest;
+use crate::database::Profile;
+use crate::labels::Labels;
+use crate::manifest::tree::{Map, Value, list, map};
+use crate::pod::{self, INSTALL};
+use serde_json::json;
+
+/// Where the binding Job mounts the entries that it copies.
+const SOURCES_AT: &str = "/etc/pilot/binding";
+
+/// The cluster that a Job belongs to. The Job runs where and as whom the pilots do.
+pub(crate) struct Setup<'a> {
+    profile: &'a Profile,
+    name: &'a str,
+    namespace: Option<&'a str>,
+    labels: Labels,
+    pod: &'a Value,
+}
+
+impl<'a> Setup<'a> {
+    /// For a StatefulSet that has pilots.
+    pub(crate) fn of(profile: &'a Profile, set: &'a Map) -> Self {
+        let metadata = set.get("metadata").unwrap_or(&Value::Nothing);
+        let name = metadata.name().unwrap_or_default();
+        let pod = set.get("spec").and_then(|spec| spec.at(&["template", "spec"])).unwrap_or(&Value::Nothing);
+        Self { profile, name, namespace: metadata.text_at(&["namespace"]), labels: profile.labels(name), pod }
+    }
+
+    /// An object of the cluster that has only its metadata.
+    pub(crate) fn object(&self, api: &str, kind: &str, name: &str) -> Map {
+        let metadata =
+            map! { "name": name }.with("namespace", self.namespace).with("labels", Some(self.labels.object()));
+        map! { "apiVersion": api, "kind": kind, "metadata": metadata }
+    }
+
+    /// The objects that create the Secret with the mesh key, unless it exists.
+    pub(crate) fn keys(&self) -> Vec<Map> {
+        let rule = map! { "apiGroups": list![""], "resources": list!["secrets"], "verbs": list!["create"] }.about(
+            "Create the mesh key. This cannot read or change any Secret. Kubernetes cannot restrict it to a name.",
+        );
+        let labels = format!("--labels={}", self.labels.selector_text());
+        self.job("keys", rule, list!["setup", "keys", crate::names::keys(self.name), labels], Vec::new())
+    }
+
+    /// The Service Binding Secret, and the objects that copy the credentials and the CA into it.
+    pub(crate) fn binding(&self, credentials: Option<&String>, tls: Option<&String>) -> Vec<Map> {
+        let (name, kind) = (format!("{}-binding", self.name), self.profile.name);
+        let host = self.namespace.map_or(self.name.to_owned(), |namespace| format!("{}.{namespace}.svc", self.name));
+        let port = self.profile.client_port;
+        let uri = format!("http{}://{host}:{}", if tls.is_some() { "s" } else { "" }, port.number);
+        let entries = map! {
+            "type": kind,
+            "provider": "pilotmesh",
+            "host": host,
+            "port": port.number.to_string(),
+            "ssl": tls.is_some().to_string(),
+        };
+        let mut secret = self.object("v1", "Secret", &name);
+        secret.set("type", format!("servicebinding.io/{kind}"));
+        secret.set("stringData", entries.with("uri", (port.name == "http").then_some(uri)));
+        let source = |(secret, keys): (Option<&String>, &[&str])| {
+            let items: Vec<Map> = keys.iter().map(|key| map! { "key": *key, "path": *key }).collect();
+            Some(map! { "secret": map! { "name": secret?, "items": items } })
+        };
+        let sources = [(credentials, &["username", "password"][..]), (tls, &["ca.crt"])].into_iter().filter_map(source);
+        let rule = map! {
+            "apiGroups": list![""],
+            "resources": list!["secrets"],
+            "resourceNames": list![&name],
+            "verbs": list!["patch"],
+        };
+        // It also runs without sources, to remove credentials that are no longer configured.
+        [vec![secret], self.job("bind", rule, list!["setup", "binding", &name, SOURCES_AT], sources.collect())].concat()
+    }
+
+    fn job(&self, purpose: &str, rule: Map, args: Value, sources: Vec<Map>) -> Vec<Map> {
+        let name = format!("{}-{purpose}", self.name);
+        let rbac = |kind| self.object("rbac.authorization.k8s.io/v1", kind, &name);
+        let role = map! { "apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": &name };
+        let subject = map! { "kind": "ServiceAccount", "name": &name }.with("namespace", self.namespace);
+        // A service mesh's proxy would keep the Job from completing.
+        let metadata = map! {
+            "labels": map! {
+                "app.kubernetes.io/part-of": "pilotmesh",
+                "pilotmesh.io/set": self.name,
+                "sidecar.istio.io/inject": "false",
+            },
+            "annotations": map! { "linkerd.io/inject": "disabled" },
+        };
+        let template = map! { "metadata": metadata, "spec": self.job_pod(&name, args, sources) };
+        // A Job's template is immutable, so another template needs another name.
+        let mut job = self.object("batch/v1", "Job", &format!("{name}-{:.5}", digest(&json!(template))));
+        if let Some(metadata) = job.get_mut("metadata").and_then(Value::map_mut) {
+            metadata.set("annotations", map! { "argocd.argoproj.io/hook": "Sync" });
+        }
+        vec![
+            self.object("v1", "ServiceAccount", &name),
+            rbac("Role").with("rules", Some(list![rule])),
+            rbac("RoleBinding").with("roleRef", Some(role)).with("subjects", Some(list![subject])),
+            job.with("spec", Some(map! { "ttlSecondsAfterFinished": 60, "template": template })),
+        ]
+    }
+
+    fn job_pod(&self, account: &str, args: Value, sources: Vec<Map>) -> Map {
+        let copy = |to: Map, from: &Value, fields: &[&str]| {
+            fields.iter().fold(to, |to, field| to.with(field, from.at(&[field]).cloned()))
+        };
+        let install = self.pod.list_at(&["initContainers"]).iter().find(|container| container.name() == Some(INSTALL));
+        let container =
+            map! { "name": "setup", "args": args, "env": list![pod::downward("POD_NAMESPACE", "metadata.namespace")] };
+        let fields = ["image", "imagePullPolicy", "resources", "securityContext"];
+        let mut container = copy(container, install.unwrap_or(&Value::Nothing), &fields);
+        let spec = map! { "restartPolicy": "Never", "serviceAccountName": account, "enableServiceLinks": false };
+        let fields = ["securityContext", "imagePullSecrets", "priorityClassName", "nodeSelector", "tolerations"];
+        let mut spec = copy(spec, self.pod, &fields);
+        if !sources.is_empty() {
+            container.set("volumeMounts", list![pod::reads("sources", SOURCES_AT)]);
+            spec.set("volumes", list![map! { "name": "sources", "projected": map! { "sources": sources } }]);
+        }
+        spec.with("containers", Some(list![container]))
+    }
+}

@@ -1,0 +1,204 @@
+//! The YAML reader of every command: text encodings, one budget for the whole input, and errors in plain words.
+
+use crate::policy::fault::{Fault, FaultKind, Position, quiet_up_to};
+use crate::policy::file::{Entry, Node, Written};
+use serde_saphyr::budget::BudgetBreach;
+use serde_saphyr::{DuplicateKeyPolicy, Error, MergeKeyPolicy, NonFiniteFloatPolicy};
+use std::collections::BTreeSet;
+use std::io;
+
+/// How unquoted values and merge keys are read. Repeated keys are always kept, for the caller to report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Dialect {
+    /// `yes` and `0440` are strings, and `<<` is an ordinary key.
+    Policy,
+    /// The same values, but merge keys apply.
+    Literal,
+    /// As kubectl reads: `yes` is true, `0440` is octal, and merge keys apply.
+    Kubectl,
+}
+
+/// How much an input may still contain once its aliases are expanded. All of its documents draw on one budget.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Budget {
+    values: usize,
+    bytes: usize,
+    depth: usize,
+}
+
+impl Budget {
+    /// A budget of this many keys and values, with 32 MiB of text in them, nested at most this deep.
+    pub fn new(values: usize, depth: usize) -> Self {
+        Self { values, bytes: 32 << 20, depth }
+    }
+
+    /// Whether a document has exceeded it, so that reading further ones is pointless.
+    pub fn is_spent(&self) -> bool {
+        self.values == 0
+    }
+
+    fn charge(&mut self, node: &Node) {
+        // One value stays, so that only an error spends the budget.
+        self.values = self.values.saturating_sub(1).max(1);
+        match &node.value {
+            Written::Text(text) => self.bytes = self.bytes.saturating_sub(text.len()),
+            Written::List(items) => items.iter().for_each(|item| self.charge(item)),
+            Written::Map(entries) => entries.iter().flat_map(|e| [&e.key, &e.value]).for_each(|part| self.charge(part)),
+            Written::Nothing | Written::Flag(_) | Written::Whole(_) | Written::Fraction(_) => {}
+        }
+    }
+}
+
+/// The text of a file in UTF-8 or UTF-16, without its byte order mark.
+///
+/// # Errors
+/// If it is in neither encoding.
+pub fn decode(bytes: Vec<u8>) -> io::Result<String> {
+    let invalid =
+        |problem: &str| io::Error::new(io::ErrorKind::InvalidData, format!("{problem}: save the file as UTF-8"));
+    let utf16 = |unit: fn([u8; 2]) -> u16| {
+        let (pairs, rest) = bytes.as_chunks();
+        let text = char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>().ok();
+        text.filter(|text| rest.is_empty() && !text.contains('\0'))
+            .ok_or_else(|| invalid("it is not valid UTF-16 text"))
+    };
+    let text = match bytes[..] {
+        [0xff, 0xfe, ..] | [1..=127, 0, ..] => utf16(u16::from_le_bytes)?,
+        [0xfe, 0xff, ..] | [0, 1..=127, ..] => utf16(u16::from_be_bytes)?,
+        _ => String::from_utf8(bytes).map_err(|error| {
+            let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+            invalid(&format!("line {} is not UTF-8 text", valid.split(|byte| *byte == b'\n').count()))
+        })?,
+    };
+    Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+}
+
+/// Reads one document.
+///
+/// # Errors
+/// If the text is not one YAML document, or exceeds the budget.
+pub fn parse(text: &str, dialect: Dialect, budget: &mut Budget) -> Result<Node, Fault> {
+    let is_literal = dialect != Dialect::Kubectl;
+    let limits = serde_saphyr::budget! {
+        max_depth: budget.depth,
+        max_nodes: budget.values,
+        max_events: budget.values.saturating_mul(4).saturating_add(4),
+        max_total_scalar_bytes: budget.bytes,
+        enforce_alias_anchor_ratio: false,
+    };
+    let options = serde_saphyr::options! {
+        budget: limits,
+        duplicate_keys: DuplicateKeyPolicy::PassThrough,
+        merge_keys: MergeKeyPolicy::AsOrdinary,
+        strict_indentation: false,
+        strict_booleans: is_literal,
+        legacy_octal_numbers: !is_literal,
+        leading_zero_numbers_as_strings: is_literal,
+        underscored_numbers_as_strings: is_literal,
+        non_finite_float_policy: NonFiniteFloatPolicy::AsString,
+        reject_unsupported_tags: true,
+        with_snippet: false,
+        emit_comments: false,
+    };
+    let mut root = serde_saphyr::from_str_with_options(text, options).map_err(|error| explain(&error, text, budget))?;
+    budget.charge(&root);
+    if dialect != Dialect::Policy {
+        apply_merge_keys(&mut root)?;
+    }
+    Ok(root)
+}
+
+/// Replaces each `<<` with the entries that its mapping does not have itself.
+fn apply_merge_keys(node: &mut Node) -> Result<(), Fault> {
+    if let Written::List(items) = &mut node.value {
+        return items.iter_mut().try_for_each(apply_merge_keys);
+    }
+    let Written::Map(entries) = &mut node.value else { return Ok(()) };
+    for entry in entries.iter_mut() {
+        // `{{ name }}` is valid YAML: a mapping whose key is a mapping.
+        if matches!(entry.key.value, Written::Map(_)) {
+            return Err(unrendered(entry.key.at));
+        }
+        apply_merge_keys(&mut entry.value)?;
+    }
+    let merges: Vec<Entry> = entries.extract_if(.., |entry| entry.name() == "<<").collect();
+    if merges.is_empty() {
+        return Ok(());
+    }
+    let mut names: BTreeSet<String> = entries.iter().map(Entry::name).collect();
+    for Entry { key, value } in merges {
+        for source in if let Written::List(sources) = value.value { sources } else { vec![value] } {
+            let Written::Map(merged) = source.value else {
+                return Err(syntax(key.at, "using `<<` without a mapping", "merge only mappings", "correct the alias"));
+            };
+            entries.extend(merged.into_iter().filter(|entry| names.insert(entry.name())));
+        }
+    }
+    Ok(())
+}
+
+/// Words of the parser's messages, and what to do about each. The first match applies.
+const REMEDIES: [(&str, &str); 10] = [
+    ("tab", "indent with spaces, not tabs"),
+    ("anchor", "define the anchor (&name) earlier in the same document, or quote a value that starts with * or &"),
+    ("recursi", "reduce the nesting, and use no alias inside its own anchor"),
+    ("escape", "write a backslash as \\\\, or use single quotes"),
+    ("quoted", "close the quotation marks, and put nothing after them"),
+    ("bracket", "close each { and [, and separate their items with commas"),
+    ("flow", "close each { and [, and separate their items with commas"),
+    ("tag", "quote a value that starts with !"),
+    ("mapping values", "check the indentation and the colon of the line above, and quote a value that contains \": \""),
+    ("character", "quote a value that starts with a symbol, and remove control characters"),
+];
+
+fn explain(error: &Error, text: &str, budget: &mut Budget) -> Fault {
+    let at =
+        error.location().map_or(Position::START, |at| Position { line: at.line().max(1), column: at.column().max(1) });
+    let mut cause = error.without_snippet();
+    while let Error::AliasError { error, .. } = cause {
+        cause = error;
+    }
+    if matches!(cause, Error::MultipleDocuments { .. }) {
+        let remedy = "remove the \"---\" before this position and everything after it";
+        return syntax(at, "more than one YAML document", "be one", remedy);
+    }
+    if matches!(cause, Error::Budget { breach: BudgetBreach::Depth { .. }, .. }) {
+        return syntax(
+            at,
+            "nested too deeply",
+            &format!("have at most {} levels", budget.depth),
+            "is it the right file?",
+        );
+    }
+    if matches!(cause, Error::Budget { .. } | Error::AliasReplayLimitExceeded { .. }) {
+        budget.values = 0;
+        let found = "too large with its aliases (*name) expanded";
+        return syntax(at, found, "be smaller", "remove nested aliases, or pass only the objects that are needed");
+    }
+    let number = usize::try_from(at.line - 1).unwrap_or(usize::MAX);
+    if text.lines().skip(number.saturating_sub(1)).take(2).any(|line| line.contains("{{")) {
+        return unrendered(at);
+    }
+    let message = cause.to_string();
+    let remedy = REMEDIES.iter().find(|(word, _)| message.contains(word)).map(|(_, remedy)| *remedy);
+    let remedy = remedy.unwrap_or("check the indentation here, and that each key ends with a colon and a space");
+    // Only the key is shown, because the value may be a password.
+    let key = text.lines().nth(number).and_then(|line| line.split_once(':')).map(|(key, _)| key.trim());
+    let near = key.map(|key| format!(" near \"{}\"", quiet_up_to(40, key))).unwrap_or_default();
+    syntax(at, &format!("malformed{near}"), "be valid YAML", remedy)
+}
+
+fn unrendered(at: Position) -> Fault {
+    syntax(at, "a template with {{ … }}", "be plain YAML", "render it first, for example with `helm template`")
+}
+
+fn syntax(at: Position, found: &str, rule: &str, remedy: &str) -> Fault {
+    Fault {
+        at,
+        path: String::new(),
+        kind: FaultKind::Syntax,
+        found: found.into(),
+        rule: rule.into(),
+        remedy: remedy.into(),
+    }
+}
