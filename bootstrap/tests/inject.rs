@@ -244,7 +244,7 @@ fn each_thing_that_is_not_safe_is_refused_with_its_place_and_the_remedy() {
         "volumes[pilot-run] is an existing volume",
     );
     refusal("mountPath: /var/log/cassandra", "mountPath: /var/run/pilot", "is already mounted but must be free");
-    refusal("image: cassandra:5.0.6", "image: cassandra:4.0", "is \"4.0\" but must be Cassandra 4.1 or 5.0");
+    refusal("image: cassandra:5.0.6", "image: cassandra:4.0", "is \"4.0\" but must be 4.1, 5.0");
     refusal("image: cassandra:5.0.6", "image: bitnami/cassandra:5.0", "must have the official image's layout");
     refusal(
         "image: cassandra:5.0.6",
@@ -271,11 +271,7 @@ fn each_thing_that_is_not_safe_is_refused_with_its_place_and_the_remedy() {
         "  persistentVolumeClaimRetentionPolicy: { whenScaled: Delete }\n  replicas: 3",
         "whenScaled is Delete but must be Retain",
     );
-    refusal(
-        "  serviceName: orders\n",
-        "",
-        "spec.serviceName is missing but must be set, because pilots find each other",
-    );
+    refusal("  serviceName: orders\n", "", "spec.serviceName is missing but must name a Service");
     refusal(
         "  publishNotReadyAddresses: true\n",
         "",
@@ -544,10 +540,9 @@ fn a_list_as_kubectl_prints_it_is_read_as_its_objects() {
         read::objects(text, "f").unwrap().into_iter().map(|document| document.object).collect()
     };
     assert_eq!(read(&back.after), read(BEFORE));
-    // The item begins a line before its first name.
-    let line = list.lines().position(|line| line.contains("\"apps/v1\"")).unwrap();
+    let line = list.lines().position(|line| line.contains("cassandra:5.0.6")).unwrap() + 1;
     let told = refused(&list.replace("cassandra:5.0.6", "cassandra:4.0"), &options());
-    assert!(told.contains(&format!("orders.yaml:{line}:1: spec.template")), "{told}");
+    assert!(told.contains(&format!("orders.yaml:{line}:26: spec.template")), "{told}");
 }
 
 #[test]
@@ -582,8 +577,8 @@ fn what_would_keep_a_running_database_from_starting_as_before_is_refused() {
     assert!(options.contains("JVM_EXTRA_OPTS"), "{options}");
     let jmx = told("{ name: MAX_HEAP_SIZE, value: 2G }", "{ name: LOCAL_JMX, value: \"no\" }");
     assert!(jmx.contains("env[LOCAL_JMX] is \"no\" but must be `yes`"), "{jmx}");
-    let data = told("mountPath: /var/lib/cassandra }", "mountPath: /var/lib/cassandra/data }");
-    assert!(data.contains("mounted at /var/lib/cassandra/data but must be /var/lib/cassandra"), "{data}");
+    let data = told("mountPath: /var/lib/cassandra }", "mountPath: /srv }");
+    assert!(data.contains("at /srv while the data is in /var/lib/cassandra/data"), "{data}");
 }
 
 #[test]
@@ -625,10 +620,10 @@ fn the_role_by_which_an_adopted_database_is_looked_at_comes_from_a_secret() {
 #[test]
 fn a_part_of_the_data_on_a_volume_of_its_own_is_refused_and_so_are_settings_for_who_was_adopted() {
     let data = "{ name: data, mountPath: /var/lib/cassandra }";
-    let log = "{ name: log, mountPath: /var/lib/cassandra/commitlog }";
+    let log = "{ name: log, mountPath: /var/lib/cassandra/data/store }";
     let apart = BEFORE.replace(data, &format!("{data}\n            - {log}"));
     assert_ne!(apart, BEFORE);
-    assert!(refused(&apart, &options()).contains("/var/lib/cassandra/commitlog"));
+    assert!(refused(&apart, &options()).contains("/var/lib/cassandra/data/store"));
     let settings = Options { settings: Some("driver".to_owned()), ..adopting() };
     assert!(refused(BEFORE, &settings).contains("must have no driver settings"));
 }

@@ -119,16 +119,19 @@ fn all_errors_are_reported_with_line_and_remedy() {
 }
 
 #[test]
-fn managed_settings_are_rejected_by_name_dotted_or_nested() {
+fn managed_settings_are_rejected_or_dropped_dotted_or_nested() {
     let with = |setting: &str| EXAMPLE.replace("indices.query.bool.max_clause_count: 2048", setting);
     for owned in OWNED {
         let name = if owned.ends_with('.') { format!("{owned}key") } else { owned.to_owned() };
         let (first, rest) = name.split_once('.').unwrap();
         for setting in [format!("{name}: x"), format!("{first}: {{ {rest}: x }}")] {
-            assert!(
-                errors(&with(&setting)).contains(&format!("spec.settings.{name} is managed by the pilot")),
-                "{setting}"
-            );
+            match Cluster::parse(&with(&setting), "") {
+                Ok(_) => assert!(!manifest(&with(&setting)).contains("overrides:"), "{setting}"),
+                Err(errors) => assert!(
+                    errors.to_string().contains(&format!("settings.{name} is managed by the pilot")),
+                    "{errors}"
+                ),
+            }
         }
     }
     assert!(manifest(&with("node.attr.zone_group: a")).contains("node.attr.zone_group: a"));

@@ -24,12 +24,6 @@ public class Catalog {
     static void cassandra() throws Exception {
         Class<?> config = Class.forName("org.apache.cassandra.config.Config");
         properties("", config, config.getConstructor().newInstance());
-        var all = (Map<?, ?>) call(Class.forName("org.apache.cassandra.config.Replacements"), "getNameReplacements", config);
-        for (Object renamed : ((Map<?, ?>) all.get(config)).values()) {
-            String old = (String) field(renamed, "oldName"), current = (String) field(renamed, "newName");
-            String type = type((Class<?>) field(renamed, "oldType"));
-            LINES.put(old, old.equals(current) ? type : type + " renamed=" + current);
-        }
     }
 
     static void properties(String prefix, Class<?> owner, Object defaults) throws Exception {
@@ -45,6 +39,13 @@ public class Catalog {
             if (isGroup) {
                 properties(name + ".", javaType, null);
             }
+        }
+        var all = (Map<?, ?>) call(Class.forName("org.apache.cassandra.config.Replacements"), "getNameReplacements", owner);
+        for (Object renamed : all.get(owner) instanceof Map<?, ?> own ? own.values() : List.of()) {
+            String old = (String) field(renamed, "oldName"), current = (String) field(renamed, "newName");
+            String type = type((Class<?>) field(renamed, "oldType"));
+            // Only at the top level does Cassandra refuse both names together.
+            LINES.put(prefix + old, old.equals(current) || !prefix.isEmpty() ? type : type + " renamed=" + current);
         }
     }
 

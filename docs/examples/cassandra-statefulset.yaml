@@ -186,6 +186,15 @@ spec:
       port: 9042
     - name: pilot
       port: 7300
+    - name: intra
+      port: 7000
+      appProtocol: tcp
+    - name: stream
+      port: 7301
+      appProtocol: tcp
+    - name: gossip
+      port: 7302
+      protocol: UDP
 ---
 # The client Service. It routes only to serving members.
 apiVersion: v1

@@ -184,6 +184,15 @@ spec:
       port: 9200
     - name: pilot
       port: 7300
+    - name: transport
+      port: 9300
+      appProtocol: tcp
+    - name: stream
+      port: 7301
+      appProtocol: tcp
+    - name: gossip
+      port: 7302
+      protocol: UDP
 ---
 # The client Service. It routes only to serving members.
 apiVersion: v1

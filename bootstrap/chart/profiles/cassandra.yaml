@@ -7,6 +7,8 @@ plural: cassandraclusters
 image: cassandra
 versions:
   default: "5.0"
+  pattern: ^(4\.1|5\.0)(\.[0-9]{1,5})?$
+  description: 4.1, 5.0, or a patch release such as 5.0.9
 user: 999
 group: 999
 readOnlyRoot: true
@@ -45,4 +47,28 @@ roles: []
 poolNoun: rack
 poolsField: racks
 poolsGuide: docs/cassandra/racks.md
+rules:
+  foreignImages: .*(bitnami|google[-_](samples|containers)/|dse-server|scylladb/).*
+  tags: 4|5|(4\.1|5\.0)(\..*)?
+  clusterNameSetting: cluster_name
+  stockClusterName: Test Cluster
+  ignoredSettings:
+  - - >-
+      (listen|rpc|broadcast|broadcast_rpc)_address|(listen|rpc)_interface|seed_provider
+    - .*
+  - - >-
+      data_file_directories|(cdc_raw|commitlog|hints|local_system_data_file|saved_caches)_directory
+    - .*
+  - - auto_bootstrap|start_native_transport
+    - "true"
+  - - endpoint_snitch
+    - (.*\.)?(Simple|GossipingPropertyFile)Snitch
+  - - initial_token
+    - ""
+  - - native_transport_port
+    - "9042"
+  - - storage_port
+    - "7000"
+  invalidSettings: .*
+  fixedHeap: false
 isDefault: true

@@ -7,6 +7,8 @@ plural: elasticsearchclusters
 image: docker.elastic.co/elasticsearch/elasticsearch
 versions:
   default: "8.19.21"
+  pattern: ^(8\.19|9\.[0-9]{1,3})\.[0-9]{1,3}$
+  description: an 8.19 or 9.x release, such as 8.19.21
 user: 1000
 group: 0
 readOnlyRoot: false
@@ -70,4 +72,21 @@ roles:
 poolNoun: pool
 poolsField: pools
 poolsGuide: docs/search/install.md
+rules:
+  foreignImages: .*(bitnami|opendistro).*
+  tags: 8|(8\.19|9)(\..*)?
+  clusterNameSetting: cluster.name
+  stockClusterName: docker-cluster
+  ignoredSettings:
+  - - (http|transport)\.host|network\.(bind_|publish_)?host|node\.name|path\.data
+    - .*
+  - - discovery\.seed_hosts|cluster\.initial_(master|cluster_manager)_nodes
+    - .*
+  - - http\.port
+    - "9200"
+  - - transport\.port
+    - "9300"
+  invalidSettings: >-
+    (plugins\.security|discovery\.zen)\..*|node\.(ingest|ml)|index\.(number_of_.*|refresh_interval)
+  fixedHeap: true
 isDefault: false

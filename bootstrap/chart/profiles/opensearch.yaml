@@ -7,6 +7,8 @@ plural: opensearchclusters
 image: opensearchproject/opensearch
 versions:
   default: "2.19.6"
+  pattern: ^(2\.19|3\.[0-9]{1,3})\.[0-9]{1,3}$
+  description: a 2.19 or 3.x release, such as 2.19.6
 user: 1000
 group: 1000
 readOnlyRoot: false
@@ -66,4 +68,20 @@ roles:
 poolNoun: pool
 poolsField: pools
 poolsGuide: docs/search/install.md
+rules:
+  foreignImages: .*(bitnami|opendistro).*
+  tags: 2|(2\.19|3)(\..*)?
+  clusterNameSetting: cluster.name
+  stockClusterName: docker-cluster
+  ignoredSettings:
+  - - (http|transport)\.host|network\.(bind_|publish_)?host|node\.name|path\.data
+    - .*
+  - - discovery\.seed_hosts|cluster\.initial_(master|cluster_manager)_nodes
+    - .*
+  - - http\.port
+    - "9200"
+  - - transport\.port
+    - "9300"
+  invalidSettings: xpack\..*|index\.(number_of_.*|refresh_interval)
+  fixedHeap: true
 isDefault: false

@@ -423,6 +423,7 @@ server_encryption_options: group nonempty
 server_encryption_options.accepted_protocols: any
 server_encryption_options.algorithm: any
 server_encryption_options.cipher_suites: any
+server_encryption_options.enable_legacy_ssl_storage_port: boolean
 server_encryption_options.enabled: boolean
 server_encryption_options.internode_encryption: enum=all|none|dc|rack
 server_encryption_options.keystore: any

@@ -82,7 +82,8 @@ fn configuration_file(profile: &Profile, spec: &mut Node) -> Result<Vec<String>,
     let own_name = spec.scalar_at("clusterName");
     let Some(settings) = spec.find_mut("settings") else { return Ok(Vec::new()) };
     if let Written::Text(text) = &settings.value {
-        let above = settings.at.line - 1;
+        // A block's position is that of its first line that is not blank.
+        let above = settings.at.line.saturating_sub(1 + text.lines().take_while(|line| line.is_empty()).count() as u64);
         let file = yaml::parse(text, Dialect::Literal, &mut Budget::new(20_000, MAX_OBJECT_DEPTH));
         *settings =
             file.map_err(|fault| Fault { at: Position { line: fault.at.line + above, ..fault.at }, ..fault })?;

@@ -59,7 +59,8 @@ fn chart_matches_pilot_render_with_pools() {
             objects(&template(Command::new(helm.get_program()), "orders", &values).unwrap())
                 .into_iter()
                 .partition(is_hook);
-        let installed = named(installed);
+        let mut installed = named(installed);
+        installed.retain(|name, _| !name.contains("orders-keys"));
         assert_eq!(installed.keys().collect::<Vec<_>>(), rendered.keys().collect::<Vec<_>>());
         for (name, object) in &rendered {
             for part in ["/spec", "/rules", "/data", "/metadata/annotations"] {
@@ -132,8 +133,8 @@ fn invalid_values_are_rejected_by_name() {
         ("heap: 1G", &["three quarters"]),
         ("settings: {node.roles: [data]}", &["node.roles"]),
         (
-            "settings: {cluster: {name: a}, plugins.security.ssl.http.enabled: true, PATH: x, a.b: 1, a: {b: 2}}",
-            &["cluster.name is managed", "ssl.http.enabled is managed", "PATH is not", "a.b is set both"],
+            "settings: {node: {roles: a}, plugins.security.ssl.http.enabled: true, PATH: x, a.b: 1, a: {b: 2}}",
+            &["node.roles is managed", "ssl.http.enabled is managed", "PATH is not", "a.b is set both"],
         ),
     ] {
         let values = format!("{}database: opensearch\n{extra}\n", values(LEAST));

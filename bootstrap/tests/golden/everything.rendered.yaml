@@ -209,6 +209,15 @@ spec:
       port: 9042
     - name: pilot
       port: 7300
+    - name: intra
+      port: 7000
+      appProtocol: tcp
+    - name: stream
+      port: 7301
+      appProtocol: tcp
+    - name: gossip
+      port: 7302
+      protocol: UDP
 ---
 # The client Service. It routes only to serving members.
 apiVersion: v1
@@ -495,7 +504,7 @@ spec:
         # An unmodified image. The launcher runs as PID 1 and starts the database when the pilot allows it.
         # No probes: they would kill a waiting or bootstrapping member, and the launcher restarts a crashed one.
         - name: database
-          image: registry.example/cassandra:5.0.9
+          image: registry.example/cassandra:tuned
           imagePullPolicy: Always
           command:
             - /pilot-bin/pilot

@@ -7,7 +7,7 @@ metadata:
 spec:
   members: 5
   version: "5.0.9" # may be left out
-  image: registry.example/cassandra:5.0.9 # may be left out
+  image: registry.example/cassandra:tuned # may be left out
   imagePullPolicy: Always # may be left out
   imagePullSecrets: [registry, other] # may be left out
   pilot:

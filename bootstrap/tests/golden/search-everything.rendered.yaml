@@ -214,6 +214,15 @@ spec:
       port: 9200
     - name: pilot
       port: 7300
+    - name: transport
+      port: 9300
+      appProtocol: tcp
+    - name: stream
+      port: 7301
+      appProtocol: tcp
+    - name: gossip
+      port: 7302
+      protocol: UDP
 ---
 # The client Service. It routes only to serving members.
 apiVersion: v1
@@ -391,7 +400,7 @@ spec:
         # An unmodified image. The launcher runs as PID 1 and starts the database when the pilot allows it.
         # No probes: they would kill a waiting or bootstrapping member, and the launcher restarts a crashed one.
         - name: database
-          image: registry.example/elasticsearch:9.2.4
+          image: registry.example/elasticsearch:tuned
           imagePullPolicy: Always
           command:
             - /pilot-bin/pilot

@@ -7,7 +7,7 @@ metadata:
 spec:
   members: 5
   version: "9.2.4" # may be left out
-  image: registry.example/elasticsearch:9.2.4 # may be left out
+  image: registry.example/elasticsearch:tuned # may be left out
   imagePullPolicy: Always # may be left out
   imagePullSecrets: [registry, other] # may be left out
   pilot:

@@ -143,7 +143,7 @@ const REMEDIES: [(&str, &str); 10] = [
     ("anchor", "define the anchor (&name) earlier in the same document, or quote a value that starts with * or &"),
     ("recursi", "reduce the nesting, and use no alias inside its own anchor"),
     ("escape", "write a backslash as \\\\, or use single quotes"),
-    ("quoted", "close the quotation marks, and put nothing after them"),
+    ("quote", "close the quotation marks, and put nothing after them"),
     ("bracket", "close each { and [, and separate their items with commas"),
     ("flow", "close each { and [, and separate their items with commas"),
     ("tag", "quote a value that starts with !"),
