@@ -47,6 +47,7 @@ fn sets(written: &[&Value]) -> Sets {
             rolls_itself: set["spec"]["updateStrategy"]["type"] != "OnDelete",
             kept_back: 0,
             requests: Default::default(),
+            storage: None,
         };
         (name.to_owned(), (facts, (*set).clone()))
     };

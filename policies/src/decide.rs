@@ -12,13 +12,16 @@ use crate::job;
 use crate::operation::join::{self, Joining, failures};
 use crate::operation::leave::{self, Leaving};
 use crate::operation::{admin, form, replace, restart, termination};
+use crate::plan::condition::PAUSED;
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
-    absence, document, drift, marks, members, pilots, pods, replicas, search, sets, sidecar, versions, volumes,
+    absence, document, drift, expansion, marks, members, pilots, pods, replicas, search, sets, sidecar, stop,
+    storage_mode, versions, volumes,
 };
 use crate::world::{Context, Outranked, RecordFacts, World};
 use protocol::record::{Intent, IntentKind};
 use protocol::report::OperationReport;
+use protocol::request;
 
 /// Returns the finished plan, or `None` to let the next step have its turn. It may add reasons either way.
 type Step = fn(&Context<'_>, &mut Plan) -> Result<Option<Plan>, Outranked>;
@@ -28,6 +31,7 @@ const ALWAYS: &[Step] = &[
     |cx, plan| fence_cluster_state(cx, plan),
     |cx, plan| fence_stateful_sets(cx.world, plan),
     |cx, plan| job::backup::enable(cx, plan),
+    |cx, plan| report_pause(cx, plan),
     |cx, plan| sets::follow(plan, cx.world),
     |cx, plan| Ok(wait_for_missing_stateful_set(cx, plan)),
     versions::tell,
@@ -57,6 +61,26 @@ const BETWEEN_OPERATIONS: &[Step] = &[
     |cx, plan| marks::count_again(cx, plan),
 ];
 
+/// Run if no operation has anything to do.
+const MAINTENANCE: &[Step] = &[
+    |cx, plan| expansion::advance(cx, plan),
+    |cx, plan| job::request::handle(cx, plan),
+    |cx, plan| storage_mode::advance(cx, plan),
+    |cx, plan| job::run::finish_upgrade(cx, plan),
+    |cx, plan| job::run::advance(cx, plan),
+    |cx, plan| job::schedule::advance(cx, plan),
+    |cx, plan| job::schedule::report(cx, plan),
+];
+
+/// Run instead of all others while the cluster is paused. A pod that a user deletes should not have to wait out its grace period.
+const WHILE_PAUSED: &[Step] = &[
+    |cx, plan| fence_cluster_state(cx, plan),
+    |cx, plan| report_pause(cx, plan),
+    |cx, plan| Ok(termination::drain_for_restart(cx, plan)),
+    |cx, plan| job::request::handle(cx, plan),
+    |cx, plan| job::schedule::report(cx, plan),
+];
+
 /// The first of these that acts, or that waits and keeps its turn, ends the decision.
 const OPERATIONS: &[fn(&Context<'_>, Plan) -> Decision] =
     &[restart::begin_if_unavailable, replace::begin, leave::begin, join::begin, restart::begin];
@@ -67,6 +91,12 @@ const OPERATIONS: &[fn(&Context<'_>, Plan) -> Decision] =
 /// If an object carries a higher epoch: this pilot is no longer the coordinator.
 pub fn decide(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
     let cx = &Context::new(limits, world, facts);
+    if world.is_stopped() {
+        return stop::stop(world);
+    }
+    if world.is_paused() {
+        return paused(cx);
+    }
     let mut plan = Plan::default();
     let plan = match (run(cx, &mut plan, ALWAYS)?, &cx.record.intent) {
         (Some(plan), _) => plan,
@@ -74,19 +104,34 @@ pub fn decide(limits: Limits, world: &World, facts: &RecordFacts) -> Decision {
         (None, None) => begin_operation(cx, plan)?,
     };
     let plan = search::report(cx, admin::maintain(cx, plan))?;
-    let plan = job::backup::advance(cx, plan)?;
+    let mut plan = job::backup::advance(cx, plan)?;
+    if plan.act.is_none()
+        && let Some(plan) = run(cx, &mut plan, MAINTENANCE)?
+    {
+        return Ok(plan);
+    }
     housekeeping(job::advance(cx, plan)?, world)
 }
 
 /// Decides what is safe without a majority of the voting members, or before there is a cluster state.
 ///
-/// That is: keeping owned objects as rendered, giving a pilot that does not run a new image, recreating pods in which nothing
+/// That is: stopping and starting the cluster,
+/// keeping owned objects as rendered, giving a pilot that does not run a new image, recreating pods in which nothing
 /// runs, starting old data after an approval, counting downtime, and reporting. A majority that is lost for good is
 /// reported in the cluster state, with the remedy.
 ///
 /// # Errors
 /// As [`decide`].
 pub fn without_majority(world: &World) -> Decision {
+    if world.is_stopped() {
+        return stop::stop(world);
+    }
+    if let Some(plan) = stop::start(world)? {
+        return Ok(plan);
+    }
+    if world.is_paused() {
+        return housekeeping(wait_for_resume(world), world);
+    }
     if let Some(plan) = sets::follow(&mut Plan::default(), world)? {
         return Ok(plan);
     }
@@ -105,6 +150,40 @@ pub fn without_majority(world: &World) -> Decision {
         None => plan,
     };
     housekeeping(plan, world)
+}
+
+/// Only reports. An open operation stays where it is, as it would without a coordinator.
+fn paused(cx: &Context<'_>) -> Decision {
+    let mut plan = wait_for_resume(cx.world);
+    plan.operation = cx.record.intent.as_ref().map(|intent| describe(intent, "paused"));
+    match run(cx, &mut plan, WHILE_PAUSED)? {
+        Some(plan) => Ok(plan),
+        None => housekeeping(search::report(cx, plan)?, cx.world),
+    }
+}
+
+fn wait_for_resume(world: &World) -> Plan {
+    Plan::default().wait(&world.set.object.name, Rule::Paused, "the cluster is paused: run `pilot resume`")
+}
+
+fn report_pause(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let reason = cx.world.set.requests.get(request::PAUSE).filter(|_| cx.world.is_paused());
+    let message = reason.map(|reason| {
+        format!(
+            "operations and jobs wait for `pilot resume`; reason: {:?}",
+            &reason[..reason.floor_char_boundary(request::MAX_BYTES)]
+        )
+    });
+    cx.update_condition(plan, PAUSED, message, None)
+}
+
+fn describe(intent: &Intent, step: &str) -> OperationReport {
+    OperationReport {
+        operation: intent.operation.clone(),
+        kind: intent.kind.word().to_owned(),
+        subject: intent.kind.subject().name.to_string(),
+        step: step.to_owned(),
+    }
 }
 
 fn run(cx: &Context<'_>, plan: &mut Plan, steps: &[Step]) -> Result<Option<Plan>, Outranked> {
@@ -126,12 +205,7 @@ fn begin_operation(cx: &Context<'_>, mut plan: Plan) -> Decision {
 
 fn advance_operation(cx: &Context<'_>, mut plan: Plan, intent: &Intent) -> Decision {
     let operation = &intent.operation;
-    plan.operation = Some(OperationReport {
-        operation: operation.clone(),
-        kind: intent.kind.word().to_owned(),
-        subject: intent.kind.subject().name.to_string(),
-        step: String::new(),
-    });
+    plan.operation = Some(describe(intent, ""));
     if let Some(plan) = run(cx, &mut plan, DURING_OPERATION)? {
         return Ok(plan);
     }
@@ -164,7 +238,9 @@ fn housekeeping(mut plan: Plan, world: &World) -> Decision {
     {
         return Ok(counted);
     }
-    if let Some(corrected) = drift::next(&plan, world)? {
+    if !world.is_paused()
+        && let Some(corrected) = drift::next(&plan, world)?
+    {
         return Ok(corrected);
     }
     plan.act = match document::news(world) {

@@ -1,6 +1,7 @@
 //! What a driver sees of its own database process and, through it, of the others.
 
 use crate::id::{DatabaseIdentity, OperationId};
+use crate::maintenance::{MaintenanceFacts, Tables};
 use crate::search::SearchReport;
 use crate::shared::Shared;
 use schemars::JsonSchema;
@@ -162,6 +163,9 @@ pub struct DatabaseState {
     /// What only OpenSearch and Elasticsearch report.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub search: Option<Box<SearchReport>>,
+    /// What maintenance depends on, if the database has such jobs.
+    #[serde(skip)]
+    pub maintenance: Option<(MaintenanceFacts, Tables)>,
 }
 
 impl DatabaseState {
@@ -181,6 +185,7 @@ impl DatabaseState {
             load: None,
             disk: None,
             search: None,
+            maintenance: None,
         }
     }
 }

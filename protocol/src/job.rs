@@ -6,10 +6,14 @@
 
 use crate::backup::{BackupReport, BackupsRecord};
 use crate::id::{DatabaseIdentity, OperationId, PilotName};
+use crate::maintenance::{
+    HandledRequest, MaintenanceFacts, MaintenanceSummary, RepairHistory, RunRecord, UpgradeRecord,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 /// The kinds of job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -19,6 +23,10 @@ pub enum JobKind {
     Cleanup,
     /// Makes the surviving replicas of a lost member's token ranges consistent before it is replaced.
     Repair,
+    /// Makes all replicas of every token range consistent, on a schedule or on request.
+    FullRepair,
+    /// Rewrites SSTables that have an older format.
+    UpgradeSstables,
     /// A kind that a newer pilot reports and this one does not know.
     #[serde(other)]
     Unknown,
@@ -28,7 +36,8 @@ impl fmt::Display for JobKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Cleanup => "cleanup",
-            Self::Repair => "repair",
+            Self::Repair | Self::FullRepair => "repair",
+            Self::UpgradeSstables => "SSTable upgrade",
             Self::Unknown => "unknown job",
         })
     }
@@ -43,6 +52,19 @@ pub struct Job {
     pub kind: JobKind,
     /// For a repair: the members whose data is lost.
     pub lost: Vec<DatabaseIdentity>,
+    /// For a full repair: what it covers and how it is divided.
+    pub repair: RepairOptions,
+}
+
+/// The parameters of a full repair.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RepairOptions {
+    /// The `keyspace` or `keyspace.table` that it is limited to.
+    pub scope: Option<String>,
+    /// How much data one piece should cover at most.
+    pub segment_mebibytes: u32,
+    /// A piece that takes longer is stopped and divided.
+    pub segment_timeout: Duration,
 }
 
 /// The unit of work whose completion is persisted: a table, a token range.
@@ -88,6 +110,12 @@ pub struct JobsReport {
     /// Its part in backups, if it has a destination.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<Box<BackupReport>>,
+    /// What maintenance depends on, once the database serves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub facts: Option<MaintenanceFacts>,
+    /// The pause and the state of repairs, if this pilot is the coordinator.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<MaintenanceSummary>,
 }
 
 impl JobsReport {
@@ -161,6 +189,9 @@ pub struct JobAssignment {
     pub members_total: u32,
     /// What the job is doing or waiting for.
     pub step: String,
+    /// The `keyspace` or `keyspace.table` that it is limited to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scope: Option<String>,
 }
 
 /// The `jobs` field of the cluster record.
@@ -172,6 +203,27 @@ pub struct JobsRecord {
     /// The last cleanup that was started. Without one, no member counts as cleaned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cleanup: Option<CleanupRecord>,
+    /// A cleanup that a user has cancelled. It runs only if a decommission or replacement needs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cancelled_cleanup: Option<OperationId>,
+    /// A cleanup that does not wait for a maintenance window.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub urgent_cleanup: Option<OperationId>,
+    /// The last full repair that was started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repair: Option<RunRecord>,
+    /// When tables were last repaired.
+    #[serde(default, skip_serializing_if = "RepairHistory::is_empty")]
+    pub repaired: RepairHistory,
+    /// The last SSTable upgrade that was started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sstables: Option<RunRecord>,
+    /// The last major upgrade.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade: Option<UpgradeRecord>,
+    /// The last request for each job, by the annotation's name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub requests: BTreeMap<String, HandledRequest>,
     /// Jobs that newer pilots have recorded, kept across a rollback.
     #[serde(flatten)]
     pub later: BTreeMap<String, serde_json::Value>,
@@ -181,6 +233,29 @@ impl JobsRecord {
     /// Whether no job was ever recorded.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// The last run of a full repair or an SSTable upgrade.
+    pub fn run(&self, kind: JobKind) -> Option<&RunRecord> {
+        match kind {
+            JobKind::FullRepair => self.repair.as_ref(),
+            JobKind::UpgradeSstables => self.sstables.as_ref(),
+            JobKind::Cleanup | JobKind::Repair | JobKind::Unknown => None,
+        }
+    }
+
+    /// Replaces that run. Other kinds of job have none.
+    pub fn set_run(&mut self, kind: JobKind, run: RunRecord) {
+        match kind {
+            JobKind::FullRepair => self.repair = Some(run),
+            JobKind::UpgradeSstables => self.sstables = Some(run),
+            JobKind::Cleanup | JobKind::Repair | JobKind::Unknown => {}
+        }
+    }
+
+    /// Whether a user has cancelled the last cleanup.
+    pub fn cleanup_is_cancelled(&self) -> bool {
+        self.cleanup.as_ref().is_some_and(|cleanup| self.cancelled_cleanup.as_ref() == Some(&cleanup.job))
     }
 }
 

@@ -11,6 +11,7 @@ pub mod id;
 pub mod job;
 pub mod keys;
 pub mod launcher;
+pub mod maintenance;
 pub mod message;
 pub mod order;
 pub mod promise;

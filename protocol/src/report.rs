@@ -525,7 +525,7 @@ pub(crate) mod tests {
         report.jobs.own = Some(own);
         let member = Some(life(1).name);
         report.jobs.coordinated =
-            Some(JobAssignment { job, kind, member, members_done: 1, members_total: 3, step: long });
+            Some(JobAssignment { job, kind, member, members_done: 1, members_total: 3, step: long, scope: None });
         let read = Report::from_values(&report.to_values().expect("fits")).expect("reads").jobs;
         assert_eq!(read.own.map(|own| (own.pieces_done, own.failures)), Some((1, 2)));
         assert_eq!(read.coordinated.and_then(|job| job.member), Some(life(1).name));

@@ -9,15 +9,19 @@ pub mod backup;
 mod cluster;
 mod completions;
 pub mod deploy;
+mod expand;
 mod fetch;
 pub mod first_size;
 mod image;
 mod install;
+mod job;
 mod objects;
 mod paint;
+mod pause;
 mod policy;
 pub mod reference;
 mod replace;
+mod request;
 pub mod setup;
 mod source;
 mod status;
@@ -114,6 +118,18 @@ pub enum Command {
         #[command(subcommand)]
         command: Box<backup::BackupCommand>,
     },
+    /// List, start and cancel repairs, cleanups and SSTable upgrades.
+    Job {
+        /// What to do.
+        #[command(subcommand)]
+        command: job::JobCommand,
+    },
+    /// Stop all operations and jobs. Databases keep serving, and still restart after a crash.
+    Pause(pause::PauseArgs),
+    /// Continue operations and jobs after `pilot pause`.
+    Resume(request::RequestArgs),
+    /// Raise the size of a cluster's data volumes.
+    Expand(expand::ExpandArgs),
     /// Validate, explain and compare policy files.
     Policy {
         /// What to do with them.
@@ -268,6 +284,10 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> 
         Command::Replace(args) => blocking(replace::run(args)),
         Command::Approve(args) => blocking(approve::run(args)),
         Command::Backup { command } => blocking(backup::run(*command)),
+        Command::Job { command } => blocking(job::run(command)),
+        Command::Pause(args) => blocking(pause::pause(args)),
+        Command::Resume(args) => blocking(pause::resume(args)),
+        Command::Expand(args) => blocking(expand::run(args)),
         Command::Policy { command } => policy::run(command),
         Command::Completions(args) => completions::run(&args),
         Command::Version(args) => version(args.output),

@@ -194,6 +194,18 @@ fn meaning(rule: Rule) -> &'static str {
         Rule::PodReplaced => "the database in a pod is stopped if a newer pod has taken the pod's name",
         Rule::PilotsInPlace => "a new pilot image is rolled out in place, one pod at a time",
         Rule::CleanupFirst => "members are cleaned up after a join, and before a decommission or replacement",
+        Rule::RepairInTime => "every table is repaired on a schedule, within its `gc_grace_seconds`",
+        Rule::JobRequested => "a job is started or cancelled once for each request",
+        Rule::MaintenanceWindow => "jobs and restarts of serving members start only in a maintenance window",
+        Rule::UpgradeInSteps => {
+            "a major upgrade leaves the old storage format only after approval, and then rewrites the SSTables"
+        }
+        Rule::Paused => "while the cluster is paused, the coordinator starts and continues nothing",
+        Rule::Stopped => "scaling to zero drains all members and decommissions none",
+        Rule::VolumesGrow => "data volumes are expanded to the requested size, and never shrunk",
+        Rule::PeerDiscovery => {
+            "pilots find each other through a headless Service that lists pods before they are ready"
+        }
         Rule::DrainFirst => "a member's shards move away before its decommission is granted",
         Rule::AllocationHeld => "replica allocation is held while a member restarts, and resumes before the next does",
         Rule::ExclusionsCleared => "the server's member list and exclusions follow the recorded members",

@@ -24,6 +24,7 @@ use policies::world::Capabilities;
 use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program, ToolOutcome};
+use protocol::maintenance::StorageMode;
 use protocol::search::Goal;
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -170,6 +171,19 @@ pub trait Driver: Send + Sync {
         _tools: &'a Arc<dyn ToolRunner>,
     ) -> BoxFuture<'a, Result<Option<String>, ToolError>> {
         Box::pin(async { Ok(None) })
+    }
+
+    /// Runs before every start. Snapshots the data if a new major version is about to open it, and keeps `mode` for this and all
+    /// later starts, unless a later mode is kept already.
+    ///
+    /// # Errors
+    /// If the start must not be tried yet. The call can be repeated.
+    fn prepare_upgrade<'a>(
+        &'a self,
+        _mode: Option<StorageMode>,
+        _tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async { Ok(()) })
     }
 
     /// What the volume says of the versions that wrote it; the program is left out. Whatever the database itself left there

@@ -217,8 +217,20 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Whether two documents tell the same but for figures that change with every look at a clock.
 fn differ_in_clocks_only(a: &StateDocument, b: &StateDocument) -> bool {
-    let StateDocument { version, me, coordinator, members, operation, jobs, backups, policy, roster, cluster, gossip } =
-        a;
+    let StateDocument {
+        version,
+        me,
+        coordinator,
+        members,
+        operation,
+        jobs,
+        backups,
+        maintenance,
+        policy,
+        roster,
+        cluster,
+        gossip,
+    } = a;
     let still = |me: &SelfState| SelfState { now: Timestamp::default(), ..me.clone() };
     *version == b.version
         && still(me) == still(&b.me)
@@ -235,6 +247,7 @@ fn differ_in_clocks_only(a: &StateDocument, b: &StateDocument) -> bool {
         && *operation == b.operation
         && *jobs == b.jobs
         && *backups == b.backups
+        && *maintenance == b.maintenance
         && *policy == b.policy
         && *roster == b.roster
         && *cluster == b.cluster

@@ -59,7 +59,7 @@ async fn answer(jobs: &dyn JobDriver, call: &JobCall, context: JobContext<'_>) -
             Ok(Some(JobReply::Finished))
         }
         JobCall::Cancel(job) => {
-            tracing::info!(job = %job.id, "stopping {} for an operation; it resumes afterwards", job.kind);
+            tracing::info!(job = %job.id, "stopping the running piece of {}", job.kind);
             jobs.cancel(job, context).await.map(|()| None)
         }
     }

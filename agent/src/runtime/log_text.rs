@@ -81,8 +81,14 @@ mod tests {
         let deadline = action(&LocalAct::Deadline(Millis(44_998)));
         assert_eq!(deadline, "set the shutdown deadline: 44 s of the grace period remain");
         let replaces = Some(DatabaseIdentity::new("0f2b"));
-        let start =
-            LocalAct::Start { role: StartAs::Joiner, identity: None, begun_under: None, cluster: None, replaces };
+        let start = LocalAct::Start {
+            role: StartAs::Joiner,
+            identity: None,
+            begun_under: None,
+            cluster: None,
+            replaces,
+            storage_mode: None,
+        };
         assert_eq!(action(&start), "start as the replacement for host ID 0f2b");
     }
 

@@ -240,7 +240,7 @@ pub async fn act(
     launcher: &LauncherClient,
 ) -> Result<(), String> {
     let ask = match act {
-        LocalAct::Start { role, identity, begun_under, cluster, replaces } => {
+        LocalAct::Start { role, identity, begun_under, cluster, replaces, storage_mode } => {
             let kind = match role {
                 StartAs::Founder => StartKind::Found,
                 StartAs::Joiner => StartKind::Join,
@@ -260,6 +260,7 @@ pub async fn act(
                 None => None,
             };
             let tools: Arc<dyn ToolRunner> = Arc::new(ThroughLauncher(launcher.clone()));
+            driver.prepare_upgrade(storage_mode, &tools).await?;
             let context = driver.prepare_start(place.context(kind, cluster_name, seeds, replaces), &tools).await?;
             let program = driver.program(&context).map_err(|e| e.to_string())?;
             Ask::Start { program, permission: StartPermission { pod: place.pod.clone(), identity, begun_under } }

@@ -78,7 +78,9 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
     let (http, endpoints) =
         machine.serve(settings.http, board.clone()).await.map_err(|e| AgentError::Http(e.to_string()))?;
 
-    let pilot = Pilot::new(cx.setup(memory.durable, streams.address(), http)).with_profile(cx.profile());
+    let pilot = Pilot::new(cx.setup(memory.durable, streams.address(), http))
+        .with_profile(cx.profile())
+        .with_seeds(&settings.seeds);
     let pilot = match settings.driver.backups() {
         Some(backups) => pilot.with_backups(backups.settings().restore_from.clone()),
         None => pilot,

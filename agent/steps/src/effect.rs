@@ -7,6 +7,7 @@ use crate::kubernetes::call::Call;
 use crate::pilot::decisions::Entry;
 use crate::pilot::durable::Durable;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotName};
+use protocol::maintenance::StorageMode;
 use protocol::message::Message;
 use protocol::order::OldData;
 use protocol::report::Report;
@@ -79,6 +80,8 @@ pub enum LocalAct {
         cluster: Option<ClusterId>,
         /// Whose part a joiner takes over, where that one's data is lost.
         replaces: Option<DatabaseIdentity>,
+        /// The storage mode that an upgrade has reached. The driver keeps it for all later starts.
+        storage_mode: Option<StorageMode>,
     },
     /// Leave the database's cluster for good.
     Leave {

@@ -166,7 +166,8 @@ impl Sets {
 /// The part of a pool that decisions read.
 fn for_decisions(pool: &Pool) -> world::Pool {
     let size = pool.members.map_or(PoolSize::Share, PoolSize::Fixed);
-    world::Pool { zone: pool.zone.clone(), roles: pool.roles.iter().cloned().collect(), size }
+    let storage = pool.storage.as_ref().and_then(|storage| storage.size.units().try_into().ok());
+    world::Pool { zone: pool.zone.clone(), roles: pool.roles.iter().cloned().collect(), size, storage }
 }
 
 /// Where the pilot's container is in a template, as a JSON pointer.

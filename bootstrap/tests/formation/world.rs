@@ -111,6 +111,7 @@ pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
             rolls_itself: false,
             kept_back: 0,
             requests: Default::default(),
+            storage: None,
         },
         pods: BTreeMap::new(),
         claims: BTreeMap::new(),
@@ -137,6 +138,8 @@ pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
         revisions: BTreeMap::new(),
         outside: BTreeMap::new(),
         clock: None,
+        tables: None,
+        was_stopped: false,
         policy: Default::default(),
     };
     for ordinal in start..start + replicas {
@@ -171,6 +174,7 @@ pub(crate) fn add(world: &mut World, ordinal: u32) {
             terminating: false,
             approved: None,
             volume: None,
+            size: None,
         },
     );
     let pilot = PilotFacts { life: Generation(1), liveness: Liveness::Live, report: Arc::new(report(ordinal)) };

@@ -38,6 +38,7 @@ fn facts(spec: &Value, others: &[&Value]) -> PoolFacts {
             rolls_itself: false,
             kept_back: 0,
             requests: Default::default(),
+            storage: None,
         };
         (name.to_owned(), (facts, set.clone()))
     };
@@ -47,6 +48,7 @@ fn facts(spec: &Value, others: &[&Value]) -> PoolFacts {
         kept: Kept::Object,
         generation: 1,
         size: None,
+        storage: None,
         racks: Vec::new(),
         pools: pool_fields(spec),
         rest: digests(spec),

@@ -1,7 +1,7 @@
 //! Which members still need a cleanup, and which operations wait for it.
 
 use crate::assess::availability::not_all_serving;
-use crate::assess::jobs::{count, describe, progress, ring_digest};
+use crate::assess::jobs::{count, describe, is_supported, progress, ring_digest};
 use crate::assess::peers::line_of;
 use crate::assess::stranger::strangers;
 use crate::world::World;
@@ -40,8 +40,7 @@ pub fn new_record(record: &ClusterRecord) -> CleanupRecord {
 /// The members that still need a cleanup, if this database needs one at all. The deciding pilot's own report is always among
 /// these, so the answer does not depend on which peers are reachable.
 pub(crate) fn pending<'a>(world: &World, record: &'a ClusterRecord) -> Vec<&'a PilotName> {
-    let needed = world.pilots.values().any(|pilot| pilot.report.jobs.supports(JobKind::Cleanup));
-    if needed { outstanding(record).collect() } else { Vec::new() }
+    if is_supported(world, JobKind::Cleanup) { outstanding(record).collect() } else { Vec::new() }
 }
 
 /// Why this member cannot be decommissioned yet. Its own stale data does not matter: it streams only what it owns.
@@ -113,5 +112,5 @@ pub(crate) fn describe_job(world: &World, record: &ClusterRecord, turn: Result<&
     };
     let members_total = count(record.members.len());
     let members_done = members_total - count(outstanding(record).count());
-    JobAssignment { job, kind: JobKind::Cleanup, member, members_done, members_total, step }
+    JobAssignment { job, kind: JobKind::Cleanup, member, members_done, members_total, step, scope: None }
 }

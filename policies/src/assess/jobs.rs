@@ -46,3 +46,8 @@ pub(crate) fn progress(job: &JobAssignment) -> String {
 pub(crate) fn count(n: usize) -> u32 {
     u32::try_from(n).unwrap_or(u32::MAX)
 }
+
+/// Whether this database has such a job. The deciding pilot's own report is always among these.
+pub(crate) fn is_supported(world: &World, kind: JobKind) -> bool {
+    world.pilots.values().any(|pilot| pilot.report.jobs.supports(kind))
+}

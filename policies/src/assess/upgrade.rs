@@ -81,7 +81,11 @@ fn lines<'a>(world: &World, record: &'a ClusterRecord) -> BTreeMap<Version, &'a 
 pub(crate) fn mixed(world: &World, record: &ClusterRecord) -> Option<String> {
     let lines = lines(world, record);
     let said: Vec<String> = lines.iter().map(|(line, name)| format!("{name} runs {line}")).collect();
-    (lines.len() > 1).then(|| format!("{}: all members must run the same release line first", said.join(" and ")))
+    if lines.len() > 1 {
+        return Some(format!("{}: all members must run the same release line first", said.join(" and ")));
+    }
+    // Members in different storage modes write different SSTable formats.
+    world.next_storage_mode().map(|mode| format!("the upgrade is moving all members to storage mode {mode} first"))
 }
 
 /// The same, unless this database exchanges data across release lines.

@@ -8,9 +8,7 @@ use crate::world::World;
 /// # Errors
 /// With the reason to wait.
 pub(crate) fn may_start(world: &World) -> Result<(), String> {
-    if world.is_paused() {
-        return Err("the cluster is paused; run `pilot resume`".to_owned());
-    }
+    not_paused(world)?;
     let windows = &world.policy.windows;
     let Some(schedule) = windows.schedule() else { return Ok(()) };
     let now = world.clock.ok_or("the time is unknown, so no maintenance window is open")?;
@@ -19,4 +17,9 @@ pub(crate) fn may_start(world: &World) -> Result<(), String> {
         Some(opens) => Err(format!("the next maintenance window opens at {}", rfc3339(opens))),
         None => Err("`windows.schedule` has no further window".to_owned()),
     }
+}
+
+/// Checks only that the cluster is not paused, for work that does not wait for a window.
+pub(crate) fn not_paused(world: &World) -> Result<(), String> {
+    if world.is_paused() { Err("the cluster is paused; run `pilot resume`".to_owned()) } else { Ok(()) }
 }

@@ -26,7 +26,21 @@ pub(crate) fn invalidate(record: &mut ClusterRecord) {
 pub(super) fn assignment(cx: &Context<'_>) -> Option<JobAssignment> {
     let Context { world, record, .. } = *cx;
     pending(world, record).first()?;
-    Some(cleanup::describe_job(world, record, turn(cx)))
+    (!is_cancelled(cx)).then(|| cleanup::describe_job(world, record, turn(cx)))
+}
+
+/// Whether a user has cancelled the cleanup, and no operation needs it.
+pub(super) fn is_cancelled(cx: &Context<'_>) -> bool {
+    let Context { world, record, .. } = *cx;
+    record.jobs.cleanup_is_cancelled()
+        && cleanup::current(record).is_some()
+        && size::next_leaver(cx).is_none()
+        && approval::waiting_for_cleanup(world, record).is_none()
+}
+
+/// Whether a cleanup runs or is about to.
+pub(super) fn is_running(cx: &Context<'_>) -> bool {
+    !pending(cx.world, cx.record).is_empty() && !is_cancelled(cx) && turn(cx).is_ok()
 }
 
 /// Starts a cleanup, or records that a member has finished it.
@@ -60,18 +74,21 @@ pub(super) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
 /// The member whose turn it is, or why the cleanup is paused.
 fn turn<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
     let Context { world, record, .. } = *cx;
+    window::not_paused(world)?;
     if let Some(lost) = approval::waiting_for_cleanup(world, record) {
         return cleanup::next_member(world, record, &lost, None);
     }
     let next = cleanup::next_member(world, record, &BTreeSet::new(), size::next_leaver(cx))?;
-    match upcoming_operation(cx).or_else(|| window::may_start(world).err()) {
+    let is_urgent =
+        cleanup::current(record).is_some_and(|cleanup| record.jobs.urgent_cleanup.as_ref() == Some(&cleanup.job));
+    match upcoming_operation(cx).or_else(|| window::may_start(world).err().filter(|_| !is_urgent)) {
         Some(why) if !scale_in::waits_for_cleanup(cx) => Err(why),
         Some(_) | None => Ok(next),
     }
 }
 
 /// A join would make the cleanup obsolete, and a restart would interrupt it.
-fn upcoming_operation(cx: &Context<'_>) -> Option<String> {
+pub(super) fn upcoming_operation(cx: &Context<'_>) -> Option<String> {
     let Context { world, record, .. } = *cx;
     let wanted = size::wanted(cx);
     let will_join = |name: &PilotName| !record.members.contains_key(name) && !wanted.exclude(world, name);

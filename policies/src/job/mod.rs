@@ -6,8 +6,13 @@
 pub mod backup;
 pub mod cleanup;
 pub(crate) mod repair;
+pub(crate) mod request;
+pub(crate) mod run;
+pub(crate) mod schedule;
+mod summary;
 
 pub use crate::assess::jobs::ring_digest;
+pub use summary::summary;
 
 use crate::assess::jobs;
 use crate::plan::{Decision, Plan, Rule};
@@ -28,7 +33,11 @@ pub fn assignment(limits: Limits, world: &World, record: &ClusterRecord) -> Opti
 }
 
 fn unfinished(cx: &Context<'_>) -> Option<JobAssignment> {
-    repair::repair_assignment(cx.world, cx.record).or_else(|| cleanup::assignment(cx))
+    repair::repair_assignment(cx.world, cx.record).or_else(|| {
+        let runs = run::KINDS.into_iter().filter_map(|kind| run::assignment(cx, kind));
+        // A paused job does not hold up the next.
+        cleanup::assignment(cx).into_iter().chain(runs).min_by_key(|job| job.member.is_none())
+    })
 }
 
 /// Records the progress of jobs, if the plan has nothing more urgent to do.
@@ -78,6 +87,8 @@ fn failing(world: &World, job: &JobAssignment) -> Option<(Rule, String)> {
     jobs::status(world, member, &job.job).filter(|status| status.failures >= FAILURES_REPORTED)?;
     let (rule, blocked) = match job.kind {
         JobKind::Repair => (Rule::ReplaceByApproval, "the replacement waits"),
+        JobKind::FullRepair => (Rule::RepairInTime, "the remaining ranges wait"),
+        JobKind::UpgradeSstables => (Rule::UpgradeInSteps, "the remaining members wait"),
         JobKind::Cleanup | JobKind::Unknown => (Rule::CleanupFirst, "decommissions wait"),
     };
     let kind = job.kind;

@@ -44,6 +44,7 @@ pub(crate) fn next<'a>(
         member: Some(by.clone()),
         members_done: count(done.len()),
         members_total: count(done.len() + left.len()),
+        scope: None,
         step,
     };
     Some((RepairWish { before: before.clone(), by, without }, job))
@@ -68,10 +69,16 @@ pub(crate) fn next_repair(
 
 /// The repair that a coordinator asks for now: what it does otherwise does not depend on it.
 pub fn repair_wanted(world: &World, record: &ClusterRecord) -> Option<RepairWish> {
+    if world.is_paused() {
+        return None;
+    }
     next_repair(world, record, &approval::perhaps_approved(world, record)?).map(|(wish, _)| wish)
 }
 
 /// The progress of that repair.
 pub(crate) fn repair_assignment(world: &World, record: &ClusterRecord) -> Option<JobAssignment> {
+    if world.is_paused() {
+        return None;
+    }
     next_repair(world, record, &approval::perhaps_approved(world, record)?).map(|(_, job)| job)
 }

@@ -1,5 +1,6 @@
 //! What a decision comes to: at most one act, and the reasons for it and for everything that waits.
 
+pub mod condition;
 pub(crate) mod record;
 
 use crate::world::{DocumentStatus, GivenImage, Kept, Outranked, Owned, PilotStatus, Size, Target};
@@ -212,6 +213,22 @@ pub enum Rule {
     Backup,
     /// A restore is checked before it changes data, and needs an approval to replace any. Joins and decommissions wait for it.
     Restore,
+    /// Every table is repaired on a schedule, within its `gc_grace_seconds`.
+    RepairInTime,
+    /// A job is started or cancelled once for each request.
+    JobRequested,
+    /// Jobs and restarts of serving members start only in a maintenance window.
+    MaintenanceWindow,
+    /// A major upgrade leaves the old storage format only after approval, and then rewrites the SSTables.
+    UpgradeInSteps,
+    /// While the cluster is paused, the coordinator starts and continues nothing.
+    Paused,
+    /// Scaling to zero drains all members and decommissions none.
+    Stopped,
+    /// Data volumes are expanded to the requested size, and never shrunk.
+    VolumesGrow,
+    /// Pilots find each other through a headless Service that lists pods before they are ready.
+    PeerDiscovery,
     /// A search node's shards move to other members before its decommission is granted. Raising the size cancels this.
     DrainFirst,
     /// Replica allocation is held while a search node restarts, and resumes before the next one does.
@@ -230,7 +247,7 @@ pub enum Rule {
 
 impl Rule {
     /// All of them.
-    pub const ALL: [Self; 40] = [
+    pub const ALL: [Self; 48] = [
         Self::FoundOnce,
         Self::AdoptWhole,
         Self::OneAtATime,
@@ -264,6 +281,14 @@ impl Rule {
         Self::CleanupFirst,
         Self::Backup,
         Self::Restore,
+        Self::RepairInTime,
+        Self::JobRequested,
+        Self::MaintenanceWindow,
+        Self::UpgradeInSteps,
+        Self::Paused,
+        Self::Stopped,
+        Self::VolumesGrow,
+        Self::PeerDiscovery,
         Self::DrainFirst,
         Self::AllocationHeld,
         Self::ExclusionsCleared,
@@ -309,6 +334,14 @@ impl Rule {
             Self::CleanupFirst => "CleanupFirst",
             Self::Backup => "Backup",
             Self::Restore => "Restore",
+            Self::RepairInTime => "RepairInTime",
+            Self::JobRequested => "JobRequested",
+            Self::MaintenanceWindow => "MaintenanceWindow",
+            Self::UpgradeInSteps => "UpgradeInSteps",
+            Self::Paused => "Paused",
+            Self::Stopped => "Stopped",
+            Self::VolumesGrow => "VolumesGrow",
+            Self::PeerDiscovery => "PeerDiscovery",
             Self::DrainFirst => "DrainFirst",
             Self::AllocationHeld => "AllocationHeld",
             Self::ExclusionsCleared => "ExclusionsCleared",

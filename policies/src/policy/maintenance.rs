@@ -33,3 +33,75 @@ impl Windows {
         Some(self.schedule.as_ref()?.in_zone(&self.time_zone))
     }
 }
+
+/// Bounds of [`Repair::segment_mebibytes`].
+pub const REPAIR_SEGMENT_MEBIBYTES: Bounds<u32> = Bounds { min: 1, default: 1_024, max: 1_048_576 };
+/// Bounds of [`Repair::segment_timeout`].
+pub const REPAIR_SEGMENT_TIMEOUT: Bounds<Duration> =
+    Bounds { min: Duration::from_secs(10), default: Duration::from_mins(30), max: Duration::from_hours(12) };
+/// Bounds of [`Repair::warn_at_percent`].
+pub const REPAIR_WARN_AT_PERCENT: Bounds<u32> = Bounds { min: 10, default: 80, max: 100 };
+
+section! {
+    /// Scheduled repair of a Cassandra cluster. Other databases need none, and ignore this section.
+    Repair at "spec.repair" in (p => p.repair), with {}
+    text {
+        /// When a full repair of all tables starts. If empty, repairs run only on request, and `RepairOverdue` is never set.
+        "schedule" schedule: Option<Cron>,
+
+        /// The time zone of `schedule`.
+        "timeZone" time_zone: Zone,
+    }
+
+    /// About how much of a keyspace's data one `nodetool repair` covers at most.
+    ///
+    /// Raising it needs fewer commands, but repeats more work after an interruption and streams more data for each difference.
+    ///
+    /// Source: validating this much takes 16s at Cassandra's default compaction throughput of 64 MiB/s.
+    "segmentMebibytes" segment_mebibytes: Count = REPAIR_SEGMENT_MEBIBYTES,
+
+    /// How long a segment may take. Then its repair is stopped, and retried in smaller segments with more time.
+    ///
+    /// Raising it lets a hung repair block the others for longer.
+    ///
+    /// Source: Reaper's default.
+    "segmentTimeout" segment_timeout: Duration = REPAIR_SEGMENT_TIMEOUT,
+
+    /// `RepairOverdue` is set when this much of a table's `gc_grace_seconds` has passed since its last successful repair started.
+    ///
+    /// Raising it leaves less time to react.
+    ///
+    /// Source: of the default ten days, a weekly repair gets one day to finish, and you get two to react.
+    "warnAtPercent" warn_at_percent: Count = REPAIR_WARN_AT_PERCENT,
+}
+
+impl Repair {
+    /// When repairs start.
+    pub fn schedule(&self) -> Option<Schedule> {
+        Some(self.schedule.as_ref()?.in_zone(&self.time_zone))
+    }
+}
+
+/// Bounds of [`Jobs::max_disk_percent`].
+pub const JOBS_MAX_DISK_PERCENT: Bounds<u32> = Bounds { min: 10, default: 85, max: 100 };
+/// Bounds of [`Jobs::max_queued_compactions`].
+pub const JOBS_MAX_QUEUED_COMPACTIONS: Bounds<u32> = Bounds { min: 1, default: 20, max: 100_000 };
+
+section! {
+    /// When full repairs and SSTable upgrades pause to protect the members.
+    Jobs at "spec.jobs" in (p => p.jobs), with {}
+
+    /// They pause while any member's volume is fuller than this.
+    ///
+    /// Raising it risks a full disk, which stops Cassandra.
+    ///
+    /// Source: a margin for streamed and rewritten SSTables. Lower it if a single SSTable is larger than the rest of the volume.
+    "maxDiskPercent" max_disk_percent: Count = JOBS_MAX_DISK_PERCENT,
+
+    /// They pause while any member has more tasks than this pending in `CompactionExecutor` (`nodetool tpstats`).
+    ///
+    /// Raising it lets a repair add SSTables to a member that is already behind, which slows its reads.
+    ///
+    /// Source: Reaper waits above 20 pending compactions.
+    "maxQueuedCompactions" max_queued_compactions: Count = JOBS_MAX_QUEUED_COMPACTIONS,
+}

@@ -41,7 +41,6 @@ pub const KIND: &str = "ClusterPolicy";
 pub const UNSUPPORTED: &[(&str, &str)] = &[
     ("spec.replace", "automatic replacement of dead members"),
     ("spec.restore", "restores"),
-    ("spec.repair", "scheduled repairs"),
     ("spec.cleanup", "cleanup after scaling out"),
     ("spec.upgrade", "database upgrade settings"),
     ("spec.volumes", "automatic volume expansion"),
@@ -66,6 +65,10 @@ pub struct Policy {
     pub rollout: Rollout,
     /// When maintenance may start.
     pub windows: Windows,
+    /// When and how tables are repaired.
+    pub repair: Repair,
+    /// When jobs pause.
+    pub jobs: Jobs,
     /// When backups are taken, and how long they are kept.
     pub backup: Backup,
     /// Which settings the file gave, as opposed to those that have their default.
@@ -83,6 +86,8 @@ impl Default for Policy {
             scale: Scale::default(),
             rollout: Rollout::default(),
             windows: Windows::default(),
+            repair: Repair::default(),
+            jobs: Jobs::default(),
             backup: Backup::default(),
             written: BTreeSet::new(),
         }
@@ -92,7 +97,7 @@ impl Default for Policy {
 /// Equal in name and meaning, whether a value was written or is the default.
 impl PartialEq for Policy {
     fn eq(&self, other: &Self) -> bool {
-        let Self { name, gossip, election, restart, scale, rollout, windows, backup, written: _ } = self;
+        let Self { name, gossip, election, restart, scale, rollout, windows, repair, jobs, backup, written: _ } = self;
         *name == other.name
             && *gossip == other.gossip
             && *election == other.election
@@ -100,6 +105,8 @@ impl PartialEq for Policy {
             && *scale == other.scale
             && *rollout == other.rollout
             && *windows == other.windows
+            && *repair == other.repair
+            && *jobs == other.jobs
             && *backup == other.backup
     }
 }

@@ -475,7 +475,10 @@ mod tests {
 
     #[test]
     fn a_section_knows_its_settings_and_the_sections_within_it() {
-        assert_eq!(names_in("spec"), ["gossip", "election", "restart", "scale", "rollout", "windows", "backup"]);
+        assert_eq!(
+            names_in("spec"),
+            ["gossip", "election", "restart", "scale", "rollout", "windows", "repair", "jobs", "backup"]
+        );
         assert_eq!(names_in("spec.restart"), ["backoff", "crashLoop", "stopTimeout", "timeToDrain"]);
     }
 }

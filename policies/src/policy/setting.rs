@@ -20,6 +20,8 @@ pub const SECTIONS: &[&Section] = &[
     &policy::ScaleBounds::SECTION,
     &policy::Rollout::SECTION,
     &policy::Windows::SECTION,
+    &policy::Repair::SECTION,
+    &policy::Jobs::SECTION,
     &policy::Backup::SECTION,
 ];
 

@@ -17,6 +17,7 @@ pub(crate) fn correct(plan: &Plan, world: &World, owned: &Owned, drift: Drift) -
     let (rule, source) = match owned {
         Owned::Rack(_) => (Rule::OneSetPerRack, "the first StatefulSet and the cluster's spec"),
         Owned::Service(_) | Owned::Budget(_) => (Rule::DriftCorrected, "the rendered manifest"),
+        Owned::Claim(_) => (Rule::VolumesGrow, "the requested storage size"),
     };
     let (act, fact) = match drift {
         Drift::Missing(object) => (Act::Make(owned.clone(), object), format!("missing: creating it from {source}")),

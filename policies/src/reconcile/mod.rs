@@ -3,6 +3,7 @@
 pub(crate) mod absence;
 pub(crate) mod document;
 pub(crate) mod drift;
+pub(crate) mod expansion;
 pub(crate) mod marks;
 pub(crate) mod members;
 pub(crate) mod pilots;
@@ -11,5 +12,7 @@ pub(crate) mod replicas;
 pub(crate) mod search;
 pub(crate) mod sets;
 pub(crate) mod sidecar;
+pub(crate) mod stop;
+pub(crate) mod storage_mode;
 pub(crate) mod versions;
 pub(crate) mod volumes;

@@ -43,6 +43,7 @@ pub(crate) fn tell(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Ou
         (_, false) => message.clone(),
     };
     let change = |r: &mut ClusterRecord| {
+        super::storage_mode::follow_release_line(world, r, behind.as_deref());
         r.behind = behind;
         if said_already {
             return;

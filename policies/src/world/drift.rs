@@ -13,13 +13,15 @@ pub enum Owned {
     Service(String),
     /// The PodDisruptionBudget.
     Budget(String),
+    /// A PVC, of which only the requested size is corrected.
+    Claim(String),
 }
 
 impl Owned {
     /// Its name.
     pub fn name(&self) -> &str {
         match self {
-            Self::Rack(name) | Self::Service(name) | Self::Budget(name) => name,
+            Self::Rack(name) | Self::Service(name) | Self::Budget(name) | Self::Claim(name) => name,
         }
     }
 }
@@ -31,6 +33,7 @@ impl fmt::Display for Owned {
             Self::Rack(_) => "statefulset",
             Self::Service(_) => "service",
             Self::Budget(_) => "poddisruptionbudget",
+            Self::Claim(_) => "pvc",
         };
         write!(f, "{kind}/{}", self.name())
     }

@@ -26,6 +26,7 @@ use digests::Digests;
 use protocol::database::DatabasePhase;
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotName, Uid};
+use protocol::maintenance::{MaintenanceFacts, StorageMode, Tables};
 use protocol::record::ClusterRecord;
 use protocol::report::Report;
 use protocol::request;
@@ -153,6 +154,8 @@ pub struct SetFacts {
     pub kept_back: u32,
     /// Its annotations that start with [`request::PREFIX`], by the rest of their name.
     pub requests: BTreeMap<String, String>,
+    /// The request [`request::STORAGE_SIZE`] in bytes, if it is valid.
+    pub storage: Option<u64>,
 }
 
 impl SetFacts {
@@ -278,6 +281,17 @@ pub struct ClaimFacts {
     pub approved: Option<OperationId>,
     /// The volume it is bound to.
     pub volume: Option<String>,
+    /// Its requested and actual size, once it is bound.
+    pub size: Option<ClaimSize>,
+}
+
+/// The size of a bound PVC, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClaimSize {
+    /// What its spec requests.
+    pub requested: u64,
+    /// What its status reports.
+    pub capacity: u64,
 }
 
 /// The cluster's document in the API, as read.
@@ -291,6 +305,8 @@ pub struct DocumentFacts {
     pub generation: u64,
     /// How many members it asks for; none leaves that to the set.
     pub size: Option<u32>,
+    /// `spec.storage.size`, in bytes.
+    pub storage: Option<u64>,
     /// The racks that it names.
     pub racks: Vec<Rack>,
     /// The fields of its spec that describe pools, unparsed. Null if it lists none. Decisions read [`World::racks`] instead.
@@ -400,12 +416,39 @@ pub struct World {
     pub clock: Option<u64>,
     /// The policy in effect.
     pub policy: Arc<Policy>,
+    /// The tables that need repair, if the coordinator's own database serves.
+    pub tables: Option<Tables>,
+    /// The coordinator's last pod ended because the cluster was stopped, and it has not reached a majority since.
+    pub was_stopped: bool,
 }
 
 impl World {
     /// Whether a user has paused the coordinator and all jobs.
     pub fn is_paused(&self) -> bool {
         self.set.requests.get(request::PAUSE).is_some_and(|reason| reason != "false")
+    }
+
+    /// Whether a user has stopped the cluster, by scaling its first StatefulSet to zero.
+    pub fn is_stopped(&self) -> bool {
+        let has_members = |facts: &RecordFacts| self.set.including(facts.record.members.keys()) > 0;
+        self.set.replicas == 0 && self.record.as_ref().is_none_or(has_members)
+    }
+
+    /// What a serving member reports for maintenance.
+    pub fn maintenance_facts(&self, name: &PilotName) -> Option<MaintenanceFacts> {
+        self.live_report(name)?.jobs.facts
+    }
+
+    /// The storage mode that an approved upgrade is moving the members to.
+    pub fn next_storage_mode(&self) -> Option<StorageMode> {
+        self.record.as_ref()?.record.jobs.upgrade.as_ref().filter(|upgrade| !upgrade.finished)?.mode
+    }
+
+    /// That mode, if this pod must restart to get it. A database that was started with it and ignored it is not restarted again.
+    pub fn lacks_storage_mode(&self, pod: &PodFacts) -> Option<StorageMode> {
+        let mode = self.next_storage_mode()?;
+        let facts = self.maintenance_facts(&PilotName::parse(&pod.object.name).ok()?)?;
+        (facts.storage_mode? < mode && facts.pinned_mode < Some(mode)).then_some(mode)
     }
 
     /// All sets, the first one first.
@@ -477,8 +520,11 @@ impl World {
 
     /// Whether this pod was made from another template than its set has now, pilots aside: by its revision, and by what that said. Where
     /// that cannot be read the pod itself has to do, which admission may have changed. Where nothing has run in it another revision is
-    /// enough.
+    /// enough. A pod that lacks the storage mode of an upgrade is outdated too.
     pub fn is_outdated(&self, pod: &PodFacts) -> bool {
+        if self.lacks_storage_mode(pod).is_some() {
+            return true;
+        }
         let Some(set) = self.maker_of(pod) else { return false };
         match (&set.revision, &pod.revision) {
             (Some(wanted), Some(made)) => {

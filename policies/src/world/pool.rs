@@ -14,6 +14,8 @@ pub struct Pool {
     pub roles: BTreeSet<String>,
     /// How many members it should have.
     pub size: PoolSize,
+    /// The size of its PVCs in bytes, if it has its own.
+    pub storage: Option<u64>,
 }
 
 /// The desired size of a pool.

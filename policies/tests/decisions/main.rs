@@ -9,6 +9,7 @@ mod failing_joins;
 mod joins;
 mod leaves;
 mod losses;
+mod maintenance;
 mod peers;
 mod pilots;
 mod racks;

@@ -169,6 +169,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
             rolls_itself: false,
             kept_back: 0,
             requests: Default::default(),
+            storage: None,
         },
         pods: BTreeMap::new(),
         claims: BTreeMap::new(),
@@ -195,6 +196,8 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         revisions: BTreeMap::new(),
         outside: BTreeMap::new(),
         clock: None,
+        tables: None,
+        was_stopped: false,
         policy: Default::default(),
     };
     for n in members {
@@ -231,6 +234,7 @@ pub(crate) fn add(world: &mut World, ordinal: u32, report: Report) {
             terminating: false,
             approved: None,
             volume: None,
+            size: None,
         },
     );
     world
@@ -388,6 +392,7 @@ pub(crate) fn asks(world: &mut World, members: u32) {
         kept: Kept::Object,
         generation: 2,
         size: Some(members),
+        storage: None,
         rest: policies::digests::Digests::read("heap=1,image=2"),
         faults: None,
         status: None,

@@ -205,6 +205,19 @@ const TYPED: &[(&str, &[&str])] = &[
         "simulation/acceptance/tests/kubernetes_cli.rs",
         &["pilot status -n shop orders", "pilot why -n shop orders", "pilot replace -n shop orders-3"],
     ),
+    (
+        "simulation/acceptance/tests/kubernetes_maintenance.rs",
+        &[
+            "pilot job start ",
+            "pilot job list ",
+            "pilot job cancel ",
+            "pilot pause ",
+            "pilot resume ",
+            "pilot expand ",
+            "pilot approve -n shop 7-finalize-upgrade-orders",
+            "kubectl -n shop scale statefulset orders --replicas=0",
+        ],
+    ),
     ("simulation/acceptance/tests/kubernetes_search/site.rs", &["kubectl -n shop scale statefulset/orders "]),
     ("simulation/acceptance/tests/kubernetes_search/single.rs", &["pilot render -f docs/examples/opensearch.yaml "]),
     (
@@ -275,7 +288,6 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("kubectl -n shop patch secret orders-mesh-keys ", "key rotation is tested on the mounted files only"),
     ("kubectl -n shop get secret orders-tls ", "it only reads a certificate with openssl"),
     ("kubectl -n shop exec orders-1 -c database -- du ", "it only reads disk use"),
-    ("kubectl -n shop exec orders-0 -c database -- nodetool repair ", "stock nodetool"),
     ("kubectl -n shop exec orders-0 -c database -- nodetool snapshot ", "stock nodetool"),
     ("kubectl -n shop exec orders-0 -c database -- nodetool clearsnapshot ", "stock nodetool"),
     ("kubectl -n shop delete -f orders-manifest.yaml ", "the tests delete their namespace instead"),

@@ -21,8 +21,8 @@ use simulation::scenario::ScenarioError;
 use simulation::scenario::runner::Needs::{Check, Members, Nothing, Previous, Setup};
 use simulation::scenario::runner::{self, Scenario, Summary};
 use simulation::scenario::sandbox::{
-    Stage, cleanup, coordinators, deaths, founding, membership, outages, repair, replacement, returns, roll, rows,
-    steps, upgrade,
+    Stage, cleanup, coordinators, deaths, founding, maintenance, membership, outages, repair, replacement, returns,
+    roll, rows, steps, upgrade,
 };
 use std::error::Error;
 use std::process::ExitCode;
@@ -74,6 +74,7 @@ const LINES: &[Line] = &[
         grace: 90,
         ..SMOKE_LINE
     },
+    Line { name: "maintenance", stories: MAINTENANCE, octet: 47, settings: Some("num_tokens: 4\n"), ..SMOKE_LINE },
     Line { name: "jobs", stories: JOBS, octet: 54, ..SMOKE_LINE },
 ];
 
@@ -202,6 +203,18 @@ const UPGRADE: &[Story] = &[
     (Check, "no_older_epoch_committed_after_a_newer_stamp", |s| Box::pin(rows::epochs(s))),
     (Members(3), "no_database_ended_that_nobody_killed", |s| Box::pin(rows::restarts(s))),
     (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(rows::all_rows(s))),
+];
+
+/// Scheduled and requested repairs.
+const MAINTENANCE: &[Story] = &[
+    (Setup, "three_members_form_one_after_the_other", |s| Box::pin(steps::form(s, 3))),
+    (Members(3), "scheduled_repair_makes_a_replica_whole", |s| {
+        Box::pin(maintenance::scheduled_repair_makes_a_replica_whole(s))
+    }),
+    (Members(3), "hung_repair_is_divided_and_can_be_cancelled", |s| {
+        Box::pin(maintenance::hung_repair_is_divided_and_can_be_cancelled(s))
+    }),
+    (Members(3), "pilots_stand_down_for_auto_repair", |s| Box::pin(maintenance::auto_repair_takes_over(s))),
 ];
 
 /// Cleanup and repair, each with the failure that it prevents and with interruptions.

@@ -64,6 +64,7 @@ const ACCEPTANCE: &[(&str, &str)] = &[
     ("in_process", "in_process"),
     ("kubernetes_backup", "kubernetes_backup.rs"),
     ("kubernetes_cli", "kubernetes_cli.rs"),
+    ("kubernetes_maintenance", "kubernetes_maintenance.rs"),
     ("kubernetes_search", "kubernetes_search"),
     ("kubernetes_story", "kubernetes_story"),
     ("model_kubernetes", "model_kubernetes"),
@@ -71,11 +72,16 @@ const ACCEPTANCE: &[(&str, &str)] = &[
     ("stories", "stories*"),
 ];
 
+/// Pairs of a test and another test whose files it includes.
+const INCLUDES: &[(&str, &str)] =
+    &[("kubernetes_maintenance", "kubernetes_search"), ("kubernetes_maintenance", "kubernetes_story")];
+
 /// The pathspecs of a suite that runs these test targets: its inputs, without the acceptance tests that it does not run.
 pub(crate) fn pathspecs(inputs: Inputs, targets: &[&str]) -> Vec<String> {
     let mut pathspecs: Vec<String> = inputs.concat().into_iter().map(str::to_owned).collect();
     if inputs != EVERYTHING {
-        let others = ACCEPTANCE.iter().filter(|(target, _)| !targets.contains(target));
+        let is_used = |test| targets.iter().any(|target| *target == test || INCLUDES.contains(&(target, test)));
+        let others = ACCEPTANCE.iter().filter(|(test, _)| !is_used(*test));
         pathspecs.extend(others.map(|(_, files)| format!(":(exclude)simulation/acceptance/tests/{files}")));
     }
     pathspecs

@@ -146,9 +146,16 @@ pub(crate) const SUITES: &[Suite] = &[
         command: "PILOT_STORIES=jobs cargo test --workspace --test stories",
     },
     Suite {
+        name: "stories-maintenance",
+        tier: Tier::E2e,
+        about: "scheduled and requested repairs of real Cassandra: a replica that missed writes, a hung repair, AutoRepair",
+        inputs: REAL,
+        command: "PILOT_STORIES=maintenance cargo test --workspace --test stories",
+    },
+    Suite {
         name: "stories-upgrade",
         tier: Tier::E2e,
-        about: "a major upgrade and rollback of real Cassandra; an unsafe downgrade is blocked",
+        about: "real Cassandra from 4.1 to 5.0 and back, then to the 5.0 storage format; an unsafe downgrade is blocked",
         inputs: REAL,
         command: "export PILOT_STORIES=upgrade; cargo test --workspace --test cassandra_driver an_older_cassandra && \
                   cargo test --workspace --test stories",
@@ -208,6 +215,14 @@ pub(crate) const SUITES: &[Suite] = &[
         inputs: REAL_AND_PAGES,
         command: "cargo test --workspace --test kubernetes_cli --no-run && \
                   .ci/with-kubernetes cargo test --workspace --test kubernetes_cli -- --ignored --nocapture",
+    },
+    Suite {
+        name: "kubernetes-maintenance",
+        tier: Tier::E2e,
+        about: "the upgrade from 4.1 to 5.0, jobs, pausing, stopping and volume growth, with the chart",
+        inputs: REAL_AND_PAGES,
+        command: "cargo test --workspace --test kubernetes_maintenance --no-run && \
+                  WITH_CASSANDRA_4=1 .ci/with-kubernetes cargo test --workspace --test kubernetes_maintenance",
     },
     Suite {
         name: "swarm",

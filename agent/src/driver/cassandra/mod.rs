@@ -19,6 +19,7 @@ mod java;
 mod job;
 mod layout;
 mod leftovers;
+mod maintenance;
 mod modes;
 mod notes;
 mod preflight;
@@ -31,6 +32,7 @@ mod settings;
 mod tls;
 mod tools;
 mod unfinished_join;
+mod upgrade;
 mod versions;
 mod volume;
 mod wire;
@@ -55,6 +57,7 @@ use policies::world::Capabilities;
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program};
+use protocol::maintenance::StorageMode;
 use roles::{Found, Roles};
 use rows::{Local, Peer, Rows};
 use std::net::{IpAddr, SocketAddr};
@@ -76,6 +79,9 @@ pub struct Cassandra {
     figures: Arc<Mutex<Vec<Figure>>>,
     /// The image's or the user's `cassandra.yaml`, as it was read for the last start.
     base: Mutex<base::Base>,
+    /// The storage mode of the next start, if an upgrade has pinned one.
+    pinned_mode: Mutex<Option<StorageMode>>,
+    repair_timeouts: job::Timeouts,
 }
 
 /// What one look leaves for the next.
@@ -95,6 +101,7 @@ struct Memory {
     certificates: Certificates,
     roles: Roles,
     place_noted: bool,
+    maintenance: maintenance::Watch,
     /// When it was asked for its figures last.
     counted: Option<Instant>,
 }
@@ -115,6 +122,7 @@ impl Memory {
             certificates: Certificates::default(),
             roles: Roles::default(),
             place_noted: false,
+            maintenance: maintenance::Watch::default(),
             counted: None,
         }
     }
@@ -160,6 +168,8 @@ impl Cassandra {
             memory: AsyncMutex::new(Memory::new()),
             figures: Arc::default(),
             base: Mutex::default(),
+            pinned_mode: Mutex::default(),
+            repair_timeouts: job::Timeouts::default(),
         }
     }
 
@@ -243,6 +253,9 @@ impl Cassandra {
         state.identity.clone_from(&memory.identity);
         state.version.clone_from(&memory.version);
         state.disk = disk(&self.settings.volume);
+        if state.phase == DatabasePhase::Serving {
+            state.maintenance = memory.maintenance.latest(&self.settings, address);
+        }
         self.count(memory, address, state.phase == DatabasePhase::Serving);
         state
     }
@@ -363,7 +376,7 @@ impl Driver for Cassandra {
     }
 
     fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
-        render::program(&self.settings, &self.base(), context)
+        render::program(&self.settings_for_start(), &self.base(), context)
     }
 
     fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
@@ -458,12 +471,21 @@ impl Driver for Cassandra {
         })
     }
 
+    fn prepare_upgrade<'a>(
+        &'a self,
+        mode: Option<StorageMode>,
+        tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(upgrade::prepare(self, mode, tools))
+    }
+
     fn data_versions(&self) -> Versions {
         versions::of_data(&self.settings.volume)
     }
 
     fn note_version(&self, version: &str) -> Result<(), VolumeError> {
-        notes::write(&self.settings.volume, notes::VERSION, version)
+        notes::write(&self.settings.volume, notes::VERSION, version)?;
+        upgrade::forget_snapshot(&self.settings.volume)
     }
 
     fn jobs(&self) -> Option<&dyn JobDriver> {

@@ -85,6 +85,20 @@ pub(super) fn of_data(volume: &Path) -> Versions {
     }
 }
 
+/// A live SSTable below `data` that is older than the format of Cassandra 5 or, if that is not in use, of Cassandra 4.
+pub(super) fn old_sstable(data: &Path, uses_five: bool) -> io::Result<Option<PathBuf>> {
+    let current = if uses_five { Form::Five } else { Form::Four };
+    let is_old = |name: &OsString| name.to_str().and_then(form_of_table).is_some_and(|form| form < current);
+    for keyspace in folders(data)? {
+        for table in folders(&keyspace)? {
+            if let Some(name) = names(&table)?.into_iter().find(is_old) {
+                return Ok(Some(table.join(name)));
+            }
+        }
+    }
+    Ok(None)
+}
+
 /// The forms in which Cassandra has written its data, oldest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Form {

@@ -173,11 +173,13 @@ impl Call {
             Self::StampSet(_) | Self::Scale(..) => Access::PatchSet,
             Self::ListPods => Access::ListPods,
             Self::ListClaims => Access::ListClaims,
-            Self::MarkClaim(..) => Access::PatchClaim,
+            Self::MarkClaim(..) | Self::Make(Owned::Claim(_), _) | Self::Correct(Owned::Claim(_), ..) => {
+                Access::PatchClaim
+            }
             Self::StampPod(_) | Self::GiveImage { .. } => Access::PatchPod,
             Self::EvictPod(_) => Access::EvictPod,
             Self::GetOwnPod => Access::GetPod,
-            Self::GetOwnClaim => Access::GetClaim,
+            Self::GetOwnClaim | Self::GetOwned(Owned::Claim(_)) => Access::GetClaim,
             Self::GetDocument(Kept::Object) => Access::GetDocument,
             Self::GetDocument(Kept::ConfigMap) => Access::GetDocumentMap,
             Self::TellDocument(Kept::Object, ..) => Access::TellDocument,

@@ -6,7 +6,7 @@ mod pods;
 mod sets;
 
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseContent, LeaseFacts, OwnPod};
-use bootstrap::cluster::{self, Cluster, Pool};
+use bootstrap::cluster::{self, Cluster, Pool, Quantity};
 use bootstrap::owned::racks::RACK_OF;
 pub use encode::{encode, encode_for};
 pub use items::Item;
@@ -16,7 +16,7 @@ use policies::document::{DocumentStatus, Kept};
 use policies::fence::{Finding, OUT_OF_SERVICE, Question};
 use policies::pilots::{PilotObject, PilotStatus};
 use policies::replace::APPROVE;
-use policies::world::{ClaimFacts, DocumentFacts, ObjectRead, RecordFacts, ResourceVersion};
+use policies::world::{ClaimFacts, ClaimSize, DocumentFacts, ObjectRead, RecordFacts, ResourceVersion};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid};
 use protocol::record::ClusterRecord;
@@ -422,6 +422,7 @@ fn document(body: &Value) -> Result<DocumentFacts, Failure> {
         object: object(body)?,
         generation: body["metadata"]["generation"].as_u64().unwrap_or(0),
         size: count(body, "/spec/members")?,
+        storage: bytes(&spec["storage"]["size"]),
         racks: Option::deserialize(&spec["racks"])
             .map_err(|error| unreadable(format!("spec.racks: {error}")))?
             .unwrap_or_default(),
@@ -446,6 +447,7 @@ fn document_map(names: &Names, body: &Value) -> Result<DocumentFacts, Failure> {
         // A ConfigMap has none.
         generation: 0,
         size: read.as_ref().ok().map(|cluster| cluster.spec.members),
+        storage: bytes(&written["spec"]["storage"]["size"]).filter(|_| read.is_ok()),
         racks: read.iter().flat_map(|cluster| &cluster.spec.pools).filter_map(Pool::rack).collect(),
         pools: if read.is_ok() { cluster::pool_fields(&written["spec"]) } else { Value::Null },
         rest: cluster::digests(&written["spec"]),
@@ -472,7 +474,21 @@ fn claim(body: &Value) -> Result<ClaimFacts, Failure> {
         terminating: body["metadata"]["deletionTimestamp"].is_string(),
         approved: annotation(body, APPROVE).map(OperationId::new),
         volume: body["spec"]["volumeName"].as_str().filter(|name| !name.is_empty()).map(str::to_owned),
+        size: claim_size(body),
     })
+}
+
+fn claim_size(body: &Value) -> Option<ClaimSize> {
+    Some(ClaimSize {
+        requested: bytes(&body["spec"]["resources"]["requests"]["storage"])?,
+        capacity: bytes(&body["status"]["capacity"]["storage"])?,
+    })
+}
+
+/// A storage quantity in bytes.
+pub fn bytes(quantity: &Value) -> Option<u64> {
+    let parse = |text: &str| text.parse().ok().or_else(|| Quantity::parse(text)?.units().try_into().ok());
+    quantity.as_u64().or_else(|| parse(quantity.as_str()?))
 }
 
 /// The label that tells nodes apart, and volumes that are on one of them.

@@ -51,6 +51,9 @@ pub struct Durable {
     /// How far it has come in the current backup or restore.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<protocol::backup::Checkpoint>,
+    /// The pod that ended because the cluster was stopped, until a majority is back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped_in: Option<Uid>,
 }
 
 /// Raise this if a release corrects the drain or leave program: running launchers are then given the new programs, without a restart

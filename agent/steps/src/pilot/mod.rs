@@ -5,6 +5,7 @@
 
 mod calls;
 mod coordinator;
+mod discovery;
 pub mod durable;
 mod election;
 mod member;
@@ -229,6 +230,7 @@ pub struct Pilot {
     versions: Versions,
     /// Since when the database has answered nobody.
     mute: mute::Mute,
+    discovery: discovery::Discovery,
     namesake: namesake::Namesake,
     api: ApiReach,
 
@@ -280,6 +282,7 @@ impl Pilot {
             volume: None,
             versions: Versions::default(),
             mute: mute::Mute::default(),
+            discovery: discovery::Discovery::default(),
             namesake: namesake::Namesake::default(),
             api: ApiReach::Untried,
             learning: Learning::default(),
@@ -358,6 +361,7 @@ impl Pilot {
         self.coordinate(now);
         self.run_jobs(now);
         self.run_backups(now);
+        self.check_discovery(now);
         self.keep_streams();
         self.publish(now);
         self.end_in_time(now);
@@ -573,6 +577,7 @@ pub fn is_news(old: &Report, new: &Report) -> bool {
         || old.mesh.obeyed != new.mesh.obeyed
         || old.jobs.own != new.jobs.own
         || member::backups::is_news(old, new)
+        || old.jobs.facts.map(|facts| facts.storage_mode) != new.jobs.facts.map(|facts| facts.storage_mode)
         || old.ring != new.ring
 }
 

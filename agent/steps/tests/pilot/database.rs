@@ -525,7 +525,14 @@ fn who_crashes_and_is_in_no_record_yet_stays_who_it_is_whatever_its_pilot_rememb
         story.acts_are(Ok(()));
         story.pass(15 * SECOND);
         let (identity, cluster) = (Some(another()), Some(story.record().cluster));
-        let start = LocalAct::Start { role: StartAs::Returner, identity, begun_under: None, cluster, replaces: None };
+        let start = LocalAct::Start {
+            role: StartAs::Returner,
+            identity,
+            begun_under: None,
+            cluster,
+            replaces: None,
+            storage_mode: None,
+        };
         assert_eq!(story.acts_are(Ok(())), [start], "{memory}");
         assert_eq!(story.pilot.durable().cluster, None, "no record says that this data is that cluster's");
     }

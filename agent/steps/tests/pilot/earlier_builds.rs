@@ -149,7 +149,7 @@ fn builds_that_follow_each_other_read_each_others_records() {
             jobs: JobsRecord {
                 backups: None,
                 cleanup: Some(CleanupRecord { job: job(), members: BTreeMap::from([(identity(), true)]) }),
-                later: BTreeMap::new(),
+                ..JobsRecord::default()
             },
             later: BTreeMap::new(),
         },
@@ -228,6 +228,8 @@ fn builds_that_follow_each_other_read_each_others_reports() {
             why: vec![Brief { epoch: Epoch(3), number: 1, text: "c-2 leaves".to_owned() }],
             jobs: JobsReport {
                 backup: None,
+                facts: None,
+                summary: None,
                 supported: vec![JobKind::Cleanup, JobKind::Repair],
                 own: Some(JobStatus {
                     job: job(),
@@ -245,6 +247,7 @@ fn builds_that_follow_each_other_read_each_others_reports() {
                     member: Some(name(0)),
                     members_done: 1,
                     members_total: 3,
+                    scope: None,
                     step: "runs".to_owned(),
                 }),
             },
@@ -272,6 +275,7 @@ fn builds_that_follow_each_other_read_each_others_memory() {
             begun_under: Some(operation()),
             replaces: Some(DatabaseIdentity::new("host-1")),
             obeyed: vec![obeyed],
+            stopped_in: None,
             job: Some(Checkpoint {
                 job: job(),
                 kind: JobKind::Cleanup,

@@ -44,8 +44,15 @@ fn coordinator_says(story: &mut Story, change: impl FnOnce(&mut Report)) {
 
 fn assigns_cleanup(story: &mut Story, job: &str, to: u32) {
     let (job, member) = (OperationId::new(job), Some(name(to)));
-    let assignment =
-        JobAssignment { job, kind: JobKind::Cleanup, member, members_done: 0, members_total: 3, step: String::new() };
+    let assignment = JobAssignment {
+        job,
+        kind: JobKind::Cleanup,
+        member,
+        members_done: 0,
+        members_total: 3,
+        step: String::new(),
+        scope: None,
+    };
     coordinator_says(story, |report| report.jobs.coordinated = Some(assignment));
 }
 
@@ -192,4 +199,20 @@ fn job_finishes_although_the_state_file_cannot_be_written() {
     finishes(&mut story);
     assert_eq!(calls(&mut story), ["plan", "a", "b"]);
     assert_eq!(status(&story).state, JobState::Done);
+}
+
+#[test]
+fn pause_or_cancellation_by_a_user_stops_the_running_piece() {
+    for (paused, stopping, stops) in
+        [(true, None, true), (false, Some("cleanup-1"), true), (false, Some("other"), false)]
+    {
+        let mut story = cleaning();
+        let summary = protocol::maintenance::MaintenanceSummary {
+            paused,
+            stopping: stopping.map(OperationId::new),
+            ..Default::default()
+        };
+        coordinator_says(&mut story, |report| report.jobs.summary = Some(summary));
+        assert_eq!(calls(&mut story) == ["cancel"], stops);
+    }
 }

@@ -4,6 +4,7 @@ mod admin;
 mod adoption;
 mod coordinating;
 mod database;
+mod discovery;
 mod earlier_builds;
 mod election;
 mod ending;

@@ -363,6 +363,7 @@ impl Story {
                 rolls_itself: false,
                 kept_back: 0,
                 requests: Default::default(),
+                storage: None,
             }))),
             Call::GetRevision(_) => Some(Answer::Revision(self.made.clone())),
             Call::ListPods => Some(Answer::Pods(self.pods.clone(), ResourceVersion(self.listed.to_string()))),
@@ -694,6 +695,7 @@ pub(crate) fn unmarked(ordinal: u32) -> ClaimFacts {
         terminating: false,
         approved: None,
         volume: None,
+        size: None,
     }
 }
 

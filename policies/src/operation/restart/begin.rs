@@ -3,6 +3,7 @@
 use super::order::{self, Outdated};
 use super::{eviction_not_refused, stops_rollout};
 use crate::assess::availability::broken_on_the_present_template;
+use crate::assess::{upgrade, window};
 use crate::guard::{self, Blocked, Check, budget};
 use crate::operation::admin;
 use crate::plan::{Decision, Plan, Rule};
@@ -17,6 +18,7 @@ type RestartGuard = fn(&Context<'_>, &Outdated<'_>) -> Check;
 const GUARDS: &[RestartGuard] = &[
     |cx, next| eviction_not_refused(cx, next.pod),
     |cx, _| rollout_not_stopped(cx),
+    in_maintenance_window,
     |cx, _| guard::settled(cx, cx.limits.rollout.settle),
     |cx, next| budget::within_budget(cx, next.name),
     |cx, _| admin::hold_ended(cx),
@@ -61,7 +63,22 @@ fn check_guards(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
 fn open_restart(cx: &Context<'_>, plan: Plan, next: &Outdated<'_>) -> Decision {
     let member = Voter { name: next.name.clone(), claim: next.member.claim.clone() };
     let kind = IntentKind::Restart { member, pod: next.pod.object.uid.clone() };
-    cx.open_operation(plan, kind, Rule::RollInBudget, format!("restarting {}: its pod template is outdated", next.name))
+    let fact = match cx.world.lacks_storage_mode(next.pod) {
+        Some(mode) => format!("restarting {} in storage mode {mode}", next.name),
+        None => format!("restarting {}: its pod template is outdated", next.name),
+    };
+    cx.open_operation(plan, kind, Rule::RollInBudget, fact)
+}
+
+/// An unavailable member may need its new pod. A major upgrade that has begun blocks scaling and repair until it ends.
+fn in_maintenance_window(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
+    if !next.health.serves || upgrade::mixed(cx.world, cx.record).is_some() {
+        return Ok(());
+    }
+    guard::defer_if(
+        Rule::MaintenanceWindow,
+        window::may_start(cx.world).err().map(|why| format!("its restart waits: {why}")),
+    )
 }
 
 fn rollout_not_stopped(cx: &Context<'_>) -> Check {

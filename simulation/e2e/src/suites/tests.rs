@@ -62,7 +62,8 @@ fn prefix_prefers_the_suites_of_the_running_command() {
             "kubernetes-parallel",
             "kubernetes-disruptive",
             "kubernetes-search",
-            "kubernetes-cli"
+            "kubernetes-cli",
+            "kubernetes-maintenance"
         ]
     );
     assert_eq!(selected("stories", Tier::Soak), ["stories-stock"]);

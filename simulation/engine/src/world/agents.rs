@@ -315,7 +315,7 @@ impl World {
         let address = self.pods.get(&place).map_or_else(|| pod.clone(), |own| own.address.clone());
         self.tell(format!("{id} acts on its member: {act:?}"));
         let ask = match act {
-            LocalAct::Start { role, identity, begun_under, cluster, replaces } => {
+            LocalAct::Start { role, identity, begun_under, cluster, replaces, storage_mode } => {
                 // A database is named after its cluster, unless it has its name from before.
                 if cluster.is_none() && role != StartAs::Adoptee {
                     let result = Err("to which cluster this member belongs is not known yet".to_owned());
@@ -357,6 +357,7 @@ impl World {
                     StartAs::Adoptee => argv.extend(self.seeds_of_the_user()),
                 }
                 let mut program = database_program(argv);
+                self.pin_storage_mode(&place, storage_mode, &mut program.run);
                 program.run.env.insert(LISTENS_AT.to_owned(), address.to_string());
                 Ask::Start { program, permission: StartPermission { pod, identity, begun_under } }
             }
@@ -501,6 +502,7 @@ impl World {
                 state = DatabaseState::bare(DatabasePhase::Stopped);
             }
             state.version = state.version.map(|version| self.running_version(&name).unwrap_or(version));
+            state.maintenance = self.maintenance_facts(&name).filter(|_| state.phase == DatabasePhase::Serving);
             state.tombstones_kept = self.options.tombstones.filter(|_| planted != Some(Planted::TombstonesUntold));
             self.look_at_versions(life, &name, &claim);
             self.hear(life, Event::Database(Box::new(state)));

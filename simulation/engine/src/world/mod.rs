@@ -257,6 +257,7 @@ pub struct World {
     pieces: database::jobs::RunningPieces,
     /// The backup destination.
     pub backups: database::backups::BackupModel,
+    pub(crate) maintenance: database::maintenance::Maintenance,
     watch: invariant::members::Watch,
     /// Who owned data on a disk that is lost.
     lost_identities: BTreeSet<DatabaseIdentity>,
@@ -331,6 +332,7 @@ impl World {
             deletes: database::stale::Deletes::default(),
             backups: Default::default(),
             pieces: BTreeMap::new(),
+            maintenance: Default::default(),
             watch: invariant::members::Watch::default(),
             lost_identities: BTreeSet::new(),
             out_of_service: BTreeSet::new(),

@@ -77,6 +77,8 @@ pub struct Options {
     pub document: Option<Kept>,
     /// Its templates hold images of several versions, and pilots know what these say of each other.
     pub versions: bool,
+    /// Its database has full repairs, SSTable upgrades and, from its second release on, storage modes.
+    pub maintained: bool,
 }
 
 impl Options {
@@ -116,6 +118,7 @@ impl Options {
             nodes: false,
             database: Kind::Ring,
             versions: false,
+            maintained: false,
             document: None,
         }
     }

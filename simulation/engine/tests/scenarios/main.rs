@@ -11,6 +11,7 @@ mod jobs;
 mod join_retries;
 mod large;
 mod leading;
+mod maintenance;
 mod membership;
 mod network;
 mod pairs;

@@ -7,6 +7,7 @@ pub mod cleanup;
 pub mod coordinators;
 pub mod deaths;
 pub mod founding;
+pub mod maintenance;
 pub mod membership;
 pub mod outages;
 pub mod repair;

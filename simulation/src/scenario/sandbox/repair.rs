@@ -9,9 +9,9 @@ use scylla::statement::Consistency;
 use std::time::Duration;
 
 const LOST: &str = "cassandra-2";
-const BEHIND: &str = "cassandra-1";
+pub(super) const BEHIND: &str = "cassandra-1";
 const SURVIVORS: [&str; 3] = ["cassandra-0", BEHIND, "cassandra-3"];
-const ROWS: i32 = 500;
+pub(super) const ROWS: i32 = 500;
 /// Every piece starts a JVM, and there are about fifty for each keyspace.
 const REPAIR_WITHIN: Duration = Duration::from_secs(1_800);
 
@@ -26,7 +26,7 @@ pub async fn interrupted_repair_resumes(stage: &mut Stage) -> Result<(), StoryEr
     for keyspace in ["deleted", "large"] {
         table.drop_keyspace(keyspace).await?;
     }
-    miss_writes(stage, &table).await?;
+    miss_writes(stage, &table, b"row").await?;
     let address = stage.pod(LOST)?.address;
     let ring = nodetool(stage, BEHIND, &["describering", "behind"]).await?;
     let ranges: Vec<&str> = ring.lines().filter(|line| line.contains("start_token")).collect();
@@ -66,7 +66,8 @@ pub async fn interrupted_repair_resumes(stage: &mut Stage) -> Result<(), StoryEr
 }
 
 /// Writes the rows while one member is down and no hints are kept for it.
-async fn miss_writes(stage: &Stage, table: &Table) -> Result<(), StoryError> {
+pub(super) async fn miss_writes(stage: &Stage, table: &Table, value: &[u8]) -> Result<(), StoryError> {
+    let members = stage.sandbox.pods().len();
     nodetool_on_all(stage, &["disablehandoff"]).await?;
     let uid = stage.pod(BEHIND)?.uid;
     stage.sandbox.hold_pods(&[BEHIND.to_owned()]);
@@ -77,12 +78,10 @@ async fn miss_writes(stage: &Stage, table: &Table) -> Result<(), StoryError> {
     stage.until("one member to be down", PATIENCE, is_down).await?;
     for id in 0..ROWS {
         // The driver may still try the member that is down.
-        stage
-            .until_true("an acknowledged write", PATIENCE, || async { table.insert(id, b"row").await.is_ok() })
-            .await?;
+        stage.until_true("an acknowledged write", PATIENCE, || async { table.insert(id, value).await.is_ok() }).await?;
     }
     stage.sandbox.hold_pods(&[]);
-    stage.until("four members", PATIENCE, |seen| seen.is_settled(4)).await.map(drop)
+    stage.until("all members", PATIENCE, |seen| seen.is_settled(members)).await.map(drop)
 }
 
 fn status<'a>(seen: &'a Snapshot, pod: &str) -> Option<&'a JobStatus> {

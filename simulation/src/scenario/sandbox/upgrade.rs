@@ -2,7 +2,6 @@
 
 use super::roll::roll_by;
 use super::{PATIENCE, Snapshot, Stage, StoryError, must};
-use crate::sandbox::engine::DATABASE_SETTINGS;
 use policies::upgrade::VERSION_REFUSED;
 use protocol::database::DatabasePhase;
 use std::time::{Duration, Instant};
@@ -25,9 +24,7 @@ pub async fn to_version(stage: &mut Stage, version: &str) -> Result<(), StoryErr
 /// # Errors
 /// When it does not come to that.
 pub async fn write_anew(stage: &mut Stage) -> Result<(), StoryError> {
-    let anew = "storage_compatibility_mode: NONE\n";
-    roll_by(stage, "roll to the new form of the data", |sandbox| sandbox.set_database_env(DATABASE_SETTINGS, anew))
-        .await?;
+    super::maintenance::finalize_upgrade(stage).await?;
     let written =
         |seen: &Snapshot| seen.pods.iter().all(|pod| versions(seen, &pod.name).is_some_and(|(_, form)| form == "5.0"));
     stage.until("all to say that their data lies there in the new form", PATIENCE, written).await.map(|_| ())

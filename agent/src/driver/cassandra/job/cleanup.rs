@@ -1,23 +1,18 @@
 //! `nodetool cleanup`, in pieces: a flush, each large table, then all tables.
 
-use super::{Server, words};
+use super::{DISK_USAGE, Server, words};
 use protocol::job::Piece;
 use std::time::Duration;
 
 /// Tables from this size on get a piece of their own. Each piece starts a JVM, which takes longer than cleaning a small table.
-const LARGE_TABLE_MIB: i64 = 64;
+pub(super) const LARGE_TABLE_MIB: i64 = 64;
 /// The time allowed for one piece. Cleanup rewrites a table at the compaction throughput limit.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3_600);
 /// Keyspaces that are not replicated. Cassandra refuses to clean them.
 const LOCAL_KEYSPACES: [&str; 2] = ["system", "system_schema"];
 
 pub(super) async fn plan(server: Server<'_>) -> Result<Vec<Piece>, String> {
-    Ok(pieces(server.query("SELECT keyspace_name, table_name, mebibytes FROM system_views.disk_usage").await?))
-}
-
-pub(super) async fn is_running(server: Server<'_>) -> Result<bool, String> {
-    let tasks: Vec<(Option<String>,)> = server.query("SELECT kind FROM system_views.sstable_tasks").await?;
-    Ok(tasks.iter().any(|(kind,)| kind.as_deref() == Some("cleanup")))
+    Ok(pieces(server.query(DISK_USAGE).await?))
 }
 
 pub(super) async fn run(server: Server<'_>, piece: &Piece) -> Result<(), String> {
@@ -47,7 +42,7 @@ fn pieces(tables: Vec<(String, String, Option<i64>)>) -> Vec<Piece> {
 /// An aborted cleanup exits with 0. Only its output shows it.
 fn check_output(output: &str) -> Result<(), String> {
     match output.lines().map(str::trim).find(|line| line.starts_with("Aborted") || line.starts_with("Failed")) {
-        Some(line) => Err(format!("nodetool cleanup: {line}")),
+        Some(line) => Err(format!("nodetool: {line}")),
         None => Ok(()),
     }
 }
@@ -78,7 +73,7 @@ mod tests {
     fn aborted_cleanup_fails_although_nodetool_succeeds() {
         let aborted =
             "Aborted cleaning up for at least one table in keyspace shop, check server logs for more information.";
-        assert_eq!(check_output(&format!("WARN slow clock\n{aborted}\n")), Err(format!("nodetool cleanup: {aborted}")));
+        assert_eq!(check_output(&format!("WARN slow clock\n{aborted}\n")), Err(format!("nodetool: {aborted}")));
         assert_eq!(check_output(""), Ok(()));
     }
 }

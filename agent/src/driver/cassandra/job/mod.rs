@@ -3,7 +3,11 @@
 //! Killing `nodetool` does not stop the work it started, so the virtual tables are checked for running work before each piece.
 
 mod cleanup;
+mod full_repair;
 mod repair;
+mod sstables;
+
+pub(super) use full_repair::Timeouts;
 
 use super::settings::Settings;
 use super::wire::Connection;
@@ -18,6 +22,10 @@ use tokio::time::timeout;
 
 /// The time allowed for a CQL query or a short `nodetool` command.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Keyspaces that are not repaired, because they are local or hold diagnostics only.
+pub(super) const SKIPPED_KEYSPACES: [&str; 4] = ["system", "system_schema", "system_distributed", "system_traces"];
+const DISK_USAGE: &str = "SELECT keyspace_name, table_name, mebibytes FROM system_views.disk_usage";
 
 /// This pod's Cassandra.
 #[derive(Clone, Copy)]
@@ -38,6 +46,12 @@ impl Server<'_> {
             Ok(rows) => rows.map_err(|error| error.to_string()),
             Err(_) => Err(format!("Cassandra did not answer `{statement}` within {} s", QUERY_TIMEOUT.as_secs())),
         }
+    }
+
+    /// Whether a compaction of this kind is running.
+    async fn runs_task(&self, wanted: &str) -> Result<bool, String> {
+        let tasks: Vec<(Option<String>,)> = self.query("SELECT kind FROM system_views.sstable_tasks").await?;
+        Ok(tasks.iter().any(|(kind,)| kind.as_deref() == Some(wanted)))
     }
 
     /// Runs `nodetool` and returns its output.
@@ -79,7 +93,7 @@ fn unsupported(job: &Job) -> String {
 
 impl JobDriver for Cassandra {
     fn kinds(&self) -> Vec<JobKind> {
-        vec![JobKind::Cleanup, JobKind::Repair]
+        vec![JobKind::Cleanup, JobKind::Repair, JobKind::FullRepair, JobKind::UpgradeSstables]
     }
 
     fn plan<'a>(&'a self, job: &'a Job, context: JobContext<'a>) -> BoxFuture<'a, Result<Vec<Piece>, String>> {
@@ -88,6 +102,8 @@ impl JobDriver for Cassandra {
             match job.kind {
                 JobKind::Cleanup => cleanup::plan(server).await,
                 JobKind::Repair => repair::plan(server, &job.lost).await,
+                JobKind::FullRepair => full_repair::plan(server, job, &self.repair_timeouts).await,
+                JobKind::UpgradeSstables => sstables::plan(server).await,
                 JobKind::Unknown => Err(unsupported(job)),
             }
         })
@@ -97,8 +113,10 @@ impl JobDriver for Cassandra {
         let server = Server { settings: &self.settings, context };
         Box::pin(async move {
             match job.kind {
-                JobKind::Cleanup => cleanup::is_running(server).await,
-                JobKind::Repair => repair::is_running(server).await,
+                JobKind::Cleanup => server.runs_task("cleanup").await,
+                JobKind::UpgradeSstables => server.runs_task("upgrade sstables").await,
+                JobKind::FullRepair => repair::is_running(server, job.repair.segment_timeout).await,
+                JobKind::Repair => repair::is_running(server, repair::PIECE_TIMEOUT).await,
                 JobKind::Unknown => Err(unsupported(job)),
             }
         })
@@ -110,6 +128,8 @@ impl JobDriver for Cassandra {
             match job.kind {
                 JobKind::Cleanup => cleanup::run(server, piece).await,
                 JobKind::Repair => repair::run(server, piece).await,
+                JobKind::FullRepair => full_repair::run(server, job, piece, &self.repair_timeouts).await,
+                JobKind::UpgradeSstables => sstables::run(server, piece).await,
                 JobKind::Unknown => Err(unsupported(job)),
             }
         })
@@ -120,6 +140,8 @@ impl JobDriver for Cassandra {
         Box::pin(async move {
             let compaction_type = match job.kind {
                 JobKind::Cleanup => "CLEANUP",
+                JobKind::UpgradeSstables => "UPGRADE_SSTABLES",
+                JobKind::FullRepair => return full_repair::terminate(server).await,
                 // nodetool cannot stop a repair that has reached its streaming phase.
                 JobKind::Repair => "VALIDATION",
                 JobKind::Unknown => return Err(unsupported(job)),

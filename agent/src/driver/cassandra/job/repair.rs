@@ -3,7 +3,7 @@
 //! Each range is repaired once, by the surviving replica with the lowest host ID. The survivors are named with `-hosts`, so the
 //! repair fails if one of them is down. With `--force` it would skip that replica and succeed.
 
-use super::{QUERY_TIMEOUT, Server, words};
+use super::{QUERY_TIMEOUT, SKIPPED_KEYSPACES, Server, words};
 use crate::driver::cassandra::tools;
 use protocol::id::DatabaseIdentity;
 use protocol::job::Piece;
@@ -13,11 +13,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 /// The time allowed for one range. A repair session that has run for longer counts as hung and is not waited for.
-const PIECE_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
+pub(super) const PIECE_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
 /// Ranges read by one command. The launcher returns at most 64 kB of a tool's output.
 const RANGES_PER_PAGE: usize = 200;
-/// Keyspaces that are local or hold diagnostics only.
-const SKIPPED_KEYSPACES: [&str; 4] = ["system", "system_schema", "system_distributed", "system_traces"];
 
 /// Prints the number of ranges, then one page of `start end address, address, …`. Arguments: keyspace, lines, nodetool.
 const DESCRIBE_RING: &str = r#"
@@ -32,10 +30,10 @@ printf '%s\n' "$ring" |
 
 /// A token range and its replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct TokenRange {
-    start: String,
-    end: String,
-    replicas: Vec<IpAddr>,
+pub(super) struct TokenRange {
+    pub(super) start: String,
+    pub(super) end: String,
+    pub(super) replicas: Vec<IpAddr>,
 }
 
 /// The members of the ring, as this one knows them.
@@ -69,10 +67,10 @@ pub(super) async fn plan(server: Server<'_>, lost: &[DatabaseIdentity]) -> Resul
     Ok(pieces)
 }
 
-pub(super) async fn is_running(server: Server<'_>) -> Result<bool, String> {
+pub(super) async fn is_running(server: Server<'_>, hung_after: Duration) -> Result<bool, String> {
     let repairs: Vec<(Option<bool>, Option<i64>)> =
         server.query("SELECT completed, duration_millis FROM system_views.repairs").await?;
-    let is_hung = |millis: i64| Duration::from_millis(millis.unsigned_abs()) > PIECE_TIMEOUT;
+    let is_hung = |millis: i64| Duration::from_millis(millis.unsigned_abs()) > hung_after;
     Ok(repairs.into_iter().any(|(completed, millis)| completed != Some(true) && !millis.is_some_and(is_hung)))
 }
 
@@ -119,7 +117,7 @@ impl Ring<'_> {
 }
 
 /// All ranges of a keyspace, as Cassandra places them.
-async fn describe_ring(server: Server<'_>, keyspace: &str) -> Result<Vec<TokenRange>, String> {
+pub(super) async fn describe_ring(server: Server<'_>, keyspace: &str) -> Result<Vec<TokenRange>, String> {
     let mut ranges = Vec::new();
     loop {
         let lines = format!("{},{}", ranges.len() + 1, ranges.len() + RANGES_PER_PAGE);

@@ -51,6 +51,7 @@ pub fn encode_for(profile: &Profile, names: &Names, call: &Call, wall: &str) -> 
     let path_of = |owned: &Owned| match owned {
         Owned::Rack(name) => set(name),
         Owned::Service(name) => format!("{}/{name}", core("services")),
+        Owned::Claim(name) => format!("{}/{name}", core("persistentvolumeclaims")),
         Owned::Budget(name) => format!("/apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/{name}"),
     };
     Ok(match call {
@@ -75,7 +76,7 @@ pub fn encode_for(profile: &Profile, names: &Names, call: &Call, wall: &str) -> 
         Call::GetOwned(owned) => get(path_of(owned)),
         Call::Make(Owned::Rack(_), object) => send("POST", sets, JSON, object.clone()),
         // Unlike a POST it names its object, so that a Role can allow just that one. Not forced: it overwrites nobody's fields.
-        Call::Make(owned @ (Owned::Service(_) | Owned::Budget(_)), object) => {
+        Call::Make(owned @ (Owned::Service(_) | Owned::Budget(_) | Owned::Claim(_)), object) => {
             send("PATCH", format!("{}?fieldManager={MANAGER}", path_of(owned)), APPLY, object.clone())
         }
         Call::Correct(owned, target, patch) => {

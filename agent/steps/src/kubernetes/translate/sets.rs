@@ -45,6 +45,7 @@ pub(super) fn set(body: &Value) -> Result<SetFacts, Failure> {
         rolls_itself: body["spec"]["updateStrategy"]["type"] == "RollingUpdate",
         kept_back: count(body, "/spec/updateStrategy/rollingUpdate/partition")?.unwrap_or(0),
         requests: requests(body),
+        storage: super::bytes(&body["metadata"]["annotations"][[request::PREFIX, request::STORAGE_SIZE].concat()]),
     })
 }
 

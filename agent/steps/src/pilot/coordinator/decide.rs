@@ -3,7 +3,7 @@
 use super::leadership::{Leadership, Seen, Step};
 use crate::pilot::{Pilot, Purpose, Setup};
 use bootstrap::formation;
-use policies::plan::{Plan, Reason};
+use policies::plan::{Plan, Reason, Rule};
 use policies::world::{Outranked, RecordFacts, World};
 use policies::{decide, fence, job, replace};
 use protocol::id::Voter;
@@ -24,6 +24,8 @@ struct Context<'a> {
 
 /// Which planner is responsible for this pass.
 enum Stage<'a> {
+    /// There is no cluster state, and none is created while the cluster is paused or stopped.
+    Halted,
     /// There is no cluster state, and the user asked to adopt a running cluster.
     Adopt,
     /// Nothing is decided on stale reports.
@@ -89,7 +91,9 @@ impl Pilot {
             return;
         };
         leadership.operation = plan.operation;
-        leadership.hurry = leadership.operation.is_some() || !plan.reasons.is_empty();
+        // A pause or a closed window may last for days.
+        let may_end_soon = |reason: &Reason| !matches!(reason.rule, Rule::Paused | Rule::MaintenanceWindow);
+        leadership.hurry = leadership.operation.is_some() || plan.reasons.iter().any(may_end_soon);
         let epoch = leadership.epoch;
         // An unreadable cluster resource is reported as part of the decision, so that it is logged once.
         let reasons: Vec<Reason> = plan.reasons.into_iter().chain(leadership.unread.clone()).collect();
@@ -132,6 +136,7 @@ impl Leadership {
         let record = cx.world.record.as_ref().map(|facts| &facts.record);
         self.backups = record.and_then(|record| job::backup::overview(cx.world, record));
         self.repair = record.and_then(|record| replace::repair_wanted(cx.world, record));
+        self.summary = job::summary(cx.setup.rules.limits, cx.world);
         self.job = record.and_then(|record| job::assignment(cx.setup.rules.limits, cx.world, record));
     }
 
@@ -139,6 +144,7 @@ impl Leadership {
     fn plan(&mut self, cx: &Context<'_>) -> Result<Plan, Outranked> {
         self.harmless = decide::without_majority(cx.world)?;
         match stage(cx) {
+            Stage::Halted => Ok(self.harmless.clone()),
             Stage::Adopt => self.adopt(cx),
             Stage::Isolated => Ok(Plan::default()),
             Stage::Initialize => self.initialize(cx),
@@ -175,6 +181,7 @@ impl Leadership {
 
 fn stage<'a>(cx: &Context<'a>) -> Stage<'a> {
     match &cx.world.record {
+        None if cx.world.is_paused() || cx.world.is_stopped() => Stage::Halted,
         None if cx.setup.adopts => Stage::Adopt,
         None | Some(_) if cx.isolated => Stage::Isolated,
         None => Stage::Initialize,

@@ -19,6 +19,8 @@ const READ_EVERY: Duration = Duration::from_secs(30);
 const RACK_PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
 /// The same for the others. Whoever sets a field back each time has it his way most of the time, and few Events tell of that.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(3_600));
+/// The same after the expansion of a PVC has failed.
+const CLAIM_PAUSES: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(600));
 
 /// What a coordinator knows of owned objects.
 #[derive(Debug, Clone, Default)]
@@ -36,7 +38,7 @@ impl Corrections {
     pub(crate) fn paused(&mut self, now: Timestamp, racks: &RackFacts) -> BTreeMap<Owned, String> {
         self.tried.retain(|owned, tried| match owned {
             Owned::Rack(set) => racks.drift.contains_key(set) || tried.holds(now),
-            Owned::Service(_) | Owned::Budget(_) => true,
+            Owned::Service(_) | Owned::Budget(_) | Owned::Claim(_) => true,
         });
         Refused::lately(now, &self.tried)
     }
@@ -47,6 +49,11 @@ impl Corrections {
         let why = result.as_ref().map_or_else(ToString::to_string, |_| "it was just corrected".to_owned());
         let (first, longest) = match owned {
             Owned::Rack(_) => RACK_PAUSES,
+            // A paused PVC is reported as one that cannot be expanded.
+            Owned::Claim(_) if matches!(result, Ok(_) | Err(Failure::Conflict(_))) => {
+                return drop(self.tried.remove(owned));
+            }
+            Owned::Claim(_) => CLAIM_PAUSES,
             // Nobody has refused it or set it back: a budget's status changes with each pod. It is read anew in its time.
             Owned::Service(_) | Owned::Budget(_) if matches!(result, Err(Failure::Conflict(_))) => return,
             Owned::Service(_) | Owned::Budget(_) => PAUSES,

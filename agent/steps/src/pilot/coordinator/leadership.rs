@@ -16,6 +16,7 @@ use policies::world::{ClaimFacts, DocumentFacts, PodFacts, RecordFacts, SetFacts
 use protocol::epoch::Epoch;
 use protocol::id::{PilotName, Uid, Voter};
 use protocol::job::JobAssignment;
+use protocol::maintenance::MaintenanceSummary;
 use protocol::order::Outcome;
 use protocol::record::ClusterRecord;
 use protocol::repair::RepairWish;
@@ -109,6 +110,8 @@ pub(crate) struct Leadership {
     pub(crate) job: Option<JobAssignment>,
     /// The state of the cluster's backups.
     pub(crate) backups: Option<protocol::backup::Overview>,
+    /// The pause and the state of repairs.
+    pub(crate) summary: Option<MaintenanceSummary>,
     /// What the last look found that may be done without a majority, until it is done.
     pub(crate) harmless: Plan,
     /// Whom it told to drain and return, and when.
@@ -260,6 +263,7 @@ impl Leadership {
             repair: None,
             job: None,
             backups: None,
+            summary: None,
             harmless: Plan::default(),
             told_to_return: BTreeMap::new(),
             told_to_join: BTreeMap::new(),

@@ -39,6 +39,11 @@ impl Pilot {
         leadership.expire_reads(now, &seen);
         let mut world = leadership.world(now, &self.setup, seen, pilots);
         world.clock = self.clock;
+        world.tables = self.database.maintenance.as_ref().map(|(_, tables)| tables.clone());
+        world.was_stopped = self.durable.stopped_in.is_some();
+        self.discovery.others_run = world.pods.iter().any(|(name, pod)| {
+            *name != self.setup.id.name && !pod.pending && !pod.terminating && pod.sidecar.is_some()
+        });
         world.uncounted = self.absences.follow(now, &world);
         leadership.measure_durations(now, &mut world);
         Some(world)
@@ -138,6 +143,8 @@ impl Leadership {
             steady_for: Duration::ZERO,
             image_ignored_for: Duration::ZERO,
             clock: None,
+            tables: None,
+            was_stopped: false,
             policy: setup.rules.policy.clone(),
             versions: setup.versions,
             capabilities: setup.capabilities,

@@ -94,6 +94,11 @@ impl Election {
         self.left = Some((by.clone(), epoch));
     }
 
+    /// The holder of the Lease when it was last read as a candidate.
+    pub(crate) fn holder(&self) -> Option<&PilotId> {
+        self.seen.as_ref()?.0.content.holder.as_ref()
+    }
+
     /// Whether this coordinator said goodbye from this epoch, or from a later one.
     fn has_left(&self, id: &PilotId, epoch: Epoch) -> bool {
         self.left.as_ref().is_some_and(|(left, given_up)| left == id && epoch <= *given_up)
@@ -160,7 +165,7 @@ impl Pilot {
 
     /// Whether more than half of the roster it knows is heard, itself included; so it is where nobody counts yet. What a
     /// lonely pilot knows of others is from before.
-    fn hears_a_majority(&self) -> bool {
+    pub(crate) fn hears_a_majority(&self) -> bool {
         let roster = &self.durable.roster;
         let heard = |name: &PilotName| name == self.own() || !self.view.lonely && self.view.hears(name);
         roster.iter().filter(|voter| heard(&voter.name)).count() * 2 > roster.len() || roster.is_empty()

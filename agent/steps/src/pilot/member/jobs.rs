@@ -6,7 +6,8 @@ use crate::pilot::Pilot;
 use crate::pilot::pause::doubled;
 use policies::job::ring_digest;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
-use protocol::job::{Checkpoint, Job, JobAssignment, JobKind, JobState, JobStatus, JobsReport, Piece};
+use protocol::job::{Checkpoint, Job, JobAssignment, JobKind, JobState, JobStatus, JobsReport, Piece, RepairOptions};
+use protocol::maintenance::MaintenanceSummary;
 use protocol::repair::RepairState;
 use protocol::report::Report;
 use protocol::shared::Shared;
@@ -142,14 +143,20 @@ impl Pilot {
         self.out.push(Effect::Job(call));
     }
 
-    /// Stops the running piece when an operation starts. If the job is only paused, or the coordinator changes, it runs to its end.
+    /// Stops the running piece when an operation starts, or a user pauses the cluster or cancels the job. Otherwise it runs to its end.
     fn yield_to_operation(&mut self, now: Timestamp, assigned: Option<&Job>, cancelled: Option<Timestamp>) {
         let operation_runs = match &self.leadership {
             Some(leading) => leading.operation.is_some(),
             None => self.coordinator_report(now).is_some_and(|report| report.operation.is_some()),
         };
+        let running = self.jobs.run.as_ref().map(|run| &run.job.id);
+        let is_unwanted =
+            self.maintenance_summary(now).is_some_and(|summary| summary.paused || summary.stopping.as_ref() == running);
         let Some(run) = &mut self.jobs.run else { return };
-        if operation_runs && assigned != Some(&run.job) && cancelled.is_none_or(|at| now.since(at) >= CANCEL_EVERY) {
+        if (operation_runs || is_unwanted)
+            && assigned != Some(&run.job)
+            && cancelled.is_none_or(|at| now.since(at) >= CANCEL_EVERY)
+        {
             run.stage = Stage::Running { cancelled: Some(now) };
             self.out.push(Effect::Job(JobCall::Cancel(run.job.clone())));
         }
@@ -188,11 +195,19 @@ impl Pilot {
     fn assigned_job(&self, now: Timestamp) -> Option<Job> {
         // Repairs are requested in the form that pilots of every release send and understand.
         let job = match self.asked_to_repair(now) {
-            Some(wish) => Job { id: wish.before, kind: JobKind::Repair, lost: wish.without },
+            Some(wish) => {
+                Job { id: wish.before, kind: JobKind::Repair, lost: wish.without, repair: RepairOptions::default() }
+            }
             None => {
                 let assignment = self.current_job(now)?;
                 let is_mine = assignment.kind != JobKind::Repair && assignment.member.as_ref() == Some(self.own());
-                is_mine.then(|| Job { id: assignment.job.clone(), kind: assignment.kind, lost: Vec::new() })?
+                let policy = &self.setup.rules.policy.repair;
+                let repair = RepairOptions {
+                    scope: assignment.scope.clone(),
+                    segment_mebibytes: policy.segment_mebibytes,
+                    segment_timeout: policy.segment_timeout,
+                };
+                is_mine.then(|| Job { id: assignment.job.clone(), kind: assignment.kind, lost: Vec::new(), repair })?
             }
         };
         self.setup.jobs.contains(&job.kind).then_some(job)
@@ -203,6 +218,14 @@ impl Pilot {
         match &self.leadership {
             Some(leading) => leading.job.as_ref(),
             None => self.coordinator_report(now)?.jobs.coordinated.as_ref(),
+        }
+    }
+
+    /// The pause and the state of repairs, according to the coordinator.
+    pub(crate) fn maintenance_summary(&self, now: Timestamp) -> Option<&MaintenanceSummary> {
+        match &self.leadership {
+            Some(leading) => leading.summary.as_ref(),
+            None => self.coordinator_report(now)?.jobs.summary.as_ref(),
         }
     }
 
@@ -219,7 +242,7 @@ impl Pilot {
     fn can_work_on(&self, job: &Job) -> bool {
         let ring_allows = match job.kind {
             JobKind::Repair => self.all_are_up_but(&job.lost),
-            JobKind::Cleanup | JobKind::Unknown => {
+            JobKind::Cleanup | JobKind::FullRepair | JobKind::UpgradeSstables | JobKind::Unknown => {
                 let moves = |line: &RingMember| matches!(line.status, RingStatus::Joining | RingStatus::Leaving);
                 self.database.ring.as_ref().is_some_and(|ring| !ring.iter().any(moves))
             }
@@ -252,6 +275,8 @@ impl Pilot {
             own: self.job_status(),
             coordinated,
             backup: self.backup_report(),
+            facts: self.database.maintenance.as_ref().map(|(facts, _)| *facts),
+            summary: self.leadership.as_ref().and_then(|leading| leading.summary.clone()),
         }
     }
 

@@ -26,7 +26,7 @@ const AGAIN: Duration = Duration::from_secs(2);
 /// What the set means for the ending pod of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum SetSays {
-    /// There is no set: nobody will decide for its pods, and nothing will leave.
+    /// There is no set, or the cluster is stopped: nobody will decide for its pods, and nothing will leave.
     Gone,
     /// It asks for a pod of this name: the member is to return.
     Return,
@@ -242,6 +242,7 @@ impl Pilot {
             self.local.may_return = None;
             self.care_ending(now);
         } else {
+            self.notice_start();
             self.care_repair(now);
             self.care_outlived(now);
             self.care_held(now);
@@ -598,6 +599,12 @@ impl Pilot {
     }
 
     pub(crate) fn set_known(&mut self, now: Timestamp, result: &Result<Answer, Failure>) {
+        if let Ok(Answer::Set(Some(first))) = result
+            && self.notice_stop(now, first)
+        {
+            self.local.set_says = Some(SetSays::Gone);
+            return;
+        }
         let says = |set: &SetFacts| match self.own().ordinal() {
             Some(ordinal) if !set.is_beyond(ordinal) => SetSays::Return,
             Some(_) | None => SetSays::Beyond,
@@ -658,7 +665,12 @@ impl Pilot {
             StartAs::Joiner => self.durable.replaces.clone(),
             StartAs::Founder | StartAs::Returner | StartAs::Adoptee => None,
         };
-        vec![self.local_effect(LocalAct::Start { role, identity, begun_under, cluster, replaces })]
+        // The cluster state may have been read long ago, or not at all. A running database cannot change its mode.
+        let peers = self.view.live().filter(|(_, _, report)| report.about.cluster == cluster);
+        let pinned = peers.filter_map(|(_, _, report)| report.jobs.facts?.pinned_mode).max();
+        let storage_mode =
+            record.and_then(|record| record.jobs.upgrade.as_ref()?.mode).max(pinned).filter(|_| !self.runs());
+        vec![self.local_effect(LocalAct::Start { role, identity, begun_under, cluster, replaces, storage_mode })]
     }
 
     pub(crate) fn local_effect(&mut self, act: LocalAct) -> Effect {

@@ -10,3 +10,4 @@ pub(super) mod memory;
 pub mod mute;
 pub(super) mod repairing;
 pub(super) mod returning;
+mod stop;

@@ -7,6 +7,7 @@ use crate::pilot::Pilot;
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, Generation, PilotName, Voter};
 use protocol::job::JobAssignment;
+use protocol::maintenance::MaintenanceSummary;
 use protocol::promise::Promise;
 use protocol::report::{ApiReach, Brief, DatabaseReport, OperationReport, Report, Role};
 use protocol::time::{Millis, Timestamp};
@@ -37,6 +38,9 @@ pub struct StateDocument {
     /// `report.jobs.backup.own`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups: Option<protocol::backup::Overview>,
+    /// The pause and the state of repairs. Absent if there is nothing to report, or no coordinator.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub maintenance: Option<MaintenanceSummary>,
     /// The policy in effect on this pilot.
     pub policy: PolicyState,
     /// The voting members, as last announced by the coordinator.
@@ -215,6 +219,7 @@ impl Pilot {
             operation,
             jobs: self.current_job(now).into_iter().cloned().collect(),
             backups: self.backup_overview().cloned(),
+            maintenance: self.maintenance_summary(now).cloned(),
             policy: PolicyState {
                 differing: members
                     .iter()

@@ -13,6 +13,12 @@ fn set_path(set: &str) -> String {
 }
 
 impl Cluster {
+    /// Sets or removes a request annotation on the first StatefulSet.
+    pub(crate) fn annotate_request(&mut self, now: u64, name: &str, value: Option<&str>) {
+        let name = [protocol::request::PREFIX, name].concat();
+        self.patch(now, &set_path(SETS[0]), json!({ "metadata": { "annotations": { name: value } } }));
+    }
+
     pub(super) fn patch(&mut self, now: u64, path: &str, body: Value) {
         self.api.handle(time(now), Request::patch("user", path, PatchKind::Merge, body));
     }

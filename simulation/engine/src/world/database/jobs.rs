@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use steps::event::Event;
 use steps::job::{JobCall, JobReply};
 
-const PIECES: u32 = 2;
+pub(super) const PIECES: u32 = 2;
 /// How long the driver takes to answer, and how long a piece runs, in milliseconds.
 const ANSWER_TAKES: u64 = 100;
 const PIECE_TAKES: u64 = 1_200;
@@ -41,6 +41,8 @@ impl Options {
             Vec::new()
         } else if self.planted == Some(Planted::CleanupOff) {
             vec![JobKind::Repair]
+        } else if self.maintained {
+            vec![JobKind::Cleanup, JobKind::Repair, JobKind::FullRepair, JobKind::UpgradeSstables]
         } else {
             vec![JobKind::Cleanup, JobKind::Repair]
         }
@@ -96,6 +98,8 @@ impl World {
                 self.marks.mark(marks::REPAIRED);
                 self.repair_among_survivors(pod, &piece.job.lost, covers)
             }
+            JobKind::FullRepair => self.repair_piece(pod, &piece.job, piece.number, covers),
+            JobKind::UpgradeSstables => self.rewrite_sstables(pod, &piece.job, piece.number),
             JobKind::Unknown => Err("the model has no such job".to_owned()),
         }
     }

@@ -6,6 +6,7 @@ pub mod consensus;
 pub(super) mod elasticsearch;
 pub(super) mod etcd;
 pub(super) mod jobs;
+pub(crate) mod maintenance;
 pub(super) mod plain;
 pub(super) mod repairs;
 pub(super) mod rows;

@@ -72,6 +72,7 @@ impl World {
             Kind::Elasticsearch => self.start_elasticsearch(name, &claim, start),
         }
         self.judge_version(name, &claim, new);
+        self.start_in_storage_mode(name, program);
         let identity = self.databases.processes.get(name).map(|p| p.identity.to_string()).unwrap_or_default();
         self.tell(format!("database {name} starts as {identity}"));
     }

@@ -1,0 +1,193 @@
+//! `pilot expand`: gives a StatefulSet a new volume size, which the coordinator then applies to the PVCs.
+//!
+//! The claim template is immutable, so the StatefulSet is deleted without its pods and created again. This runs with the user's
+//! credentials, because a permission to create StatefulSets cannot be limited to one. The new manifest is first saved in a
+//! ConfigMap, from which a second run finishes an interrupted one.
+
+use super::cluster::{KubeArgs, agent, flag, owns};
+use super::objects::{self, items, name_of};
+use super::{Done, request, say};
+use crate::kubernetes::translate::{RETIRED, bytes};
+use crate::runtime::api;
+use bootstrap::cluster::Quantity;
+use clap::Args;
+use protocol::request::{PREFIX, STORAGE_SIZE};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const SIZE: &str = "/spec/resources/requests/storage";
+const SAVED: &str = "statefulset.json";
+
+/// Arguments of `pilot expand`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+No pod restarts. Afterwards, set the same size in your manifests. If the command is interrupted, run it again before
+anything else applies them.")]
+pub struct ExpandArgs {
+    /// The cluster, or the StatefulSet of a pool that has its own storage.
+    #[arg(value_parser = name)]
+    pub name: String,
+    /// The new size of each data volume, such as 200Gi.
+    #[arg(value_parser = size)]
+    pub size: Quantity,
+    /// Where the cluster is.
+    #[command(flatten)]
+    pub kube: KubeArgs,
+}
+
+fn name(text: &str) -> Result<String, String> {
+    let is_valid = !text.is_empty() && text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-');
+    if is_valid {
+        Ok(text.to_owned())
+    } else {
+        Err(format!("{text:?} is not a name: use lowercase letters, digits and `-`"))
+    }
+}
+
+fn size(text: &str) -> Result<Quantity, String> {
+    let size = Quantity::parse(text).filter(|size| (1 << 20..1 << 60).contains(&size.units()));
+    size.ok_or_else(|| "write a size with its unit, such as 200Gi".to_owned())
+}
+
+/// The StatefulSet that is being replaced.
+struct Target {
+    client: kube::Client,
+    namespace: String,
+    name: String,
+}
+
+pub(super) async fn run(args: ExpandArgs) -> Done {
+    let connected = api::client_of_a_person(args.kube.kubeconfig.as_deref(), args.kube.context.as_deref()).await;
+    let (client, default) = connected.map_err(|error| error.to_string())?;
+    let target = Target { client, namespace: name(&args.kube.namespace.unwrap_or(default))?, name: args.name };
+    target.finish().await?;
+    let (name, size) = (&target.name, &args.size);
+    let set = objects::read(&target.client, &target.set()).await?;
+    let set = set.ok_or_else(|| format!("namespace {} has no StatefulSet {name}", target.namespace))?;
+    if let Some(resized) = target.resized(&set, size).await? {
+        target.replace(&set, &resized).await?;
+    }
+    say(&format!(
+        "StatefulSet {name} has the volume size {size}. The coordinator expands the PVCs: watch `kubectl get pvc`, and \
+         `pilot why` if they do not grow\n"
+    ))
+}
+
+impl Target {
+    fn sets(&self) -> String {
+        format!("/apis/apps/v1/namespaces/{}/statefulsets", self.namespace)
+    }
+
+    fn set(&self) -> String {
+        format!("{}/{}", self.sets(), self.name)
+    }
+
+    fn config_maps(&self) -> String {
+        format!("/api/v1/namespaces/{}/configmaps", self.namespace)
+    }
+
+    /// The manifest with the new size, or `None` if it has that size already.
+    async fn resized(&self, set: &Value, size: &Quantity) -> Result<Option<Value>, String> {
+        let name = &self.name;
+        let pilot = agent(&set["spec"]["template"]).ok_or_else(|| format!("StatefulSet {name} has no pilots"))?;
+        let template = flag(pilot, "--claim-template", "PILOT_CLAIM_TEMPLATE").unwrap_or("data");
+        let mut resized = set.clone();
+        let mut templates = resized["spec"]["volumeClaimTemplates"].as_array_mut().into_iter().flatten();
+        let slot = templates.find(|claim| name_of(claim) == template).and_then(|claim| claim.pointer_mut(SIZE));
+        let slot = slot.ok_or_else(|| format!("StatefulSet {name} has no volume claim template `{template}`"))?;
+        let (old, new) = (bytes(slot).map_or(0, u128::from), size.units());
+        if old == new {
+            return Ok(None);
+        }
+        *slot = json!(size.as_str());
+
+        // A lower size only withdraws an expansion that has not happened.
+        if new < old {
+            let claims =
+                objects::list(&self.client, &format!("/api/v1/namespaces/{}/persistentvolumeclaims", self.namespace))
+                    .await?;
+            let in_use = |claim: &&Value| {
+                claim["metadata"]["annotations"][RETIRED] != "true"
+                    && name_of(claim).strip_prefix(&format!("{template}-")).is_some_and(|pod| owns(set, pod))
+            };
+            let smallest =
+                claims.iter().filter(in_use).filter_map(|claim| claim.pointer(SIZE)).min_by_key(|size| bytes(size));
+            if let Some(smallest) = smallest.filter(|size| bytes(size).map(u128::from) > Some(new)) {
+                return Err(format!(
+                    "the PVCs of {name} already request {smallest}, and Kubernetes cannot shrink them to {size}"
+                ));
+            }
+        }
+        if let Some(metadata) = resized["metadata"].as_object_mut() {
+            metadata.retain(|field, _| {
+                !["uid", "resourceVersion", "generation", "creationTimestamp"].contains(&field.as_str())
+            });
+        }
+        resized["metadata"]["annotations"][format!("{PREFIX}{STORAGE_SIZE}")] = json!(size.as_str());
+        Ok(Some(resized))
+    }
+
+    async fn replace(&self, old: &Value, new: &Value) -> Result<(), String> {
+        // The API server reports a taken name last, after permissions, validation and admission.
+        let allowed = self.create(&format!("{}?dryRun=All", self.sets()), new).await;
+        allowed.map_err(|why| format!("nothing was changed, because the StatefulSet could not be recreated: {why}"))?;
+        let saved = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": format!("{}-expand", self.name) }, "data": { SAVED: new.to_string() } });
+        if !self.create(&self.config_maps(), &saved).await? {
+            return Err(format!("another `pilot expand` is changing {}: try again", self.name));
+        }
+        eprintln!("recreating StatefulSet {}; its pods keep running", self.name);
+        let read = json!({ "uid": old["metadata"]["uid"], "resourceVersion": old["metadata"]["resourceVersion"] });
+        let deleted = objects::delete(
+            &self.client,
+            &self.set(),
+            &json!({ "propagationPolicy": "Orphan", "preconditions": read }),
+        )
+        .await;
+        async {
+            deleted?;
+            self.finish().await
+        }
+        .await
+        .map_err(|why| format!("{why}. Run this command again to finish"))
+    }
+
+    /// Creates the StatefulSet from the saved manifest, if there is one, and then removes that.
+    async fn finish(&self) -> Result<(), String> {
+        let path = format!("{}/{}-expand", self.config_maps(), self.name);
+        let Some(saved) = objects::read(&self.client, &path).await? else { return Ok(()) };
+        let manifest = serde_json::from_str::<Value>(saved["data"][SAVED].as_str().unwrap_or_default()).ok();
+        let manifest = manifest
+            .filter(|manifest| name_of(manifest) == self.name)
+            .ok_or_else(|| format!("ConfigMap {}-expand was not written by this command: rename it", self.name))?;
+        self.await_deletion().await?;
+        let managers = &manifest["metadata"]["managedFields"];
+        if self.create(&self.sets(), &manifest).await? && items(managers).next().is_some() {
+            // The creator owns every field, so the next server-side apply would conflict with it.
+            request::merge(&self.client, &self.set(), &json!({ "metadata": { "managedFields": managers } })).await?;
+        }
+        objects::delete(&self.client, &path, &json!({})).await
+    }
+
+    async fn await_deletion(&self) -> Result<(), String> {
+        for _ in 0..600 {
+            let set = objects::read(&self.client, &self.set()).await?;
+            if set.is_none_or(|set| set["metadata"]["deletionTimestamp"].is_null()) {
+                return Ok(());
+            }
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        Err(format!("StatefulSet {} is still being deleted: check its finalizers", self.name))
+    }
+
+    /// Returns false if the name is taken.
+    async fn create(&self, path: &str, object: &Value) -> Result<bool, String> {
+        let request =
+            http::Request::post(path).header("content-type", "application/json").body(object.to_string().into_bytes());
+        match self.client.request::<Value>(request.map_err(|error| error.to_string())?).await {
+            Ok(_) => Ok(true),
+            Err(kube::Error::Api(status)) if status.code == 409 => Ok(false),
+            Err(kube::Error::Api(status)) => Err(status.message),
+            Err(error) => Err(format!("POST {path}: {error}")),
+        }
+    }
+}

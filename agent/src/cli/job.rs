@@ -1,0 +1,181 @@
+//! `pilot job`: lists, starts and cancels repairs, cleanups and SSTable upgrades.
+
+use super::cluster::{Cluster, KubeArgs};
+use super::paint::Paint;
+use super::request::RequestArgs;
+use super::table::{self, Cell};
+use super::text::quiet;
+use super::{Done, Output, document, say};
+use clap::Subcommand;
+use policies::job::{JOB_FAILING, cleanup};
+use policies::plan::condition::{PAUSED, REPAIR_DELEGATED, REPAIR_OVERDUE};
+use policies::policy::schedule::rfc3339;
+use protocol::id::OperationId;
+use protocol::job::JobKind;
+use protocol::maintenance::RunState;
+use protocol::record::{ClusterRecord, Condition};
+use protocol::request::{JOBS, JobRequest, parse_scope};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::time::SystemTime;
+
+/// The subcommands of `pilot job`.
+#[derive(Debug, Subcommand)]
+pub enum JobCommand {
+    /// Show the last job of each kind. `-o wide` adds the last successful repair of each table.
+    List {
+        /// The cluster's name. Optional if the namespace has only one.
+        cluster: Option<String>,
+        /// Where the cluster is.
+        #[command(flatten)]
+        kube: KubeArgs,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value_t = Output::Text)]
+        output: Output,
+    },
+    /// Start a job. It runs on one member at a time, and `pilot status` shows its progress.
+    Start {
+        /// The job.
+        #[arg(value_parser = JOBS.map(|(name, _)| name))]
+        kind: String,
+        /// Which cluster.
+        #[command(flatten)]
+        request: RequestArgs,
+        /// Repair only this keyspace or table.
+        #[arg(long, value_name = "KEYSPACE[.TABLE]", value_parser = parse_scope)]
+        only: Option<String>,
+        /// Do not wait for a maintenance window. This also releases a job that is already waiting for one.
+        #[arg(long)]
+        now: bool,
+    },
+    /// Cancel a job. A cancelled cleanup resumes if a decommission or replacement needs it.
+    Cancel {
+        /// The job.
+        #[arg(value_parser = JOBS.map(|(name, _)| name))]
+        kind: String,
+        /// Which cluster.
+        #[command(flatten)]
+        request: RequestArgs,
+    },
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Listing<'a> {
+    jobs: Vec<Listed<'a>>,
+    last_repair: Option<String>,
+    tables: BTreeMap<&'a str, String>,
+    conditions: Vec<&'a Condition>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Listed<'a> {
+    kind: &'static str,
+    job: &'a OperationId,
+    state: RunState,
+    members_done: usize,
+    members_total: usize,
+    started: Option<String>,
+    scope: Option<&'a str>,
+}
+
+pub(super) async fn run(command: JobCommand) -> Done {
+    let id = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
+    match command {
+        JobCommand::Start { kind, request, only, now } => {
+            send(&request, &kind, &JobRequest { id, cancel: false, now, scope: only }).await
+        }
+        JobCommand::Cancel { kind, request } => {
+            send(&request, &kind, &JobRequest { id, cancel: true, ..JobRequest::default() }).await
+        }
+        JobCommand::List { cluster, kube, output } => {
+            let cluster = Cluster::connect(&kube, cluster.as_deref()).await?;
+            let record =
+                cluster.record().await?.ok_or_else(|| format!("cluster {} is not initialized yet", cluster.name))?;
+            match output {
+                Output::Text | Output::Wide => say(&render(&listing(&record), output == Output::Wide)),
+                Output::Json | Output::Yaml => say(&document(&listing(&record), output)?),
+            }
+        }
+    }
+}
+
+async fn send(args: &RequestArgs, kind: &str, request: &JobRequest) -> Done {
+    let value = request.to_string();
+    JobRequest::parse(&value).map_err(|_| "the value of --only is too long")?;
+    let is_handled =
+        |record: &ClusterRecord| record.jobs.requests.get(kind).is_some_and(|handled| handled.value == value);
+    let Some(record) = args.send(kind, Some(&value), is_handled).await? else { return say("requested\n") };
+    match record.jobs.requests.get(kind).and_then(|handled| handled.refusal.as_ref()) {
+        Some(why) => Err(quiet(why)),
+        None if request.cancel => say(&format!("{kind} cancelled\n")),
+        None => say(&format!("{kind} accepted: `pilot status` shows its progress, or what it waits for\n")),
+    }
+}
+
+fn listing(record: &ClusterRecord) -> Listing<'_> {
+    let conditions = [PAUSED.name, JOB_FAILING, REPAIR_OVERDUE.name, REPAIR_DELEGATED.name];
+    Listing {
+        jobs: JOBS.into_iter().filter_map(|(name, kind)| listed(record, name, kind)).collect(),
+        last_repair: record.jobs.repaired.all.map(rfc3339),
+        tables: record.jobs.repaired.tables.iter().map(|(table, time)| (table.as_str(), rfc3339(*time))).collect(),
+        conditions: conditions.into_iter().filter_map(|name| record.condition(name)).collect(),
+    }
+}
+
+fn listed<'a>(record: &'a ClusterRecord, name: &'static str, kind: JobKind) -> Option<Listed<'a>> {
+    let members_total = record.members.len();
+    if kind == JobKind::Cleanup {
+        let (job, left) = (&record.jobs.cleanup.as_ref()?.job, cleanup::outstanding(record).count());
+        let state = match left {
+            0 => RunState::Finished,
+            _ if record.jobs.cleanup_is_cancelled() => RunState::Cancelled,
+            _ => RunState::Active,
+        };
+        return Some(Listed {
+            kind: name,
+            job,
+            state,
+            members_done: members_total - left,
+            members_total,
+            started: None,
+            scope: None,
+        });
+    }
+    let run = record.jobs.run(kind)?;
+    Some(Listed {
+        kind: name,
+        job: &run.job,
+        state: run.state,
+        members_done: run.done.len(),
+        members_total: if run.state == RunState::Finished { run.done.len() } else { members_total },
+        started: Some(rfc3339(run.started)),
+        scope: run.scope.as_deref(),
+    })
+}
+
+fn render(listing: &Listing<'_>, wide: bool) -> String {
+    let cells = |texts: &[&str]| texts.iter().map(|text| Cell::plain(quiet(text))).collect::<Vec<_>>();
+    let row = |job: &Listed<'_>| {
+        let state = match job.state {
+            RunState::Active => "active",
+            RunState::Finished => "finished",
+            RunState::Cancelled => "cancelled",
+        };
+        let members = format!("{}/{}", job.members_done, job.members_total);
+        cells(&[job.kind, state, &members, job.started.as_deref().unwrap_or("-"), job.scope.unwrap_or("all")])
+    };
+    let rows: Vec<_> = listing.jobs.iter().map(row).collect();
+    let mut text = table::render(Paint::for_stdout(), &["JOB", "STATE", "MEMBERS", "STARTED", "TABLES"], &rows);
+    text.push_str(&format!("\nlast complete repair: {}\n", listing.last_repair.as_deref().unwrap_or("none")));
+    text.extend(
+        listing.conditions.iter().map(|condition| format!("{}: {}\n", condition.kind, quiet(&condition.message))),
+    );
+    if wide && !listing.tables.is_empty() {
+        let rows: Vec<_> = listing.tables.iter().map(|(table, time)| cells(&[table, time])).collect();
+        text.push('\n');
+        text.push_str(&table::render(Paint::for_stdout(), &["TABLE", "REPAIRED"], &rows));
+    }
+    text
+}

@@ -1,0 +1,64 @@
+//! Writes a request annotation, and waits for the coordinator to act on it.
+
+use super::cluster::{Cluster, KubeArgs};
+use super::objects;
+use clap::Args;
+use protocol::record::ClusterRecord;
+use protocol::request::PREFIX;
+use serde_json::{Value, json};
+use std::time::{Duration, Instant};
+
+/// The cluster that a request goes to.
+#[derive(Debug, Args)]
+pub struct RequestArgs {
+    /// The cluster's name. Optional if the namespace has only one.
+    pub cluster: Option<String>,
+    /// Where the cluster is.
+    #[command(flatten)]
+    pub kube: KubeArgs,
+    /// How long to wait for the coordinator to confirm. `0s` only writes the request.
+    #[arg(long, default_value = "1m", value_parser = humantime::parse_duration)]
+    pub timeout: Duration,
+}
+
+impl RequestArgs {
+    /// Sets or removes an annotation. Returns the first cluster state that confirms it, or `None` without a timeout.
+    pub(super) async fn send(
+        &self,
+        name: &str,
+        value: Option<&str>,
+        is_confirmed: impl Fn(&ClusterRecord) -> bool,
+    ) -> Result<Option<ClusterRecord>, String> {
+        let cluster = Cluster::connect(&self.kube, self.cluster.as_deref()).await?;
+        let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, cluster.name);
+        merge(&cluster.client, &path, &json!({ "metadata": { "annotations": { format!("{PREFIX}{name}"): value } } }))
+            .await?;
+        if self.timeout.is_zero() {
+            return Ok(None);
+        }
+        eprintln!("waiting for the coordinator of {}", cluster.name);
+        let started = Instant::now();
+        while started.elapsed() < self.timeout {
+            if let Some(record) = cluster.record().await?.filter(&is_confirmed) {
+                return Ok(Some(record));
+            }
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
+        Err(format!(
+            "the request is written and stays in effect, but no coordinator has confirmed it within {}: check `pilot status`, \
+             and that the pilots are not older than this command",
+            humantime::format_duration(self.timeout)
+        ))
+    }
+}
+
+/// Applies a merge patch to an object that controllers may be changing too.
+pub(super) async fn merge(client: &kube::Client, path: &str, patch: &Value) -> Result<(), String> {
+    for _ in 0..10 {
+        let object = objects::read(client, path).await?.ok_or_else(|| format!("{path} does not exist"))?;
+        if objects::change(client, path, "request", &object, patch.clone()).await? {
+            return Ok(());
+        }
+    }
+    Err(format!("{path} kept changing while it was being updated: try again"))
+}

@@ -1,0 +1,89 @@
+//! Reads what maintenance depends on. It has a session of its own, so that a failure here never makes a member look unhealthy.
+
+use super::cql::rows;
+use super::job::SKIPPED_KEYSPACES;
+use super::settings::Settings;
+use super::wire::{Connection, CqlError};
+use super::{access, upgrade};
+use protocol::maintenance::{MaintenanceFacts, StorageMode, Tables};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+const READ_EVERY: Duration = Duration::from_secs(30);
+/// The time allowed for one reading, and the pause before the next until one has succeeded.
+const READ_WITHIN: Duration = Duration::from_secs(10);
+
+pub(super) const STORAGE_MODE: &str =
+    "SELECT value FROM system_views.settings WHERE name = 'storage_compatibility_mode'";
+const AUTO_REPAIR: [&str; 2] = [
+    "SELECT value FROM system_views.settings WHERE name = 'auto_repair.enabled'",
+    "SELECT value FROM system_views.system_properties WHERE name = 'cassandra.autorepair.enable'",
+];
+const COMPACTIONS: &str = "SELECT pending_tasks FROM system_views.thread_pools WHERE name = 'CompactionExecutor'";
+const TABLES: &str = "SELECT keyspace_name, table_name, gc_grace_seconds FROM system_schema.tables";
+
+/// The readings of one database process.
+#[derive(Default)]
+pub(super) struct Watch {
+    latest: Arc<Mutex<Option<(MaintenanceFacts, Tables)>>>,
+    started: Option<Instant>,
+}
+
+impl Watch {
+    /// Returns the last reading, and starts the next if it is due.
+    pub(super) fn latest(&mut self, settings: &Settings, address: SocketAddr) -> Option<(MaintenanceFacts, Tables)> {
+        let latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let pause = if latest.is_some() { READ_EVERY } else { READ_WITHIN };
+        if self.started.is_none_or(|at| at.elapsed() >= pause) {
+            self.started = Some(Instant::now());
+            let (slot, settings) = (Arc::clone(&self.latest), settings.clone());
+            tokio::spawn(async move {
+                match timeout(READ_WITHIN, read(settings, address))
+                    .await
+                    .unwrap_or_else(|_| Err("timed out".to_owned()))
+                {
+                    Ok(reading) => *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(reading),
+                    Err(error) => tracing::warn!(%error, "cannot read Cassandra's tables and settings"),
+                }
+            });
+        }
+        latest
+    }
+}
+
+async fn read(settings: Settings, address: SocketAddr) -> Result<(MaintenanceFacts, Tables), String> {
+    let (facts, tables) = query(&settings, address).await.map_err(|error| error.to_string())?;
+    let pinned = tokio::task::spawn_blocking(move || upgrade::pinned_mode(&settings.volume));
+    Ok((MaintenanceFacts { pinned_mode: pinned.await.map_err(|error| error.to_string())??, ..facts }, tables))
+}
+
+async fn query(settings: &Settings, address: SocketAddr) -> Result<(MaintenanceFacts, Tables), CqlError> {
+    let connection = &mut Connection::open(address, access(settings, true)).await?;
+    let mut auto_repair = true;
+    // Versions without the setting lack the second table.
+    for statement in AUTO_REPAIR {
+        let is_true =
+            |(value,): &(Option<String>,)| value.as_ref().is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        auto_repair = auto_repair && rows(connection, statement).await?.iter().any(is_true);
+    }
+    let queued = rows::<(i32,)>(connection, COMPACTIONS).await?.pop();
+    let facts = MaintenanceFacts {
+        storage_mode: storage_mode(rows(connection, STORAGE_MODE).await?),
+        pinned_mode: None,
+        auto_repair,
+        queued_compactions: queued.map_or(0, |(tasks,)| tasks.unsigned_abs()),
+    };
+    let tables = rows::<(String, String, Option<i32>)>(connection, TABLES)
+        .await?
+        .into_iter()
+        .filter(|(keyspace, ..)| !SKIPPED_KEYSPACES.contains(&keyspace.as_str()))
+        .map(|(keyspace, table, grace)| (format!("{keyspace}.{table}"), grace.unwrap_or(0).unsigned_abs().into()));
+    Ok((facts, Arc::new(tables.collect())))
+}
+
+/// Reads the result of [`STORAGE_MODE`]. The default is null, and Cassandra 4 has no such row.
+pub(super) fn storage_mode(mut rows: Vec<(Option<String>,)>) -> Option<StorageMode> {
+    rows.pop()?.0.map_or(Some(StorageMode::Compatible), |value| StorageMode::parse(&value))
+}

@@ -1,0 +1,112 @@
+//! Starts repairs on the policy's schedule, and warns about tables that go unrepaired for too long.
+
+use super::run;
+use crate::assess::jobs::is_supported;
+use crate::plan::condition::{REPAIR_DELEGATED, REPAIR_OVERDUE};
+use crate::plan::{Plan, Rule};
+use crate::policy::schedule::{Schedule, rfc3339};
+use crate::world::{Context, Outranked, World};
+use protocol::job::JobKind;
+use protocol::maintenance::{RepairHistory, RunRecord, Tables, Trigger, covers};
+use protocol::record::ClusterRecord;
+
+/// A recorded time that is further ahead than this many seconds came from a wrong clock.
+const CLOCK_SKEW: u64 = 3_600;
+/// No schedule can keep up with a shorter `gc_grace_seconds`. Such tables usually hold only expiring data.
+const SHORTEST_GRACE: u64 = 86_400;
+
+fn schedule(world: &World) -> Option<Schedule> {
+    world.policy.repair.schedule().filter(|_| is_supported(world, JobKind::FullRepair))
+}
+
+/// When the next repair is due. All times that were missed count as one.
+pub(super) fn next_due(world: &World, record: &ClusterRecord) -> Option<u64> {
+    let schedule = schedule(world).filter(|_| record.condition(REPAIR_DELEGATED.name).is_none())?;
+    schedule.next_after(record.jobs.repaired.scheduled_until?)
+}
+
+/// Why the pilots leave repairs to the database.
+pub(super) fn delegated(world: &World, record: &ClusterRecord) -> Option<String> {
+    let is_on = record.members.keys().any(|name| world.maintenance_facts(name).is_some_and(|facts| facts.auto_repair));
+    is_on.then(|| "Cassandra's AutoRepair is on, so the pilots run no scheduled repairs".to_owned())
+}
+
+/// Starts a repair if one is due.
+pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    let Some(now) = world.clock else { return Ok(None) };
+    let history = &record.jobs.repaired;
+    let count_from = |time: Option<u64>, fact: String| {
+        let change = |record: &mut ClusterRecord| {
+            record.jobs.repaired.since = history.since.or(time).min(time);
+            record.jobs.repaired.scheduled_until = time;
+        };
+        cx.write(plan.clone(), change, Rule::RepairInTime, fact).map(Some)
+    };
+    match (schedule(world), history.scheduled_until) {
+        (None, None) => return Ok(None),
+        (None, Some(_)) => return count_from(None, "the policy has no repair schedule any more".to_owned()),
+        (Some(_), Some(until)) if is_plausible(until, now) => {}
+        (Some(schedule), _) => {
+            let next = schedule.next_after(now).map_or_else(|| "no time".to_owned(), rfc3339);
+            return count_from(Some(now), format!("the next repair is scheduled for {next}"));
+        }
+    }
+    if next_due(world, record).is_none_or(|due| due > now)
+        || run::active(record, JobKind::FullRepair).is_some()
+        || delegated(world, record).is_some()
+    {
+        return Ok(None);
+    }
+    let change = |record: &mut ClusterRecord| {
+        record.jobs.repaired.scheduled_until = Some(now);
+        record.jobs.repair = Some(run::new(cx, JobKind::FullRepair, Trigger::Automatic, None));
+    };
+    cx.write(plan.clone(), change, Rule::RepairInTime, "starting the scheduled repair, one member at a time").map(Some)
+}
+
+fn is_plausible(time: u64, now: u64) -> bool {
+    time <= now.saturating_add(CLOCK_SKEW)
+}
+
+/// Records a finished repair for the tables that it covered, and forgets dropped tables.
+pub(super) fn record_success(world: &World, history: &mut RepairHistory, run: &RunRecord) {
+    let time = |table: &String| {
+        if covers(run.scope.as_deref(), table) { Some(run.started) } else { history.tables.get(table).copied() }
+    };
+    let tables = world.tables.iter().flat_map(|tables| tables.keys());
+    history.tables =
+        tables.filter_map(|table| Some((table.clone(), time(table)?))).take(RepairHistory::MAX_TABLES).collect();
+    if run.scope.is_none() {
+        history.all = Some(run.started);
+    }
+}
+
+/// Keeps `RepairDelegated` and `RepairOverdue` up to date. Without a schedule, another tool may be repairing.
+pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    let (Some(now), Some(tables)) = (world.clock, &world.tables) else { return Ok(None) };
+    let is_scheduled = schedule(world).is_some();
+    let delegated = delegated(world, record).filter(|_| is_scheduled);
+    let is_watched = is_scheduled && delegated.is_none() && record.members.len() > 1;
+    match cx.update_condition(plan, REPAIR_DELEGATED, delegated, None)? {
+        Some(plan) => Ok(Some(plan)),
+        None => cx.update_condition(plan, REPAIR_OVERDUE, is_watched.then(|| overdue(cx, tables, now)).flatten(), None),
+    }
+}
+
+/// The warning for the table whose tombstones expire first.
+fn overdue(cx: &Context<'_>, tables: &Tables, now: u64) -> Option<String> {
+    let (history, percent) = (&cx.record.jobs.repaired, u64::from(cx.world.policy.repair.warn_at_percent));
+    let late = tables.iter().filter(|(_, grace)| **grace >= SHORTEST_GRACE).filter_map(|(table, grace)| {
+        let last = history.of(table).filter(|last| is_plausible(*last, now)).or(history.since)?;
+        (now.saturating_sub(last) >= grace / 100 * percent).then(|| (last.saturating_add(*grace), table))
+    });
+    let (deadline, table) = late.clone().min()?;
+    Some(format!(
+        "{table} must be repaired by {} (`gc_grace_seconds`), or deleted rows can reappear; overdue tables: {}. \
+         `pilot status` shows what a running repair waits for, and `pilot job start repair` starts one",
+        rfc3339(deadline),
+        late.count()
+    ))
+}

@@ -1,0 +1,79 @@
+//! The conditions of maintenance, and how they are kept up to date in the cluster state.
+
+use super::{Plan, Rule, Verdict};
+use crate::world::{Context, Outranked};
+use protocol::record::{Approval, Condition};
+
+/// A type of condition.
+#[derive(Debug, Clone, Copy)]
+pub struct ConditionType {
+    /// Its name in the cluster state and the status.
+    pub name: &'static str,
+    rule: Rule,
+    /// Whether setting it posts a warning Event.
+    warns: bool,
+}
+
+/// A user has paused the cluster.
+pub const PAUSED: ConditionType = ConditionType { name: "Paused", rule: Rule::Paused, warns: false };
+/// A table is about to go unrepaired for its `gc_grace_seconds`.
+pub const REPAIR_OVERDUE: ConditionType =
+    ConditionType { name: "RepairOverdue", rule: Rule::RepairInTime, warns: true };
+/// Cassandra schedules its own repairs.
+pub const REPAIR_DELEGATED: ConditionType =
+    ConditionType { name: "RepairDelegated", rule: Rule::RepairInTime, warns: false };
+/// All members run a new major version, but not yet in its storage mode.
+pub const UPGRADE_UNFINISHED: ConditionType =
+    ConditionType { name: "UpgradeUnfinished", rule: Rule::UpgradeInSteps, warns: false };
+/// Kubernetes has refused to expand a PVC.
+pub const EXPANSION_REFUSED: ConditionType =
+    ConditionType { name: "VolumeExpansionRefused", rule: Rule::VolumesGrow, warns: true };
+/// A PVC has less capacity than it requests.
+pub const VOLUMES_EXPANDING: ConditionType =
+    ConditionType { name: "VolumesExpanding", rule: Rule::VolumesGrow, warns: false };
+
+impl<L> Context<'_, L> {
+    /// Plans the write that sets a condition to this message, or clears it. Returns `None` if it is up to date.
+    pub(crate) fn update_condition(
+        &self,
+        plan: &Plan,
+        kind: ConditionType,
+        message: Option<String>,
+        approval: Option<Approval>,
+    ) -> Result<Option<Plan>, Outranked> {
+        let ConditionType { name, rule, warns } = kind;
+        let wanted = message.map(|message| Condition {
+            kind: name.to_owned(),
+            status: true,
+            reason: rule.word().to_owned(),
+            message,
+            approval,
+        });
+        if wanted.as_ref() == self.record.condition(name) {
+            return Ok(None);
+        }
+        let Some(condition) = wanted else {
+            return self
+                .write(
+                    plan.clone(),
+                    |record| record.say_no_more(name),
+                    rule,
+                    format!("the condition {name} no longer applies"),
+                )
+                .map(Some);
+        };
+        let fact = condition.message.clone();
+        let plan = self.write(plan.clone(), |record| record.say(condition), rule, fact)?;
+        Ok(Some(if warns { plan.into_warning() } else { plan }))
+    }
+}
+
+impl Plan {
+    /// Reports the action as a refusal, which makes its Event a warning.
+    pub(crate) fn into_warning(mut self) -> Self {
+        if let Some(reason) = self.reasons.last_mut() {
+            reason.verdict = Verdict::Refuse;
+        }
+        self
+    }
+}

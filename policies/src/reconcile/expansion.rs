@@ -1,0 +1,75 @@
+//! Expands the members' PVCs to the requested size. The storage driver does the work, and no database is restarted.
+
+use crate::plan::condition::{EXPANSION_REFUSED, VOLUMES_EXPANDING};
+use crate::plan::{Act, Plan, Rule};
+use crate::world::{ClaimFacts, Context, Outranked, Owned, SetFacts, World};
+use protocol::request::{PREFIX, STORAGE_SIZE};
+use serde_json::json;
+
+/// Expands the next PVC that is too small, or reports how the expansion stands.
+pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    let claims = || {
+        record.members.keys().filter_map(|name| {
+            let claim = world.claims.get(name).filter(|claim| !claim.terminating)?;
+            Some((claim, claim.size?, wanted(world, world.set_of(name)?)?))
+        })
+    };
+    let mut refusal = world.sets().find_map(malformed_request);
+    for (claim, _, wanted) in claims().filter(|(_, size, wanted)| size.requested < *wanted) {
+        let name = &claim.object.name;
+        let Some(why) = world.corrections_paused.get(&Owned::Claim(name.clone())) else {
+            return expand(world, plan, claim, wanted).map(Some);
+        };
+        refusal.get_or_insert_with(|| format!(
+            "cannot expand PVC {name} to {}: {why}. Its StorageClass needs `allowVolumeExpansion: true`, and the quota \
+             must allow the size. Fix that or request the old size again",
+            quantity(wanted)
+        ));
+    }
+    if let Some(plan) = cx.update_condition(plan, EXPANSION_REFUSED, refusal, None)? {
+        return Ok(Some(plan));
+    }
+    let growing = claims().find(|(_, size, _)| size.capacity < size.requested).map(|(claim, size, _)| {
+        format!(
+            "waiting for the storage driver to expand PVC {0} to {1}: `kubectl describe pvc {0}` shows its progress",
+            claim.object.name,
+            quantity(size.requested)
+        )
+    });
+    cx.update_condition(plan, VOLUMES_EXPANDING, growing, None)
+}
+
+/// The size that the PVCs of a StatefulSet should have at least.
+fn wanted(world: &World, set: &SetFacts) -> Option<u64> {
+    let of_cluster = world.set.storage.max(world.document.as_ref().and_then(|document| document.storage));
+    let of_pool = match world.racks.pools.get(&set.object.name) {
+        Some(pool) => pool.storage.or(of_cluster),
+        // A pool that is not listed may have had a size of its own.
+        None if world.racks.are_in_use() => None,
+        None => of_cluster,
+    };
+    of_pool.max(set.storage)
+}
+
+fn malformed_request(set: &SetFacts) -> Option<String> {
+    (set.storage.is_none() && set.requests.contains_key(STORAGE_SIZE)).then(|| {
+        format!(
+            "annotation {PREFIX}{STORAGE_SIZE} on StatefulSet {} is not a size: write it like 200Gi",
+            set.object.name
+        )
+    })
+}
+
+fn expand(world: &World, plan: &Plan, claim: &ClaimFacts, bytes: u64) -> Result<Plan, Outranked> {
+    let (owned, size) = (Owned::Claim(claim.object.name.clone()), quantity(bytes));
+    let patch = json!({ "spec": { "resources": { "requests": { "storage": size } } } });
+    let act = Act::Correct(owned.clone(), claim.object.target(world.epoch)?, patch);
+    Ok(plan.clone().act(act, owned, Rule::VolumesGrow, format!("requesting {size} of storage")))
+}
+
+fn quantity(bytes: u64) -> String {
+    let units = [("Ti", 1 << 40), ("Gi", 1 << 30), ("G", 1_000_000_000), ("Mi", 1 << 20)];
+    let (unit, size) = units.into_iter().find(|(_, size)| bytes.is_multiple_of(*size)).unwrap_or(("", 1));
+    format!("{}{unit}", bytes / size)
+}

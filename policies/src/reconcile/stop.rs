@@ -1,0 +1,53 @@
+//! Stops and starts the additional StatefulSets together with the first.
+//!
+//! None of this can wait for a majority, because most voters have no pod. No member is decommissioned by it.
+
+use crate::assess::size::with_whom_is_replaced;
+use crate::plan::{Act, Decision, Plan, Rule};
+use crate::world::{Outranked, Owned, SetFacts, World};
+use protocol::report::Role;
+use serde_json::json;
+
+/// Scales the next StatefulSet of a stopped cluster to zero. The coordinator's own comes last.
+pub(crate) fn stop(world: &World) -> Decision {
+    let leads = |role: &Role| matches!(role, Role::Coordinator { epoch, .. } if *epoch == world.epoch);
+    let own = world.pilots.iter().find(|(_, pilot)| leads(&pilot.report.mesh.role)).map(|(name, _)| name.set());
+    let next = world.sets().filter(|set| set.replicas > 0).min_by_key(|set| own == Some(&set.object.name));
+    let plan = next.map(|set| scale(world, set, 0, "the cluster is stopping")).transpose()?.flatten();
+    Ok(plan.unwrap_or_else(|| {
+        Plan::default().wait(
+            &world.set.object.name,
+            Rule::Stopped,
+            "the replica count is 0: all members drain and stop",
+        )
+    }))
+}
+
+/// Gives the members their pods back, if the cluster was started with too few for a majority. Helm starts it with one.
+pub(crate) fn start(world: &World) -> Result<Option<Plan>, Outranked> {
+    let Some(record) = world.record.as_ref().map(|facts| &facts.record).filter(|_| world.was_stopped) else {
+        return Ok(None);
+    };
+    if record.roster.iter().filter(|voter| world.declares(&voter.name)).count() * 2 > record.roster.len() {
+        return Ok(None);
+    }
+    let mut sizes = world.sets().map(|set| (set, set.including(with_whom_is_replaced(record))));
+    match sizes.find(|(set, needed)| set.replicas < *needed) {
+        Some((set, needed)) => scale(world, set, needed, "the cluster is starting with its recorded members"),
+        None => Ok(None),
+    }
+}
+
+fn scale(world: &World, set: &SetFacts, replicas: u32, why: &str) -> Result<Option<Plan>, Outranked> {
+    let owned = Owned::Rack(set.object.name.clone());
+    if world.corrections_paused.contains_key(&owned) {
+        return Ok(None);
+    }
+    let act = Act::Correct(owned, set.object.target(world.epoch)?, json!({ "spec": { "replicas": replicas } }));
+    Ok(Some(Plan::default().act(
+        act,
+        &set.object.name,
+        Rule::Stopped,
+        format!("{why}: setting the replica count to {replicas}"),
+    )))
+}
