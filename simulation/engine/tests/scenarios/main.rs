@@ -1,6 +1,7 @@
 //! Named runs of the simulator: what must hold, as sentences. The invariants are checked after every step of each.
 
 mod adoption;
+mod backups;
 mod cores;
 mod databases;
 mod documents;

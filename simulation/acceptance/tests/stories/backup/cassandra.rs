@@ -265,6 +265,9 @@ async fn rollback_needs_approval_and_survives_a_crash(stage: &mut Stage) -> Outc
         })
         .await?;
     ensure(get(stage.pod("cassandra-1")?.address, "/readyz").await.is_none(), "a pod without its data is ready")?;
+    // Every restored table keeps its tombstones until the repair is over.
+    let unprotected = "count(*) FROM system_schema.tables WHERE keyspace_name = 'shop' AND gc_grace_seconds <= 864000";
+    expect(session, &format!("{unprotected} ALLOW FILTERING"), 0).await?;
     kill_pilot(stage, "cassandra-1")?;
     steps::kill_database(stage, "cassandra-2").await?;
     backup(stage, "wait").await?;

@@ -1,0 +1,189 @@
+//! Backups and restores, with the production state machines and a model of the destination.
+
+use crate::support::{at_rest, pass, size, sound, until, world};
+use engine::world::World;
+use engine::world::run::Options;
+use engine::world::schedule::{Action, Whom};
+use policies::job::backup::{BACKUP_FAILED, BACKUP_OVERDUE, RESTORE_FAILED};
+use policies::policy::Policy;
+use policies::policy::schedule::Cron;
+use protocol::backup::{BackupsRecord, Failure, Step};
+use std::time::Duration;
+
+const MINUTE: u64 = 60_000;
+
+fn with_backups(mut options: Options, schedule: Option<&str>) -> World {
+    let mut policy = Policy::default();
+    policy.backup.schedule = schedule.map(|cron| Cron::parse(cron).expect("a schedule"));
+    policy.backup.verify_schedule.clone_from(&policy.backup.schedule);
+    (policy.backup.keep, policy.backup.deadline) = (2, Duration::from_secs(300));
+    options.rules.policy = policy.into();
+    let mut world = world(options);
+    world.backups.enabled = true;
+    world
+}
+
+fn state(world: &World) -> BackupsRecord {
+    world.kubernetes().record().and_then(|record| record.jobs.backups.as_deref().cloned()).unwrap_or_default()
+}
+
+fn has_condition(world: &World, kind: &str) -> bool {
+    world.kubernetes().record().is_some_and(|record| record.condition(kind).is_some())
+}
+
+fn request(world: &mut World, action: &str) {
+    world.request("backup", Some(&format!(r#"{{"id": "{}", "action": "{action}"}}"#, world.now())));
+}
+
+#[track_caller]
+fn reach(world: &mut World, step: Step) {
+    until(world, 10 * MINUTE, &step.to_string(), |world| state(world).task.is_some_and(|task| task.step == step));
+}
+
+/// Waits until the task has ended and the members have cleaned up, and returns its error.
+#[track_caller]
+fn finish(world: &mut World) -> Option<String> {
+    let before = state(world).outcomes;
+    until(world, 20 * MINUTE, "the end", |world| state(world).outcomes != before && world.backups.leftovers.is_empty());
+    assert_eq!(world.backups.violations, [""; 0]);
+    state(world).outcomes.pop().and_then(|outcome| outcome.error)
+}
+
+fn backed_up(seed: u64) -> World {
+    let mut world = with_backups(Options::calm(seed, 3), None);
+    at_rest(&mut world, 10 * MINUTE);
+    request(&mut world, "create");
+    assert_eq!(finish(&mut world), None);
+    world
+}
+
+fn times_run(world: &World, step: Step) -> usize {
+    world.backups.finished.keys().filter(|(_, finished)| *finished == step).count()
+}
+
+#[test]
+fn backup_and_rollback_survive_every_fault_in_every_step() {
+    use Step::{Commit, Confirm, Download, Load, Prepare, Repair, Snapshot, Upload};
+    let start = backed_up(1);
+    let faults = [
+        Action::KillAgent(Whom::Coordinator),
+        Action::KillAgent(Whom::Ordinal(1)),
+        Action::Pause(Whom::Coordinator, 30_000),
+        Action::Cut(vec![0], 30_000),
+        Action::ApiOutage(30_000),
+        Action::KillDatabase(0),
+        Action::DeletePod(0),
+        Action::Scale(4),
+    ];
+    for step in [Snapshot, Upload, Commit, Download, Prepare, Load, Repair, Confirm] {
+        for fault in &faults {
+            let world = &mut start.clone();
+            request(world, if step <= Commit { "create" } else { "replace" });
+            let approve = |world: &mut World| {
+                reach(world, Step::Approval);
+                world.approve_restore();
+            };
+            if step > Download {
+                approve(world);
+            }
+            reach(world, step);
+            pass(world, 1_500);
+            world.act(fault);
+            if step == Download {
+                approve(world);
+            }
+            assert_eq!(finish(world), None, "{fault:?} while {step}");
+        }
+    }
+}
+
+#[test]
+fn unapproved_rollback_changes_nothing_and_can_be_cancelled() {
+    let world = &mut backed_up(2);
+    request(world, "replace");
+    reach(world, Step::Approval);
+    world.act(&Action::Scale(4));
+    pass(world, 3 * MINUTE);
+    assert_eq!((times_run(world, Step::Prepare), size(world)), (0, 3));
+    world.request("backup-cancel", state(world).task.as_ref().map(|task| task.id.as_str()));
+    assert_eq!(finish(world).as_deref(), Some("cancelled"));
+    at_rest(world, 10 * MINUTE);
+}
+
+#[test]
+fn paused_backup_resumes() {
+    let world = &mut backed_up(6);
+    world.backups.failing = Some((Step::Upload, Failure::transient("slow")));
+    request(world, "create");
+    reach(world, Step::Upload);
+    world.request("pause", Some("true"));
+    pass(world, 20_000);
+    world.backups.failing = None;
+    pass(world, 2 * MINUTE);
+    assert_eq!(times_run(world, Step::Upload), 1);
+    world.request("pause", None);
+    assert_eq!(finish(world), None);
+}
+
+#[test]
+fn failing_schedule_is_reported_then_recovers_and_prunes() {
+    let world = &mut with_backups(Options::calm(3, 3), Some("*/2 * * * *"));
+    world.backups.failing = Some((Step::Upload, Failure::transient("the server is down")));
+    until(world, 30 * MINUTE, "both conditions", |w| {
+        has_condition(w, BACKUP_FAILED) && has_condition(w, BACKUP_OVERDUE)
+    });
+    world.backups.failing = None;
+    until(world, 30 * MINUTE, "retention", |w| times_run(w, Step::Delete) == 2 && state(w).task.is_none());
+    assert_eq!(world.backups.complete.len(), 2);
+    assert!(state(world).complete[0].verified.is_some());
+    assert!(!has_condition(world, BACKUP_FAILED) && !has_condition(world, BACKUP_OVERDUE));
+}
+
+#[test]
+fn restore_from_is_retried_until_it_succeeds_and_never_again() {
+    let world = &mut with_backups(Options::calm(4, 3), None);
+    world.backups.restore_from = Some("old/latest".to_owned());
+    until(world, 10 * MINUTE, "a failure", |world| has_condition(world, RESTORE_FAILED));
+    world.backups.complete.push("nightly".to_owned());
+    assert_eq!((finish(world), size(world)), (None, 3));
+    request(world, "restore");
+    assert_eq!(finish(world), None);
+    world.act(&Action::DeleteRecord { lease: true });
+    (0..3).for_each(|ordinal| world.act(&Action::KillAgent(Whom::Ordinal(ordinal))));
+    pass(world, 5 * MINUTE);
+    assert_eq!(times_run(world, Step::Load), 2);
+    request(world, "create");
+    assert_eq!(finish(world), None);
+}
+
+#[test]
+fn invalid_request_is_answered_and_blocks_nothing() {
+    let world = &mut backed_up(5);
+    for (text, error) in
+        [("now", "looks like"), (r#"{"id": "1", "action": "verify", "backup": "../a"}"#, "not a valid name")]
+    {
+        world.request("backup", Some(text));
+        assert!(finish(world).is_some_and(|found| found.contains(error)), "{text}");
+    }
+    request(world, "verify");
+    assert_eq!(finish(world), None);
+}
+
+#[test]
+fn scheduled_backups_go_on_after_random_faults() {
+    for seed in 0..20 {
+        let options = Options::swarm(seed);
+        let faults_end = options.faults_end;
+        let world = &mut with_backups(options, Some("* * * * *"));
+        world.run_until(faults_end);
+        world.heal();
+        if world.settle(30 * MINUTE) {
+            let before = times_run(world, Step::Commit);
+            until(world, 20 * MINUTE, &format!("a backup with seed {seed}"), |world| {
+                times_run(world, Step::Commit) > before
+            });
+        }
+        sound(world);
+        assert_eq!(world.backups.violations, [""; 0], "seed {seed}");
+    }
+}
