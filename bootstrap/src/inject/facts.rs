@@ -76,6 +76,7 @@ pub(crate) fn in_env(container: &str, variable: &str) -> Vec<Step> {
 enum Shape {
     Mapping,
     List,
+    Number,
 }
 
 impl Judge<'_> {
@@ -110,6 +111,8 @@ impl Judge<'_> {
             (in_pod(&["containers"]), Shape::List),
             (in_pod(&["initContainers"]), Shape::List),
             (in_pod(&["volumes"]), Shape::List),
+            (keys(&["spec", "minReadySeconds"]), Shape::Number),
+            (in_pod(&["terminationGracePeriodSeconds"]), Shape::Number),
         ]);
         if !options.adopt {
             self.running();
@@ -165,6 +168,8 @@ impl Judge<'_> {
             let rule = match (find(self.set, at), shape) {
                 (None | Some(Value::Nothing | Value::Map(_)), Shape::Mapping) => continue,
                 (None | Some(Value::Nothing | Value::List(_)), Shape::List) => continue,
+                (None | Some(Value::Nothing | Value::Whole(_)), Shape::Number) => continue,
+                (Some(_), Shape::Number) => "be a whole number without quotes",
                 (Some(_), Shape::Mapping) => "be a mapping",
                 (Some(_), Shape::List) => "be a list",
             };

@@ -137,6 +137,12 @@ fn apply_merge_keys(node: &mut Node) -> Result<(), Fault> {
     Ok(())
 }
 
+/// What copying from a web page leaves behind, and what to do about it.
+const PASTED: [(&str, &str); 2] = [
+    ("```", "remove the Markdown fence (```)"),
+    ("\u{a0}", "replace the non-breaking space on this line or the one above with a plain space"),
+];
+
 /// Words of the parser's messages, and what to do about each. The first match applies.
 const REMEDIES: [(&str, &str); 10] = [
     ("tab", "indent with spaces, not tabs"),
@@ -176,11 +182,16 @@ fn explain(error: &Error, text: &str, budget: &mut Budget) -> Fault {
         return syntax(at, found, "be smaller", "remove nested aliases, or pass only the objects that are needed");
     }
     let number = usize::try_from(at.line - 1).unwrap_or(usize::MAX);
-    if text.lines().skip(number.saturating_sub(1)).take(2).any(|line| line.contains("{{")) {
+    let is_near = |mark: &str| text.lines().skip(number.saturating_sub(1)).take(2).any(|line| line.contains(mark));
+    if is_near("{{") {
         return unrendered(at);
     }
     let message = cause.to_string();
-    let remedy = REMEDIES.iter().find(|(word, _)| message.contains(word)).map(|(_, remedy)| *remedy);
+    let remedy = PASTED
+        .iter()
+        .find(|(mark, _)| is_near(mark))
+        .or_else(|| REMEDIES.iter().find(|(word, _)| message.contains(word)))
+        .map(|(_, remedy)| *remedy);
     let remedy = remedy.unwrap_or("check the indentation here, and that each key ends with a colon and a space");
     // Only the key is shown, because the value may be a password.
     let key = text.lines().nth(number).and_then(|line| line.split_once(':')).map(|(key, _)| key.trim());
