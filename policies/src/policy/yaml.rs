@@ -192,7 +192,7 @@ fn explain(error: &Error, text: &str, budget: &mut Budget) -> Fault {
         .find(|(mark, _)| is_near(mark))
         .or_else(|| REMEDIES.iter().find(|(word, _)| message.contains(word)))
         .map(|(_, remedy)| *remedy);
-    let remedy = remedy.unwrap_or("check the indentation here, and that each key ends with a colon and a space");
+    let remedy = remedy.unwrap_or("check the indentation, end each key with \": \", and close each { and [");
     // Only the key is shown, because the value may be a password.
     let key = text.lines().nth(number).and_then(|line| line.split_once(':')).map(|(key, _)| key.trim());
     let near = key.map(|key| format!(" near \"{}\"", quiet_up_to(40, key))).unwrap_or_default();
