@@ -14,6 +14,8 @@ pub const MESH: &str = "mesh";
 pub const OPERATION: &str = "operation";
 /// Its last decisions in brief: a list of [`crate::report::Brief`] as JSON.
 pub const WHY: &str = "why";
+/// Facts for status displays: [`crate::overview::StatusOverview`] as JSON. Absent if there are none, or no room is left.
+pub const OVERVIEW: &str = "overview";
 /// Its jobs: [`crate::job::JobsReport`] as JSON. Absent if the pilot runs none.
 pub const JOBS: &str = "jobs";
 /// Its search node: [`crate::search::SearchReport`] as JSON. Absent for other databases.

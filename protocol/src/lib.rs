@@ -14,6 +14,7 @@ pub mod launcher;
 pub mod maintenance;
 pub mod message;
 pub mod order;
+pub mod overview;
 pub mod promise;
 pub mod record;
 pub mod repair;

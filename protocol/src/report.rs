@@ -12,6 +12,7 @@ use crate::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, Uid};
 use crate::job::JobsReport;
 use crate::keys;
 use crate::order::OrderName;
+use crate::overview::StatusOverview;
 use crate::promise::Promise;
 use crate::repair::{RepairState, RepairWish};
 use crate::search::SearchReport;
@@ -38,6 +39,9 @@ pub struct Report {
     pub operation: Option<OperationReport>,
     /// Summaries of its latest decisions, newest last, if it is the coordinator.
     pub why: Vec<Brief>,
+    /// Its rack and, if it is the coordinator, the current waits, conditions and progress.
+    #[serde(default, skip_serializing_if = "StatusOverview::is_empty")]
+    pub overview: StatusOverview,
     /// The jobs it supports, works on and coordinates.
     #[serde(default, skip_serializing_if = "JobsReport::is_empty")]
     pub jobs: JobsReport,
@@ -271,6 +275,10 @@ impl Report {
             budget::put_shortened(&mut values, keys::JOBS, jobs, budget::shorten_jobs)?;
         }
         budget::put_ring(&mut values, self.ring.as_deref())?;
+        if !self.overview.is_empty() {
+            budget::put_shortened(&mut values, keys::OVERVIEW, self.overview.clone(), StatusOverview::shorten)?;
+            budget::drop_overview_if_full(&mut values);
+        }
         Ok(values)
     }
 
@@ -310,6 +318,8 @@ impl Report {
             operation: get(values, keys::OPERATION)?,
             why: get(values, keys::WHY)?,
             jobs: JobsReport { backup: backup.map(|own| Box::new(BackupReport { coordinated, ..own })), ..jobs },
+            // The rest of the report must stay usable without it.
+            overview: get(values, keys::OVERVIEW).unwrap_or_default(),
         })
     }
 }
@@ -400,6 +410,7 @@ pub(crate) mod tests {
                 keys: vec!["k1".into()],
             },
             operation: None,
+            overview: Default::default(),
             why: vec![],
             jobs: JobsReport { supported: vec![JobKind::Cleanup, JobKind::Repair], ..JobsReport::default() },
         }

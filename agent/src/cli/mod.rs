@@ -9,6 +9,7 @@ pub mod backup;
 mod cluster;
 mod completions;
 pub mod deploy;
+mod doctor;
 mod expand;
 mod fetch;
 pub mod first_size;
@@ -27,6 +28,7 @@ mod source;
 mod status;
 mod table;
 mod text;
+mod watch;
 mod why;
 
 pub use agent::{AgentArgs, ArgFaults, CheckedArgs, DatabaseKind};
@@ -104,10 +106,12 @@ pub enum Command {
     Rbac(deploy::RbacArgs),
     /// Print the CRDs of all cluster resources and of Pilot, and their ClusterRoles. Install them once per Kubernetes cluster.
     Crd(deploy::CrdArgs),
-    /// Show the coordinator, the current operation and the state of every member.
+    /// Show whether the cluster is healthy, what it is working on, and the state of every member.
     Status(StatusArgs),
-    /// Show recent decisions and their reasons, newest first.
+    /// Show what the cluster is waiting for and what you can do, then its recent decisions.
     Why(WhyArgs),
+    /// Check a cluster for common mistakes, and optionally write a support bundle.
+    Doctor(doctor::DoctorArgs),
     /// Replace a dead member: delete its PVCs and pod, and approve the replacement.
     Replace(replace::ReplaceArgs),
     /// List operations awaiting approval, or approve one.
@@ -175,6 +179,9 @@ Examples:
 pub struct StatusArgs {
     /// The cluster to find through the kubeconfig. Default: the only one in the namespace.
     pub cluster: Option<String>,
+    /// Refresh every two seconds until interrupted. With `-o json`, print one document per line.
+    #[arg(short, long)]
+    pub watch: bool,
     /// Where the cluster is.
     #[command(flatten)]
     pub kube: KubeArgs,
@@ -209,6 +216,9 @@ pub struct WhyArgs {
     /// The maximum number of decisions to show (text output only).
     #[arg(long, default_value_t = 10)]
     pub last: usize,
+    /// Also show internal steps, and list repeats separately (text output only).
+    #[arg(long)]
+    pub all: bool,
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     pub output: Output,
@@ -281,6 +291,7 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> 
         Command::Crd(args) => deploy::tell(deploy::crd(&args)),
         Command::Status(args) => blocking(status::run(args)),
         Command::Why(args) => blocking(why::run(args)),
+        Command::Doctor(args) => blocking(doctor::run(args)),
         Command::Replace(args) => blocking(replace::run(args)),
         Command::Approve(args) => blocking(approve::run(args)),
         Command::Backup { command } => blocking(backup::run(*command)),

@@ -61,6 +61,13 @@ pub(super) async fn read_text(client: &kube::Client, path: &str) -> Result<Strin
     client.request_text(request).await.map_err(|error| explain(&error))
 }
 
+/// Creates an object, and returns the API server's version of it.
+pub(super) async fn create(client: &kube::Client, path: &str, object: &Value) -> Result<Value, String> {
+    let request = http::Request::post(path).header("content-type", "application/json");
+    let request = request.body(object.to_string().into_bytes()).map_err(|error| error.to_string())?;
+    client.request(request).await.map_err(|error| explain(&error))
+}
+
 /// Deletes an object with these `DeleteOptions`. It is no error if the object is gone or a precondition excludes it.
 pub(super) async fn delete(client: &kube::Client, path: &str, options: &Value) -> Result<(), String> {
     let request = http::Request::delete(path)

@@ -67,6 +67,11 @@ impl Source {
         }
     }
 
+    /// The cluster's namespace. In the pilot's container, the environment names it.
+    pub(super) fn namespace(&self) -> Option<String> {
+        self.cluster().map(|cluster| cluster.namespace.clone()).or_else(|| std::env::var("POD_NAMESPACE").ok())
+    }
+
     /// Reads a JSON endpoint.
     pub(super) async fn get<T: DeserializeOwned>(&self, endpoint: &str) -> Result<T, String> {
         match self {

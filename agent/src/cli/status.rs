@@ -3,22 +3,31 @@
 use super::paint::{Paint, Tone};
 use super::source::Source;
 use super::table::{self, Cell};
-use super::text::{bytes, quiet};
+use super::text::{bytes, duration, quiet, since_unix};
 use super::{DEGRADED, Done, Output, StatusArgs, document, fetch, say};
+use crate::http::summary::{self, Level, Summary};
 use crate::pilot::state::{MemberState, StateDocument};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
+use protocol::overview::Estimate;
 use protocol::report::{ApiReach, DatabaseReport, Role};
 use protocol::search::{HealthStatus, SearchReport, worst_health};
 use protocol::view::Liveness;
 use std::fmt::Write;
 
-pub(super) async fn run(args: StatusArgs) -> Done {
-    let source = if args.cluster.is_some() || args.kube.is_given() {
-        Source::connect(&args.kube, args.cluster.as_deref(), args.ask.timeout).await?
+pub(super) async fn connect(args: &StatusArgs) -> Result<Source, String> {
+    if args.cluster.is_some() || args.kube.is_given() {
+        Source::connect(&args.kube, args.cluster.as_deref(), args.ask.timeout).await
     } else {
-        Source::Url(args.ask)
-    };
+        Ok(Source::Url(args.ask.clone()))
+    }
+}
+
+pub(super) async fn run(args: StatusArgs) -> Done {
+    let source = connect(&args).await?;
+    if args.watch {
+        return super::watch::run(&args, source).await;
+    }
     let state: StateDocument = match args.output {
         // Whatever a newer pilot says is passed on; only its health must be understood.
         Output::Json | Output::Yaml => {
@@ -28,7 +37,7 @@ pub(super) async fn run(args: StatusArgs) -> Done {
         }
         Output::Text | Output::Wide => {
             let state = source.get("/state").await?;
-            say(&render(&state, Paint::for_stdout(), args.output == Output::Wide))?;
+            say(&render(&state, source.namespace().as_deref(), Paint::for_stdout(), args.output == Output::Wide))?;
             state
         }
     };
@@ -44,32 +53,44 @@ pub(super) fn code(state: &StateDocument) -> u8 {
 }
 
 /// The whole screen.
-pub(super) fn render(state: &StateDocument, paint: Paint, wide: bool) -> String {
-    let mut out = header(state, paint, wide);
-    out.push('\n');
-    out.push_str(&members(state, paint, wide));
-    out
+pub(super) fn render(state: &StateDocument, namespace: Option<&str>, paint: Paint, wide: bool) -> String {
+    let summary = Summary::of(state, namespace);
+    [headline(&summary, paint), header(state, &summary, paint, wide), members(state, paint, wide)].join("\n")
 }
 
-/// The cluster's name, which is that of its first StatefulSet. Further racks append `-RACK` to it.
-fn cluster_name(state: &StateDocument) -> &str {
-    let pods = state.roster.iter().map(|voter| &voter.name).chain(state.members.iter().map(|member| &member.name));
-    let own = state.me.name.set();
-    pods.map(PilotName::set).filter(|set| own.starts_with(set)).min_by_key(|set| set.len()).unwrap_or(own)
+pub(super) fn headline(summary: &Summary, paint: Paint) -> String {
+    paint.tone(tone(summary.level), &quiet(&summary.headline)) + "\n"
 }
 
-fn header(state: &StateDocument, paint: Paint, wide: bool) -> String {
+pub(super) fn tone(level: Level) -> Tone {
+    match level {
+        Level::Healthy => Tone::Good,
+        Level::Working => Tone::Busy,
+        Level::Attention => Tone::Bad,
+    }
+}
+
+fn progress_bar(estimate: &Estimate) -> String {
+    let filled = "#".repeat(usize::from(estimate.percent.min(100) / 5));
+    let left = estimate.seconds_left.filter(|seconds| *seconds > 0);
+    let left = left.map(|seconds| format!(", about {} left", duration(seconds))).unwrap_or_default();
+    format!("[{filled:-<20}] {}%{left}", estimate.percent)
+}
+
+fn header(state: &StateDocument, summary: &Summary, paint: Paint, wide: bool) -> String {
     let mut out = String::new();
     let mut line = |name: &str, tone: Tone, text: String| {
         // Writing into a text cannot fail.
         let _ = writeln!(out, "{}{}", paint.tone(Tone::Dim, &format!("{name:<13}")), paint.tone(tone, &quiet(&text)));
     };
-    let name = cluster_name(state);
+    let name = &summary.name;
     match &state.cluster {
         Some(id) if wide => line("cluster", Tone::Plain, format!("{name} (ID {id})")),
         Some(_) => line("cluster", Tone::Plain, name.to_owned()),
         None => line("cluster", Tone::Busy, format!("{name} (not initialized yet, as far as this pilot knows)")),
     }
+    let desired = summary.desired.map(|desired| format!(", {desired} desired")).unwrap_or_default();
+    line("members", Tone::Plain, format!("{} ready{desired}", summary.ready));
     match &state.coordinator {
         None => line("coordinator", Tone::Bad, "none known".to_owned()),
         Some(coordinator) => {
@@ -90,8 +111,31 @@ fn header(state: &StateDocument, paint: Paint, wide: bool) -> String {
         None => line("operation", Tone::Plain, "none".to_owned()),
         Some(o) => line("operation", Tone::Busy, format!("{} {}: {} ({})", o.kind, o.subject, o.step, o.operation)),
     }
+    if let Some(estimate) = state.operation.as_ref().and_then(|o| summary::progress(state, &o.operation)) {
+        line("", Tone::Busy, progress_bar(estimate));
+    }
     for job in &state.jobs {
         line("job", Tone::Busy, format!("{}; {} of {} members done", job.step, job.members_done, job.members_total));
+        if let Some(estimate) = summary::progress(state, &job.job) {
+            line("", Tone::Busy, progress_bar(estimate));
+        }
+    }
+    if let Some(task) = summary::backup_task(state) {
+        line("job", Tone::Busy, format!("{}: {}", task.title, task.step));
+        if let Some(estimate) = &task.progress {
+            line("", Tone::Busy, progress_bar(estimate));
+        }
+    }
+    for run in &summary.maintenance {
+        line(run.label, Tone::Plain, run.started.map_or_else(|| "none".to_owned(), since_unix));
+    }
+    for finding in &summary.findings {
+        if let Some(condition) = finding.notice.as_ref().and_then(|notice| notice.condition.as_ref()) {
+            line("condition", tone(finding.level.max(Level::Working)), format!("{condition}: {}", finding.message));
+        }
+        if finding.awaits_approval() {
+            line("approval", Tone::Bad, finding.action.clone());
+        }
     }
     let differing = names(&state.policy.differing);
     if differing.is_empty() {
@@ -152,7 +196,7 @@ fn health(state: &StateDocument) -> Option<(Tone, String)> {
     Some((tone, text))
 }
 
-fn search_cells(member: &MemberState) -> [Cell; 3] {
+fn search_cells(member: &MemberState) -> [Cell; 2] {
     let roles = |report: &SearchReport| {
         if report.roles.is_empty() {
             "all".to_owned()
@@ -160,32 +204,31 @@ fn search_cells(member: &MemberState) -> [Cell; 3] {
             report.roles.iter().cloned().collect::<Vec<_>>().join(",")
         }
     };
-    let disk = member.database.as_ref().and_then(|database| database.disk);
-    [
-        known(search(member), roles),
-        known(search(member).and_then(|report| report.shards), |shards| shards.to_string()),
-        known(disk.and_then(|disk| disk.used.saturating_mul(100).checked_div(disk.total)), |used| format!("{used}%")),
-    ]
+    [known(search(member), roles), known(search(member).and_then(|report| report.shards), |shards| shards.to_string())]
 }
 
 fn members(state: &StateDocument, paint: Paint, wide: bool) -> String {
     let is_search = state.members.iter().any(|member| search(member).is_some());
     let mut heading = vec!["NAME", "PILOT", "PHASE", "HOST-ID", "VERSION", "LOAD", "STARTS", "CRASHES", "VOTE"];
     if is_search {
-        heading.extend(["ROLES", "SHARDS", "USED"]);
+        heading.extend(["ROLES", "SHARDS"]);
     }
+    heading.extend(["USED", if is_search { "POOL" } else { "RACK" }]);
     if wide {
         heading.extend(["GENERATION", "PHI", "TIMEOUT", "DISK", "STREAMED", "CLIENTS", "API", "POLICY"]);
     }
     heading.push("NOTES");
-    let rows: Vec<Vec<Cell>> = state
-        .members
-        .iter()
+    let mut members: Vec<&MemberState> = state.members.iter().collect();
+    members.sort_by_key(|member| summary::group(member));
+    let rows: Vec<Vec<Cell>> = members
+        .into_iter()
         .map(|member| {
             let mut row = narrow(member, wide);
             if is_search {
                 row.extend(search_cells(member));
             }
+            row.push(known(summary::disk_percent(member), |used| format!("{used}%")));
+            row.push(Cell::plain(quiet(summary::group(member))));
             if wide {
                 row.extend(further(member));
             }

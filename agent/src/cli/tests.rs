@@ -50,8 +50,8 @@ fn a_thread_that_hangs_holds_no_program_that_is_done() {
 
 #[test]
 fn the_status_screen_is_the_pinned_one() {
-    golden("status.txt", &status::render(&state(), Paint::Plain, false));
-    golden("status-wide.txt", &status::render(&state(), Paint::Plain, true));
+    golden("status.txt", &status::render(&state(), None, Paint::Plain, false));
+    golden("status-wide.txt", &status::render(&state(), None, Paint::Plain, true));
 }
 
 #[test]
@@ -62,13 +62,13 @@ fn a_status_without_coordinator_says_so_and_ends_with_three() {
     state.gossip.lonely = true;
     state.me.trouble = Some("disk full\u{1b}[2J".into());
     assert_eq!(status::code(&state), 3);
-    let degraded = status::render(&state, Paint::Plain, false);
+    let degraded = status::render(&state, None, Paint::Plain, false);
     state.coordinator = None;
     state.cluster = None;
     state.operation = None;
     state.members.clear();
     assert_eq!(status::code(&state), 3);
-    golden("status-degraded.txt", &format!("{degraded}\n---\n{}", status::render(&state, Paint::Plain, false)));
+    golden("status-degraded.txt", &format!("{degraded}\n---\n{}", status::render(&state, None, Paint::Plain, false)));
 }
 
 #[test]
@@ -76,9 +76,9 @@ fn status_names_the_cluster_after_its_first_statefulset() {
     let mut state = state();
     state.me.name = PilotName::parse("orders-b-0").unwrap();
     state.members[0].name = state.me.name.clone();
-    let first_line = |wide| status::render(&state, Paint::Plain, wide).lines().next().unwrap().to_owned();
-    assert_eq!(first_line(false), "cluster      orders");
-    assert_eq!(first_line(true), "cluster      orders (ID c-5f3a)");
+    let cluster_line = |wide| status::render(&state, None, Paint::Plain, wide).lines().nth(2).unwrap().to_owned();
+    assert_eq!(cluster_line(false), "cluster      orders");
+    assert_eq!(cluster_line(true), "cluster      orders (ID c-5f3a)");
 }
 
 #[test]
@@ -92,16 +92,26 @@ fn status_shows_the_worst_health_of_the_reachable_members() {
         member.liveness = Liveness::Live;
         member.database.as_mut().unwrap().search = Some(Box::new(report));
     }
-    let screen = status::render(&state, Paint::Plain, false);
+    let screen = status::render(&state, None, Paint::Plain, false);
     assert!(screen.contains("health       red, shards: 2 unassigned, 0 initializing, 1 relocating\n"), "{screen}");
     assert!(screen.contains(" ROLES ") && screen.contains(" data "), "{screen}");
     state.members.iter_mut().for_each(|member| member.liveness = Liveness::Silent);
-    assert!(status::render(&state, Paint::Plain, false).contains("health       unknown"));
+    assert!(status::render(&state, None, Paint::Plain, false).contains("health       unknown"));
+}
+
+#[test]
+fn status_shows_the_pause_and_the_last_backup_and_repair() {
+    let mut state = crate::http::sample::healthy();
+    let maintenance = state.maintenance.get_or_insert_default();
+    (maintenance.paused, maintenance.next_repair) = (true, Some(1));
+    let screen = status::render(&state, None, Paint::Plain, false);
+    assert!(screen.starts_with("orders is paused: 3 of 3"), "{screen}");
+    assert!(screen.contains("last backup  1 d 1 h ago\nverified     none\nlast repair  none\n"), "{screen}");
 }
 
 #[test]
 fn colours_change_nothing_but_the_colour() {
-    let coloured = status::render(&state(), Paint::Colours, false);
+    let coloured = status::render(&state(), None, Paint::Colours, false);
     assert!(coloured.contains("\u{1b}[32mserving\u{1b}[0m"));
     let mut plain = String::new();
     let mut rest = coloured.as_str();
@@ -110,24 +120,48 @@ fn colours_change_nothing_but_the_colour() {
         rest = after.split_once('m').unwrap().1;
     }
     plain.push_str(rest);
-    assert_eq!(plain, status::render(&state(), Paint::Plain, false));
+    assert_eq!(plain, status::render(&state(), None, Paint::Plain, false));
+}
+
+fn why(state: &StateDocument, decisions: &DecisionsDocument, words: &str) -> String {
+    let line = ["pilot", "why"].into_iter().chain(words.split(' '));
+    let Command::Why(args) = Cli::parse_from(line).command else { panic!("{words}") };
+    why::render(state, decisions, &why::resolve(args), Paint::Plain)
+}
+
+#[test]
+fn failed_discovery_is_the_answer_until_a_pilot_is_found() {
+    let (mut state, mut decisions) = (state(), decisions());
+    let reason = &mut decisions.own[0].reasons[0];
+    (reason.rule, reason.fact) = (policies::plan::Rule::PeerDiscovery, "fix Service orders".into());
+    assert!(!why(&state, &decisions, "-n 0").contains("fix Service orders"));
+    state.members.truncate(1);
+    assert!(why(&state, &decisions, "-n 0").contains("problem   fix Service orders"));
+}
+
+#[test]
+fn internal_steps_are_shown_only_on_request() {
+    let mut decisions = decisions();
+    decisions.own[0].reasons[0].rule = policies::plan::Rule::StampFirst;
+    assert!(!why(&state(), &decisions, "-n 10").contains("StampFirst"));
+    assert!(why(&state(), &decisions, "--all").contains("StampFirst"));
 }
 
 #[test]
 fn reasons_are_told_newest_first_and_in_words() {
-    golden("why.txt", &why::render(&state(), &decisions(), None, 10, Paint::Plain));
-    golden("why-orders-3.txt", &why::render(&state(), &decisions(), Some("orders-3"), 10, Paint::Plain));
-    let one = why::render(&state(), &decisions(), None, 1, Paint::Plain);
-    assert!(one.contains("refuses  orders: size 2") && !one.contains("#1"), "{one}");
+    golden("why.txt", &why(&state(), &decisions(), "-n shop"));
+    golden("why-orders-3.txt", &why(&state(), &decisions(), "orders-3"));
+    let one = why(&state(), &decisions(), "-n 1");
+    assert!(one.contains("refuses  orders: size 2") && !one.contains("JoinByGrant"), "{one}");
 }
 
 #[test]
 fn who_remembers_nothing_says_whom_to_ask() {
     let mut follower = state();
     follower.me.name = name(0);
-    let told = why::render(&follower, &decisions(), Some("orders-9"), 10, Paint::Plain);
+    let told = why(&follower, &decisions(), "orders-9");
     assert_eq!(
-        told,
+        told.rsplit("\n\n").next().unwrap(),
         "orders-0 has no recorded decision about orders-9: query the coordinator, orders-1 at http://10.0.0.2:7300, which keeps a longer history\n"
     );
 }

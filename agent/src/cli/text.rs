@@ -18,12 +18,25 @@ const UNITS: [&str; 6] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 
 /// How long ago, in its two greatest units.
 pub(super) fn ago(age: Duration) -> String {
-    let seconds = age.as_secs();
+    format!("{} ago", duration(age.as_secs()))
+}
+
+/// How long ago a Unix time was, in whole minutes.
+pub(super) fn since_unix(time: u64) -> String {
+    match std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().saturating_sub(time) / 60 {
+        0 => "less than a minute ago".to_owned(),
+        minutes => format!("{} ago", duration(minutes * 60)),
+    }
+}
+
+/// A number of seconds in its two greatest units.
+pub(super) fn duration(seconds: u64) -> String {
     match (seconds / 86_400, seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60) {
-        (0, 0, 0, seconds) => format!("{seconds} s ago"),
-        (0, 0, minutes, seconds) => format!("{minutes} min {seconds} s ago"),
-        (0, hours, minutes, _) => format!("{hours} h {minutes} min ago"),
-        (days, hours, _, _) => format!("{days} d {hours} h ago"),
+        (0, 0, 0, seconds) => format!("{seconds} s"),
+        (0, 0, minutes, 0) => format!("{minutes} min"),
+        (0, 0, minutes, seconds) => format!("{minutes} min {seconds} s"),
+        (0, hours, minutes, _) => format!("{hours} h {minutes} min"),
+        (days, hours, _, _) => format!("{days} d {hours} h"),
     }
 }
 

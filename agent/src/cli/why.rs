@@ -1,13 +1,14 @@
-//! `pilot why`: the last decisions, newest first, each with its reasons.
+//! `pilot why`: what the cluster is waiting for, then what it has decided.
 
 use super::paint::{Paint, Tone};
 use super::source::Source;
-use super::text::{ago, quiet};
+use super::table::{self, Cell};
+use super::text::{ago, duration, quiet};
 use super::{Done, Output, WhyArgs, document, say, status};
-use crate::pilot::decisions::Entry;
+use crate::http::summary::timeline::{self, Event, mentions};
+use crate::http::summary::{Finding, Level, Summary};
 use crate::pilot::state::{DecisionsDocument, StateDocument};
-use policies::plan::{Reason, Rule, Verdict};
-use protocol::report::Brief;
+use policies::plan::Rule;
 use serde_json::Value;
 
 /// Moves each `-n` to the flag that it stands for.
@@ -26,8 +27,9 @@ pub(super) async fn run(args: WhyArgs) -> Done {
     let source = if args.kube.is_given() {
         Source::connect(&args.kube, args.subject.as_deref(), args.ask.timeout).await?
     } else {
-        Source::Url(args.ask)
+        Source::Url(args.ask.clone())
     };
+    args.kube.namespace = source.namespace();
     args.subject.take_if(|subject| source.cluster().is_some_and(|cluster| cluster.name == *subject));
     match args.output {
         Output::Json | Output::Yaml => {
@@ -37,68 +39,84 @@ pub(super) async fn run(args: WhyArgs) -> Done {
         Output::Text | Output::Wide => {
             let decisions: DecisionsDocument = source.get("/decisions").await?;
             let state: StateDocument = source.get("/state").await?;
-            say(&render(&state, &decisions, args.subject.as_deref(), args.last, Paint::for_stdout()))?;
+            say(&render(&state, &decisions, &args, Paint::for_stdout()))?;
             Ok(status::code(&state))
         }
     }
 }
 
-/// One decision, whoever told it.
-enum Told<'a> {
-    Own(&'a Entry, Vec<&'a Reason>),
-    Heard(&'a Brief),
+/// The answer, then the history. Both are limited to the subject, if one is given.
+pub(super) fn render(state: &StateDocument, decisions: &DecisionsDocument, args: &WhyArgs, paint: Paint) -> String {
+    let subject = args.subject.as_deref();
+    let concerns = |text: &str| subject.is_none_or(|subject| text == subject || mentions(text, subject));
+    let mut summary = Summary::of(state, args.kube.namespace.as_deref());
+    summary.findings.splice(0..0, failed_discovery(state, decisions));
+    let now = subject.map(|subject| present(state, subject)).unwrap_or_default();
+    let mut parts = vec![status::headline(&summary, paint) + &now];
+    // Whatever needs the user may be what holds this member up.
+    let findings = summary.findings.iter().filter(|f| f.level == Level::Attention || concerns(&f.message));
+    parts.extend(findings.map(|finding| answer(finding, paint)));
+    let jobs = state.jobs.iter().filter(|job| concerns(&job.step));
+    parts.extend(jobs.map(|job| format!("{}{}\n", paint.tone(Tone::Busy, "job       "), quiet(&job.step))));
+
+    let mut events = timeline::decisions(decisions);
+    events.retain(|event| (concerns(&event.subject) || concerns(&event.message)) && (args.all || !event.is_internal()));
+    if !args.all {
+        events = timeline::fold(events);
+    }
+    let rows: Vec<Vec<Cell>> = events.iter().take(args.last).map(|event| row(state, event)).collect();
+    if events.is_empty() {
+        parts.push(nothing(state, subject));
+    } else if !rows.is_empty() {
+        parts.push(table::render(paint, &["WHEN", "RULE", "VERDICT", "DECISION"], &rows));
+    }
+    parts.join("\n")
 }
 
-impl Told<'_> {
-    fn order(&self) -> (u64, u64) {
-        match self {
-            Self::Own(entry, _) => (entry.epoch.0, entry.number),
-            Self::Heard(brief) => (brief.epoch.0, brief.number),
-        }
-    }
+/// Why this pilot knows no other. No coordinator can report that, so it comes from the pilot's own history.
+fn failed_discovery(state: &StateDocument, decisions: &DecisionsDocument) -> Option<Finding> {
+    let mut reasons = decisions.own.iter().flat_map(|entry| &entry.reasons);
+    let reason = reasons.rfind(|reason| reason.rule == Rule::PeerDiscovery).filter(|_| state.members.len() == 1)?;
+    let action = "`pilot doctor` checks the Service".to_owned();
+    Some(Finding { level: Level::Attention, message: reason.fact.clone(), action, notice: None })
 }
 
-/// What was decided, newest first, about the subject if one is given.
-pub(super) fn render(
-    state: &StateDocument,
-    decisions: &DecisionsDocument,
-    subject: Option<&str>,
-    last: usize,
-    paint: Paint,
-) -> String {
-    let about = |text: &str| subject.is_none_or(|subject| text == subject);
-    let own = decisions.own.iter().filter_map(|entry| {
-        let reasons: Vec<&Reason> = entry.reasons.iter().filter(|reason| about(&reason.subject)).collect();
-        (!reasons.is_empty()).then_some(Told::Own(entry, reasons))
-    });
-    let heard = decisions.heard.iter().filter(|brief| about(brief.text.split(' ').next().unwrap_or_default()));
-    let mut told: Vec<Told<'_>> = own.chain(heard.map(Told::Heard)).collect();
-    told.sort_by_key(|told| std::cmp::Reverse(told.order()));
-
-    let mut out = String::new();
-    if let Some(subject) = subject {
-        out.push_str(&present(state, subject));
-    }
-    if told.is_empty() {
-        out.push_str(&nothing(state, subject));
-    }
-    for told in told.iter().take(last) {
-        match told {
-            Told::Own(entry, reasons) => {
-                let age = ago(state.me.now.since(entry.at));
-                let heading = format!("epoch {} #{}, {age}, decided by {}", entry.epoch, entry.number, state.me.name);
-                out.push_str(&format!("{}\n", paint.tone(Tone::Dim, &heading)));
-                for reason in reasons {
-                    out.push_str(&words(reason, paint));
-                }
-            }
-            Told::Heard(brief) => {
-                let heading = format!("epoch {} #{}, reported by that epoch's coordinator", brief.epoch, brief.number);
-                out.push_str(&format!("{}\n  {}\n", paint.tone(Tone::Dim, &heading), quiet(&brief.text)));
-            }
+fn answer(finding: &Finding, paint: Paint) -> String {
+    let line =
+        |tone, label: &str, text: &str| format!("{}{}\n", paint.tone(tone, &format!("{label:<10}")), quiet(text));
+    let label = match finding.level {
+        Level::Healthy => "note",
+        Level::Working => "waiting",
+        Level::Attention => "problem",
+    };
+    let mut out = line(status::tone(finding.level), label, &finding.message);
+    if let Some(notice) = &finding.notice {
+        if let Some(seconds) = notice.seconds {
+            let since = if seconds == 0 { "just now".to_owned() } else { format!("{} ago", duration(seconds)) };
+            out += &line(Tone::Dim, "  since", &since);
         }
+        let rule = Rule::ALL.into_iter().find(|rule| rule.word() == notice.rule);
+        let meaning = rule.map(|rule| format!(": {}", meaning(rule))).unwrap_or_default();
+        out += &line(Tone::Dim, "  rule", &format!("{}{meaning}", notice.rule));
     }
-    out
+    out + &line(Tone::Dim, "  to do", &finding.action)
+}
+
+fn row(state: &StateDocument, event: &Event) -> Vec<Cell> {
+    let Event { at, verdict, subject, rule, message, count } = event;
+    let tone = match verdict.as_str() {
+        "acts" => Tone::Good,
+        "waits" => Tone::Busy,
+        "refuses" => Tone::Bad,
+        _ => Tone::Plain,
+    };
+    let repeats = if *count > 1 { format!(" ({count} times)") } else { String::new() };
+    vec![
+        Cell::new(Tone::Dim, at.map_or_else(|| "unknown".to_owned(), |at| ago(state.me.now.since(at)))),
+        Cell::plain(quiet(rule)),
+        Cell::new(tone, quiet(verdict)),
+        Cell::plain(quiet(&format!("{subject}: {message}{repeats}"))),
+    ]
 }
 
 /// How a member stands now, before what was decided about it.
@@ -112,7 +130,7 @@ fn present(state: &StateDocument, subject: &str) -> String {
     if let Some(operation) = state.operation.as_ref().filter(|o| o.subject == subject) {
         line.push_str(&quiet(&format!("; {}: {}", operation.kind, operation.step)));
     }
-    line.push_str("\n\n");
+    line.push('\n');
     line
 }
 
@@ -130,18 +148,6 @@ fn nothing(state: &StateDocument, subject: Option<&str>) -> String {
         None => "there is no coordinator, so no decisions are being made; run `pilot status`".to_owned(),
     };
     format!("{} has no recorded decision{what}: {whom}\n", state.me.name)
-}
-
-fn words(reason: &Reason, paint: Paint) -> String {
-    let tone = match reason.verdict {
-        Verdict::Act => Tone::Good,
-        Verdict::Wait => Tone::Busy,
-        Verdict::Refuse => Tone::Bad,
-        Verdict::Done => Tone::Plain,
-    };
-    let verdict = paint.tone(tone, &format!("{:<7}", reason.verdict.word()));
-    let rule = paint.tone(Tone::Dim, &format!("{}: {}", reason.rule.word(), meaning(reason.rule)));
-    format!("  {verdict}  {}: {}\n           {rule}\n", quiet(&reason.subject), quiet(&reason.fact))
 }
 
 /// What a rule says.

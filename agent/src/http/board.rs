@@ -1,6 +1,7 @@
 //! What the runtime has to say to readers: the latest of everything, and counts.
 
 use super::counters::{Counters, Task};
+use super::summary::timeline::{self, Event};
 use crate::driver::Figure;
 use crate::gossip::GossipCounters;
 use crate::kubernetes::call::Call;
@@ -8,11 +9,16 @@ use crate::pilot::decisions::Entry;
 use crate::pilot::state::{DecisionsDocument, MemberState, SelfState, StateDocument};
 use crate::stream::StreamCounters;
 use hyper::body::Bytes;
+use policies::policy::Policy;
 use protocol::order::OrderName;
 use protocol::time::Timestamp;
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 use tokio::sync::watch;
+
+/// How many changes of liveness and phase the status page can show.
+const TRANSITIONS: usize = 100;
 
 /// How this process fares. Peers, the Kubernetes API and the database belong into `ready` only, never into `alive`: a
 /// partition must not restart anybody.
@@ -63,6 +69,9 @@ impl Published {
 struct Rest {
     decisions: Arc<DecisionsDocument>,
     health: Health,
+    policy: Option<Arc<Policy>>,
+    /// Newest first.
+    transitions: VecDeque<Event>,
     gossip: Option<GossipCounters>,
     streams: Option<StreamCounters>,
     figures: Vec<Figure>,
@@ -95,7 +104,9 @@ impl Board {
             latest: Mutex::new(None),
             changed: watch::Sender::new(None),
             rest: Mutex::new(Rest {
-                decisions: Arc::new(DecisionsDocument { own: vec![], heard: vec![] }),
+                decisions: Arc::new(DecisionsDocument { own: vec![], heard: vec![], heard_at: vec![] }),
+                policy: None,
+                transitions: VecDeque::new(),
                 health: Health::unsaid(),
                 gossip: None,
                 streams: None,
@@ -109,12 +120,17 @@ impl Board {
     /// Says what is known now. Called again and again: a runtime that stops saying anything counts as stuck.
     pub fn set(&self, state: StateDocument, decisions: DecisionsDocument, health: Health) {
         let published = Arc::new(Published { document: state, json: OnceLock::new() });
-        *lock(&self.0.latest) = Some(published.clone());
+        let previous = lock(&self.0.latest).replace(published.clone());
         {
             let mut rest = lock(&self.0.rest);
             if *rest.decisions != decisions {
                 rest.decisions = Arc::new(decisions);
             }
+            for event in previous.iter().flat_map(|previous| timeline::changes(&previous.document, &published.document))
+            {
+                rest.transitions.push_front(event);
+            }
+            rest.transitions.truncate(TRANSITIONS);
             rest.health = health;
             rest.beat = Some(Instant::now());
         }
@@ -125,6 +141,19 @@ impl Board {
             }
             !same
         });
+    }
+
+    /// Sets the policy that the status page shows.
+    pub fn set_policy(&self, policy: &Policy) {
+        lock(&self.0.rest).policy = Some(Arc::new(policy.clone()));
+    }
+
+    pub(super) fn policy(&self) -> Option<Arc<Policy>> {
+        lock(&self.0.rest).policy.clone()
+    }
+
+    pub(super) fn transitions(&self) -> VecDeque<Event> {
+        lock(&self.0.rest).transitions.clone()
     }
 
     /// Says what the gossip layer counted.

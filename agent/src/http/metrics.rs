@@ -4,6 +4,7 @@
 //! are base units. Labels come from enums of ours only: the number of series does not grow with members, names or time.
 
 mod encode;
+mod health;
 
 use super::board::Board;
 use super::counters::Counters;
@@ -25,6 +26,7 @@ pub(super) fn render(board: &Board) -> String {
     if let Some(published) = &latest {
         mesh(&mut metrics, &published.document);
         backups(&mut metrics, &published.document);
+        health::render(&mut metrics, &published.document);
     }
     happened(&mut metrics, &board.counters());
     if let Some(gossip) = board.gossip() {

@@ -17,6 +17,7 @@ mod reply;
 mod routes;
 mod server;
 mod stall;
+pub(crate) mod summary;
 mod watch;
 
 pub mod reference;

@@ -1,17 +1,25 @@
 //! `/`: one page that shows the mesh live. Everything is in it; it loads nothing from elsewhere.
 
+mod data;
+
+pub(super) use data::data;
+
 use super::reply::{self, Body};
 use hyper::header::{CONTENT_SECURITY_POLICY, HeaderName, HeaderValue, REFERRER_POLICY};
 use hyper::{Response, StatusCode};
 use ring::digest::{SHA256, digest};
 use std::sync::LazyLock;
 
-const PAGE: &str = include_str!("page.html");
+static PAGE: LazyLock<String> = LazyLock::new(|| {
+    include_str!("page/index.html")
+        .replace("<style>", concat!("<style>", include_str!("page/style.css")))
+        .replace("<script>", concat!("<script>", include_str!("page/script.js")))
+});
 
 /// Only this very script and style may run, and they may only ask this pilot: a name or fact that somebody smuggles into
 /// the state can do nothing, even if the page had a fault.
 static POLICY: LazyLock<String> = LazyLock::new(|| {
-    let allowed = |tag: &str| format!("'sha256-{}'", base64(digest(&SHA256, inside(PAGE, tag).as_bytes()).as_ref()));
+    let allowed = |tag: &str| format!("'sha256-{}'", base64(digest(&SHA256, inside(&PAGE, tag).as_bytes()).as_ref()));
     format!(
         "default-src 'none'; script-src {}; style-src {}; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
         allowed("script"),
@@ -20,7 +28,7 @@ static POLICY: LazyLock<String> = LazyLock::new(|| {
 });
 
 pub(super) fn answer() -> Response<Body> {
-    let mut response = reply::full(StatusCode::OK, reply::HTML, PAGE);
+    let mut response = reply::full(StatusCode::OK, reply::HTML, PAGE.as_str());
     let headers = response.headers_mut();
     let policy = HeaderValue::from_str(&POLICY).unwrap_or(HeaderValue::from_static("default-src 'none'"));
     headers.insert(CONTENT_SECURITY_POLICY, policy);
@@ -65,8 +73,8 @@ mod tests {
     #[test]
     fn the_page_is_one_script_and_one_style_and_fetches_nothing_from_elsewhere() {
         assert_eq!((PAGE.matches("<script").count(), PAGE.matches("<style").count()), (1, 1));
-        assert!(inside(PAGE, "script").contains("state/watch"));
-        assert!(!inside(PAGE, "style").is_empty());
+        assert!(inside(&PAGE, "script").contains("page.json"));
+        assert!(!inside(&PAGE, "style").is_empty());
         for outside in ["http:", "https:", "src=", "innerHTML", " style=", " onclick="] {
             assert!(!PAGE.contains(outside), "{outside}");
         }

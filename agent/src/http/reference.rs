@@ -19,7 +19,7 @@ read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes 
 
 | endpoint | response |
 | --- | --- |
-| `/` | a live status page |
+| `/` | a live status page. It reads `/page.json`, which is internal and may change |
 | `/state` | one [StateDocument](#statedocument); `?pretty` indents it. 503 while the pilot is starting |
 | `/state/watch` | a StateDocument immediately and on every change, one per line, with an empty line after 10 s without a change. Changes to only `self.now`, `phi` or `timeout` are not sent. A slow client skips intermediate documents but always gets the latest; a client that reads nothing for 10 s is disconnected. 503 beyond 48 watchers |
 | `/decisions` | one [DecisionsDocument](#decisionsdocument); `?pretty` indents it |

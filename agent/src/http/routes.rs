@@ -46,6 +46,10 @@ impl Routes {
         let query = request.uri().query().unwrap_or_default();
         match request.uri().path() {
             "/" => page::answer(),
+            "/page.json" => self
+                .board
+                .latest()
+                .map_or_else(starting, |latest| json(&page::data(&self.board, &latest.document), false)),
             "/state" => self.state(pretty(query)),
             "/state/watch" => self.watch(request.method() == Method::HEAD),
             "/decisions" => json(&*self.board.decisions(), pretty(query)),
@@ -59,7 +63,7 @@ impl Routes {
 
     fn state(&self, pretty: bool) -> Response<Body> {
         match self.board.latest() {
-            None => reply::text(StatusCode::SERVICE_UNAVAILABLE, "no state yet: the pilot is still starting"),
+            None => starting(),
             Some(published) if pretty => json(&published.document, true),
             Some(published) => match published.json() {
                 Ok(line) => reply::full(StatusCode::OK, reply::JSON, line),
@@ -88,6 +92,10 @@ impl Routes {
         let (status, text) = probe::answer(probe, &self.board, query);
         reply::text(status, &text)
     }
+}
+
+fn starting() -> Response<Body> {
+    reply::text(StatusCode::SERVICE_UNAVAILABLE, "no state yet: the pilot is still starting")
 }
 
 fn pretty(query: &str) -> bool {

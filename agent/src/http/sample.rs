@@ -10,6 +10,7 @@ use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, Generation, OperationId, PilotId, PilotName, Uid, Voter};
 use protocol::job::{JobAssignment, JobKind};
 use protocol::order::OrderName;
+use protocol::overview::{Estimate, Notice, StatusOverview};
 use protocol::promise::Promise;
 use protocol::report::{About, ApiReach, Brief, DatabaseReport, MeshReport, OperationReport, Report, Role};
 use protocol::time::{Millis, Timestamp};
@@ -35,6 +36,36 @@ fn operation() -> OperationReport {
         subject: "orders-3".into(),
         step: "waits for orders-3 to serve".into(),
     }
+}
+
+fn joining() -> StatusOverview {
+    let wait = Notice {
+        subject: Some("orders-4".into()),
+        rule: Rule::OneAtATime.word().into(),
+        message: "op-12 is under way".into(),
+        seconds: Some(60),
+        ..Notice::default()
+    };
+    let progress = vec![Estimate { name: operation().operation, percent: 25, seconds_left: Some(190) }];
+    StatusOverview { rack: None, desired: Some(5), notices: vec![wait], progress }
+}
+
+/// The coordinator's overview, for a test to change.
+pub(crate) fn overview(state: &mut StateDocument) -> &mut StatusOverview {
+    &mut Arc::make_mut(state.members[1].report.as_mut().unwrap()).overview
+}
+
+/// Three serving members with nothing to do.
+pub(crate) fn healthy() -> StateDocument {
+    let mut state = StateDocument { members: (0..3).map(member).collect(), operation: None, jobs: vec![], ..state() };
+    let newest = Some(std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() - 25 * 3600);
+    let revision = (Epoch(7), 1);
+    state.backups =
+        Some(protocol::backup::Overview { revision, newest, newest_verified: None, restoring: false, task: None });
+    state.roster.truncate(3);
+    state.policy.differing.clear();
+    *overview(&mut state) = StatusOverview { desired: Some(3), ..StatusOverview::default() };
+    state
 }
 
 fn database(ordinal: usize) -> DatabaseReport {
@@ -92,6 +123,10 @@ pub(crate) fn report(ordinal: usize) -> Report {
             keys: vec!["k1".into()],
         },
         operation: leads.then(operation),
+        overview: StatusOverview {
+            rack: Some(["a", "b"][ordinal % 2].into()),
+            ..if leads { joining() } else { StatusOverview::default() }
+        },
         why: vec![],
         jobs: Default::default(),
     }
@@ -203,6 +238,7 @@ pub(crate) fn decisions() -> DecisionsDocument {
     }];
     DecisionsDocument {
         own: vec![entry(1, 60_000), second],
+        heard_at: vec![Timestamp::from_millis(3_000)],
         heard: vec![Brief {
             epoch: Epoch(6),
             number: 9,

@@ -209,6 +209,7 @@ impl<M: Machine> Agent<M> {
         };
         tracing::info!(hash = %policy.hash(), "policy changed");
         let needs_restart = gossip_settings(&policy) != gossip_settings(&self.policy);
+        self.executor.board.set_policy(&policy);
         self.policy = policy;
         self.executor.send_restart_policy(&self.policy);
         if needs_restart {

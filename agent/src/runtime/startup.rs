@@ -75,6 +75,7 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
     let (api, account) = cx.connect_api(&clock).await?;
     let (launcher, launcher_events) = LauncherClient::connect_on(machine.clone(), &settings.launcher);
     let board = Board::new();
+    board.set_policy(&policy);
     let (http, endpoints) =
         machine.serve(settings.http, board.clone()).await.map_err(|e| AgentError::Http(e.to_string()))?;
 
@@ -85,6 +86,7 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
         Some(backups) => pilot.with_backups(backups.settings().restore_from.clone()),
         None => pilot,
     };
+    let pilot = pilot.with_rack(&settings.rack);
     let (state_writer, state_writes) = machine.keep(memory.disk);
     let (events, inbox) = mpsc::channel::<Event>(256);
     let executor = Executor {

@@ -87,6 +87,7 @@ pub(crate) fn report(ordinal: u32) -> Report {
             keys: vec![],
         },
         operation: None,
+        overview: Default::default(),
         why: vec![],
         jobs: Default::default(),
     }

@@ -109,6 +109,7 @@ pub(crate) fn report(ordinal: u32, ring: Vec<RingMember>) -> Report {
             keys: vec![],
         },
         operation: None,
+        overview: Default::default(),
         why: vec![],
         jobs: Default::default(),
     }

@@ -135,6 +135,7 @@ impl Report {
             Err(ReportError::TooLong { .. }) => {}
             result => result?,
         }
+        super::budget::drop_overview_if_full(&mut values);
         if bytes(&values) > keys::MOST_BYTES || values.len() > keys::MOST_KEYS {
             values.remove(keys::RING_SET);
         }

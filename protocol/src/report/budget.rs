@@ -100,6 +100,13 @@ pub(super) fn bytes(values: &BTreeMap<String, String>) -> usize {
     values.iter().map(|(key, value)| key.len() + value.len()).sum()
 }
 
+/// Makes room for the values that decisions need.
+pub(super) fn drop_overview_if_full(values: &mut BTreeMap<String, String>) {
+    if bytes(values) > keys::MOST_BYTES || values.len() > keys::MOST_KEYS {
+        values.remove(keys::OVERVIEW);
+    }
+}
+
 /// Puts the ring where all of it fits beside what is there already. One that does not fit is not told: its database
 /// counts as one that cannot be asked, which holds whatever would need its word.
 pub(super) fn put_ring(values: &mut BTreeMap<String, String>, ring: Option<&[RingMember]>) -> Result<(), ReportError> {

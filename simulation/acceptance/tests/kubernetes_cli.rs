@@ -29,12 +29,13 @@ fn quick_start_cluster_is_inspected_and_its_dead_node_replaced() {
     let laptop = Laptop::open();
     quick_start(&laptop);
     inspect(&laptop);
+    doctor(&laptop);
     replace_dead_node(&laptop);
 }
 
 /// Follows the README with a small heap and short ring delays. Only the fourth member lands on the node that will die.
 fn quick_start(laptop: &Laptop) {
-    let options = "-XX:-UseG1GC -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-AlwaysPreTouch \
+    let options = "-XX:-UseG1GC -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-AlwaysPreTouch -Dstore.password=hunter2 \
         -Dcassandra.ring_delay_ms=6000 -Dcassandra.skip_wait_for_gossip_to_settle=0 -Dcassandra.broadcast_interval_ms=1000";
     let values = json!({
         "heap": "256M",
@@ -86,6 +87,26 @@ fn inspect(laptop: &Laptop) {
     laptop.await_text("pilot status -n shop --kubeconfig $READER", "serving");
 }
 
+fn doctor(laptop: &Laptop) {
+    laptop.expect("pilot doctor -n shop orders", "has all that the pilots need");
+    laptop.expect("pilot doctor -n shop orders --kubeconfig $READER | grep permissions", "skipped");
+    laptop.run(
+        r#"kubectl -n shop patch service orders-members -p '{"spec": {"publishNotReadyAddresses": false}}'
+           kubectl -n shop get role orders-pilot -o yaml | sed s,pods/eviction,pods/other, | kubectl replace -f -"#,
+    );
+    laptop.await_text("pilot doctor -n shop", "may not create pods/eviction:");
+    laptop.expect("! pilot doctor -n shop", "Service orders-members lists only ready pods");
+    laptop.run(
+        r#"kubectl -n shop patch service orders-members -p '{"spec": {"publishNotReadyAddresses": true}}'
+           kubectl -n shop get role orders-pilot -o yaml | sed s,pods/other,pods/eviction, | kubectl replace -f -"#,
+    );
+    let files = laptop.run("pilot doctor -n shop orders --bundle $BUNDLE; tar -tf $BUNDLE");
+    assert!(files.contains("orders-3/pilot.log") && !files.contains(".error"));
+    let bundle = laptop.attempt("tar -xOf $BUNDLE").1;
+    let key = laptop.attempt("kubectl -n shop get secret orders-mesh-keys -o jsonpath='{.data.first}' | base64 -d").1;
+    assert!(bundle.contains("pilot started") && !bundle.contains(key.trim()) && !bundle.contains("hunter2"));
+}
+
 fn replace_dead_node(laptop: &Laptop) {
     let host_id = || laptop.await_serving(4)["members"][3]["database"]["identity"].clone();
     let claims = || laptop.run("kubectl -n shop get pvc -o jsonpath='{..uid} {..deletionTimestamp}'");
@@ -94,7 +115,7 @@ fn replace_dead_node(laptop: &Laptop) {
 
     laptop.run("eval $PILOT_E2E_NODE_POWER off $VICTIM");
     laptop.await_text("pilot replace -n shop orders-3 --dry-run", "Force-delete pod orders-3");
-    laptop.expect("pilot status -n shop orders", "silent");
+    laptop.expect("pilot status -n shop orders", "needs you: the pilot of orders-3 is unreachable");
     laptop.expect("! pilot replace -n shop orders-3 < /dev/null", "not confirmed");
     laptop.expect("! echo orders-2 | pilot replace -n shop orders-3", "not confirmed");
     laptop.expect("! pilot replace -n shop orders-3 --yes --kubeconfig $READER", "forbidden");
@@ -102,7 +123,10 @@ fn replace_dead_node(laptop: &Laptop) {
 
     // The first run gives up after the deletions, and the second continues.
     laptop.expect("! echo orders-3 | pilot replace -n shop orders-3 --timeout 1ms", "deleted pods/orders-3");
+    laptop.await_text("pilot status -n shop orders", "approval     pilot approve -n ");
+    laptop.expect("pilot why -n shop orders-3", "rule    ReplaceByApproval");
     laptop.expect("pilot replace -n shop orders-3 --yes", "-repair-and-replace-orders-3");
+    laptop.await_text("pilot status -n shop orders", "%, about ");
     assert_ne!(host_id(), old_id);
     let ring = laptop.run("kubectl -n shop exec orders-0 -c database -- nodetool status");
     assert!(!ring.contains(old_id.as_str().expect("a host ID")), "{ring}");
@@ -145,6 +169,7 @@ impl Laptop {
             .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
             .env("NAMESPACE", format!("pilot-cli-{}", std::process::id()))
             .env("READER", self.home.path().join("reader"))
+            .env("BUNDLE", self.home.path().join("support.tar"))
             .env("VICTIM", &self.victim)
             .env("OTHERS", self.others.join(" "))
             .output()

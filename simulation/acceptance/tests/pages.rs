@@ -203,7 +203,13 @@ const TYPED: &[(&str, &[&str])] = &[
     ),
     (
         "simulation/acceptance/tests/kubernetes_cli.rs",
-        &["pilot status -n shop orders", "pilot why -n shop orders", "pilot replace -n shop orders-3"],
+        &[
+            "pilot status -n shop orders",
+            "pilot why -n shop orders",
+            "pilot doctor -n shop orders",
+            "pilot doctor -n shop orders --bundle ",
+            "pilot replace -n shop orders-3",
+        ],
     ),
     (
         "simulation/acceptance/tests/kubernetes_maintenance.rs",

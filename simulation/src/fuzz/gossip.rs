@@ -279,6 +279,7 @@ pub(super) fn sample(number: u32) -> Report {
             keys: vec![],
         },
         operation: None,
+        overview: Default::default(),
         why: vec![],
         jobs: Default::default(),
     }

@@ -39,7 +39,7 @@ use protocol::launcher::LauncherStatus;
 use protocol::report::{ApiReach, Brief, Report};
 use protocol::time::Timestamp;
 use protocol::view::{Liveness, View};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -253,7 +253,9 @@ pub struct Pilot {
     published: Option<Report>,
     published_at: Timestamp,
     log: Log,
-    heard: BTreeSet<Brief>,
+    /// Summaries of other pilots' decisions, and when each arrived.
+    heard: BTreeMap<Brief, Timestamp>,
+    rack: Option<String>,
     leaving: bool,
     out: Vec<Effect>,
 }
@@ -303,7 +305,8 @@ impl Pilot {
             published: None,
             published_at: Timestamp::default(),
             log: Log::default(),
-            heard: BTreeSet::new(),
+            heard: BTreeMap::new(),
+            rack: None,
             leaving: false,
             out: Vec::new(),
             setup,
@@ -387,7 +390,9 @@ impl Pilot {
     fn take_view(&mut self, now: Timestamp, view: View) {
         let changed = !same_facts(&self.view, &view);
         for (_, _, report) in view.live() {
-            self.heard.extend(report.why.iter().cloned());
+            for brief in &report.why {
+                self.heard.entry(brief.clone()).or_insert(now);
+            }
         }
         while self.heard.len() > 100 {
             self.heard.pop_first();

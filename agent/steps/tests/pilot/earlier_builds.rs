@@ -225,6 +225,7 @@ fn builds_that_follow_each_other_read_each_others_reports() {
                 subject: "c-2".to_owned(),
                 step: "waits".to_owned(),
             }),
+            overview: Default::default(),
             why: vec![Brief { epoch: Epoch(3), number: 1, text: "c-2 leaves".to_owned() }],
             jobs: JobsReport {
                 backup: None,

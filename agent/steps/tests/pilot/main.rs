@@ -16,5 +16,6 @@ mod namesake;
 mod orders;
 mod repairing;
 mod reporting;
+mod stalls;
 mod stored_programs;
 mod story;

@@ -6,6 +6,7 @@ use super::slow_reads::Reads;
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseFacts};
 use crate::pilot::election::promises::Promises;
 use crate::pilot::pause::doubled;
+use crate::pilot::report::overview::Review;
 use bootstrap::owned::racks::Sets;
 use policies::document::DocumentStatus;
 use policies::fence::{Finding, Question};
@@ -101,6 +102,7 @@ pub(crate) struct Leadership {
     /// Whether `rest` was lengthened by a failure, and so may not be skipped.
     pub(crate) backs_off: bool,
     pub(crate) burst: Burst,
+    pub(crate) review: Review,
     pub(crate) hurry: bool,
     pub(crate) operation: Option<OperationReport>,
     pub(crate) degraded: Option<String>,
@@ -256,6 +258,7 @@ impl Leadership {
             looked_at: Timestamp::default(),
             rest: LOOK_AT_MOST,
             backs_off: false,
+            review: Review::default(),
             burst: Burst::default(),
             hurry: true,
             operation: None,

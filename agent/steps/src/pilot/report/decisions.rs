@@ -1,5 +1,6 @@
 //! The last decisions and their reasons, kept for people.
 
+use super::waits::Waits;
 use policies::plan::{Reason, Verdict};
 use protocol::epoch::Epoch;
 use protocol::report::Brief;
@@ -45,6 +46,7 @@ pub struct Log {
     /// The last of them in brief. Kept, because they are told with each report.
     briefs: VecDeque<Brief>,
     last: Vec<Reason>,
+    pub(super) waits: Waits,
 }
 
 impl Log {
@@ -65,6 +67,7 @@ impl Log {
             Verdict::Done => 1,
             Verdict::Wait => 2,
         });
+        self.waits.update(at, epoch, &reasons);
         let now = shape(&reasons);
         if now == self.last {
             return None;

@@ -1,7 +1,10 @@
 //! What this pilot says of itself.
 
 pub mod decisions;
+pub(crate) mod overview;
+mod progress;
 pub mod state;
+mod waits;
 
 use super::Pilot;
 use crate::effect::Effect;
@@ -101,6 +104,7 @@ impl Pilot {
                 repair: coordinating.and_then(|l| l.repair.clone()),
                 keys: Vec::new(),
             },
+            overview: self.overview(now, coordinating.map(|leading| &leading.review)),
             operation: coordinating.and_then(|l| l.operation.clone()),
             why: coordinating.map_or_else(Vec::new, |_| self.log.briefs()),
             jobs: self.jobs_report(coordinating.and_then(|l| l.job.clone())),

@@ -141,6 +141,9 @@ pub struct DecisionsDocument {
     pub own: Vec<Entry>,
     /// Summaries of other pilots' decisions, received by gossip, oldest first.
     pub heard: Vec<Brief>,
+    /// When each entry of `heard` arrived, on this pilot's clock.
+    #[serde(default)]
+    pub heard_at: Vec<Timestamp>,
 }
 
 impl Pilot {
@@ -244,6 +247,10 @@ impl Pilot {
 
     /// What was decided lately, here and elsewhere.
     pub fn decisions(&self) -> DecisionsDocument {
-        DecisionsDocument { own: self.log.entries().cloned().collect(), heard: self.heard.iter().cloned().collect() }
+        DecisionsDocument {
+            own: self.log.entries().cloned().collect(),
+            heard: self.heard.keys().cloned().collect(),
+            heard_at: self.heard.values().copied().collect(),
+        }
     }
 }

@@ -1,0 +1,51 @@
+//! Checks when the TLS certificates expire.
+
+use super::{Outcome, Template};
+use crate::cli::cluster::Cluster;
+use crate::cli::objects::items;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use bootstrap::pod::{CLIENT_TLS, INTERNODE_TLS};
+use std::time::{Duration, SystemTime};
+use x509_cert::Certificate;
+use x509_cert::der::Decode;
+
+/// cert-manager renews a 90-day certificate 30 days before its end, so less than this means that the renewal is late.
+const WARN_BEFORE: Duration = Duration::from_hours(21 * 24);
+
+pub(super) async fn check(cluster: &Cluster, template: Template<'_>, now: SystemTime) -> Result<Outcome, String> {
+    let volumes =
+        items(&template.0["spec"]["volumes"]).filter(|v| v["name"] == CLIENT_TLS || v["name"] == INTERNODE_TLS);
+    let mut ends = Vec::new();
+    for name in volumes.filter_map(|volume| volume["secret"]["secretName"].as_str()) {
+        let Some(secret) = cluster.read(&format!("secrets/{name}")).await? else {
+            return Ok(Outcome::Failed(format!("Secret {name} does not exist, so no new pod can start: create it")));
+        };
+        for key in ["tls.crt", "ca.crt"] {
+            let Some(encoded) = secret["data"][key].as_str() else { continue };
+            let dates = expiry_dates(encoded).into_iter().flatten();
+            // A chain needs all its certificates, but a CA bundle may still hold a retired one.
+            let Some(end) = (if key == "ca.crt" { dates.max() } else { dates.min() }) else {
+                return Ok(Outcome::Failed(format!("{key} in Secret {name} is not a PEM certificate: replace it")));
+            };
+            ends.push((end, format!("{key} in Secret {name}")));
+        }
+    }
+    let Some((end, what)) = ends.into_iter().min() else {
+        return Err("the pilots have no TLS certificates".to_owned());
+    };
+    let date = humantime::format_rfc3339_seconds(end);
+    Ok(match end.duration_since(now) {
+        Err(_) => Outcome::Failed(format!("{what} expired at {date}: renew it, and restart no member until then")),
+        Ok(left) if left < WARN_BEFORE => Outcome::Warning(format!("{what} expires at {date}: renew it")),
+        Ok(_) => Outcome::Ok(format!("the first to expire is {what}, at {date}")),
+    })
+}
+
+fn expiry_dates(encoded: &str) -> Option<Vec<SystemTime>> {
+    let blocks = pem::parse_many(BASE64_STANDARD.decode(encoded).ok()?).ok()?;
+    let end = |block: &pem::Pem| {
+        let certificate = Certificate::from_der(block.contents()).ok()?;
+        Some(SystemTime::UNIX_EPOCH + certificate.tbs_certificate().validity().not_after.to_unix_duration())
+    };
+    blocks.iter().filter(|block| block.tag() == "CERTIFICATE").map(end).collect()
+}

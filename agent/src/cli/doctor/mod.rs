@@ -1,0 +1,142 @@
+//! `pilot doctor`: checks a cluster for common mistakes, and writes a support bundle.
+
+mod bundle;
+mod certificates;
+mod deployment;
+mod sizing;
+#[cfg(test)]
+mod tests;
+
+use super::cluster::{self, Cluster, KubeArgs};
+use super::objects::name_of;
+use super::paint::{Paint, Tone};
+use super::source::Source;
+use super::table::{self, Cell};
+use super::text::{quiet, since_unix};
+use super::{Done, FAILED, Output, document, say};
+use crate::http::summary::{Level, Summary};
+use crate::pilot::state::StateDocument;
+use clap::Args;
+use serde::Serialize;
+use serde_json::Value;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+/// Arguments of `pilot doctor`.
+#[derive(Debug, Args)]
+#[command(after_help = "Exits with 1 if a check fails. A check that lacks a permission or a running pilot is skipped.")]
+pub struct DoctorArgs {
+    /// The cluster. Default: the only one in the namespace.
+    pub cluster: Option<String>,
+    /// Where the cluster is.
+    #[command(flatten)]
+    pub kube: KubeArgs,
+    /// Also write a support bundle to this new tar file.
+    #[arg(long, value_name = "FILE")]
+    pub bundle: Option<PathBuf>,
+    /// How long to wait for each pilot.
+    #[arg(long, default_value = "5s", value_parser = humantime::parse_duration)]
+    pub timeout: Duration,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    pub output: Output,
+}
+
+/// The result of a check. A warning or failure includes its remedy.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "result", content = "message", rename_all = "kebab-case")]
+enum Outcome {
+    Ok(String),
+    Warning(String),
+    Failed(String),
+    Skipped(String),
+}
+
+#[derive(Debug, Serialize)]
+struct Check {
+    check: &'static str,
+    #[serde(flatten)]
+    outcome: Outcome,
+}
+
+/// The first StatefulSet's pod template, which further racks copy.
+#[derive(Clone, Copy)]
+struct Template<'a>(&'a Value);
+
+impl<'a> Template<'a> {
+    fn flag(self, flag: &str, variable: &str) -> Option<&'a str> {
+        cluster::flag(cluster::agent(self.0)?, flag, variable)
+    }
+}
+
+pub(super) async fn run(args: DoctorArgs) -> Done {
+    let cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await?;
+    let checks = examine(&cluster, args.timeout).await?;
+    say(&match args.output {
+        Output::Text | Output::Wide => render(&checks, Paint::for_stdout()),
+        Output::Json | Output::Yaml => document(&checks, args.output)?,
+    })?;
+    if let Some(path) = &args.bundle {
+        let written = bundle::write(path, &cluster, render(&checks, Paint::Plain), args.timeout).await;
+        written.map_err(|error| format!("cannot write {}: {error}; choose another file", path.display()))?;
+        eprintln!("wrote {}. It names your pods, nodes, tables and indices: review it before sharing.", path.display());
+    }
+    Ok(if checks.iter().any(|check| matches!(check.outcome, Outcome::Failed(_))) { FAILED } else { 0 })
+}
+
+async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, String> {
+    let first = cluster.sets.iter().find(|set| name_of(set) == cluster.name);
+    let first = first.ok_or_else(|| format!("StatefulSet {} is missing: apply your manifests again", cluster.name))?;
+    let template = Template(&first["spec"]["template"]);
+    let state = async { Source::best(cluster, timeout).await?.get::<StateDocument>("/state").await }.await;
+    let health = state.as_ref().map_or_else(|error| Outcome::Failed(error.clone()), |s| health(s, &cluster.namespace));
+    let state = || state.as_ref().map_err(|_| "no pilot answered".to_owned());
+    let outcomes = [
+        ("health", Ok(health)),
+        ("permissions", deployment::permissions(cluster, template).await),
+        ("discovery", deployment::discovery(cluster, template).await),
+        ("placement", cluster.pods().await.map(|pods| sizing::placement(&pods))),
+        ("replication", state().map(sizing::replication)),
+        ("grace-period", state().map(|state| sizing::grace_period(state, template))),
+        ("certificates", certificates::check(cluster, template, SystemTime::now()).await),
+        ("backup", Ok(backup(state().ok(), template))),
+    ];
+    Ok(outcomes.map(|(check, outcome)| Check { check, outcome: outcome.unwrap_or_else(Outcome::Skipped) }).into())
+}
+
+fn health(state: &StateDocument, namespace: &str) -> Outcome {
+    let Summary { level, headline, name, .. } = Summary::of(state, None);
+    match level {
+        Level::Healthy | Level::Working => Outcome::Ok(headline),
+        Level::Attention => Outcome::Failed(format!("{headline}. Run `pilot why -n {namespace} {name}`")),
+    }
+}
+
+fn backup(state: Option<&StateDocument>, template: Template<'_>) -> Outcome {
+    if template.flag("--backup-destination", "PILOT_BACKUP_DESTINATION").is_none() {
+        return Outcome::Warning("pilotmesh takes no backups of this cluster: set `backup.destination`".to_owned());
+    }
+    let Some(backups) = state.and_then(|state| state.backups.as_ref()) else {
+        return Outcome::Skipped("no coordinator reports on the backups".to_owned());
+    };
+    let week_ago = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().saturating_sub(7 * 86_400);
+    match backups.newest.filter(|started| *started >= week_ago) {
+        Some(started) => Outcome::Ok(format!("the newest backup was taken {}", since_unix(started))),
+        None => {
+            Outcome::Warning("there is no backup from the last 7 days: set `backup.schedule` in the policy".to_owned())
+        }
+    }
+}
+
+fn render(checks: &[Check], paint: Paint) -> String {
+    let row = |check: &Check| {
+        let (tone, word, message) = match &check.outcome {
+            Outcome::Ok(message) => (Tone::Good, "ok", message),
+            Outcome::Warning(message) => (Tone::Busy, "warning", message),
+            Outcome::Failed(message) => (Tone::Bad, "failed", message),
+            Outcome::Skipped(message) => (Tone::Dim, "skipped", message),
+        };
+        vec![Cell::plain(check.check), Cell::new(tone, word), Cell::plain(quiet(message))]
+    };
+    table::render(paint, &["CHECK", "RESULT", "DETAILS"], &checks.iter().map(row).collect::<Vec<_>>())
+}

@@ -1,0 +1,83 @@
+//! Checks that the cluster survives the loss or removal of a member.
+
+use super::{Outcome, Template};
+use crate::cli::objects::name_of;
+use crate::cli::text::{bytes, duration};
+use crate::pilot::state::StateDocument;
+use protocol::report::DatabaseReport;
+use protocol::view::Liveness;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// Cassandra's default `stream_throughput_outbound`, in bytes per second.
+const STREAMING_RATE: u64 = 24 << 20;
+/// Kubernetes' default `terminationGracePeriodSeconds`.
+const DEFAULT_GRACE: u64 = 30;
+
+fn databases(state: &StateDocument) -> impl Iterator<Item = &DatabaseReport> {
+    state
+        .members
+        .iter()
+        .filter(|member| member.liveness == Liveness::Live)
+        .filter_map(|member| member.database.as_ref())
+}
+
+pub(super) fn placement(pods: &[Value]) -> Outcome {
+    let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for pod in pods {
+        if let Some(node) = pod["spec"]["nodeName"].as_str() {
+            nodes.entry(node).or_default().push(name_of(pod));
+        }
+    }
+    match nodes.iter().max_by_key(|(_, pods)| pods.len()) {
+        None => Outcome::Skipped("no pod is scheduled".to_owned()),
+        Some((_, pods)) if pods.len() == 1 => Outcome::Ok("every member has its own node".to_owned()),
+        Some((node, pods)) => Outcome::Warning(format!(
+            "{} share node {node} and would fail together: add nodes, and see `spread`",
+            pods.join(", ")
+        )),
+    }
+}
+
+pub(super) fn replication(state: &StateDocument) -> Outcome {
+    let members = u32::try_from(state.roster.len()).unwrap_or(u32::MAX);
+    match databases(state).filter_map(|database| database.replication).max() {
+        Some(factor) if factor > members => Outcome::Failed(format!(
+            "some data needs {factor} replicas, but the cluster has {members} members: add members, or lower the replication"
+        )),
+        _ if databases(state).any(|database| database.unreplicated) => {
+            Outcome::Warning("no user data has a second replica: raise the replication, then repair".to_owned())
+        }
+        _ if members < 3 => {
+            Outcome::Warning("with fewer than 3 members, one failure loses the quorum: scale out".to_owned())
+        }
+        Some(factor) => Outcome::Ok(format!("{members} members for at most {factor} replicas")),
+        None => Outcome::Skipped("no member reports its replication".to_owned()),
+    }
+}
+
+pub(super) fn grace_period(state: &StateDocument, template: Template<'_>) -> Outcome {
+    if template.flag("--document", "PILOT_DOCUMENT").is_some() {
+        return Outcome::Ok(
+            "scaling the cluster resource decommissions members before their pods terminate".to_owned(),
+        );
+    }
+    let Some(load) = databases(state).filter_map(|database| database.load).max() else {
+        return Outcome::Skipped("no member reports the size of its data".to_owned());
+    };
+    let grace = template.0["spec"]["terminationGracePeriodSeconds"].as_u64().unwrap_or(DEFAULT_GRACE);
+    let needed = load.div_ceil(STREAMING_RATE);
+    let facts = format!(
+        "moving {} at {}/s takes {}, and the grace period is {}",
+        bytes(load),
+        bytes(STREAMING_RATE),
+        duration(needed),
+        duration(grace)
+    );
+    // A decommission also waits for gossip, and rarely reaches the full rate.
+    if needed * 2 > grace {
+        Outcome::Warning(format!("{facts}, so a scale-in may never finish: raise `grace`, or scale a cluster resource"))
+    } else {
+        Outcome::Ok(facts)
+    }
+}

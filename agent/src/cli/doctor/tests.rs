@@ -1,0 +1,104 @@
+use super::{Outcome, bundle, examine};
+use crate::answered::answered;
+use crate::cli::cluster::Cluster;
+use crate::http::sample::healthy;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use serde_json::{Value, json};
+use std::time::{Duration, SystemTime};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const DAY: Duration = Duration::from_hours(24);
+const PASSWORD: &str = "hunter2";
+
+fn certificate(end: SystemTime) -> Value {
+    let mut parameters = rcgen::CertificateParams::default();
+    parameters.not_after =
+        rcgen::date_time_ymd(1970, 1, 1) + end.duration_since(SystemTime::UNIX_EPOCH).expect("a date");
+    let certificate = parameters.self_signed(&rcgen::KeyPair::generate().expect("a key")).expect("a certificate");
+    BASE64_STANDARD.encode(certificate.pem()).into()
+}
+
+/// A sound cluster's responses, by the last segment of their path. The password is wherever users put one.
+fn responses() -> Value {
+    let pod = |name: &str| {
+        let pilot = json!({
+            "name": "pilot",
+            "args": ["agent", "--set=orders", "--seed=orders-members:7302"],
+            "env": [{ "name": "PILOT_BACKUP_DESTINATION", "value": "s3://backups" }],
+        });
+        let database = json!({
+            "args": [PASSWORD],
+            "env": [{ "name": "JVM_OPTS", "value": PASSWORD }],
+            "lifecycle": { "preStop": { "exec": { "command": [PASSWORD] } } },
+        });
+        json!({
+            "metadata": { "name": name, "labels": { "app": "orders" }, "annotations": { "applied": PASSWORD } },
+            "spec": {
+                "nodeName": name, "terminationGracePeriodSeconds": 300, "containers": [pilot, database],
+                "volumes": [{ "name": "pilot-client-tls", "secret": { "secretName": "orders-tls" } }],
+            },
+            "status": { "podIP": "10.0.0.1", "containerStatuses": [{ "exitCode": 1, "message": PASSWORD }] },
+        })
+    };
+    let event = |name, reason| json!({ "involvedObject": { "name": name }, "reason": reason, "message": PASSWORD });
+    json!({
+        "statefulsets": { "items": [{ "metadata": { "name": "orders" }, "spec": { "template": pod("") } }] },
+        "pods": { "items": [pod("orders-0"), pod("orders-1")] },
+        "events": { "items": [event("orders-0", "FailedPreStopHook"), event("payments-0", "Started")] },
+        "state": healthy(),
+        "localsubjectaccessreviews": { "status": { "allowed": true } },
+        "orders-members": { "spec": { "clusterIP": "None", "publishNotReadyAddresses": true, "selector": { "app": "orders" } } },
+        "orders-tls": { "data": { "tls.crt": certificate(SystemTime::now() + 60 * DAY), "tls.key": PASSWORD } },
+    })
+}
+
+async fn cluster(responses: Value) -> Cluster {
+    let client = answered(move |path, _| responses[path.rsplit('/').next().unwrap_or_default()].clone());
+    Cluster::find(client, "shop".to_owned(), None).await.expect("a cluster")
+}
+
+#[tokio::test]
+async fn each_mistake_is_reported_by_its_check_alone() {
+    let now = SystemTime::now();
+    for (pointer, value, expected) in [
+        ("/events", json!({}), ""),
+        ("/state/coordinator", json!(null), "health failed"),
+        ("/localsubjectaccessreviews/status/allowed", json!(false), "permissions failed"),
+        ("/localsubjectaccessreviews", json!(null), "permissions skipped"),
+        ("/orders-members", json!(null), "discovery failed"),
+        ("/orders-members/spec/clusterIP", json!("10.96.0.9"), "discovery failed"),
+        ("/orders-members/spec/publishNotReadyAddresses", json!(null), "discovery failed"),
+        ("/orders-members/spec/selector/app", json!("payments"), "discovery failed"),
+        ("/pods/items/1/spec/nodeName", json!("orders-0"), "placement warning"),
+        ("/state/members/0/database/replication", json!(4), "replication failed"),
+        ("/state/members/0/database/load", json!(50_u64 << 30), "grace-period warning"),
+        ("/orders-tls/data/tls.crt", certificate(now + 5 * DAY), "certificates warning"),
+        ("/orders-tls/data/tls.crt", certificate(now - DAY), "certificates failed"),
+        ("/orders-tls/data/tls.crt", json!("bm8="), "certificates failed"),
+        ("/state/backups/newest", json!(1), "backup warning"),
+        ("/statefulsets/items/0/spec/template/spec/containers/0/env", json!([]), "backup warning"),
+    ] {
+        let mut responses = responses();
+        *responses.pointer_mut(pointer).expect(pointer) = value;
+        let checks = examine(&cluster(responses).await, TIMEOUT).await.expect("checks");
+        let reported: Vec<String> = checks
+            .iter()
+            .filter(|check| !matches!(check.outcome, Outcome::Ok(_)))
+            .map(|check| format!("{} {}", check.check, json!(check)["result"].as_str().expect("a result")))
+            .collect();
+        assert_eq!(reported.join(", "), expected, "{pointer}: {checks:#?}");
+    }
+}
+
+#[tokio::test]
+async fn bundle_holds_no_password_and_overwrites_no_file() {
+    let (directory, cluster) = (tempfile::tempdir().expect("a directory"), cluster(responses()).await);
+    let path = directory.path().join("support.tar");
+    bundle::write(&path, &cluster, String::new(), TIMEOUT).await.expect("written");
+    bundle::write(&path, &cluster, String::new(), TIMEOUT).await.expect_err("it exists");
+    let text = String::from_utf8_lossy(&std::fs::read(&path).expect("a file")).into_owned();
+    for expected in ["support/orders-1/state.json", "pilot.log.error", "JVM_OPTS", "FailedPreStopHook"] {
+        assert!(text.contains(expected), "{expected}");
+    }
+    assert!(!text.contains(PASSWORD));
+}

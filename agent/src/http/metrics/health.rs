@@ -1,0 +1,39 @@
+//! The metrics that repeat what `pilot status` concludes, for alerts.
+
+use super::encode::{Kind, Metrics};
+use super::flag;
+use crate::http::summary::{self, Level, Summary};
+use crate::pilot::state::StateDocument;
+use protocol::database::DatabasePhase;
+
+pub(super) fn render(metrics: &mut Metrics, state: &StateDocument) {
+    let summary = Summary::of(state, None);
+    let mut gauge = |name, help, value: Option<usize>| {
+        let mut family = metrics.family(name, Kind::Gauge, "", help);
+        if let Some(value) = value {
+            family.sample("", &[], value);
+        }
+    };
+    let own = state.members.iter().find(|member| member.name == state.me.name).map(summary::phase);
+    let is_down = |phase| {
+        !matches!(phase, DatabasePhase::Serving | DatabasePhase::Joining | DatabasePhase::Leaving | DatabasePhase::Left)
+    };
+    // A new member may wait for its turn for hours.
+    let is_member = state.roster.iter().any(|voter| voter.name == state.me.name);
+    let approvals = summary.findings.iter().filter(|finding| finding.awaits_approval()).count();
+    gauge("pilot_members_ready", "Serving members whose pilot is reachable.", Some(summary.ready));
+    gauge("pilot_members_desired", "The requested number of members.", summary.desired);
+    gauge("pilot_approvals_pending", "Operations that wait for `pilot approve`.", summary.desired.map(|_| approvals));
+    gauge("pilot_jobs_running", "Unfinished jobs, such as a cleanup.", Some(state.jobs.len()));
+    let down = usize::from(is_member && own.is_none_or(is_down));
+    gauge("pilot_database_down", "1 if this pod is a member and neither serves, joins nor leaves.", Some(down));
+
+    let mut family = metrics.family("pilot_cluster_status", Kind::Gauge, "", "1 for the verdict of `pilot status`.");
+    for (level, word) in [(Level::Healthy, "healthy"), (Level::Working, "working"), (Level::Attention, "attention")] {
+        family.sample("", &[("status", word)], flag(summary.level == level));
+    }
+    let mut family = metrics.family("pilot_condition", Kind::Gauge, "", "1 for each condition that holds.");
+    for condition in summary.findings.iter().filter_map(|finding| finding.notice.as_ref()?.condition.as_deref()) {
+        family.sample("", &[("condition", condition)], 1);
+    }
+}

@@ -1,0 +1,53 @@
+//! `/page.json`: what the status page draws. Much smaller than `/state`, which has every member's view of the ring.
+
+use crate::http::board::Board;
+use crate::http::summary::{self, Summary, timeline};
+use crate::pilot::state::{MemberState, StateDocument};
+use policies::policy::Policy;
+use protocol::view::Liveness;
+use serde_json::{Value, json};
+
+const EVENTS: usize = 100;
+
+pub(crate) fn data(board: &Board, state: &StateDocument) -> Value {
+    let mut events = timeline::decisions(&board.decisions());
+    events.retain(|event| !event.is_internal());
+    events.extend(board.transitions());
+    events.sort_by_key(|event| std::cmp::Reverse(event.at));
+    let mut events = timeline::fold(events);
+    events.truncate(EVENTS);
+    json!({
+        "summary": Summary::of(state, std::env::var("POD_NAMESPACE").ok().as_deref()),
+        "self": state.me,
+        "coordinator": state.coordinator,
+        "members": state.members.iter().map(|one| member(state, one)).collect::<Vec<_>>(),
+        "events": events,
+        "policy": state.policy,
+        "settings": board.policy().iter().flat_map(|policy| settings(policy)).collect::<Vec<_>>(),
+    })
+}
+
+fn member(state: &StateDocument, member: &MemberState) -> Value {
+    // The last report of an unreachable pilot says nothing about the present.
+    let report = member.report.as_ref().filter(|_| member.liveness == Liveness::Live);
+    let suspected = report.into_iter().flat_map(|report| report.mesh.silent.iter().chain(&report.mesh.ended));
+    let suspects = suspected.filter_map(|id| {
+        let target = state.members.iter().find(|other| other.name == id.name && other.generation == id.generation)?;
+        (target.liveness != Liveness::Departed).then_some(&target.name)
+    });
+    json!({
+        "name": member.name,
+        "group": summary::group(member),
+        "liveness": member.liveness,
+        "phase": summary::phase(member),
+        "disk": summary::disk_percent(member),
+        "database": member.database,
+        "suspects": suspects.collect::<std::collections::BTreeSet<_>>(),
+    })
+}
+
+fn settings(policy: &Policy) -> impl Iterator<Item = Value> {
+    policy.explain().into_iter().map(|setting| {
+        json!({ "path": setting.path, "value": setting.value.to_string(), "changed": setting.value != setting.default })
+    })
+}

@@ -1,0 +1,211 @@
+"use strict";
+const POLL_MS = 1000;
+const STALE_MS = 5000;
+const PHASE_TONES = {
+  serving: "healthy", unresponsive: "attention", "crash-looping": "attention", "join-failed": "attention", left: "dim", stopped: "dim",
+};
+const byId = id => document.getElementById(id);
+let data = null;
+let selected = null;
+// The browser's time at which the pilot's clock was zero.
+let clockOrigin = 0;
+
+// `append` inserts strings as text, so nothing from the mesh is ever parsed as markup.
+function html(tag, className, ...children) {
+  const element = document.createElement(tag);
+  element.className = className;
+  element.append(...children.map(child => child ?? "–"));
+  return element;
+}
+
+function svg(tag, attributes, ...children) {
+  const element = document.createElementNS(byId("mesh").namespaceURI, tag);
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  element.append(...children);
+  return element;
+}
+
+// Leaves unchanged content alone, which preserves the selection and spares screen readers.
+function fill(id, ...children) {
+  const [target, focused] = [byId(id), document.activeElement.id];
+  const fresh = target.cloneNode();
+  fresh.append(...children);
+  if (fresh.isEqualNode(target)) return;
+  target.replaceChildren(...fresh.childNodes);
+  if (focused) byId(focused)?.focus({ preventScroll: true });
+}
+
+function bytes(count) {
+  if (count == null) return null;
+  const power = Math.min(4, Math.floor(Math.log2(count || 1) / 10));
+  return `${(count / 1024 ** power).toFixed(power ? 1 : 0)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+}
+
+function duration(seconds) {
+  const [size, unit] = [[86400, "d"], [3600, "h"], [60, "min"]].find(([size]) => seconds >= 2 * size) ?? [1, "s"];
+  return `${Math.floor(seconds / size)} ${unit}`;
+}
+
+function clock(millis) {
+  const date = new Date(millis);
+  const day = date.toDateString() === new Date().toDateString() ? {} : { dateStyle: "short" };
+  return date.toLocaleString([], { ...day, timeStyle: "medium", hourCycle: "h23" });
+}
+
+const withCode = text => text.split("`").map((part, index) => index % 2 ? html("code", "", part) : part);
+const tone = member => ({ silent: "attention", departed: "dim" })[member.liveness] ?? PHASE_TONES[member.phase] ?? "working";
+
+function showVerdict() {
+  const { summary, coordinator, self } = data;
+  document.title = summary.headline;
+  fill("source", `pilotmesh ${self.version}, as seen by ${self.name}`);
+  fill("headline", html("span", summary.level, summary.headline));
+  const facts = [
+    ["Members", `${summary.ready} ready, ${summary.desired ?? "unknown"} desired`],
+    ["Coordinator", coordinator ? `${coordinator.pilot}, epoch ${coordinator.epoch}` : "none"],
+    ...summary.maintenance.map(({ label, started }) =>
+      [label, started == null ? "none" : `${duration(Math.max(0, Date.now() / 1000 - started))} ago`]),
+    ["Kubernetes API", self.api],
+  ];
+  fill("facts", ...facts.map(([name, value]) => html("div", "", html("dt", "", name), html("dd", "", value))));
+  fill("findings", ...summary.findings.map(({ level, message, action, notice }) => {
+    const context = [notice?.condition, notice?.rule, notice?.seconds && `for ${duration(notice.seconds)}`].filter(Boolean);
+    return html("li", level === "healthy" ? "dim" : level,
+      html("p", "", ...withCode(message), html("span", "dim", context.map(part => ` · ${part}`).join(""))),
+      html("p", "dim", "What to do: ", ...withCode(action)));
+  }));
+}
+
+// One box for each rack or pool. A single small group is drawn as a ring, anything else in rows.
+function layOut(width) {
+  const groups = [...new Set(data.members.map(member => member.group))].sort();
+  const cell = Math.max(100, ...data.members.map(member => 16 + 8 * member.name.length));
+  const [places, boxes] = [new Map(), []];
+  let top = 0;
+  for (const name of groups) {
+    const members = data.members.filter(member => member.group === name);
+    const columns = Math.max(1, Math.min(members.length, Math.floor(width / cell)));
+    const isRing = groups.length === 1 && members.length > 2 && members.length <= Math.min(8, 2 * columns);
+    const height = isRing ? 350 : 30 + 100 * Math.ceil(members.length / columns);
+    members.forEach((member, index) => {
+      const angle = 2 * Math.PI * index / members.length;
+      places.set(member.name, isRing
+        ? [width / 2 + Math.sin(angle) * Math.min(170, (width - cell) / 2), 165 - Math.cos(angle) * 115]
+        : [(index % columns + 0.5) * width / columns, top + 58 + 100 * Math.floor(index / columns)]);
+    });
+    boxes.push(svg("rect", { class: "group", y: top, width, height, rx: 8 }));
+    boxes.push(svg("text", { class: "title dim", x: 12, y: top + 20 }, name));
+    top += height + 8;
+  }
+  return { places, boxes, height: top };
+}
+
+function drawMember(member, [x, y]) {
+  const leads = member.name === data.coordinator?.pilot;
+  const state = { silent: "unreachable", departed: "shut down" }[member.liveness] ?? member.phase;
+  const label = `${member.name}, ${state}${leads ? ", coordinator" : ""}`;
+  const element = svg("g", {
+    id: `member-${member.name}`, class: `member ${tone(member)}`, transform: `translate(${x} ${y})`,
+    tabindex: 0, role: "button", "aria-label": label, "aria-pressed": selected === member.name,
+  },
+  svg("circle", { class: "track", r: 23 }),
+  svg("circle", { class: "disk", r: 23, pathLength: 100, "stroke-dasharray": `${member.disk ?? 0} 100`, transform: "rotate(-90)" }),
+  svg("circle", { class: "core", r: 17 }),
+  svg("text", { class: "mark", y: 6 }, leads ? "★" : { healthy: "✓", attention: "!" }[tone(member)] ?? ""),
+  svg("text", { class: "name", y: 42 }, member.name),
+  svg("text", { y: 58 }, state));
+  const toggle = event => {
+    event.preventDefault();
+    selected = selected === member.name ? null : member.name;
+    show();
+  };
+  element.addEventListener("click", toggle);
+  element.addEventListener("keydown", event => ["Enter", " "].includes(event.key) && toggle(event));
+  return element;
+}
+
+// The arrow bends, so that it passes the members in between and the arrow in the other direction.
+function drawSuspicion([x1, y1], [x2, y2]) {
+  const [x, y] = [(x1 + x2) / 2 + (y2 - y1) / 5, (y1 + y2) / 2 - (x2 - x1) / 5];
+  const gap = 30 / Math.hypot(x2 - x, y2 - y);
+  const d = `M${x1} ${y1}Q${x} ${y} ${x2 + (x - x2) * gap} ${y2 + (y - y2) * gap}`;
+  return svg("path", { class: "suspicion", d, "marker-end": "url(#arrow)" });
+}
+
+function showMesh() {
+  const { places, boxes, height } = layOut(byId("mesh").clientWidth);
+  const hub = places.get(data.coordinator?.pilot);
+  const votes = data.members.filter(member => hub && member.liveness === "live")
+    .map(member => svg("path", { class: "vote", d: `M${hub}L${places.get(member.name)}` }));
+  const suspicions = data.members.flatMap(member => member.suspects.filter(name => name !== member.name)
+    .map(name => drawSuspicion(places.get(member.name), places.get(name))));
+  const arrow = svg("marker", { id: "arrow", markerWidth: 6, markerHeight: 6, refX: 5, refY: 3, orient: "auto" },
+    svg("path", { d: "M0 0L6 3L0 6z" }));
+  byId("mesh").setAttribute("height", height);
+  fill("mesh", arrow, ...boxes, ...votes, ...suspicions, ...data.members.map(member => drawMember(member, places.get(member.name))));
+}
+
+function showTasks() {
+  const tasks = data.summary.tasks.map(({ title, step, progress }) => {
+    const bar = html("progress", "");
+    bar.setAttribute("aria-label", title);
+    if (progress) bar.value = progress.percent / 100;
+    const left = progress?.secondsLeft ? `, about ${duration(progress.secondsLeft)} left` : "";
+    return html("li", "", html("b", "", title), progress ? ` · ${progress.percent}%${left}` : "", bar, html("p", "dim", step));
+  });
+  fill("tasks", ...(tasks.length ? tasks : [html("li", "dim", "No operation or job is running.")]));
+}
+
+function showTimeline() {
+  const concerns = event => !selected || `${event.subject} ${event.message}`.split(/[^\w-]/).includes(selected);
+  const events = data.events.filter(concerns).map(({ at, verdict, subject, rule, message, count }) => html("li", "",
+    html("span", "dim", at == null ? null : clock(clockOrigin + at)),
+    html("p", { refuses: "attention", waits: "dim" }[verdict] ?? "",
+      html("b", "", verdict === "refuses" ? "Refused: " : "", message.startsWith(subject) ? "" : `${subject}: `), ...withCode(message),
+      html("span", "dim", rule && ` · ${rule}`, count > 1 ? ` · ${count} times` : ""))));
+  fill("timeline", selected ? `Timeline of ${selected}` : "Timeline");
+  fill("events", ...(events.length ? events : [html("li", "dim", "Nothing since this pilot started.")]));
+}
+
+function showTables() {
+  const row = (...cells) => html("tr", "", ...cells.map(cell => html("td", "", cell)));
+  fill("members", ...data.members.map(member => {
+    const { load, version, identity, unintendedEnds } = member.database ?? {};
+    const phase = html("span", tone(member), member.phase, member.liveness === "live" ? "" : " (last report)");
+    return row(member.name, member.group, member.liveness, phase, member.disk == null ? null : `${member.disk}%`,
+      bytes(load), version, identity?.slice(0, 8), unintendedEnds, member.suspects.join(", ") || null);
+  }));
+  const { hash, differing } = data.policy;
+  fill("policy", `Policy in force: ${hash}`, differing.length ? html("span", "working", `, differs on ${differing.join(", ")}`) : "");
+  fill("settings", ...data.settings.map(({ path, value, changed }) =>
+    row(html("code", "", path), changed ? html("b", "", value, " (not the default)") : value)));
+}
+
+function show() {
+  if (data) for (const part of [showVerdict, showMesh, showTasks, showTimeline, showTables]) part();
+}
+
+let freshAt = Date.now();
+async function poll() {
+  let problem = null;
+  try {
+    const response = await fetch("page.json", { cache: "no-store", signal: AbortSignal.timeout(STALE_MS) });
+    if (!response.ok) throw new Error(`HTTP ${response.status}`);
+    const next = await response.json();
+    // The HTTP server keeps answering even if the rest of the pilot hangs.
+    if (next.self.now !== data?.self.now) freshAt = Date.now();
+    if (Date.now() - freshAt > STALE_MS) problem = "the pilot has stopped updating";
+    if (Math.abs(freshAt - next.self.now - clockOrigin) > STALE_MS) clockOrigin = freshAt - next.self.now;
+    data = next;
+    show();
+  } catch (error) {
+    problem = `the pilot does not answer (${error.message})`;
+  }
+  document.body.classList.toggle("stale", problem !== null);
+  if (problem) document.title = "Stale: pilotmesh";
+  fill("link", problem ? html("span", "attention", `Stale since ${clock(freshAt)}: ${problem}`) : html("span", "healthy", "● Live"));
+  setTimeout(poll, POLL_MS);
+}
+
+addEventListener("resize", show);
+poll();

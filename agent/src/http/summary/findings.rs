@@ -1,0 +1,170 @@
+//! What stands between the cluster and good health, and what the user can do about it.
+
+use super::{Level, disk_percent, overview, phase, phase_name};
+use crate::pilot::state::{MemberState, StateDocument};
+use protocol::database::DatabasePhase;
+use protocol::overview::Notice;
+use protocol::search::{HealthStatus, worst_health};
+use protocol::view::Liveness;
+use serde::Serialize;
+
+/// A volume this full, in percent, needs the user.
+const DISK_FULL: u64 = 90;
+const NOTHING: &str = "nothing: this ends by itself";
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Finding {
+    /// `Healthy` for a mere note, `Working` for a wait.
+    pub(crate) level: Level,
+    pub(crate) message: String,
+    pub(crate) action: String,
+    /// Set if it comes from the coordinator.
+    pub(crate) notice: Option<Notice>,
+}
+
+impl Finding {
+    fn new(level: Level, message: impl Into<String>, action: impl Into<String>) -> Self {
+        Self { level, message: message.into(), action: action.into(), notice: None }
+    }
+
+    pub(crate) fn first_sentence(&self) -> &str {
+        self.message.split(". ").next().unwrap_or_default()
+    }
+
+    pub(crate) fn awaits_approval(&self) -> bool {
+        self.notice.as_ref().is_some_and(|notice| notice.approval.is_some() && !notice.approved)
+    }
+}
+
+/// All findings, the most urgent first.
+pub(super) fn all(state: &StateDocument, namespace: Option<&str>) -> Vec<Finding> {
+    let namespace = namespace.map(|name| format!(" -n {name}")).unwrap_or_default();
+    let notices = overview(state).into_iter().flat_map(|overview| &overview.notices);
+    let mut findings = mesh(state, &namespace);
+    findings.extend(notices.map(|notice| of_notice(notice, &namespace)));
+    // An isolated pilot knows nothing about the others, and must not suggest replacing them.
+    let is_isolated = is_isolated(state);
+    let members = state.members.iter().filter(|member| !is_isolated || member.name == state.me.name);
+    findings.extend(members.filter_map(|member| of_member(state, member, &namespace)));
+    findings.extend(search_health(state));
+    findings.sort_by_key(|finding| std::cmp::Reverse(finding.level));
+    findings
+}
+
+fn is_isolated(state: &StateDocument) -> bool {
+    state.roster.len() > 1 && state.members.iter().filter(|member| member.liveness == Liveness::Live).count() == 1
+}
+
+fn mesh(state: &StateDocument, namespace: &str) -> Vec<Finding> {
+    let (me, mut findings) = (&state.me.name, Vec::new());
+    let mut add = |message: String, action: &str| findings.push(Finding::new(Level::Attention, message, action));
+    if let Some(trouble) = &state.me.trouble {
+        add(format!("{me}: {trouble}"), &format!("read `kubectl{namespace} logs {me} -c pilot`"));
+    }
+    if is_isolated(state) {
+        add(
+            format!("{me} cannot reach any other pilot"),
+            "check their pods, the headless Service, ports 7301/TCP and 7302/UDP, and the mesh keys",
+        );
+    }
+    let quorum = "make sure that most pilots run, and reach each other and the Kubernetes API";
+    match state.coordinator.as_ref().map(|coordinator| &coordinator.degraded) {
+        None => add("there is no coordinator".to_owned(), quorum),
+        Some(Some(reason)) => add(format!("the coordinator cannot act: {reason}"), quorum),
+        Some(None) => {}
+    }
+    findings
+}
+
+fn of_notice(notice: &Notice, namespace: &str) -> Finding {
+    let level = match notice.condition.as_deref() {
+        _ if notice.approved => Level::Working,
+        // This rule also refuses for the few seconds that a new pod needs to report. If it lasts, `Stalled` is set.
+        _ if notice.refused && notice.rule != "UnknownHolds" => Level::Attention,
+        // `SizeRefused` stays after the replica count was put back.
+        Some("SizeRefused" | "RepairDelegated") => Level::Healthy,
+        Some("UpgradeUnfinished") if notice.approval.is_none() => Level::Working,
+        Some("Paused" | "VolumesExpanding") | None => Level::Working,
+        Some(_) => Level::Attention,
+    };
+    let (message, action) = match &notice.approval {
+        Some(operation) if notice.approved => (format!("{operation} is approved"), NOTHING.to_owned()),
+        Some(operation) => (notice.message.clone(), format!("pilot approve{namespace} {operation}")),
+        None => (notice.message.clone(), remedy(notice, level).to_owned()),
+    };
+    let message = match &notice.subject {
+        Some(subject) if !message.contains(subject) => format!("{subject}: {message}"),
+        Some(_) | None => message,
+    };
+    Finding { level, message, action, notice: Some(notice.clone()) }
+}
+
+/// Rules are matched by name, because the coordinator may run a newer release.
+fn remedy(notice: &Notice, level: Level) -> &'static str {
+    match notice.rule.as_str() {
+        "AllServing" | "UnknownHolds" => "if this lasts, check the pod, log and node of what is named",
+        "SchemaAgreed" => "if this lasts, compare the schema versions with `nodetool describecluster`",
+        "PeersDecide" => "if this lasts, check the member's log and the network between the members",
+        "ReplicasKeepHomes" => "lower the replication factor first, or request more members",
+        "Bounds" => "change the replica count, or `scale.bounds` in the policy",
+        "RollInBudget" => "if this lasts, look for a member that is down or a PodDisruptionBudget that refuses",
+        "RollStops" => "fix or revert the pod template",
+        "VersionFits" => "set an image that can read the data",
+        "PilotsInPlace" => "if this lasts, fix or revert the pilot image",
+        "UnknownDataStays" => "attach the right volume, or move the data off this one",
+        "FoundOnce" | "AdoptWhole" | "JoinByGrant" | "LeaveByGrant" | "RacksBalanced" => {
+            "if this lasts, check the member's pod and log"
+        }
+        "UnfinishedLeave" => "if this repeats, raise `grace`",
+        "OneVersion" => "let the upgrade finish",
+        "Paused" => "run `pilot resume`",
+        "MaintenanceWindow" => "wait for the window, or change it in the policy",
+        "Settle" | "OneOldLease" => NOTHING,
+        _ if level == Level::Working => "wait, and follow the progress with `pilot status --watch`",
+        _ => "follow the message; docs/reference/conditions-events.md explains each rule and condition",
+    }
+}
+
+fn of_member(state: &StateDocument, member: &MemberState, namespace: &str) -> Option<Finding> {
+    let (name, phase) = (&member.name, phase(member));
+    let is_subject = state.operation.as_ref().is_some_and(|operation| operation.subject == name.as_str());
+    // A member that was scaled in stays listed for a while.
+    let should_serve = !is_subject && state.roster.iter().any(|voter| voter.name == *name);
+    let describe = || format!("check `kubectl{namespace} describe pod {name}`");
+    let in_phase = |level, action: String| Finding::new(level, format!("{name} is {}", phase_name(phase)), action);
+    match member.liveness {
+        Liveness::Silent | Liveness::Departed if !should_serve => None,
+        Liveness::Silent => {
+            let action =
+                format!("{}; if its node and disk are gone, run `pilot replace{namespace} {name}`", describe());
+            Some(Finding::new(Level::Attention, format!("the pilot of {name} is unreachable"), action))
+        }
+        Liveness::Departed => {
+            let action = format!("if it does not return, {}", describe());
+            Some(Finding::new(Level::Working, format!("the pilot of {name} has shut down"), action))
+        }
+        Liveness::Live => {
+            if matches!(phase, DatabasePhase::CrashLooping | DatabasePhase::Unresponsive | DatabasePhase::JoinFailed) {
+                return Some(in_phase(Level::Attention, format!("read `kubectl{namespace} logs {name}`")));
+            }
+            if let Some(percent) = disk_percent(member).filter(|percent| *percent >= DISK_FULL) {
+                let message = format!("the volume of {name} is {percent}% full");
+                return Some(Finding::new(Level::Attention, message, "expand the volumes, or delete snapshots"));
+            }
+            let action = format!("if this lasts, read `kubectl{namespace} logs {name} --all-containers`");
+            (should_serve && phase != DatabasePhase::Serving).then(|| in_phase(Level::Working, action))
+        }
+    }
+}
+
+fn search_health(state: &StateDocument) -> Option<Finding> {
+    let live = state.members.iter().filter(|member| member.liveness == Liveness::Live);
+    let health = worst_health(live.filter_map(|member| member.database.as_ref()?.search.as_deref()))?;
+    let level = match health.status {
+        HealthStatus::Green => return None,
+        HealthStatus::Yellow => Level::Working,
+        HealthStatus::Red => Level::Attention,
+    };
+    let message = format!("the cluster is {}, with {} unassigned shards", health.status, health.unassigned);
+    Some(Finding::new(level, message, "if this lasts, query `_cluster/allocation/explain`"))
+}

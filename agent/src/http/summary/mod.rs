@@ -1,0 +1,172 @@
+//! Condenses a state document into an answer: is the cluster healthy, what is it doing, and does it need the user?
+//!
+//! `pilot status`, `pilot why`, `pilot doctor`, the status page and the metrics all use it, so they agree.
+
+mod findings;
+#[cfg(test)]
+mod tests;
+pub(crate) mod timeline;
+
+pub(crate) use findings::Finding;
+
+use crate::pilot::state::{MemberState, StateDocument};
+use protocol::database::DatabasePhase;
+use protocol::id::{OperationId, PilotName};
+use protocol::overview::{Estimate, StatusOverview};
+use protocol::view::Liveness;
+use serde::Serialize;
+
+/// How the cluster is doing, from best to worst.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Level {
+    Healthy,
+    Working,
+    Attention,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Summary {
+    pub(crate) name: String,
+    pub(crate) level: Level,
+    pub(crate) headline: String,
+    pub(crate) ready: usize,
+    /// Unknown without a coordinator, or with one of an earlier release.
+    pub(crate) desired: Option<usize>,
+    /// The most urgent first.
+    pub(crate) findings: Vec<Finding>,
+    pub(crate) tasks: Vec<Task>,
+    /// The last backup and repair, as far as they are configured.
+    pub(crate) maintenance: Vec<LastRun>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct LastRun {
+    pub(crate) label: &'static str,
+    /// When it started, in Unix seconds. `None` if none has completed.
+    pub(crate) started: Option<u64>,
+}
+
+/// The running operation, or a job.
+#[derive(Debug, Serialize)]
+pub(crate) struct Task {
+    pub(crate) title: String,
+    pub(crate) step: String,
+    pub(crate) progress: Option<Estimate>,
+}
+
+impl Summary {
+    /// Summarizes a state. The namespace, if known, goes into suggested commands.
+    pub(crate) fn of(state: &StateDocument, namespace: Option<&str>) -> Self {
+        let name = cluster_name(state).to_owned();
+        let is_ready =
+            |member: &&MemberState| member.liveness == Liveness::Live && phase(member) == DatabasePhase::Serving;
+        let ready = state.members.iter().filter(is_ready).count();
+        let desired = overview(state).and_then(|overview| usize::try_from(overview.desired?).ok());
+        let (findings, tasks) = (findings::all(state, namespace), tasks(state));
+        let expected = desired.unwrap_or(state.roster.len());
+        let count = format!("{ready} of {expected} members ready");
+        let is_paused = state.maintenance.as_ref().is_some_and(|maintenance| maintenance.paused);
+        let worst = findings.first().filter(|finding| finding.level > Level::Healthy);
+        let (level, verdict) = match (worst, tasks.first()) {
+            (Some(finding), _) if finding.level == Level::Attention => {
+                (Level::Attention, format!("needs you: {}", finding.first_sentence()))
+            }
+            _ if is_paused => (Level::Working, format!("is paused: {count}")),
+            (_, Some(task)) => (Level::Working, format!("is working: {}", task.title)),
+            (Some(finding), None) => (Level::Working, format!("is waiting: {}", finding.first_sentence())),
+            (None, None) if ready != expected || ready == 0 => (Level::Working, format!("is working: {count}")),
+            (None, None) => (Level::Healthy, format!("is healthy: {count}")),
+        };
+        Self {
+            headline: format!("{name} {verdict}"),
+            name,
+            level,
+            ready,
+            desired,
+            findings,
+            tasks,
+            maintenance: maintenance(state),
+        }
+    }
+}
+
+/// The cluster's name, which is that of its first StatefulSet. Further racks append `-RACK` to it.
+fn cluster_name(state: &StateDocument) -> &str {
+    let pods = state.roster.iter().map(|voter| &voter.name).chain(state.members.iter().map(|member| &member.name));
+    let own = state.me.name.set();
+    pods.map(PilotName::set).filter(|set| own.starts_with(set)).min_by_key(|set| set.len()).unwrap_or(own)
+}
+
+/// The coordinator's overview.
+pub(crate) fn overview(state: &StateDocument) -> Option<&StatusOverview> {
+    let coordinator = &state.coordinator.as_ref()?.pilot;
+    Some(&state.members.iter().find(|member| member.name == *coordinator)?.report.as_ref()?.overview)
+}
+
+/// The progress of the operation or job with this name.
+pub(crate) fn progress<'a>(state: &'a StateDocument, name: &OperationId) -> Option<&'a Estimate> {
+    overview(state)?.progress.iter().find(|estimate| estimate.name == *name)
+}
+
+/// A member's rack or pool. Its StatefulSet stands in if its pilot reports none.
+pub(crate) fn group(member: &MemberState) -> &str {
+    member.report.as_ref().and_then(|report| report.overview.rack.as_deref()).unwrap_or(member.name.set())
+}
+
+/// A member's last reported phase.
+pub(crate) fn phase(member: &MemberState) -> DatabasePhase {
+    member.database.as_ref().map_or(DatabasePhase::Unknown, |database| database.phase)
+}
+
+/// A phase as `/state` spells it.
+fn phase_name(phase: DatabasePhase) -> String {
+    serde_json::json!(phase).as_str().unwrap_or_default().to_owned()
+}
+
+/// How full a member's volume is, in percent.
+pub(crate) fn disk_percent(member: &MemberState) -> Option<u64> {
+    let disk = member.database.as_ref()?.disk?;
+    disk.used.saturating_mul(100).checked_div(disk.total)
+}
+
+fn tasks(state: &StateDocument) -> Vec<Task> {
+    let operation = state.operation.iter().map(|operation| {
+        let verb = match operation.kind.as_str() {
+            "form" => "initializing",
+            "join" => "adding",
+            "leave" => "decommissioning",
+            "restart" => "restarting",
+            "replace" => "replacing",
+            other => other,
+        };
+        Task {
+            title: format!("{verb} {}", operation.subject),
+            step: operation.step.clone(),
+            progress: progress(state, &operation.operation).cloned(),
+        }
+    });
+    let jobs = state.jobs.iter().map(|job| Task {
+        title: format!("{}, {} of {} members done", job.kind, job.members_done, job.members_total),
+        step: job.step.clone(),
+        progress: progress(state, &job.job).cloned(),
+    });
+    operation.chain(jobs).chain(backup_task(state)).collect()
+}
+
+/// The running backup, verification or restore.
+pub(crate) fn backup_task(state: &StateDocument) -> Option<Task> {
+    let task = state.backups.as_ref()?.task.as_ref()?;
+    Some(Task {
+        title: format!("{} {}", task.work.action, task.work.backup),
+        step: task.step.to_string(),
+        progress: progress(state, &task.id).cloned(),
+    })
+}
+
+fn maintenance(state: &StateDocument) -> Vec<LastRun> {
+    let backups = state.backups.iter().flat_map(|all| [("last backup", all.newest), ("verified", all.newest_verified)]);
+    let repairs = state.maintenance.iter().filter(|all| all.last_repair.or(all.next_repair).is_some());
+    let runs = backups.chain(repairs.map(|all| ("last repair", all.last_repair)));
+    runs.map(|(label, started)| LastRun { label, started }).collect()
+}

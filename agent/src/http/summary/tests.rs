@@ -1,0 +1,83 @@
+use super::{Level, Summary, timeline};
+use crate::http::sample::{decisions, entry, healthy, overview};
+use crate::pilot::state::StateDocument;
+use protocol::database::{DatabasePhase, Disk};
+use protocol::id::OperationId;
+use protocol::overview::Notice;
+use protocol::report::DatabaseReport;
+use protocol::view::Liveness;
+
+fn summary(change: impl FnOnce(&mut StateDocument)) -> Summary {
+    let mut state = healthy();
+    change(&mut state);
+    Summary::of(&state, Some("shop"))
+}
+
+fn database(state: &mut StateDocument) -> &mut DatabaseReport {
+    state.members[0].database.as_mut().expect("a report")
+}
+
+#[test]
+fn headline_names_the_most_urgent_fact() {
+    let check = |expected: &str, change: fn(&mut StateDocument)| assert_eq!(summary(change).headline, expected);
+    check("orders is healthy: 3 of 3 members ready", |_| {});
+    check("orders is working: 3 of 5 members ready", |s| overview(s).desired = Some(5));
+    check("orders is waiting: orders-0 is starting", |s| database(s).phase = DatabasePhase::Starting);
+    check("orders needs you: orders-0 is crash-looping", |s| database(s).phase = DatabasePhase::CrashLooping);
+    check("orders needs you: there is no coordinator", |s| s.coordinator = None);
+    check("orders needs you: the pilot of orders-2 is unreachable", |s| s.members[2].liveness = Liveness::Silent);
+    check("orders needs you: the volume of orders-0 is 95% full", |s| {
+        database(s).disk = Some(Disk { used: 95, total: 100 });
+    });
+}
+
+#[test]
+fn isolated_pilot_suggests_replacing_no_member() {
+    let isolated = summary(|state| [0, 2].into_iter().for_each(|n| state.members[n].liveness = Liveness::Silent));
+    assert_eq!(isolated.headline, "orders needs you: orders-1 cannot reach any other pilot");
+    assert_eq!(isolated.findings.len(), 1);
+}
+
+#[test]
+fn member_that_was_scaled_in_is_no_problem() {
+    let scaled_in = summary(|state| {
+        state.members[2].liveness = Liveness::Silent;
+        state.roster.pop();
+        overview(state).desired = Some(2);
+    });
+    assert_eq!(scaled_in.level, Level::Healthy);
+}
+
+#[test]
+fn approval_needs_the_user_only_until_it_is_given() {
+    let lost = |approved| {
+        let (condition, approval) = (Some("DataLost".into()), Some(OperationId::new("7-replace-orders-2")));
+        summary(|s| overview(s).notices.push(Notice { condition, approval, approved, ..Notice::default() }))
+    };
+    assert_eq!((lost(false).level, lost(true).level), (Level::Attention, Level::Working));
+    assert_eq!(lost(false).findings[0].action, "pilot approve -n shop 7-replace-orders-2");
+}
+
+#[test]
+fn unknown_condition_needs_the_user_but_a_past_refusal_does_not() {
+    let level = |kind: &str| {
+        summary(|s| overview(s).notices.push(Notice { condition: Some(kind.into()), ..Notice::default() })).level
+    };
+    assert_eq!((level("OfANewerRelease"), level("SizeRefused")), (Level::Attention, Level::Healthy));
+}
+
+#[test]
+fn alternating_repeats_are_folded_into_the_newest() {
+    let mut decisions = decisions();
+    decisions.own = (1..=3).map(|number| entry(number, 60_000 + number)).collect();
+    let folded = timeline::fold(timeline::decisions(&decisions));
+    let lines: Vec<_> = folded.iter().map(|event| (event.subject.as_str(), event.count)).collect();
+    assert_eq!(lines, [("orders-3", 3), ("orders-4", 3), ("orders-2", 1)]);
+    assert_eq!(folded[0].at, Some(decisions.own[2].at));
+}
+
+#[test]
+fn member_is_not_mentioned_by_a_longer_name() {
+    assert!(timeline::mentions("waiting for orders-1.", "orders-1"));
+    assert!(!timeline::mentions("waiting for orders-10", "orders-1"));
+}

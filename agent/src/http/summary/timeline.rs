@@ -1,0 +1,112 @@
+//! Recent decisions and changes in the mesh, as one list with repeats folded.
+
+use super::{phase, phase_name};
+use crate::pilot::state::{DecisionsDocument, StateDocument};
+use policies::plan::{Rule, Verdict};
+use protocol::time::Timestamp;
+use protocol::view::Liveness;
+use serde::Serialize;
+
+/// One line of the timeline.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct Event {
+    /// On the reporting pilot's clock. Pilots of the first release do not report when a summary arrived.
+    pub(crate) at: Option<Timestamp>,
+    /// A verdict such as `waits`, or empty for a change that the pilot observed.
+    pub(crate) verdict: String,
+    pub(crate) subject: String,
+    pub(crate) rule: String,
+    pub(crate) message: String,
+    pub(crate) count: u32,
+}
+
+impl Event {
+    /// Whether it is bookkeeping that changes nothing for the user.
+    pub(crate) fn is_internal(&self) -> bool {
+        // Under `StampFirst`, `done` is a change of coordinator.
+        (self.rule == Rule::StampFirst.word() && self.verdict != Verdict::Done.word())
+            || (self.rule == Rule::PeersDecide.word() && self.message.starts_with("annotating its PVC"))
+            || self.rule == Rule::OneOldLease.word()
+    }
+}
+
+/// Whether the text contains this whole name: `orders-1` is not in `orders-10`.
+pub(crate) fn mentions(text: &str, name: &str) -> bool {
+    text.split(|c: char| !c.is_alphanumeric() && c != '-').any(|word| word == name)
+}
+
+/// The pilot's own decisions and those that it received, newest first.
+pub(crate) fn decisions(decisions: &DecisionsDocument) -> Vec<Event> {
+    let event = |at, verdict: &str, subject: &str, rule: &str, message: &str| Event {
+        at,
+        verdict: verdict.to_owned(),
+        // A pilot's process is named `POD/GENERATION`.
+        subject: subject
+            .split_once('/')
+            .filter(|(_, n)| n.parse::<u64>().is_ok())
+            .map_or(subject, |(pod, _)| pod)
+            .into(),
+        rule: rule.to_owned(),
+        message: message.to_owned(),
+        count: 1,
+    };
+    let mut events = Vec::new();
+    for entry in &decisions.own {
+        for reason in &entry.reasons {
+            let event = event(Some(entry.at), reason.verdict.word(), &reason.subject, reason.rule.word(), &reason.fact);
+            events.push(((event.at, entry.epoch, entry.number), event));
+        }
+    }
+    for (index, brief) in decisions.heard.iter().enumerate() {
+        let (subject, verdict, rule, message) = split_summary(&brief.text).unwrap_or(("", "", "", &brief.text));
+        let event = event(decisions.heard_at.get(index).copied(), verdict, subject, rule, message);
+        events.push(((event.at, brief.epoch, brief.number), event));
+    }
+    let all_timed = decisions.heard_at.len() == decisions.heard.len();
+    events.sort_by_key(|((at, epoch, number), _)| std::cmp::Reverse((at.filter(|_| all_timed), *epoch, *number)));
+    events.into_iter().map(|(_, event)| event).collect()
+}
+
+/// Splits `SUBJECT VERDICT [RULE] MESSAGE`.
+fn split_summary(text: &str) -> Option<(&str, &str, &str, &str)> {
+    let (head, rest) = text.split_once(" [")?;
+    let ((subject, verdict), (rule, message)) = head.rsplit_once(' ').zip(rest.split_once("] "))?;
+    Some((subject, verdict, rule, message))
+}
+
+/// Counts a repeat in its newest occurrence instead of listing it, even if a few other lines alternate with it.
+pub(crate) fn fold(newest_first: impl IntoIterator<Item = Event>) -> Vec<Event> {
+    const LOOK_BACK: usize = 4;
+    let mut folded: Vec<Event> = Vec::new();
+    for event in newest_first {
+        let is_same = |newer: &&mut Event| {
+            (&newer.verdict, &newer.subject, &newer.message) == (&event.verdict, &event.subject, &event.message)
+        };
+        match folded.iter_mut().rev().take(LOOK_BACK).find(is_same) {
+            Some(newer) => newer.count += 1,
+            None => folded.push(event),
+        }
+    }
+    folded
+}
+
+/// The changes of liveness and phase between two states of one pilot.
+pub(crate) fn changes(old: &StateDocument, new: &StateDocument) -> Vec<Event> {
+    let mut events = Vec::new();
+    for member in &new.members {
+        let Some(before) = old.members.iter().find(|before| before.name == member.name) else { continue };
+        let message = match member.liveness {
+            Liveness::Live if before.liveness != Liveness::Live => "its pilot became reachable".to_owned(),
+            Liveness::Live if before.generation != member.generation => "its pilot restarted".to_owned(),
+            Liveness::Live if phase(before) != phase(member) => {
+                format!("its database is {}", phase_name(phase(member)))
+            }
+            Liveness::Silent if before.liveness == Liveness::Live => "its pilot became unreachable".to_owned(),
+            Liveness::Departed if before.liveness != Liveness::Departed => "its pilot shut down".to_owned(),
+            Liveness::Live | Liveness::Silent | Liveness::Departed => continue,
+        };
+        let (at, subject) = (Some(new.me.now), member.name.to_string());
+        events.push(Event { at, verdict: String::new(), subject, rule: String::new(), message, count: 1 });
+    }
+    events
+}
