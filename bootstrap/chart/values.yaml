@@ -155,3 +155,6 @@ document: false
 
 # Whether to create a NetworkPolicy.
 networkPolicy: true
+
+# Objects for the Prometheus Operator and Grafana (docs/tasks/monitor.md).
+# monitoring: { podMonitor: true, alerts: true, dashboard: true, labels: { release: kube-prometheus-stack } }

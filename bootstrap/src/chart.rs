@@ -138,6 +138,7 @@ fn database_schema(profile: &Profile) -> Result<Value, SchemaFault> {
         "networkPolicy".to_owned(),
         json!({ "description": "Whether to create a NetworkPolicy.", "type": "boolean" }),
     );
+    properties.insert("monitoring".to_owned(), monitoring_schema());
     // What Helm itself hands to a chart that another one contains.
     properties.insert("global".to_owned(), json!({ "description": "Not used.", "type": "object" }));
     properties.insert(
@@ -168,6 +169,21 @@ fn add_spellings(schema: &mut Value) {
     }
     schema["properties"]["heap"]["pattern"] = json!("^[0-9]{1,6}([mg]|[MG]i?)$");
     schema["properties"]["imagePullSecrets"]["items"] = json!({ "type": ["string", "object"], "required": ["name"] });
+}
+
+fn monitoring_schema() -> Value {
+    json!({
+        "description": "Objects for the Prometheus Operator and Grafana.",
+        "type": "object",
+        "additionalProperties": false,
+        "properties": {
+            "podMonitor": { "description": "Whether to create a PodMonitor.", "type": "boolean" },
+            "alerts": { "description": "Whether to create a PrometheusRule.", "type": "boolean" },
+            "dashboard": { "description": "Whether to create a ConfigMap with a Grafana dashboard.", "type": "boolean" },
+            "labels": { "description": "Labels for these objects.", "type": "object", "additionalProperties": { "type": "string" } },
+            "runbookUrl": { "description": "The URL of docs/troubleshooting.md.", "type": "string", "pattern": "^https?://[^ #{}]+$" },
+        },
+    })
 }
 
 /// The content of `chart/profiles/NAME.yaml`, from which the templates take all that they know about a database.

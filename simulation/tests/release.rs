@@ -28,7 +28,7 @@ fn shell(directory: &Path, script: &str) -> String {
 
 /// Forms a cluster and scales it out with the programs in `bin`.
 fn run_cluster(bin: &Path, pilot: &str) {
-    let sandbox = Sandbox::start(&bin.join("sandbox"));
+    let sandbox = Sandbox::start(&bin.join("sandbox"), "--database model");
     sandbox.command("scale 4");
     eventually("four members serve", || {
         let status = output(Command::new(bin.join(pilot)).args(["status", "--url", &sandbox.url("cassandra-0")]));

@@ -70,7 +70,7 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 
 {{/* The `spec` of the cluster's document, as JSON: the values that are its own. */}}
 {{- define "pilotmesh.document" -}}
-{{- $spec := omit .Values "database" "enabled" "members" "name" "networkPolicy" "document" "global" | deepCopy -}}
+{{- $spec := omit .Values "database" "enabled" "members" "name" "networkPolicy" "monitoring" "document" "global" | deepCopy -}}
 {{- /* The Kubernetes API takes an amount as a text or as a whole number, and nothing else. */ -}}
 {{- range $of := concat (list $spec $spec.pilot) ($spec.pools | default list) -}}
 {{- range $amounts := $of.resources -}}

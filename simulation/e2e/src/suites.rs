@@ -76,6 +76,13 @@ pub(crate) const SUITES: &[Suite] = &[
         command: "cargo test --workspace --test sandbox_cli -- --include-ignored",
     },
     Suite {
+        name: "observe",
+        tier: Tier::E2e,
+        about: "the status page in Chromium, `pilot status --watch`, and the alerts and dashboard in Prometheus",
+        inputs: EVERYTHING,
+        command: "cargo test --workspace --test observe -- --ignored --test-threads=1",
+    },
+    Suite {
         name: "install",
         tier: Tier::E2e,
         about: "a cluster run from the release archive, and from `cargo install --git`",

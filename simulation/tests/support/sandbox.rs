@@ -1,4 +1,4 @@
-//! A running `sandbox up` on the model database, driven through its command line.
+//! A running `sandbox up`, driven through its command line.
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -30,13 +30,13 @@ pub(crate) struct Sandbox {
 }
 
 impl Sandbox {
-    /// Starts three members, and waits until they serve.
-    pub(crate) fn start(program: &Path) -> Self {
+    /// Runs `sandbox up` with these flags, and waits until all members serve.
+    pub(crate) fn start(program: &Path, flags: &str) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let events = directory.path().join("events");
         let process = Daemon::spawn(
             Command::new(program)
-                .args(["up", "--json", "--database", "model", "--dir"])
+                .args(format!("up {flags} --json --dir").split(' '))
                 .arg(directory.path().join("s"))
                 .current_dir(&directory)
                 .stdout(std::fs::File::create(&events).expect("a file")),

@@ -74,7 +74,7 @@ fn every_page_named_in_the_source_exists() {
 
 #[test]
 fn every_metric_in_the_alert_rules_is_in_the_reference() {
-    let (page, reference) = (read("docs/tasks/monitor.md"), read("docs/reference/metrics.md"));
+    let (page, reference) = (read("bootstrap/chart/monitoring/alerts.yaml"), read("docs/reference/metrics.md"));
     let words = page.split(|c: char| !(c.is_ascii_alphanumeric() || c == '_'));
     let metrics: Vec<&str> =
         words.filter(|word| word.starts_with("pilot_") || word.starts_with("cassandra_")).collect();

@@ -1,0 +1,101 @@
+# Prometheus alert rules for one cluster, whose pods are scraped as the job "pilotmesh". The chart puts in the release's job.
+groups:
+  - name: pilotmesh
+    rules:
+      - alert: PilotmeshNoMetrics
+        expr: absent(up{job="pilotmesh"})
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Prometheus finds no pod of {{ $labels.job }}.
+          runbook_url: docs/troubleshooting.md#missing-metrics
+      - alert: PilotmeshPilotDown
+        expr: up{job="pilotmesh"} == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The pilot of {{ $labels.instance }} cannot be scraped.
+          runbook_url: docs/troubleshooting.md#missing-metrics
+      - alert: PilotmeshNoCoordinator
+        expr: max by (job) (pilot_coordinator_known{job="pilotmesh"} - pilot_coordinator_degraded{job="pilotmesh"}) == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Cluster {{ $labels.job }} has no working coordinator.
+          runbook_url: docs/troubleshooting.md#lost-quorum
+      - alert: PilotmeshPilotIsolated
+        expr: pilot_pilots{job="pilotmesh", liveness="live"} == 1 and ignoring (liveness) pilot_roster_voters{job="pilotmesh"} > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The pilot of {{ $labels.instance }} reaches no other pilot.
+          runbook_url: docs/troubleshooting.md#lost-quorum
+      - alert: PilotmeshMemberMissing
+        expr: max by (job) (pilot_pilots{job="pilotmesh", liveness="live"}) < max by (job) (pilot_members_desired{job="pilotmesh"})
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has fewer running pods than requested.
+          runbook_url: docs/troubleshooting.md#dead-node
+      - alert: PilotmeshMemberDown
+        expr: pilot_database_down{job="pilotmesh"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The database of {{ $labels.instance }} is not serving.
+          runbook_url: docs/troubleshooting.md#find-your-symptom
+      - alert: PilotmeshDatabaseCrashing
+        expr: increase(pilot_database_unintended_ends_total{job="pilotmesh"}[30m]) > 2
+        labels: { severity: warning }
+        annotations:
+          summary: The database of {{ $labels.instance }} keeps crashing.
+          runbook_url: docs/troubleshooting.md#find-your-symptom
+      - alert: PilotmeshDiskFilling
+        expr: pilot_database_disk_used_bytes{job="pilotmesh"} / pilot_database_disk_size_bytes{job="pilotmesh"} > 0.7
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The volume of {{ $labels.instance }} is over 70% full.
+          runbook_url: docs/troubleshooting.md#full-disk
+      - alert: PilotmeshDiskFull
+        expr: pilot_database_disk_used_bytes{job="pilotmesh"} / pilot_database_disk_size_bytes{job="pilotmesh"} > 0.9
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The volume of {{ $labels.instance }} is over 90% full.
+          runbook_url: docs/troubleshooting.md#full-disk
+      - alert: PilotmeshDataLost
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition="DataLost"}) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: A member of {{ $labels.job }} has lost its data.
+          runbook_url: docs/troubleshooting.md#lost-disk
+      - alert: PilotmeshStalled
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition="Stalled"}) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} is waiting without progress.
+          runbook_url: docs/troubleshooting.md#stalled-operation
+      - alert: PilotmeshMaintenanceOverdue
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition=~"Backup.*|RepairOverdue"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has the condition {{ $labels.condition }}.
+          runbook_url: docs/troubleshooting.md#overdue-backup-or-repair
+      - alert: PilotmeshSearchClusterRed
+        expr: max by (job) (search_cluster_health{job="pilotmesh", status="red"}) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Cluster {{ $labels.job }} has unavailable shards.
+          runbook_url: docs/troubleshooting.md#find-your-symptom
+      - alert: PilotmeshNeedsAttention
+        expr: max by (job) (pilot_cluster_status{job="pilotmesh", status="attention"}) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} needs you. Run `pilot why`.
+          runbook_url: docs/troubleshooting.md#find-your-symptom

@@ -1,0 +1,87 @@
+//! The chart's alert rules under `promtool test rules`.
+
+use crate::sandbox::output;
+use crate::{has, items, rendered};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::process::Command;
+
+/// A healthy pilot's series, without their job and instance.
+const HEALTHY: [(&str, &str); 12] = [
+    ("up", "1"),
+    ("pilot_coordinator_known", "1"),
+    ("pilot_coordinator_degraded", "0"),
+    ("pilot_roster_voters", "3"),
+    ("pilot_pilots liveness='live'", "3"),
+    ("pilot_members_desired", "3"),
+    ("pilot_database_down", "0"),
+    ("pilot_database_unintended_ends_total", "7"),
+    ("pilot_database_disk_used_bytes", "69"),
+    ("pilot_database_disk_size_bytes", "100"),
+    ("pilot_cluster_status status='attention'", "0"),
+    ("search_cluster_health status='red'", "0"),
+];
+
+/// A series, its value for 40 minutes, and the alerts that then fire.
+const CASES: [(&str, &str, &[&str]); 18] = [
+    ("up", "1", &[]),
+    ("up", "_", &["NoMetrics"]),
+    ("up", "0", &["PilotDown"]),
+    ("pilot_coordinator_known", "0", &["NoCoordinator"]),
+    ("pilot_coordinator_degraded", "1", &["NoCoordinator"]),
+    ("pilot_pilots liveness='live'", "1", &["MemberMissing", "PilotIsolated"]),
+    ("pilot_members_desired", "4", &["MemberMissing"]),
+    ("pilot_database_down", "1", &["MemberDown"]),
+    ("pilot_database_unintended_ends_total", "0+0.2", &["DatabaseCrashing"]),
+    ("pilot_database_disk_used_bytes", "71", &["DiskFilling"]),
+    ("pilot_database_disk_used_bytes", "91", &["DiskFilling", "DiskFull"]),
+    ("pilot_condition condition='DataLost'", "1", &["DataLost"]),
+    ("pilot_condition condition='Stalled'", "1", &["Stalled"]),
+    ("pilot_condition condition='BackupOverdue'", "1", &["MaintenanceOverdue"]),
+    ("pilot_condition condition='RepairOverdue'", "1", &["MaintenanceOverdue"]),
+    ("pilot_condition condition='Paused'", "1", &[]),
+    ("search_cluster_health status='red'", "1", &["SearchClusterRed"]),
+    ("pilot_cluster_status status='attention'", "1", &["NeedsAttention"]),
+];
+
+/// Another cluster has the same fault, and must raise no second alert. Nothing fires in the first minute.
+fn test_case((series, value, alerts): (&str, &str, &[&str])) -> Value {
+    let all: BTreeMap<_, _> = HEALTHY.into_iter().chain([(series, value)]).collect();
+    let input = all.iter().flat_map(|(series, value)| {
+        let (name, labels) = series.split_once(' ').unwrap_or((series, ""));
+        let is_documented = include_str!("../../../docs/reference/metrics.md").contains(&format!("| `{name}`"));
+        assert!(name == "up" || is_documented, "{name} is not a metric");
+        ["shop/orders", "shop/payments"].map(|job| {
+            json!({ "series": format!("{name}{{job='{job}',instance='orders-0',{labels}}}"), "values": format!("{value}x40") })
+        })
+    });
+    let samples = alerts.iter().map(|name| json!({ "labels": format!("{{alertname='Pilotmesh{name}'}}"), "value": 1 }));
+    let firing = "count by (alertname) (ALERTS{alertstate='firing', namespace='shop'})";
+    json!({ "name": format!("{series} {value}"), "interval": "1m", "input_series": input.collect::<Value>(), "promql_expr_test": [
+        { "expr": firing, "eval_time": "1m", "exp_samples": [] },
+        { "expr": firing, "eval_time": "35m", "exp_samples": samples.collect::<Value>() },
+    ] })
+}
+
+#[test]
+#[ignore = "needs promtool: `cargo e2e --shard observe`"]
+fn each_fault_fires_its_alert_which_links_to_a_runbook() {
+    if !has(&["promtool"]) {
+        return;
+    }
+    let Some(rules) = rendered("alerts") else { return };
+    let runbooks = include_str!("../../../docs/troubleshooting.md").to_lowercase();
+    for rule in items(&rules["spec"]["groups"][0]["rules"]) {
+        let mut tested = CASES.iter().flat_map(|(_, _, alerts)| *alerts);
+        assert!(tested.any(|name| rule["alert"] == format!("Pilotmesh{name}")), "no case for {rule}");
+        let url = rule["annotations"]["runbook_url"].as_str().expect("a runbook");
+        let heading = url.strip_prefix("https://wiki.example/db#").expect(url).replace('-', " ");
+        assert!(runbooks.contains(&format!("\n## {heading}\n")), "no runbook at {url}");
+    }
+    let directory = tempfile::tempdir().expect("a directory");
+    let tests = json!({ "rule_files": ["rules.yaml"], "tests": CASES.map(test_case) });
+    std::fs::write(directory.path().join("rules.yaml"), rules["spec"].to_string()).expect("written");
+    std::fs::write(directory.path().join("tests.yaml"), tests.to_string()).expect("written");
+    let result = output(Command::new("promtool").args(["test", "rules", "tests.yaml"]).current_dir(&directory));
+    assert!(result.contains("SUCCESS"), "{result}");
+}

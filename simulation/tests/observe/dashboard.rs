@@ -1,0 +1,76 @@
+//! Every query of the chart's dashboard, against a Prometheus that scrapes a sandbox as the PodMonitor describes.
+
+use crate::sandbox::{Daemon, Sandbox, eventually};
+use crate::{SANDBOX, curl, free_port, has, items, model_cluster, rendered};
+use serde_json::{Value, json};
+use std::path::Path;
+use std::process::Command;
+
+fn queries(panel: &Value) -> Vec<String> {
+    let own = items(&panel["targets"]).map(|target| target["expr"].as_str().expect("a query").to_owned());
+    own.chain(items(&panel["panels"]).flat_map(queries)).collect()
+}
+
+/// Checks that each selected query returns data for these pods.
+fn check(start: impl FnOnce() -> Sandbox, pods: &[&str], is_selected: impl Fn(&str) -> bool) {
+    if !has(&["prometheus", "curl"]) {
+        return;
+    }
+    let Some((monitor, map)) = rendered("podMonitor").zip(rendered("dashboard")) else { return };
+    let file = map["data"].as_object().and_then(|files| files.values().next()?.as_str()).expect("a file");
+    let dashboard: Value = serde_json::from_str(file).expect("JSON");
+    let job = dashboard["templating"]["list"][1]["current"]["value"].as_str().expect("a job");
+
+    let sandbox = start();
+    let target = |pod: &&str| json!({ "targets": [sandbox.url(pod).trim_start_matches("http://")], "labels": { "__meta_kubernetes_pod_name": pod } });
+    let configuration = json!({ "scrape_configs": [{
+        "job_name": "pods",
+        "scrape_interval": "1s",
+        "static_configs": pods.iter().map(target).collect::<Value>(),
+        "relabel_configs": monitor["spec"]["podMetricsEndpoints"][0]["relabelings"],
+    }] });
+    let directory = tempfile::tempdir().expect("a directory");
+    std::fs::write(directory.path().join("config"), configuration.to_string().replace("Label", "_label"))
+        .expect("written");
+    let address = format!("127.0.0.1:{}", free_port());
+    let flags = ["--config.file=config", "--storage.tsdb.path=data", "--log.level=error", "--web.listen-address"];
+    let _prometheus = Daemon::spawn(Command::new("prometheus").args(flags).arg(&address).current_dir(&directory));
+
+    let mut selected = queries(&dashboard);
+    selected.retain(|query| is_selected(query));
+    assert!(!selected.is_empty());
+    selected.push(format!("pilot_build_info{{instance='{}'}}", pods[0]));
+    for query in selected {
+        let query = format!("query={}", query.replace("$job", job).replace("$__rate_interval", "1m"));
+        eventually(&format!("{query} has data"), || {
+            let answer = curl(&format!("http://{address}/api/v1/query"), &["--data-urlencode", &query])?;
+            assert_eq!(answer["status"], "success", "{query}: {answer}");
+            items(&answer["data"]["result"]).next().map(|_| ()).ok_or_else(|| answer.to_string())
+        });
+    }
+}
+
+#[test]
+#[ignore = "needs Prometheus: `cargo e2e --shard observe`"]
+fn general_panels_have_data() {
+    let start = || {
+        let sandbox = model_cluster();
+        // A refused size sets a condition.
+        sandbox.command("scale 2");
+        sandbox
+    };
+    let is_general = |query: &str| !query.contains("cassandra_") && !query.contains("search_");
+    check(start, &["cassandra-0", "cassandra-1"], is_general);
+}
+
+#[test]
+#[ignore = "needs Prometheus and Java: `cargo e2e --shard observe`"]
+fn database_panels_have_data_on_real_servers() {
+    if !has(&["java", "mvn"]) {
+        return;
+    }
+    for (database, prefix) in [("cassandra", "cassandra_"), ("opensearch", "search_")] {
+        let start = || Sandbox::start(Path::new(SANDBOX), &format!("--database {database} --replicas 1"));
+        check(start, &[&format!("{database}-0")], |query| query.contains(prefix));
+    }
+}

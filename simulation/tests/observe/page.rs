@@ -1,0 +1,104 @@
+//! The status page in a browser.
+
+use crate::browser::{Browser, ENTER, TAB};
+use crate::sandbox::Sandbox;
+use crate::{has, model_cluster};
+use agent::http::{Board, Health, serve};
+use serde_json::{Value, json};
+
+const COORDINATOR: &str = "#mesh [aria-label$=coordinator] .name";
+
+#[test]
+#[ignore = "needs Chromium: `cargo e2e --shard observe`"]
+fn page_follows_a_scale_out_a_failover_and_a_partition() {
+    if !has(&["chromedriver", "curl"]) {
+        return;
+    }
+    let (sandbox, browser) = (model_cluster(), Browser::start());
+    browser.open(&sandbox.url("cassandra-0"));
+    // A follower serves the page, so all that it shows has come by gossip.
+    let follower = if browser.shows(COORDINATOR, "") == "cassandra-2" { "cassandra-1" } else { "cassandra-2" };
+    browser.open(&sandbox.url(follower));
+    browser.shows("h1", "cassandra is healthy: 3 of 3 members ready");
+    browser.shows("#settings", "election.lease");
+
+    sandbox.command("scale 5");
+    browser.shows("#facts", "5 desired");
+    browser.shows("#tasks", "adding cassandra-");
+    browser.screenshot("scale-out");
+    browser.shows("h1", "healthy: 5 of 5");
+    browser.shows("#events", "cassandra-4 has joined");
+
+    let epoch = browser.evaluate("data.coordinator.epoch").as_u64().expect("an epoch");
+    sandbox.command("kill coordinator");
+    browser.shows("#events", &format!("became the coordinator at epoch {}", epoch + 1));
+    browser.shows("h1", "healthy: 5 of 5");
+    browser.screenshot("failover");
+
+    partition(&sandbox, &browser, follower);
+
+    sandbox.command(&format!("pause {follower}"));
+    browser.shows(".stale #link", "does not answer");
+    browser.screenshot("stale");
+    sandbox.command(&format!("resume {follower}"));
+    browser.shows("#link", "Live");
+}
+
+fn partition(sandbox: &Sandbox, browser: &Browser, follower: &str) {
+    sandbox.command("cut cassandra-4");
+    browser.shows("h1", "needs you: the pilot of cassandra-4 is unreachable");
+    browser.shows(".suspicion + .suspicion + .suspicion + .suspicion", "");
+    browser.emulate(1200, "dark");
+    browser.screenshot("partition");
+    browser.open(&sandbox.url("cassandra-4"));
+    browser.shows("#findings", "cassandra-4 cannot reach any other pilot");
+    browser.emulate(1200, "light");
+    sandbox.command("heal");
+    browser.open(&sandbox.url(follower));
+    browser.shows("h1", "healthy: 5 of 5");
+}
+
+#[test]
+#[ignore = "needs Chromium: `cargo e2e --shard observe`"]
+fn page_keeps_text_as_text_and_works_narrow_dark_and_by_keyboard() {
+    const MARKUP: &str = "<em>kettle</em> &amp;";
+    if !has(&["chromedriver", "curl"]) {
+        return;
+    }
+    let marked = |text: &str| text.replace("op-12 is under way", MARKUP).replace("5.0.6", MARKUP);
+    let state = serde_json::from_str(&marked(include_str!("../../../agent/tests/golden/state.json")));
+    let decisions = serde_json::from_str(&marked(include_str!("../../../agent/tests/golden/decisions.json")));
+    let (board, health) = (Board::new(), Health { alive: Ok(()), started: true, ready: Vec::new() });
+    let mut state: Value = state.expect("JSON");
+    let newest = std::time::UNIX_EPOCH.elapsed().expect("a clock").as_secs() - 3 * 3600;
+    state["backups"] = json!({ "revision": [7, 1], "newest": newest, "restoring": false });
+    board.set(serde_json::from_value(state).expect("a state"), decisions.expect("decisions"), health);
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    let server = runtime.block_on(serve(([127, 0, 0, 1], 0).into(), board)).expect("a server");
+    let browser = Browser::start();
+    browser.open(&format!("http://{}/", server.address()));
+    for part in ["#findings", "#events", "#members"] {
+        browser.shows(part, MARKUP);
+    }
+    assert_eq!(browser.evaluate("document.querySelector('em')"), Value::Null);
+    browser.shows("#tasks", "25%, about 3 min left");
+    browser.shows("#facts", "3 h ago");
+    browser.screenshot("racks");
+
+    let background = || browser.evaluate("getComputedStyle(document.body).backgroundColor");
+    let light = background();
+    browser.emulate(340, "dark");
+    assert_ne!(background(), light);
+    assert_eq!(browser.evaluate("document.documentElement.scrollWidth"), 340);
+
+    for key in [TAB, TAB, TAB, TAB, ENTER] {
+        browser.press(key);
+    }
+    browser.shows("#timeline", "Timeline of orders-3");
+    assert!(!browser.shows("#events", "JoinByGrant").contains("ReplicasKeepHomes"));
+    browser.screenshot("narrow");
+
+    // Nothing updates this board.
+    browser.shows(".stale #link", "stopped updating");
+    assert_eq!(browser.evaluate("document.activeElement.id"), "member-orders-3");
+}
