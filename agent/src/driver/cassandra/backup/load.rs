@@ -4,12 +4,12 @@
 
 use super::plan::{self, RestorePlan, Source, size, sstables};
 use super::{Task, prepare, schema};
-use crate::backup::format::File;
 use crate::backup::{Result, Workspace, io_failure};
 use crate::driver::cassandra::settings::text;
 use protocol::backup::Failure;
+use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The members together read every chunk of the restore. A member keeps the files of its counterpart. Without one, all files
 /// might not fit its volume at once, so it only checks its share of them now.
@@ -46,56 +46,80 @@ fn receipt(host: &str, table: &str) -> String {
     format!("imported-{host}-{table}")
 }
 
+/// The paths of downloaded files, by table and saved member.
+type Batch<'a> = BTreeMap<&'a str, BTreeMap<&'a str, Vec<PathBuf>>>;
+
 pub(super) async fn import(task: &Task<'_>) -> Result<()> {
     let plan: RestorePlan = task.workspace.require(plan::SAVED)?;
     let backup = task.backup().await?;
-    let mut done = 0;
+    task.meter.set(0, plan.bytes);
+    let (mut batch, mut waiting) = (Batch::new(), 0);
     for host in backup.marker.members.keys().filter(|host| !plan.tables_from(host).is_empty()) {
         let (manifest, downloads) = (task.repository.manifest(&backup, host).await?, downloads(task, host));
         for (name, table) in plan.tables_from(host) {
             let files = sstables(&manifest, table);
-            if files.is_empty() {
+            if files.is_empty() || task.workspace.load::<u64>(&receipt(host, name))?.is_some() {
+                task.meter.advance(size(&files));
                 continue;
             }
-            task.meter.set(done, plan.bytes);
-            let import = async {
-                task.reader(&backup, host).download(files.iter().copied(), &downloads).await?;
-                let bytes = import_table(task, name, &files, &downloads).await?;
-                if plan.source(name) == Some(&Source::All { cleanup: true }) {
-                    // This only frees space. The cleanup job that follows the restore is the one that must finish.
-                    let (keyspace, table) = schema::split(name);
-                    task.server.nodetool(&["cleanup", "-j", "1", "--", keyspace, table]).await?;
-                }
-                Ok(bytes)
-            };
-            done += task.workspace.once(&receipt(host, name), import).await?;
-            Workspace(&downloads.join(&table.folder)).remove()?;
+            task.reader(&backup, host).download(files.iter().copied(), &downloads).await?;
+            batch.entry(name).or_default().insert(host, files.iter().map(|file| downloads.join(&file.path)).collect());
+            waiting += size(&files);
+            if waiting >= plan::BATCH_BYTES {
+                import_and_free_space(task, &plan, std::mem::take(&mut batch)).await?;
+                waiting = 0;
+            }
+        }
+    }
+    // The cleanup job that follows every restore covers the last batch.
+    for (name, files) in batch {
+        import_table(task, name, files).await?;
+    }
+    Ok(())
+}
+
+async fn import_and_free_space(task: &Task<'_>, plan: &RestorePlan, batch: Batch<'_>) -> Result<()> {
+    for (name, files) in batch {
+        import_table(task, name, files).await?;
+        if plan.source(name) == Some(&Source::All { cleanup: true }) {
+            let (keyspace, table) = schema::split(name);
+            task.server.nodetool(&["cleanup", "-j", "1", "--", keyspace, table]).await?;
         }
     }
     Ok(())
 }
 
-/// Returns the size of the imported files.
-async fn import_table(task: &Task<'_>, name: &str, files: &[&File], downloads: &Path) -> Result<u64> {
+/// Imports the files of each saved member, writes their receipts and removes the downloads.
+async fn import_table(task: &Task<'_>, name: &str, files: BTreeMap<&str, Vec<PathBuf>>) -> Result<()> {
     let (keyspace, table) = schema::split(name);
     // Cassandra moves the files one by one, and may still be doing so for an agent that was killed. So each attempt gets
     // hard links in a folder of its own.
     let attempt = task.workspace.0.join(format!("import-{:08x}", rand::random::<u32>()));
-    let folder = attempt.join(keyspace).join(table);
-    let failed = &io_failure("link SSTables into", &folder);
-    fs::create_dir_all(&folder).map_err(failed)?;
-    let link = |file: &File| folder.join(file.path.rsplit('/').next().unwrap_or_default());
-    let mut bytes = 0;
-    for file in files {
-        fs::hard_link(downloads.join(&file.path), link(file)).map_err(failed)?;
-        bytes += link(file).metadata().map_err(failed)?.len();
+    let failed = &io_failure("prepare the import in", &attempt);
+    let (mut folders, mut links, mut sizes) = (Vec::new(), Vec::new(), BTreeMap::<&str, u64>::new());
+    for (host, paths) in &files {
+        let folder = attempt.join(host).join(keyspace).join(table);
+        fs::create_dir_all(&folder).map_err(failed)?;
+        for path in paths {
+            let link = folder.join(path.file_name().unwrap_or_default());
+            // Cassandra rewrites this one in place, which would change the download.
+            let is_rewritten = text(path).ends_with("-TOC.txt");
+            if is_rewritten { fs::copy(path, &link).map(drop) } else { fs::hard_link(path, &link) }.map_err(failed)?;
+            *sizes.entry(host).or_default() += link.metadata().map_err(failed)?.len();
+            links.push(link);
+        }
+        folders.push(text(&folder));
     }
-    task.server.nodetool(&["import", "--no-tokens", "--", keyspace, table, &text(&folder)]).await?;
+    let arguments =
+        ["import", "--no-tokens", "--", keyspace, table].into_iter().chain(folders.iter().map(String::as_str));
+    task.server.nodetool(&arguments.collect::<Vec<_>>()).await?;
     // Cassandra skips files whose names it does not recognize, and still reports success.
-    if let Some(file) = files.iter().find(|file| file.path.ends_with("-Data.db") && link(file).exists()) {
-        return Err(Failure::transient(format!("Cassandra did not import {}: see the database's log", file.path)));
+    if let Some(link) = links.iter().find(|link| text(link).ends_with("-Data.db") && link.exists()) {
+        return Err(Failure::transient(format!("Cassandra did not import {}: see the database's log", link.display())));
     }
-    Workspace(&attempt).remove().map(|()| bytes)
+    sizes.iter().try_for_each(|(host, bytes)| task.workspace.save(&receipt(host, name), bytes))?;
+    files.values().flatten().try_for_each(fs::remove_file).map_err(failed)?;
+    Workspace(&attempt).remove()
 }
 
 /// Hints are not backed up, so replicas that were restored one to one can differ.

@@ -12,6 +12,9 @@ use std::collections::BTreeMap;
 /// The workspace entry of the plan.
 pub(super) const SAVED: &str = "plan";
 
+/// Downloads are imported once they reach this size. Each import starts a JVM, so small tables wait for all their files.
+pub(super) const BATCH_BYTES: u64 = 256 << 20;
+
 /// One member's part of a restore.
 #[derive(Serialize, Deserialize)]
 pub(super) struct RestorePlan {
@@ -110,7 +113,7 @@ pub(super) async fn make(task: &Task<'_>, backup: &Backup) -> Result<RestorePlan
             bytes += size;
             if plan.source(name) == Some(&Source::All { cleanup: true }) {
                 kept += size / ring.len() as u64 * replicas[schema::split(name).0];
-                temporary = temporary.max(size);
+                temporary = temporary.max(size + bytes.min(BATCH_BYTES));
             } else {
                 kept += size;
             }
