@@ -294,7 +294,6 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("kubectl -n shop patch secret orders-mesh-keys ", "key rotation is tested on the mounted files only"),
     ("kubectl -n shop get secret orders-tls ", "it only reads a certificate with openssl"),
     ("kubectl -n shop exec orders-1 -c database -- du ", "it only reads disk use"),
-    ("kubectl -n shop exec orders-0 -c database -- nodetool snapshot ", "stock nodetool"),
     ("kubectl -n shop exec orders-0 -c database -- nodetool clearsnapshot ", "stock nodetool"),
     ("kubectl -n shop delete -f orders-manifest.yaml ", "the tests delete their namespace instead"),
     ("kubectl delete clusterrole,", "the tests delete these objects from their manifest instead"),

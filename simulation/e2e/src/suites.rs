@@ -179,7 +179,8 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::E2e,
         about: "real Cassandra and MinIO: interrupted and failing backups, restores in place and into new clusters",
         inputs: REAL,
-        command: "PILOT_E2E_MINIO=$(.ci/minio) PILOT_STORIES=cassandra-backup cargo test --workspace --test stories",
+        command: "PILOT_E2E_MINIO=$(.ci/minio) PILOT_STORIES=cassandra-backup,cassandra-4-backup \
+                  cargo test --workspace --test stories",
     },
     search!("opensearch-backup", "real OpenSearch: snapshots, retention, restores in place and into a new cluster"),
     search!(

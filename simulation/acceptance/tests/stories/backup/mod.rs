@@ -8,11 +8,13 @@ use protocol::backup::{BackupsRecord, Step};
 use simulation::sandbox::backups::variables_file;
 use simulation::sandbox::client::{WriterSettings, read_all};
 use simulation::sandbox::distribution::search::Release;
-use simulation::sandbox::engine::{Options, Sandbox};
+use simulation::sandbox::distribution::{Progress, ensure_cassandra_before};
+use simulation::sandbox::engine::{Database, Options, Sandbox};
 use simulation::sandbox::layout::Layout;
 use simulation::sandbox::process::Signal;
-use simulation::scenario::sandbox::Stage;
+use simulation::scenario::runner::Needs::Check;
 use simulation::scenario::sandbox::backup::{backup, pilot};
+use simulation::scenario::sandbox::{Stage, rows};
 use simulation::scenario::{ScenarioError, Snapshot, must};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -21,6 +23,18 @@ use std::time::Duration;
 
 pub(super) const LINES: &[Line] = &[
     Line { name: "cassandra-backup", stories: cassandra::STORIES, octet: 110, ..SMOKE_LINE },
+    Line {
+        name: "cassandra-4-backup",
+        stories: &[
+            super::SMOKE[0],
+            super::SMOKE[1],
+            (Check, "rows_are_read_back", |s| Box::pin(rows::all_rows(s))),
+            super::RESTORE,
+        ],
+        database: || Ok(Database::Cassandra(ensure_cassandra_before(Progress::Shown)?)),
+        octet: 109,
+        ..SMOKE_LINE
+    },
     super::search::line("opensearch-backup", search::STORIES, 112, || search::secure(Release::OPENSEARCH_SECURE)),
     super::search::line("elasticsearch-backup", search::STORIES, 114, || search::secure(Release::ELASTICSEARCH)),
 ];
