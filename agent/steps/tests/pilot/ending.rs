@@ -48,12 +48,16 @@ fn an_ending_member_whose_set_was_deleted_drains_without_anybodys_word() {
 }
 
 #[test]
-fn where_nobody_coordinates_an_ending_member_drains_if_its_set_asks_for_it_and_waits_if_not() {
-    for (members, drains) in [(vec![0], true), (vec![], false)] {
+fn without_a_coordinator_a_terminating_member_drains_unless_it_is_scaled_in() {
+    // A replica count of 0 stops the cluster.
+    for (replicas, drains) in [(2, true), (1, false), (0, true)] {
         let mut ending = running();
         ending.terminating = true;
-        let mut story = Story::beside(member(), running());
-        story.members = members;
+        let mut setup = Story::setup(rules(), member());
+        setup.id = life(1);
+        let mut story = Story::of(setup);
+        story.size = Some(replicas);
+        story.launcher(running());
         story.launcher(ending);
         story.pass(20 * SECOND);
         assert_eq!(story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop), drains);
