@@ -64,7 +64,7 @@ impl Layout {
                 continue;
             }
             // This directory is the PVC itself. A rename cannot leave its mount, so the target is reached from inside.
-            if exists(&from.join(SIDE_DIRECTORY))? {
+            if from.is_dir() && exists(&from.join(SIDE_DIRECTORY))? {
                 let inside = from.join(SIDE_DIRECTORY).join(RETIRED).join(format!("{label}{UNFINISHED}"));
                 move_entries(&from, &inside.join(folder))?;
                 continue;
