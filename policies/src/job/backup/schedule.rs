@@ -12,7 +12,7 @@ const RESTORE_RETRY: u64 = 30;
 /// The pause after a failed deletion, in seconds.
 const DELETE_RETRY: u64 = 3600;
 /// A recorded time that is further ahead than this many seconds came from a wrong clock.
-const CLOCK_SKEW: u64 = 3600;
+const CLOCK_SKEW: u64 = 300;
 
 pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
     let Backups { cx, state, now } = *backups;
