@@ -298,7 +298,7 @@ fn each_thing_that_is_not_safe_is_refused_with_its_place_and_the_remedy() {
         "  annotations: none\nspec:\n  serviceName",
         "metadata.annotations is something else but must be a mapping",
     );
-    refusal("kind: StatefulSet", "kind: Deployment", "the file is a manifest without a StatefulSet");
+    refusal("kind: StatefulSet", "kind: Deployment", "but must contain the database's StatefulSet");
     refusal(
         "- { name: data, mountPath: /var/lib/cassandra }",
         "- { name: data, mountPath: /var/lib/cassandra, readOnly: true }",
