@@ -26,7 +26,7 @@ const AGAIN: Duration = Duration::from_secs(2);
 /// What the set means for the ending pod of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum SetSays {
-    /// There is no set, or the cluster is stopped: nobody will decide for its pods, and nothing will leave.
+    /// There is no StatefulSet, or the cluster is stopped: no coordinator will answer, and no member is decommissioned.
     Gone,
     /// It asks for a pod of this name: the member is to return.
     Return,
