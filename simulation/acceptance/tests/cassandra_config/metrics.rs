@@ -114,8 +114,9 @@ async fn every_metric_agrees_with_nodetool() {
         agrees("cassandra_cache_requests", cache, columns[4], 0.0);
         agrees("cassandra_cache_hits", cache, hits, 0.0);
     }
-    // A scrape has two connections of its own: one for the probe, one for the metrics.
-    agrees("cassandra_client_connections", "", numbers(&clients, "Total connected clients:")[0] + 2.0, 0.0);
+    // A scrape has two connections of its own: one for the probe, one for the metrics. A third is open while the
+    // maintenance facts are read.
+    agrees("cassandra_client_connections", "", numbers(&clients, "Total connected clients:")[0] + 2.5, 0.5);
 
     assert!(value(&before, "cassandra_cache_hits", "keys") > 0.0);
     assert_eq!(compared, before.iter().map(|figure| figure.name).collect(), "a metric is not compared");
