@@ -171,7 +171,10 @@ fn disk_pressure(world: &World, record: &ClusterRecord) -> Option<String> {
     let margin = if record.condition(DISK_PRESSURE).is_some() { DISK_CLEARED } else { DISK_RAISED };
     let full = reports(world).filter(|(_, report, search)| {
         let watermark = u64::from(search.low_watermark.unwrap_or(LOW_WATERMARK));
-        report.database.disk.and_then(percent).is_some_and(|used| used + margin >= watermark)
+        // A starting node has not read its watermark yet, which may be above the default.
+        let is_unknown =
+            search.low_watermark.is_none() && report.database.phase == DatabasePhase::Starting && margin == DISK_RAISED;
+        !is_unknown && report.database.disk.and_then(percent).is_some_and(|used| used + margin >= watermark)
     });
     let names: Vec<&str> = full.map(|(name, ..)| name.as_str()).collect();
     (!names.is_empty()).then(|| {

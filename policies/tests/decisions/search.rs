@@ -262,6 +262,9 @@ fn disk_pressure_follows_the_configured_watermark() {
     pilot(&mut world, 1).database.disk = Some(Disk { used: 82, total: 100 });
     node(&mut world, 1).low_watermark = Some(92);
     assert_eq!(plan(&world).act, None);
+    node(&mut world, 1).low_watermark = None;
+    pilot(&mut world, 1).database.phase = DatabasePhase::Starting;
+    assert_eq!(plan(&world).act, None, "a starting node does not know its watermark");
 }
 
 fn with_a_lost_member(status: HealthStatus) -> World {
