@@ -171,9 +171,10 @@ impl<M: Machine> Agent<M> {
         if view.own.generation != self.pilot.id().generation {
             return Err(AgentError::NewLife);
         }
-        self.executor.update_peers(&view);
         self.executor.board.set_gossip(view.counters);
-        Ok(Event::View(Box::new(self.reports.translate(&view))))
+        let view = self.reports.translate(&view);
+        self.executor.update_peers(&view);
+        Ok(Event::View(Box::new(view)))
     }
 
     fn on_launcher(&mut self, event: LauncherEvent) -> Event {

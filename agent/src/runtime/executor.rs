@@ -6,7 +6,6 @@ use super::{backups, jobs, log_text};
 use crate::caught::caught;
 use crate::effect::{Effect, LocalAct, StartAs};
 use crate::event::{CallId, Event};
-use crate::gossip::MembershipView;
 use crate::http::Board;
 use crate::kubernetes::call::{Call, Failure};
 use crate::launch_client::LauncherClient;
@@ -22,6 +21,7 @@ use protocol::launcher::{Ask, Care};
 use protocol::message::Message;
 use protocol::report::Report;
 use protocol::time::Millis;
+use protocol::view::View;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -98,11 +98,11 @@ impl<M: Machine> Executor<M> {
     }
 
     /// Replaces all peer addresses with those of `view`.
-    pub(super) fn update_peers(&mut self, view: &MembershipView) {
+    pub(super) fn update_peers(&mut self, view: &View) {
         self.peers.addresses.clear();
         self.peers.databases.clear();
         for (name, peer) in &view.peers {
-            if let Ok(report) = Report::from_values(&peer.values) {
+            if let Some(report) = &peer.report {
                 self.peers.addresses.insert(name.clone(), report.about.stream);
                 // A first manager that waits for a data node cannot serve until one has joined it.
                 let serves = matches!(report.database.phase, DatabasePhase::Serving | DatabasePhase::Leaving)
