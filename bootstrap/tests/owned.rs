@@ -46,6 +46,7 @@ fn sets(written: &[&Value]) -> Sets {
             document: None,
             rolls_itself: set["spec"]["updateStrategy"]["type"] != "OnDelete",
             kept_back: 0,
+            automation: Default::default(),
             requests: Default::default(),
             storage: None,
         };

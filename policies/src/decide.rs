@@ -8,7 +8,6 @@ pub use crate::policy::{Limits, Roll};
 
 use crate::assess::racks;
 use crate::assess::search::pool_noun;
-use crate::job;
 use crate::operation::join::{self, Joining, failures};
 use crate::operation::leave::{self, Leaving};
 use crate::operation::{admin, form, replace, restart, termination};
@@ -19,6 +18,7 @@ use crate::reconcile::{
     storage_mode, versions, volumes,
 };
 use crate::world::{Context, Outranked, RecordFacts, World};
+use crate::{automation, job};
 use protocol::record::{Intent, IntentKind};
 use protocol::report::OperationReport;
 use protocol::request;
@@ -64,6 +64,7 @@ const BETWEEN_OPERATIONS: &[Step] = &[
 /// Run if no operation has anything to do.
 const MAINTENANCE: &[Step] = &[
     |cx, plan| expansion::advance(cx, plan),
+    automation::advance,
     |cx, plan| job::request::handle(cx, plan),
     |cx, plan| storage_mode::advance(cx, plan),
     |cx, plan| job::run::finish_upgrade(cx, plan),
@@ -79,6 +80,7 @@ const WHILE_PAUSED: &[Step] = &[
     |cx, plan| Ok(termination::drain_for_restart(cx, plan)),
     |cx, plan| job::request::handle(cx, plan),
     |cx, plan| job::schedule::report(cx, plan),
+    |cx, plan| automation::report(cx, plan),
 ];
 
 /// The first of these that acts, or that waits and keeps its turn, ends the decision.

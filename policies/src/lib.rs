@@ -14,11 +14,13 @@
 //! | `reconcile` | Replica counts, StatefulSets, pods, PVCs, the pilot image and status. |
 //! | [`job`] | Cleanup and repair. |
 //! | `operation` | Join, leave, restart and replace. |
+//! | [`automation`] | The actions of the policy's rules. |
 //! | [`decide`] | The order in which all of these get their turn. |
 //!
 //! [`election`] is independent of the layers.
 
 mod assess;
+pub mod automation;
 pub mod decide;
 pub mod election;
 mod guard;

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 /// From the lowest layer to the highest.
-const LAYERS: [&str; 10] =
-    ["election", "policy", "world", "plan", "assess", "guard", "reconcile", "job", "operation", "decide"];
+const LAYERS: [&str; 11] =
+    ["election", "policy", "world", "plan", "assess", "guard", "reconcile", "job", "operation", "automation", "decide"];
 
 /// These only re-export.
 const FACADE: [&str; 2] = ["lib", "paths"];

@@ -110,17 +110,14 @@ fn sections_of_the_design_that_are_not_built_are_refused_by_name_and_the_rest_is
     bounds:   { min: 3, max: 12 }
     cooldown: 30m
     rules:
-      - { name: disk-is-filling, when: "cluster.disk.usedRatio > 0.75", for: 15m, add: 1 }
+      - { name: disk-is-filling, when: "disk.usedPercent.max > 75", for: 15m, add: 1 }
   rollout:   { maxUnavailable: 1, settle: 30s, stopAfter: 1 }
   backup:    { schedule: "0 3 * * *", keep: 7 }
   windows:   { schedule: "0 1 * * 6", duration: 4h }
 "#;
     let faults = faults(&file(spec));
     let refused: Vec<_> = faults.faults.iter().map(|fault| (fault.kind, fault.path.as_str())).collect();
-    assert_eq!(
-        refused,
-        ["spec.replace", "spec.scale.cooldown", "spec.scale.rules"].map(|path| (FaultKind::Unsupported, path))
-    );
+    assert_eq!(refused, [(FaultKind::Unsupported, "spec.replace")]);
 }
 
 #[test]

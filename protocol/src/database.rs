@@ -4,6 +4,7 @@ use crate::id::{DatabaseIdentity, OperationId};
 use crate::maintenance::{MaintenanceFacts, Tables};
 use crate::search::SearchReport;
 use crate::shared::Shared;
+use crate::traffic::Traffic;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -160,6 +161,9 @@ pub struct DatabaseState {
     pub load: Option<u64>,
     /// Its file system.
     pub disk: Option<Disk>,
+    /// The member's request rate and latency. Absent until they have been measured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traffic: Option<Traffic>,
     /// What only OpenSearch and Elasticsearch report.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub search: Option<Box<SearchReport>>,
@@ -179,6 +183,7 @@ impl DatabaseState {
             schema_agreed: None,
             replication: None,
             unreplicated: false,
+            traffic: None,
             dispensable: None,
             tombstones_kept: None,
             streaming: None,

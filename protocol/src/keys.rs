@@ -20,6 +20,8 @@ pub const OVERVIEW: &str = "overview";
 pub const JOBS: &str = "jobs";
 /// Its search node: [`crate::search::SearchReport`] as JSON. Absent for other databases.
 pub const SEARCH: &str = "search";
+/// Its request rate and latency: [`crate::traffic::Traffic`] as JSON. Absent until they have been measured.
+pub const TRAFFIC: &str = "traffic";
 /// Its part in backups: [`crate::backup::BackupReport`] as JSON. Absent without a destination.
 pub const BACKUP: &str = "backup";
 /// The backups that it coordinates: [`crate::backup::Overview`] as JSON, or `null`. Absent without a destination.

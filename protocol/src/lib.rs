@@ -23,4 +23,5 @@ pub mod request;
 pub mod search;
 pub mod shared;
 pub mod time;
+pub mod traffic;
 pub mod view;

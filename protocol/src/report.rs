@@ -17,6 +17,7 @@ use crate::promise::Promise;
 use crate::repair::{RepairState, RepairWish};
 use crate::search::SearchReport;
 use crate::shared::Shared;
+use crate::traffic::Traffic;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -126,6 +127,9 @@ pub struct DatabaseReport {
     pub load: Option<u64>,
     /// The usage of its data volume.
     pub disk: Option<Disk>,
+    /// The member's request rate and latency. Absent until they have been measured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub traffic: Option<Traffic>,
     /// How many times the database has been started.
     pub starts: u64,
     /// How many times the database has exited unexpectedly.
@@ -262,6 +266,9 @@ impl Report {
         if let Some(search) = database.search.take() {
             budget::put_shortened(&mut values, keys::SEARCH, *search, budget::shorten_search)?;
         }
+        if let Some(traffic) = database.traffic.take() {
+            put(&mut values, keys::TRAFFIC, &traffic)?;
+        }
         put(&mut values, keys::DATABASE, &database)?;
         budget::put_shortened(&mut values, keys::MESH, self.mesh.clone(), budget::shorten_mesh)?;
         budget::put_shortened(&mut values, keys::OPERATION, self.operation.clone(), budget::shorten_operation)?;
@@ -312,7 +319,11 @@ impl Report {
         let coordinated = values.get(keys::BACKUPS).map(|text| parse(keys::BACKUPS, text)).transpose()?.flatten();
         Ok(Self {
             about: get(values, keys::ABOUT)?,
-            database: DatabaseReport { search, ..get(values, keys::DATABASE)? },
+            database: DatabaseReport {
+                search,
+                traffic: get(values, keys::TRAFFIC).ok(),
+                ..get(values, keys::DATABASE)?
+            },
             ring,
             mesh: get(values, keys::MESH)?,
             operation: get(values, keys::OPERATION)?,
@@ -371,6 +382,7 @@ pub(crate) mod tests {
                 schema_agreed: Some(true),
                 replication: Some(3),
                 unreplicated: false,
+                traffic: None,
                 dispensable: None,
                 tombstones_kept: None,
                 hangs: false,

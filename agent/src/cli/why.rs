@@ -208,6 +208,7 @@ fn meaning(rule: Rule) -> &'static str {
         }
         Rule::Paused => "while the cluster is paused, the coordinator starts and continues nothing",
         Rule::Stopped => "scaling to zero drains all members and decommissions none",
+        Rule::PolicyRule => "the policy's rules act within its bounds, cooldown and windows",
         Rule::VolumesGrow => "data volumes are expanded to the requested size, and never shrunk",
         Rule::PeerDiscovery => {
             "pilots find each other through a headless Service that lists pods before they are ready"

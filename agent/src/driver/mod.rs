@@ -13,6 +13,7 @@ pub mod model;
 mod notes;
 pub mod search;
 mod tls;
+mod traffic;
 mod volume;
 
 pub use backup::BackupDriver;
@@ -36,6 +37,15 @@ use std::time::Duration;
 
 /// A future that a trait object returns.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// The capabilities and version rules of this database's driver, for decisions outside a pod.
+pub(crate) fn declarations(profile: &bootstrap::database::Profile) -> (Capabilities, Option<VersionRules>) {
+    match profile.name {
+        "opensearch" => (Capabilities::OPENSEARCH, Some(search::VERSION_RULES)),
+        "elasticsearch" => (Capabilities::ELASTICSEARCH, Some(search::VERSION_RULES)),
+        _ => (Capabilities::RING, Some(cassandra::versions::RULES)),
+    }
+}
 
 /// One database, as its pilot handles it.
 pub trait Driver: Send + Sync {

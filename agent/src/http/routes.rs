@@ -17,6 +17,7 @@ const ROUTES: &str = "\
 /state        this pilot's view of the cluster, as JSON (?pretty)
 /state/watch  the same on every change, one JSON document per line
 /decisions    recent decisions and their reasons, as JSON (?pretty)
+/policy       the policy in effect, as a policy file
 /metrics      OpenMetrics
 /livez        liveness: the pilot process is responsive (?verbose, ?exclude=<check>)
 /readyz       readiness: the database is serving (?verbose, ?exclude=<check>)
@@ -53,6 +54,10 @@ impl Routes {
             "/state" => self.state(pretty(query)),
             "/state/watch" => self.watch(request.method() == Method::HEAD),
             "/decisions" => json(&*self.board.decisions(), pretty(query)),
+            "/policy" => self
+                .board
+                .policy()
+                .map_or_else(starting, |policy| reply::text(StatusCode::OK, policy.to_yaml().trim_end())),
             "/metrics" => reply::full(StatusCode::OK, reply::METRICS, metrics::render(&self.board)),
             "/livez" => self.probe(Probe::Live, query),
             "/readyz" => self.probe(Probe::Ready, query),

@@ -78,6 +78,7 @@ fn database(ordinal: usize) -> DatabaseReport {
         schema_agreed: Some(true),
         replication: Some(3),
         unreplicated: false,
+        traffic: None,
         dispensable: None,
         tombstones_kept: None,
         repair: None,

@@ -12,6 +12,7 @@ use protocol::view::View;
 
 /// Something that happened.
 #[derive(Debug, Clone, PartialEq)]
+#[expect(clippy::large_enum_variant, reason = "boxing an answer would change a public variant")]
 pub enum Event {
     /// Time went by; several times a second.
     Tick,

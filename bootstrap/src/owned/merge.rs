@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 const WHOLE: [&str; 6] = ["selector", "env", "volumes", "startupProbe", "livenessProbe", "readinessProbe"];
 
 /// What `found` is to be, where `meant` is ours now and `before` was.
-pub(super) fn merge(before: &Value, meant: &Value, found: &Value) -> Value {
+pub fn merge(before: &Value, meant: &Value, found: &Value) -> Value {
     merge_field("", before, meant, found)
 }
 

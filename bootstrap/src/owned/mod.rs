@@ -5,6 +5,8 @@ mod merge;
 pub mod racks;
 pub mod rendered;
 
+pub use merge::merge;
+
 use policies::world::ObjectRead;
 use serde_json::{Value, json};
 

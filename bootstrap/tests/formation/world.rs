@@ -59,6 +59,7 @@ pub(crate) fn report(ordinal: u32) -> Report {
             schema_agreed: None,
             replication: None,
             unreplicated: false,
+            traffic: None,
             dispensable: None,
             tombstones_kept: None,
             repair: None,
@@ -111,6 +112,7 @@ pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
             document: None,
             rolls_itself: false,
             kept_back: 0,
+            automation: Default::default(),
             requests: Default::default(),
             storage: None,
         },
@@ -141,6 +143,7 @@ pub(crate) fn all_empty_from(start: u32, replicas: u32) -> World {
         clock: None,
         tables: None,
         was_stopped: false,
+        rules: Default::default(),
         policy: Default::default(),
     };
     for ordinal in start..start + replicas {

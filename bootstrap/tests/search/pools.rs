@@ -37,6 +37,7 @@ fn facts(spec: &Value, others: &[&Value]) -> PoolFacts {
             document: None,
             rolls_itself: false,
             kept_back: 0,
+            automation: Default::default(),
             requests: Default::default(),
             storage: None,
         };
@@ -53,6 +54,7 @@ fn facts(spec: &Value, others: &[&Value]) -> PoolFacts {
         pools: pool_fields(spec),
         rest: digests(spec),
         faults: None,
+        autoscaler: None,
         status: None,
     };
     sets.document_facts("orders", Some(&document), &[].into()).unwrap().1

@@ -60,7 +60,7 @@ impl Blocked {
     }
 
     /// Adds this reason to the plan.
-    pub(crate) fn explain(self, mut plan: Plan, subject: &PilotName) -> Plan {
+    pub(crate) fn explain(self, mut plan: Plan, subject: impl ToString) -> Plan {
         match self.effect {
             Effect::Wait => return plan.wait(subject, self.rule, self.why),
             Effect::Defer => plan.note(Verdict::Wait, subject, self.rule, self.why),

@@ -243,11 +243,13 @@ pub enum Rule {
     ReplaceFromCopies,
     /// A search cluster's dynamic settings are applied without a restart.
     SettingsApplied,
+    /// A rule in the policy's `scale.rules` changes the size, grows the volumes or sets a condition.
+    PolicyRule,
 }
 
 impl Rule {
     /// All of them.
-    pub const ALL: [Self; 48] = [
+    pub const ALL: [Self; 49] = [
         Self::FoundOnce,
         Self::AdoptWhole,
         Self::OneAtATime,
@@ -296,6 +298,7 @@ impl Rule {
         Self::RolesKept,
         Self::ReplaceFromCopies,
         Self::SettingsApplied,
+        Self::PolicyRule,
     ];
 
     /// The reason word of conditions and events, in PascalCase.
@@ -349,6 +352,7 @@ impl Rule {
             Self::RolesKept => "RolesKept",
             Self::ReplaceFromCopies => "ReplaceFromCopies",
             Self::SettingsApplied => "SettingsApplied",
+            Self::PolicyRule => "PolicyRule",
         }
     }
 }

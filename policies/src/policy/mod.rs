@@ -3,6 +3,7 @@
 //! A [`Policy`] comes from [`Policy::parse`], which reports every fault of a file together, from a [`Preset`], or from
 //! [`Policy::default`], which is the balanced preset.
 
+pub mod automation;
 mod backup;
 pub mod fault;
 pub mod file;
@@ -43,9 +44,7 @@ pub const UNSUPPORTED: &[(&str, &str)] = &[
     ("spec.restore", "restores"),
     ("spec.cleanup", "cleanup after scaling out"),
     ("spec.upgrade", "database upgrade settings"),
-    ("spec.volumes", "automatic volume expansion"),
-    ("spec.scale.cooldown", "the cooldown of autoscaling"),
-    ("spec.scale.rules", "autoscaling rules"),
+    ("spec.volumes", "volume settings"),
 ];
 
 /// How pilots may act.
@@ -71,6 +70,8 @@ pub struct Policy {
     pub jobs: Jobs,
     /// When backups are taken, and how long they are kept.
     pub backup: Backup,
+    /// The rules in `scale.rules`, in order of priority.
+    pub rules: Vec<automation::PolicyRule>,
     /// Which settings the file gave, as opposed to those that have their default.
     written: BTreeSet<&'static str>,
 }
@@ -89,6 +90,7 @@ impl Default for Policy {
             repair: Repair::default(),
             jobs: Jobs::default(),
             backup: Backup::default(),
+            rules: Vec::new(),
             written: BTreeSet::new(),
         }
     }
@@ -97,7 +99,8 @@ impl Default for Policy {
 /// Equal in name and meaning, whether a value was written or is the default.
 impl PartialEq for Policy {
     fn eq(&self, other: &Self) -> bool {
-        let Self { name, gossip, election, restart, scale, rollout, windows, repair, jobs, backup, written: _ } = self;
+        let Self { name, gossip, election, restart, scale, rollout, windows, repair, jobs, backup, rules, written: _ } =
+            self;
         *name == other.name
             && *gossip == other.gossip
             && *election == other.election
@@ -108,6 +111,7 @@ impl PartialEq for Policy {
             && *repair == other.repair
             && *jobs == other.jobs
             && *backup == other.backup
+            && *rules == other.rules
     }
 }
 
@@ -154,6 +158,9 @@ impl Policy {
             sha.update(value);
             sha.update("\n");
         }
+        for rule in &self.rules {
+            sha.update(rule.to_json().to_string());
+        }
         let hex = sha.finalize().iter().take(6).fold(String::with_capacity(12), |mut hex, byte| {
             for nibble in [byte >> 4, byte & 0xf] {
                 hex.extend(char::from_digit(nibble.into(), 16));
@@ -163,7 +170,7 @@ impl Policy {
         PolicyHash(hex)
     }
 
-    /// What would change if `other` took this policy's place.
+    /// The settings that would change if `other` took this policy's place. Compare [`Self::rules`] separately.
     pub fn diff(&self, other: &Self) -> Vec<Change> {
         all()
             .filter_map(|setting| {
@@ -195,8 +202,14 @@ impl Policy {
             let depth = section.path.matches('.').count();
             let name = section.path.rsplit('.').next().unwrap_or(section.path);
             push_line(&mut yaml, depth, name, "");
-            for setting in section.settings {
+            // Older pilots know `scale`, but not the settings that were added to it.
+            for setting in section.settings.iter().filter(|s| section.path != Scale::SECTION.path || s.is_used_in(self))
+            {
                 push_line(&mut yaml, depth + 1, setting.name(), &format!(" {}", setting.value(self)));
+            }
+            if section.path == Scale::SECTION.path && !self.rules.is_empty() {
+                let rules: String = self.rules.iter().map(|rule| format!("\n      - {}", rule.to_json())).collect();
+                push_line(&mut yaml, depth + 1, "rules", &rules);
             }
         }
         yaml

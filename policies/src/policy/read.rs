@@ -1,5 +1,7 @@
 //! From a file as written to a policy as meant: typed reading that collects every fault.
 
+mod automation;
+
 use super::rules::RULES;
 use super::text::{MAX_TEXT_BYTES, TextField};
 use super::{API_VERSION, KIND, Policy, UNSUPPORTED};
@@ -139,6 +141,8 @@ impl Reader {
             let here = path_of(path, &name);
             if let Some(setting) = find(&here) {
                 self.setting(setting, &entry.value);
+            } else if here == super::automation::PATH {
+                self.policy_rules(&entry.value);
             } else if is_section(&here) {
                 self.section(&entry.value, &here);
             } else if let Some((_, purpose)) = UNSUPPORTED.iter().find(|(path, _)| *path == here) {
@@ -388,7 +392,11 @@ fn is_section(path: &str) -> bool {
 
 /// Where a file may have a section or a setting.
 fn places() -> impl Iterator<Item = &'static str> {
-    SECTIONS.iter().map(|section| section.path).chain(all().map(|setting| setting.path))
+    SECTIONS
+        .iter()
+        .map(|section| section.path)
+        .chain(all().map(|setting| setting.path))
+        .chain([super::automation::PATH])
 }
 
 /// The names that mean something in any section.

@@ -2,7 +2,7 @@
 
 use crate::policy::setting::{Kind, SECTIONS, Setting};
 use crate::policy::text::MAX_TEXT_BYTES;
-use crate::policy::{API_VERSION, KIND, MAX_NAME_CHARS, RULES, UNSUPPORTED};
+use crate::policy::{API_VERSION, KIND, MAX_NAME_CHARS, RULES, UNSUPPORTED, automation};
 use serde_json::{Map, Value as Json, json};
 
 /// How both files are made anew; said in them and by the test that finds them stale.
@@ -56,6 +56,7 @@ pub fn markdown() -> String {
             ));
         }
     }
+    page.push_str(&automation::facts_reference());
     page.push_str(
         "\n## Rules between settings\n\nEach of these is checked with the values in force, defaults included.\n\n",
     );
@@ -113,6 +114,9 @@ fn section_schema(path: &str) -> Json {
         } else if parent(section.path) == path {
             properties.insert(name(section.path), section_schema(section.path));
         }
+    }
+    if parent(automation::PATH) == path {
+        properties.insert(name(automation::PATH), automation::schema(DURATION_PATTERN));
     }
     let mut schema = json!({ "type": "object", "additionalProperties": false, "properties": properties });
     if let (Some(about), Json::Object(schema)) = (about, &mut schema) {

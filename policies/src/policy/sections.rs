@@ -219,6 +219,8 @@ section! {
     "within" within: Duration = CRASH_LOOP_WITHIN,
 }
 
+/// Bounds of [`Scale::cooldown`].
+pub const SCALE_COOLDOWN: Bounds<Duration> = Bounds { min: s(10), default: minutes(30), max: hours(7 * 24) };
 /// Bounds of [`Scale::settle`].
 pub const SCALE_SETTLE: Bounds<Duration> = Bounds { min: s(0), default: s(5), max: hours(1) };
 
@@ -232,6 +234,13 @@ section! {
     ///
     /// Source: all members must see each other up before an operation ends and again before the next starts, and Cassandra waits 30s (`ring_delay_ms`) within each. Five seconds add five rounds of Cassandra gossip.
     "settle" settle: Duration = SCALE_SETTLE,
+
+    /// How long rules wait after the last operation and its cleanup before they scale, and after the last expansion before they grow volumes. A new coordinator starts the wait over.
+    ///
+    /// Raising it makes rules follow a growing load more slowly. Lowering it lets them act before the last change shows in the facts.
+    ///
+    /// Source: a cautious choice, not a measurement. Compactions after a join raise disk use and latency for a while.
+    "cooldown" cooldown: Duration = SCALE_COOLDOWN,
 }
 
 /// Bounds of [`ScaleBounds::min`].

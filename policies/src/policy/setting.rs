@@ -69,7 +69,8 @@ impl Setting {
     /// Whether it was added after the first release. Such a setting is hashed and written only if it differs from its default,
     /// so that a policy that does not use it keeps its hash and stays readable for older pilots.
     pub fn is_extension(&self) -> bool {
-        SECTIONS.iter().skip(ORIGINAL_SECTIONS).flat_map(|section| section.settings).any(|s| s.path == self.path)
+        self.path == "spec.scale.cooldown"
+            || SECTIONS.iter().skip(ORIGINAL_SECTIONS).flat_map(|section| section.settings).any(|s| s.path == self.path)
     }
 
     pub(crate) fn is_used_in(&self, policy: &Policy) -> bool {

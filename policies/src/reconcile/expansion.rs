@@ -2,6 +2,7 @@
 
 use crate::plan::condition::{EXPANSION_REFUSED, VOLUMES_EXPANDING};
 use crate::plan::{Act, Plan, Rule};
+use crate::policy::automation::format_size;
 use crate::world::{ClaimFacts, Context, Outranked, Owned, SetFacts, World};
 use protocol::request::{PREFIX, STORAGE_SIZE};
 use serde_json::json;
@@ -24,7 +25,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
         refusal.get_or_insert_with(|| format!(
             "cannot expand PVC {name} to {}: {why}. Its StorageClass needs `allowVolumeExpansion: true`, and the quota \
              must allow the size. Fix that or request the old size again",
-            quantity(wanted)
+            format_size(wanted)
         ));
     }
     if let Some(plan) = cx.update_condition(plan, EXPANSION_REFUSED, refusal, None)? {
@@ -34,14 +35,14 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
         format!(
             "waiting for the storage driver to expand PVC {0} to {1}: `kubectl describe pvc {0}` shows its progress",
             claim.object.name,
-            quantity(size.requested)
+            format_size(size.requested)
         )
     });
     cx.update_condition(plan, VOLUMES_EXPANDING, growing, None)
 }
 
 /// The size that the PVCs of a StatefulSet should have at least.
-fn wanted(world: &World, set: &SetFacts) -> Option<u64> {
+pub(crate) fn wanted(world: &World, set: &SetFacts) -> Option<u64> {
     let of_cluster = world.set.storage.max(world.document.as_ref().and_then(|document| document.storage));
     let of_pool = match world.racks.pools.get(&set.object.name) {
         Some(pool) => pool.storage.or(of_cluster),
@@ -49,7 +50,9 @@ fn wanted(world: &World, set: &SetFacts) -> Option<u64> {
         None if world.racks.are_in_use() => None,
         None => of_cluster,
     };
-    of_pool.max(set.storage)
+    // Racks grow together, and pools separately.
+    let grown = if world.racks.fixed_total().is_some() { set } else { &world.set }.automation.grown;
+    of_pool.max(set.storage).max(grown)
 }
 
 fn malformed_request(set: &SetFacts) -> Option<String> {
@@ -62,14 +65,8 @@ fn malformed_request(set: &SetFacts) -> Option<String> {
 }
 
 fn expand(world: &World, plan: &Plan, claim: &ClaimFacts, bytes: u64) -> Result<Plan, Outranked> {
-    let (owned, size) = (Owned::Claim(claim.object.name.clone()), quantity(bytes));
+    let (owned, size) = (Owned::Claim(claim.object.name.clone()), format_size(bytes));
     let patch = json!({ "spec": { "resources": { "requests": { "storage": size } } } });
     let act = Act::Correct(owned.clone(), claim.object.target(world.epoch)?, patch);
     Ok(plan.clone().act(act, owned, Rule::VolumesGrow, format!("requesting {size} of storage")))
-}
-
-fn quantity(bytes: u64) -> String {
-    let units = [("Ti", 1 << 40), ("Gi", 1 << 30), ("G", 1_000_000_000), ("Mi", 1 << 20)];
-    let (unit, size) = units.into_iter().find(|(_, size)| bytes.is_multiple_of(*size)).unwrap_or(("", 1));
-    format!("{}{unit}", bytes / size)
 }

@@ -3,6 +3,7 @@
 //! A write can only be aimed by a [`Target`], and a `Target` can only be had from a fact that was read and whose
 //! stamp is not above the writer's epoch. So a coordinator cannot build a write to something it has not read.
 
+mod automation;
 mod capabilities;
 mod context;
 pub mod digests;
@@ -13,6 +14,7 @@ mod pilots;
 mod pool;
 pub mod version;
 
+pub use automation::{GROWN_BY_RULE, RuleFacts, SCALED_BY_RULE, Scaled, SetAutomation};
 pub use capabilities::Capabilities;
 pub(crate) use context::Context;
 pub use document::{DocumentStatus, Kept, SearchMemberStatus, SearchStatus, StatusCondition, Truth};
@@ -107,6 +109,9 @@ impl Target {
     }
 }
 
+/// The annotation of a StatefulSet that keeps more pods than are wanted: `3 of 6`, until three of its six members have left.
+pub const WANTED_SIZE: &str = "pilotmesh.io/wanted-size";
+
 /// A size of the set that the coordinator gives it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Size {
@@ -117,6 +122,11 @@ pub struct Size {
 }
 
 impl Size {
+    /// The value of the annotation [`WANTED_SIZE`], if one is needed.
+    pub fn annotation(self) -> Option<String> {
+        self.note().map(|size| format!("{} of {}", size.wanted, size.now))
+    }
+
     /// What has to be noted beside the number of pods: nothing where it is the one that is wanted.
     pub fn note(self) -> Option<Self> {
         (self.wanted < self.now).then_some(self)
@@ -156,6 +166,8 @@ pub struct SetFacts {
     pub requests: BTreeMap<String, String>,
     /// The request [`request::STORAGE_SIZE`] in bytes, if it is valid.
     pub storage: Option<u64>,
+    /// What the policy's rules have changed, and whether they may.
+    pub automation: SetAutomation,
 }
 
 impl SetFacts {
@@ -305,6 +317,8 @@ pub struct DocumentFacts {
     pub generation: u64,
     /// How many members it asks for; none leaves that to the set.
     pub size: Option<u32>,
+    /// The autoscaler that set that size, if one did.
+    pub autoscaler: Option<String>,
     /// `spec.storage.size`, in bytes.
     pub storage: Option<u64>,
     /// The racks that it names.
@@ -416,6 +430,8 @@ pub struct World {
     pub clock: Option<u64>,
     /// The policy in effect.
     pub policy: Arc<Policy>,
+    /// The state of its rules.
+    pub rules: RuleFacts,
     /// The tables that need repair, if the coordinator's own database serves.
     pub tables: Option<Tables>,
     /// The coordinator's last pod ended because the cluster was stopped, and it has not reached a majority since.
@@ -423,6 +439,46 @@ pub struct World {
 }
 
 impl World {
+    /// A world in which only this StatefulSet is known.
+    pub fn of(set: SetFacts) -> Self {
+        Self {
+            epoch: set.object.stamp,
+            set,
+            patience: false,
+            was_stopped: false,
+            document: None,
+            pilot_objects: None,
+            record: None,
+            lease_cluster: None,
+            versions: None,
+            clock: None,
+            tables: None,
+            racks: Default::default(),
+            drift: Default::default(),
+            corrections_paused: Default::default(),
+            pods: Default::default(),
+            claims: Default::default(),
+            pilots: Default::default(),
+            told_to_return: Default::default(),
+            told_to_leave: Default::default(),
+            told_to_join: Default::default(),
+            told_to_administer: Default::default(),
+            uncounted: Default::default(),
+            told: Default::default(),
+            evictions_refused: Default::default(),
+            sizes_refused: Default::default(),
+            images_refused: Default::default(),
+            quiet_for: Default::default(),
+            steady_for: Default::default(),
+            image_ignored_for: Default::default(),
+            capabilities: Default::default(),
+            revisions: Default::default(),
+            outside: Default::default(),
+            policy: Default::default(),
+            rules: Default::default(),
+        }
+    }
+
     /// Whether a user has paused the coordinator and all jobs.
     pub fn is_paused(&self) -> bool {
         self.set.requests.get(request::PAUSE).is_some_and(|reason| reason != "false")

@@ -1,6 +1,7 @@
 //! What a coordinator decides in the situations an operator would name, one world and one plan each.
 
 mod absences;
+mod automation;
 mod candidates;
 mod capabilities;
 mod cleanups;

@@ -81,6 +81,7 @@ pub(crate) fn report(ordinal: u32, ring: Vec<RingMember>) -> Report {
             schema_agreed: Some(true),
             replication: Some(3),
             unreplicated: false,
+            traffic: None,
             dispensable: None,
             tombstones_kept: None,
             repair: None,
@@ -169,6 +170,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
             document: None,
             rolls_itself: false,
             kept_back: 0,
+            automation: Default::default(),
             requests: Default::default(),
             storage: None,
         },
@@ -199,6 +201,7 @@ pub(crate) fn healthy(members: &[u32], replicas: u32) -> World {
         clock: None,
         tables: None,
         was_stopped: false,
+        rules: Default::default(),
         policy: Default::default(),
     };
     for n in members {
@@ -396,6 +399,7 @@ pub(crate) fn asks(world: &mut World, members: u32) {
         storage: None,
         rest: policies::digests::Digests::read("heap=1,image=2"),
         faults: None,
+        autoscaler: None,
         status: None,
     });
 }

@@ -251,6 +251,7 @@ pub(super) fn sample(number: u32) -> Report {
             schema_agreed: Some(true),
             replication: Some(3),
             unreplicated: false,
+            traffic: None,
             dispensable: None,
             tombstones_kept: None,
             repair: None,

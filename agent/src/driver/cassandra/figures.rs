@@ -3,7 +3,7 @@
 use super::connections;
 use super::cql::rows;
 use super::wire::{Connection, CqlError};
-use crate::driver::{Figure, FigureKind};
+use crate::driver::{Figure, FigureKind, traffic};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -57,8 +57,11 @@ type Cache = (String, Option<i64>, Option<i64>);
 /// Its name; tasks that run, that wait, and that ever found no place.
 type Pool = (String, Option<i32>, Option<i32>, Option<i64>);
 
-/// Reads all metrics of the server that listens for clients at `listener`.
-pub(super) async fn look(connection: &mut Connection, listener: SocketAddr) -> Result<Vec<Figure>, CqlError> {
+/// Reads all metrics of the server that listens for clients at `listener`, and its counters of reads and writes.
+pub(super) async fn look(
+    connection: &mut Connection,
+    listener: SocketAddr,
+) -> Result<(Vec<Figure>, [traffic::Counter; 2]), CqlError> {
     let clients = match tokio::task::spawn_blocking(move || connections::accepted(listener)).await {
         // This connection is one of them, so zero means that the socket table is not the server's.
         Ok(Some(clients)) if clients > 0 => clients,
@@ -75,7 +78,14 @@ pub(super) async fn look(connection: &mut Connection, listener: SocketAddr) -> R
         tables.retain(|(keyspace, ..)| !SYSTEM.contains(&keyspace.as_str()));
         counted.requests.push((kind, tables.into_iter().map(|(_, count, slow)| (count, slow)).collect()));
     }
-    Ok(figures(&counted))
+    Ok((figures(&counted), [counter(&counted, &["read", "range"]), counter(&counted, &["write"])]))
+}
+
+fn counter(counted: &Counted, kinds: &[&str]) -> traffic::Counter {
+    let tables = || counted.requests.iter().filter(|(kind, _)| kinds.contains(kind)).flat_map(|(_, tables)| tables);
+    let slowest = tables().filter_map(|(_, time)| *time).filter(|time| time.is_finite()).fold(0.0, f64::max);
+    let requests = tables().filter_map(|(count, _)| *count).map(number).sum();
+    traffic::Counter { requests, latency: traffic::Latency::Recent(slowest) }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "above 2^53 a count is as good without its last digits")]

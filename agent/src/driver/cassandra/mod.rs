@@ -33,7 +33,7 @@ mod tls;
 mod tools;
 mod unfinished_join;
 mod upgrade;
-mod versions;
+pub(super) mod versions;
 mod volume;
 mod wire;
 pub mod yaml;
@@ -104,6 +104,7 @@ struct Memory {
     maintenance: maintenance::Watch,
     /// When it was asked for its figures last.
     counted: Option<Instant>,
+    meter: Arc<Mutex<super::traffic::Meter>>,
 }
 
 impl Memory {
@@ -124,6 +125,7 @@ impl Memory {
             place_noted: false,
             maintenance: maintenance::Watch::default(),
             counted: None,
+            meter: Arc::default(),
         }
     }
 
@@ -255,12 +257,14 @@ impl Cassandra {
         state.disk = disk(&self.settings.volume);
         if state.phase == DatabasePhase::Serving {
             state.maintenance = memory.maintenance.latest(&self.settings, address);
+            state.traffic =
+                memory.meter.lock().unwrap_or_else(PoisonError::into_inner).traffic(tokio::time::Instant::now());
         }
         self.count(memory, address, state.phase == DatabasePhase::Serving);
         state
     }
 
-    /// Has the database's figures read now and then, beside the looks and in a session of their own: nothing is decided by them.
+    /// Has the database's figures read now and then, beside the looks and in a session of their own.
     fn count(&self, memory: &mut Memory, at: SocketAddr, serves: bool) {
         let told = Arc::clone(&self.figures);
         let put = move |figures| *told.lock().unwrap_or_else(PoisonError::into_inner) = figures;
@@ -272,13 +276,21 @@ impl Cassandra {
             return;
         }
         memory.counted = Some(Instant::now());
+        let meter = Arc::clone(&memory.meter);
         let settings = self.settings.clone();
         tokio::spawn(async move {
             let listener = SocketAddr::new(yaml::client_listener(&settings, at.ip()), at.port());
             let read =
                 async { figures::look(&mut Connection::open(at, access(&settings, true)).await?, listener).await };
             match timeout(figures::WITHIN, read).await {
-                Ok(Ok(figures)) => put(figures),
+                Ok(Ok((figures, [reads, writes]))) => {
+                    put(figures);
+                    meter.lock().unwrap_or_else(PoisonError::into_inner).record(
+                        tokio::time::Instant::now(),
+                        reads,
+                        writes,
+                    );
+                }
                 // It may not let this role read them, be of a version that has others, or have better things to do.
                 Ok(Err(error)) => tracing::debug!(%error, "cannot read Cassandra's metrics"),
                 Err(_) => tracing::debug!("timed out reading Cassandra's metrics"),

@@ -55,6 +55,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 /// The limit for reading the cluster state and making one admin call.
 const CALL_WITHIN: Duration = Duration::from_secs(20);
+/// Both servers refuse data that a later version has opened, even a later patch release.
+pub(super) const VERSION_RULES: VersionRules = VersionRules { line: 3, step: 0 };
 /// The limit for asking another member for its cluster UUID.
 const PEER_WITHIN: Duration = Duration::from_secs(2);
 /// Between two probes while the coordinator is likely to be waiting for this member.
@@ -299,8 +301,7 @@ impl Driver for Search {
     }
 
     fn version_rules(&self) -> Option<VersionRules> {
-        // Both servers refuse data that a later version has opened, even a later patch release.
-        Some(VersionRules { line: 3, step: 0 })
+        Some(VERSION_RULES)
     }
 
     fn program_version<'a>(

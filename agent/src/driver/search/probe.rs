@@ -6,6 +6,7 @@ use super::client::{ApiError, Client, Endpoint};
 use super::cluster::{Reader, Snapshot};
 use super::history::History;
 use super::{Product, explain, watermark};
+use crate::driver::traffic::{Counter, Latency, Meter};
 use protocol::database::{DatabasePhase, DatabaseState, Disk};
 use protocol::search::SearchReport;
 use serde_json::Value;
@@ -17,7 +18,7 @@ use tokio::time::{Instant, timeout};
 const SILENCE_ALLOWED: Duration = Duration::from_secs(10);
 /// Between two explanations of a stalled drain. Each makes the manager run the allocation deciders.
 const EXPLAIN_EVERY: Duration = Duration::from_secs(5);
-/// Between two readings of the store size and the disk watermark.
+/// Between two readings of the store size, the request counters and the disk watermark.
 const USAGE_EVERY: Duration = Duration::from_secs(15);
 /// The limit for what only people read, so that it does not delay a probe much.
 const DETAILS_WITHIN: Duration = Duration::from_secs(2);
@@ -34,6 +35,7 @@ pub(super) struct Prober {
     drain_blocked: Option<(Instant, Option<String>)>,
     usage_read: Option<Instant>,
     load: Option<u64>,
+    meter: Meter,
     low_watermark: Option<u8>,
     logged_error: Option<String>,
 }
@@ -53,6 +55,11 @@ pub(super) enum Contact {
     Silent,
 }
 
+fn counter(stats: &Value, operation: &str) -> Option<Counter> {
+    let millis = stats[format!("{operation}_time_in_millis")].as_f64()?;
+    Some(Counter { requests: stats[format!("{operation}_total")].as_f64()?, latency: Latency::Total(millis / 1000.0) })
+}
+
 impl Prober {
     pub(super) fn new(product: Product, pid: u32, endpoint: Endpoint) -> Self {
         Self {
@@ -66,6 +73,7 @@ impl Prober {
             drain_blocked: None,
             usage_read: None,
             load: None,
+            meter: Meter::default(),
             low_watermark: None,
             logged_error: None,
         }
@@ -124,9 +132,16 @@ impl Prober {
         }
         if self.usage_read.is_none_or(|at| at.elapsed() >= USAGE_EVERY) {
             self.usage_read = Some(Instant::now());
-            let stats: Value =
-                self.client.get("/_nodes/_local/stats/indices/store?filter_path=nodes.*.indices").await?;
-            self.load = stats["nodes"][reader.node.as_str()]["indices"]["store"]["size_in_bytes"].as_u64();
+            let stats: Value = self
+                .client
+                .get("/_nodes/_local/stats/indices/store,search,indexing?filter_path=nodes.*.indices")
+                .await?;
+            let stats = &stats["nodes"][reader.node.as_str()]["indices"];
+            self.load = stats["store"]["size_in_bytes"].as_u64();
+            if let Some((reads, writes)) = counter(&stats["search"], "query").zip(counter(&stats["indexing"], "index"))
+            {
+                self.meter.record(Instant::now(), reads, writes);
+            }
             let settings =
                 self.client.get(&format!("/_cluster/settings?{}{}", reader.source(), watermark::QUERY)).await?;
             self.low_watermark = disk.and_then(|disk| watermark::low_percent(&settings, disk.total));
@@ -157,6 +172,7 @@ impl Prober {
                 self.phase = state.phase;
                 state.replication = Some(snapshot.copies);
                 state.load = self.load;
+                state.traffic = self.meter.traffic(Instant::now());
             }
             // It still serves reads from its own shards, and knows who the members were.
             (Contact::NoManager, Some(reader), Some(snapshot)) => {

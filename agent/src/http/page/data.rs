@@ -47,7 +47,11 @@ fn member(state: &StateDocument, member: &MemberState) -> Value {
 }
 
 fn settings(policy: &Policy) -> impl Iterator<Item = Value> {
+    let rules = policy
+        .rules
+        .iter()
+        .map(|rule| json!({ "path": format!("rule {}", rule.name), "value": rule.to_string(), "changed": true }));
     policy.explain().into_iter().map(|setting| {
         json!({ "path": setting.path, "value": setting.value.to_string(), "changed": setting.value != setting.default })
-    })
+    }).chain(rules)
 }

@@ -2,6 +2,7 @@
 
 mod encode;
 mod items;
+mod ownership;
 mod pods;
 mod sets;
 
@@ -11,11 +12,13 @@ use bootstrap::owned::racks::RACK_OF;
 pub use encode::{encode, encode_for};
 pub use items::Item;
 use items::List;
+pub use ownership::LAST_APPLIED;
 use pods::{is_made_by, pod, template};
 use policies::document::{DocumentStatus, Kept};
 use policies::fence::{Finding, OUT_OF_SERVICE, Question};
 use policies::pilots::{PilotObject, PilotStatus};
 use policies::replace::APPROVE;
+pub use policies::world::WANTED_SIZE;
 use policies::world::{ClaimFacts, ClaimSize, DocumentFacts, ObjectRead, RecordFacts, ResourceVersion};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid};
@@ -23,8 +26,8 @@ use protocol::record::ClusterRecord;
 use protocol::time::Millis;
 use serde::Deserialize;
 use serde_json::Value;
-pub use sets::noted;
-use sets::{set, sets};
+use sets::sets;
+pub use sets::{noted, set};
 use std::collections::BTreeMap;
 
 /// The annotation that carries the epoch of the last coordinator that wrote an object.
@@ -37,9 +40,7 @@ pub const IDENTITY: &str = "pilotmesh.io/identity";
 pub const RETIRED: &str = "pilotmesh.io/retired";
 /// The annotation of a pod that says which image its pilot was given in place, and in which life.
 pub const PILOT_IMAGE: &str = "pilotmesh.io/pilot-image";
-/// The annotation of a set that is kept greater than it is wanted: `3 of 6`, until three of its six members have left.
-pub const WANTED_SIZE: &str = "pilotmesh.io/wanted-size";
-/// Between its numbers.
+/// Between the numbers of [`WANTED_SIZE`].
 const OF: &str = " of ";
 /// The field manager and reporting controller of everything a coordinator writes.
 pub const MANAGER: &str = "pilotmesh.io/coordinator";
@@ -430,6 +431,7 @@ fn document(body: &Value) -> Result<DocumentFacts, Failure> {
         rest: cluster::digests(spec),
         kept: Kept::Object,
         faults: None,
+        autoscaler: ownership::autoscaler(body, "members"),
         status: DocumentStatus::deserialize(&body["status"]).ok(),
     })
 }
@@ -444,6 +446,7 @@ fn document_map(names: &Names, body: &Value) -> Result<DocumentFacts, Failure> {
     Ok(DocumentFacts {
         object: object(body)?,
         kept: Kept::ConfigMap,
+        autoscaler: None,
         // A ConfigMap has none.
         generation: 0,
         size: read.as_ref().ok().map(|cluster| cluster.spec.members),

@@ -37,6 +37,7 @@ use protocol::id::{ClusterId, PilotId, PilotName, Uid};
 use protocol::job::JobKind;
 use protocol::launcher::LauncherStatus;
 use protocol::report::{ApiReach, Brief, Report};
+use protocol::search::SearchReport;
 use protocol::time::Timestamp;
 use protocol::view::{Liveness, View};
 use std::collections::BTreeMap;
@@ -411,7 +412,9 @@ impl Pilot {
         // Gossip wakes a coordinator for its peers' databases, but not for its own.
         if let Some(leading) = self.leadership.as_mut().filter(|_| self.setup.capabilities.administered) {
             let old = &self.database;
-            leading.poked |= state.phase != old.phase || state.search != old.search || state.ring != old.ring;
+            leading.poked |= state.phase != old.phase
+                || without_counts(state.search.as_deref()) != without_counts(old.search.as_deref())
+                || state.ring != old.ring;
         }
         // A ring that stays the same stays the very same: it is told again with each report, and compared with each other.
         if state.ring == self.database.ring {
@@ -588,5 +591,25 @@ pub fn is_news(old: &Report, new: &Report) -> bool {
 
 /// A database's report without what changes all the time.
 fn telling(report: &protocol::report::DatabaseReport) -> protocol::report::DatabaseReport {
-    protocol::report::DatabaseReport { streaming: None, load: None, disk: None, ..report.clone() }
+    let search = without_counts(report.search.as_deref());
+    protocol::report::DatabaseReport {
+        streaming: None,
+        load: None,
+        disk: None,
+        traffic: None,
+        search,
+        ..report.clone()
+    }
+}
+
+/// Decisions depend only on whether a shard count is zero. While shards move, a reconcile pass for each change would use up the
+/// burst that the next operation needs.
+fn without_counts(report: Option<&SearchReport>) -> Option<Box<SearchReport>> {
+    let mut report = report?.clone();
+    report.shards = report.shards.map(|shards| shards.min(1));
+    if let Some(health) = &mut report.health {
+        (health.unassigned, health.initializing, health.relocating) =
+            (health.unassigned.min(1), health.initializing.min(1), 0);
+    }
+    Some(Box::new(report))
 }

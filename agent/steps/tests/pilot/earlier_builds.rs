@@ -180,6 +180,7 @@ fn builds_that_follow_each_other_read_each_others_reports() {
         schema_agreed: Some(true),
         replication: Some(3),
         unreplicated: true,
+        traffic: None,
         dispensable: Some(true),
         tombstones_kept: Some(864_000),
         streaming: Some(Progress { done: 1, total: 2 }),

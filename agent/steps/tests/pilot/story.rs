@@ -362,6 +362,7 @@ impl Story {
                 document: None,
                 rolls_itself: false,
                 kept_back: 0,
+                automation: Default::default(),
                 requests: Default::default(),
                 storage: None,
             }))),

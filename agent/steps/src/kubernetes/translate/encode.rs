@@ -1,7 +1,7 @@
 //! Calls into HTTP.
 
 use super::pods::POD_NAME;
-use super::{CLUSTER, EPOCH, HttpCall, IDENTITY, MANAGER, Names, OF, PILOT_IMAGE, RETIRED, WANTED_SIZE, unreadable};
+use super::{CLUSTER, EPOCH, HttpCall, IDENTITY, MANAGER, Names, PILOT_IMAGE, RETIRED, WANTED_SIZE, unreadable};
 use crate::kubernetes::call::{Call, EventContent, Failure, LeaseContent};
 use bootstrap::cluster;
 use bootstrap::database::{self, Profile};
@@ -88,8 +88,7 @@ pub fn encode_for(profile: &Profile, names: &Names, call: &Call, wall: &str) -> 
         Call::GetRevision(name) => get(format!("/apis/apps/v1/namespaces/{ns}/controllerrevisions/{name}")),
         Call::StampSet(target) => send("PATCH", set(target.name()), MERGE, json!({ "metadata": guard(target, &[]) })),
         Call::Scale(target, size) => {
-            let note = size.note().map(|size| format!("{}{OF}{}", size.wanted, size.now));
-            let metadata = guard(target, &[(WANTED_SIZE, note)]);
+            let metadata = guard(target, &[(WANTED_SIZE, size.annotation())]);
             send("PATCH", set(target.name()), MERGE, json!({ "metadata": metadata, "spec": { "replicas": size.now } }))
         }
         // A namespace may be full of others', those of jobs that are done among them.

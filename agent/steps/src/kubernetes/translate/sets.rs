@@ -7,7 +7,7 @@ use bootstrap::cluster::DOCUMENT;
 use bootstrap::names::rack_of;
 use bootstrap::owned::racks::{RACK_OF, Sets};
 use policies::digests::Digests;
-use policies::world::{SetFacts, Size};
+use policies::world::{GROWN_BY_RULE, SCALED_BY_RULE, Scaled, SetAutomation, SetFacts, Size};
 use protocol::request;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -27,7 +27,11 @@ pub fn noted(body: &Value) -> Result<Option<Size>, Failure> {
     }
 }
 
-pub(super) fn set(body: &Value) -> Result<SetFacts, Failure> {
+/// The facts of a StatefulSet.
+///
+/// # Errors
+/// If a field or one of our annotations is malformed.
+pub fn set(body: &Value) -> Result<SetFacts, Failure> {
     Ok(SetFacts {
         object: object(body)?,
         document: annotation(body, DOCUMENT).map(Digests::read),
@@ -45,8 +49,24 @@ pub(super) fn set(body: &Value) -> Result<SetFacts, Failure> {
         rolls_itself: body["spec"]["updateStrategy"]["type"] == "RollingUpdate",
         kept_back: count(body, "/spec/updateStrategy/rollingUpdate/partition")?.unwrap_or(0),
         requests: requests(body),
+        automation: SetAutomation {
+            scaled: scaled(body)?,
+            grown: super::bytes(&body["metadata"]["annotations"][GROWN_BY_RULE]),
+            size_owner: super::ownership::replicas_owner(body),
+            declared: None,
+        },
         storage: super::bytes(&body["metadata"]["annotations"][[request::PREFIX, request::STORAGE_SIZE].concat()]),
     })
+}
+
+/// A malformed annotation must not read as none, which would scale the cluster back.
+fn scaled(body: &Value) -> Result<Option<Scaled>, Failure> {
+    let malformed = |text: &str| {
+        unreadable(format!(
+            "annotation {SCALED_BY_RULE} on the StatefulSet is `{text}` but must look like `3 to 4`: correct or remove it"
+        ))
+    };
+    annotation(body, SCALED_BY_RULE).map(|text| Scaled::parse(text).ok_or_else(|| malformed(text))).transpose()
 }
 
 fn requests(body: &Value) -> BTreeMap<String, String> {
@@ -67,11 +87,12 @@ pub(super) fn sets(names: &Names, items: impl IntoIterator<Item = impl Item>) ->
         }
         let mut body = item.whole()?.into_owned();
         if is_first || body["spec"]["selector"]["matchLabels"][RACK_OF] == names.set {
+            let facts = set(&body)?;
             // Half of its bytes, and of no use here.
             if let Some(metadata) = body.get_mut("metadata").and_then(Value::as_object_mut) {
                 metadata.remove("managedFields");
             }
-            sets.own.insert(name, (set(&body)?, body));
+            sets.own.insert(name, (facts, body));
         } else {
             sets.foreign.insert(name);
         }

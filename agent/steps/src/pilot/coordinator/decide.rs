@@ -92,8 +92,9 @@ impl Pilot {
             return;
         };
         leadership.operation = plan.operation;
-        // A pause or a closed window may last for days.
-        let may_end_soon = |reason: &Reason| !matches!(reason.rule, Rule::Paused | Rule::MaintenanceWindow);
+        // A pause, a closed window or a cooldown may last for days.
+        let may_end_soon =
+            |reason: &Reason| !matches!(reason.rule, Rule::Paused | Rule::MaintenanceWindow | Rule::PolicyRule);
         leadership.hurry = leadership.operation.is_some() || plan.reasons.iter().any(may_end_soon);
         let epoch = leadership.epoch;
         // An unreadable cluster resource is reported as part of the decision, so that it is logged once.

@@ -8,6 +8,7 @@ use crate::pilot::election::promises::Promises;
 use crate::pilot::pause::doubled;
 use crate::pilot::report::overview::Review;
 use bootstrap::owned::racks::Sets;
+use policies::automation::Tracker;
 use policies::document::DocumentStatus;
 use policies::fence::{Finding, Question};
 use policies::pilots::{PilotObject, PilotStatus};
@@ -103,6 +104,7 @@ pub(crate) struct Leadership {
     pub(crate) backs_off: bool,
     pub(crate) burst: Burst,
     pub(crate) review: Review,
+    pub(crate) rules: Tracker,
     pub(crate) hurry: bool,
     pub(crate) operation: Option<OperationReport>,
     pub(crate) degraded: Option<String>,
@@ -259,6 +261,7 @@ impl Leadership {
             rest: LOOK_AT_MOST,
             backs_off: false,
             review: Review::default(),
+            rules: Tracker::default(),
             burst: Burst::default(),
             hurry: true,
             operation: None,

@@ -38,6 +38,8 @@ impl Pilot {
         leadership.expire_writes(now);
         leadership.expire_reads(now, &seen);
         let mut world = leadership.world(now, &self.setup, seen, pilots);
+        world.apply_rule_sizes();
+        world.rules = leadership.rules.update(now, &world);
         world.clock = self.clock;
         world.tables = self.database.maintenance.as_ref().map(|(_, tables)| tables.clone());
         world.was_stopped = self.durable.stopped_in.is_some();
@@ -115,7 +117,6 @@ impl Leadership {
         let Seen { set, racks, pods, claims, record, document, objects } = seen;
         World {
             epoch: self.epoch,
-            set,
             drift: self.corrections.drift.clone(),
             corrections_paused: self.corrections.paused(now, &racks),
             racks,
@@ -137,14 +138,8 @@ impl Leadership {
             evictions_refused: Refused::lately(now, &self.evictions_refused),
             sizes_refused: Refused::lately(now, &self.sizes_refused),
             images_refused: Refused::lately(now, &self.images_refused),
-            uncounted: BTreeMap::new(),
             patience: self.is_patient(now),
             quiet_for: now.since(self.quiet_since),
-            steady_for: Duration::ZERO,
-            image_ignored_for: Duration::ZERO,
-            clock: None,
-            tables: None,
-            was_stopped: false,
             policy: setup.rules.policy.clone(),
             versions: setup.versions,
             capabilities: setup.capabilities,
@@ -154,6 +149,7 @@ impl Leadership {
                 .filter_map(|(name, (_, template))| Some((name.clone(), template.clone()?)))
                 .collect(),
             outside: self.outside.iter().map(|(question, (_, finding))| (question.clone(), finding.clone())).collect(),
+            ..World::of(set)
         }
     }
 

@@ -80,6 +80,7 @@ impl Pilot {
                 streaming: self.database.streaming,
                 load: self.database.load,
                 disk: self.database.disk,
+                traffic: self.database.traffic,
                 starts: launcher.map_or(0, |s| s.starts),
                 unintended_ends: launcher.map_or(0, |s| s.unintended_ends),
                 terminating: launcher.is_some_and(|s| s.terminating),

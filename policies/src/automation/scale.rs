@@ -1,0 +1,151 @@
+//! Rules that add or remove members.
+
+use super::{Change, cooled_down, refuse, set_names, wait};
+use crate::assess::availability::not_all_serving;
+use crate::assess::jobs::count;
+use crate::assess::{cleanup, roles, rollout, search, size};
+use crate::guard::{Blocked, Check};
+use crate::policy::automation::PolicyRule;
+use crate::world::{Context, SCALED_BY_RULE, Scaled, SetFacts, Size, WANTED_SIZE, World};
+use protocol::record::ClusterRecord;
+use serde_json::json;
+
+/// Why the facts do not show the effect of the last change yet.
+pub(super) fn unsettled(world: &World, record: &ClusterRecord) -> Option<String> {
+    if let Some(intent) = &record.intent {
+        return Some(format!("waiting for operation {}", intent.operation));
+    }
+    if count(record.members.len()) != total(world) {
+        return Some(format!("waiting until the cluster has the requested {} members", total(world)));
+    }
+    let cleans = !cleanup::pending(world, record).is_empty() && !record.jobs.cleanup_is_cancelled();
+    cleans.then(|| "waiting for the cleanup after the last join".to_owned())
+}
+
+/// Adds members, up to `scale.bounds.max`.
+pub(super) fn add<'a>(cx: &Context<'a>, rule: &PolicyRule, members: u32) -> Result<Change<'a>, Blocked> {
+    let (set, size) = target(cx.world, rule)?;
+    may_scale(cx, set)?;
+    match members.min(cx.limits.max.saturating_sub(total(cx.world))) {
+        0 => Err(refuse(format!("cannot add a member: `scale.bounds.max` is {}", cx.limits.max))),
+        members => Ok(resize(set, size, size + members)),
+    }
+}
+
+/// Removes as many of these members as the cluster can spare. It is normal for an idle cluster to have none to spare.
+pub(super) fn remove<'a>(cx: &Context<'a>, rule: &PolicyRule, members: u32) -> Result<Option<Change<'a>>, Blocked> {
+    let (set, size) = target(cx.world, rule)?;
+    let Some(members) = (1..=members).rev().find(|members| *members < size && can_spare(cx, set, *members)) else {
+        return Ok(None);
+    };
+    may_scale(cx, set)?;
+    has_room(cx.world, rule, size, size - members)?;
+    Ok(Some(resize(set, size, size - members)))
+}
+
+/// Removes the annotation once the user has chosen another size, so that it cannot apply again later.
+pub(super) fn forget_superseded(world: &World) -> Option<Change<'_>> {
+    let is_superseded = |set: &&SetFacts| match (set.automation.scaled, set.automation.declared) {
+        (None, _) => false,
+        (Some(scaled), Some(declared)) => declared != scaled.from && world.racks.refused.is_none(),
+        (Some(scaled), None) => !has_resource(world) && ![scaled.from, scaled.to].contains(&set.wanted()),
+    };
+    world.sets().find(is_superseded).map(|set| Change {
+        set,
+        patch: json!({ "metadata": { "annotations": { SCALED_BY_RULE: null } } }),
+        description: format!("the requested size has changed: removing {SCALED_BY_RULE} from {}", set.object.name),
+    })
+}
+
+fn total(world: &World) -> u32 {
+    world.requested_size().unwrap_or_else(|| world.wanted())
+}
+
+/// Whether a cluster resource sets the size, even if it cannot be read now.
+fn has_resource(world: &World) -> bool {
+    world.document.is_some() || world.set.document.is_some() || world.racks.are_in_use()
+}
+
+/// The StatefulSet that records the rule's change, and the size of the pool or cluster that it changes.
+fn target<'a>(world: &'a World, rule: &PolicyRule) -> Result<(&'a SetFacts, u32), Blocked> {
+    if world.racks.fixed_total().is_none() {
+        return Ok((&world.set, total(world)));
+    }
+    let mut pools = world.sets().filter(|set| set.automation.declared.is_some() && rule.covers(&set.object.name));
+    match (pools.next(), pools.next()) {
+        (Some(set), None) => Ok((set, world.racks.desired_size(&set.object.name, 0))),
+        _ => Err(refuse(format!("name the pool to scale: set `statefulSet` to one of {}", set_names(world)))),
+    }
+}
+
+fn may_scale(cx: &Context<'_>, set: &SetFacts) -> Check {
+    let Context { world, record, .. } = *cx;
+    owns_size(world, set)?;
+    wait(unsettled(world, record))?;
+    wait(rollout::is_due(world, record).then(|| "waiting for the rolling restart".to_owned()))?;
+    wait(not_all_serving(world, record, None))?;
+    let is_rebalancing = search::health(world).is_some_and(|health| health.relocating > 0 || health.initializing > 0);
+    wait(is_rebalancing.then(|| "waiting until no shard is moving".to_owned()))?;
+    cooled_down(world, world.rules.members_settled_for)
+}
+
+/// Nothing else would set the size back.
+fn owns_size(world: &World, set: &SetFacts) -> Check {
+    let (name, automation) = (&set.object.name, &set.automation);
+    let autoscaler = world.document.as_ref().and_then(|document| document.autoscaler.as_ref());
+    if let Some(owner) = autoscaler.or(automation.size_owner.as_ref()) {
+        return Err(refuse(format!(
+            "it does not scale, because {owner} sets the size of {name}. Give the size one owner (docs/tasks/tune.md)"
+        )));
+    }
+    if has_resource(world) {
+        let is_unusable = automation.declared.is_none() || world.racks.refused.is_some();
+        return wait(is_unusable.then(|| "the cluster resource is missing or invalid".to_owned()));
+    }
+    match automation.scaled.filter(|scaled| scaled.from == set.wanted()) {
+        Some(scaled) => Err(refuse(format!(
+            "it does not scale, because the last change from {scaled} members was reverted. To resume, remove the annotation \
+             {SCALED_BY_RULE} from StatefulSet {name}"
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn can_spare(cx: &Context<'_>, set: &SetFacts, members: u32) -> bool {
+    let Context { world, record, .. } = *cx;
+    let remaining = total(world).saturating_sub(members);
+    if size::least(cx).is_none_or(|(_, least)| remaining < least) {
+        return false;
+    }
+    if world.racks.fixed_total().is_none() {
+        return size::never(cx, remaining).is_none();
+    }
+    let of_pool = |name: &str| world.racks.desired_size(name, 0) - if name == set.object.name { members } else { 0 };
+    roles::shortfall(world, record, of_pool).is_none()
+}
+
+/// The remaining members can take over the data, if it spreads evenly. A limit of 100 turns this check off.
+fn has_room(world: &World, rule: &PolicyRule, from: u32, to: u32) -> Check {
+    let limit = world.policy.jobs.max_disk_percent;
+    let members = rule.scope(&world.member_reports());
+    let full = members.iter().find(|(_, report)| {
+        report.and_then(|report| report.disk).is_none_or(|disk| {
+            u128::from(disk.used) * u128::from(from) * 100 > u128::from(disk.total) * u128::from(to) * u128::from(limit)
+        })
+    });
+    wait(full.filter(|_| limit < 100).map(|(name, _)| {
+        format!("with {to} members, the volume of {name} could be over {limit}% full (`jobs.maxDiskPercent`)")
+    }))
+}
+
+fn resize(set: &SetFacts, from: u32, to: u32) -> Change<'_> {
+    let scaled = Scaled { from: set.automation.declared.unwrap_or(from), to };
+    let mut patch = json!({ "metadata": { "annotations": { SCALED_BY_RULE: scaled.to_string() } } });
+    if set.automation.declared.is_none() {
+        // A member keeps its pod until it is decommissioned, so no grace period applies.
+        let size = Size { now: set.replicas.max(to), wanted: to };
+        patch["metadata"]["annotations"][WANTED_SIZE] = json!(size.annotation());
+        patch["spec"] = json!({ "replicas": size.now });
+    }
+    Change { set, patch, description: format!("scaling {} from {from} to {to} members", set.object.name) }
+}

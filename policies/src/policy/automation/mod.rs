@@ -1,0 +1,170 @@
+//! The rules in `scale.rules`: a CEL expression over facts, how long it must be true, and an action.
+
+mod expression;
+mod facts;
+mod timers;
+
+pub use expression::{Expression, ExpressionError, MAX_EXPRESSION_BYTES};
+pub use facts::{Members, reference as facts_reference};
+pub use timers::{Outcome, Timers};
+
+use humantime::format_duration;
+use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
+use std::fmt;
+use std::time::Duration;
+
+/// Where the rules are in a policy file.
+pub const PATH: &str = "spec.scale.rules";
+/// The most rules in one policy.
+pub const MAX_RULES: usize = 20;
+/// The longest name of a rule.
+pub const MAX_RULE_NAME_BYTES: usize = 40;
+/// The longest message of a condition.
+pub const MAX_MESSAGE_BYTES: usize = 200;
+/// The most members that a rule adds or removes at once.
+pub const MAX_STEP: u32 = 100;
+/// How long an expression must be true if the rule has no `for`.
+pub const DEFAULT_HOLD: Duration = Duration::from_mins(5);
+
+/// The units of a size, largest first.
+const UNITS: [(&str, u64); 6] = [
+    ("Ti", 1 << 40),
+    ("T", 1_000_000_000_000),
+    ("Gi", 1 << 30),
+    ("G", 1_000_000_000),
+    ("Mi", 1 << 20),
+    ("M", 1_000_000),
+];
+
+/// One rule.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PolicyRule {
+    /// Its name in messages, unique in the policy.
+    pub name: String,
+    /// When it applies.
+    pub when: Expression,
+    /// How long `when` must be true without interruption.
+    pub hold: Duration,
+    /// Limits its facts and its action to one pool.
+    pub stateful_set: Option<String>,
+    /// What it does.
+    pub action: Action,
+}
+
+/// What a rule does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    /// Adds this many members.
+    Add(u32),
+    /// Removes this many members.
+    Remove(u32),
+    /// Expands the data volumes.
+    GrowVolumes {
+        /// By how much.
+        percent: u32,
+        /// The largest size, in bytes.
+        max: u64,
+    },
+    /// Sets a condition with this message.
+    Condition(String),
+}
+
+impl PolicyRule {
+    /// The type of its condition: `RuleDiskFull` for the rule `disk-full`.
+    pub fn condition_type(&self) -> String {
+        let words = self.name.split('-').filter_map(|word| word.split_at_checked(1));
+        words.fold("Rule".to_owned(), |name, (first, rest)| name + &first.to_ascii_uppercase() + rest)
+    }
+
+    /// The rule as a policy file has it.
+    pub fn to_json(&self) -> Value {
+        let mut rule =
+            json!({ "name": self.name, "when": self.when.text(), "for": format_duration(self.hold).to_string() });
+        if let Some(set) = &self.stateful_set {
+            rule["statefulSet"] = json!(set);
+        }
+        match &self.action {
+            Action::Add(members) => rule["add"] = json!(members),
+            Action::Remove(members) => rule["remove"] = json!(members),
+            Action::GrowVolumes { percent, max } => {
+                rule["growVolumes"] = json!({ "percent": percent, "max": format_size(*max) })
+            }
+            Action::Condition(message) => rule["condition"] = json!(message),
+        }
+        // The policy's hash must not depend on whether another crate makes `serde_json` preserve the order.
+        rule.sort_all_objects();
+        rule
+    }
+}
+
+impl Serialize for PolicyRule {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.to_json().serialize(serializer)
+    }
+}
+
+/// Everything but the name, on one line.
+impl fmt::Display for PolicyRule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} when {} for {}", self.action, self.when, format_duration(self.hold))?;
+        self.stateful_set.iter().try_for_each(|set| write!(f, " in {set}"))
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let noun = |count: u32| if count == 1 { "member" } else { "members" };
+        match *self {
+            Self::Add(count) => write!(f, "add {count} {}", noun(count)),
+            Self::Remove(count) => write!(f, "remove {count} {}", noun(count)),
+            Self::GrowVolumes { percent, max } => {
+                write!(f, "grow the volumes by {percent}% up to {}", format_size(max))
+            }
+            Self::Condition(ref message) => write!(f, "report {message:?}"),
+        }
+    }
+}
+
+/// Parses a size such as `500Gi`.
+pub(super) fn parse_size(text: &str) -> Option<u64> {
+    let in_unit = |(unit, bytes): (&str, u64)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(bytes);
+    UNITS.into_iter().find_map(in_unit).filter(|bytes| *bytes > 0)
+}
+
+/// A number of bytes as a Kubernetes quantity.
+pub fn format_size(bytes: u64) -> String {
+    let (unit, size) = UNITS.into_iter().find(|(_, size)| bytes.is_multiple_of(*size)).unwrap_or(("", 1));
+    format!("{}{unit}", bytes / size)
+}
+
+/// The JSON schema of `scale.rules`.
+pub(super) fn schema(duration_pattern: &str) -> Value {
+    let step = json!({ "type": "integer", "minimum": 1, "maximum": MAX_STEP });
+    json!({
+        "description": "Rules that scale the cluster, grow its volumes or set a condition (docs/tasks/tune.md).",
+        "type": "array",
+        "maxItems": MAX_RULES,
+        "items": {
+            "type": "object",
+            "additionalProperties": false,
+            "required": ["name", "when"],
+            "oneOf": (["add", "remove", "growVolumes", "condition"].map(|action| json!({ "required": [action] }))),
+            "properties": {
+                "name": { "type": "string", "maxLength": MAX_RULE_NAME_BYTES, "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$" },
+                "when": { "type": "string", "maxLength": MAX_EXPRESSION_BYTES },
+                "for": { "anyOf": [{ "type": "string", "pattern": duration_pattern }, { "const": 0 }] },
+                "statefulSet": { "type": "string" },
+                "add": step,
+                "remove": step,
+                "growVolumes": {
+                    "type": "object",
+                    "additionalProperties": false,
+                    "required": ["percent", "max"],
+                    "properties": { "percent": step, "max": { "type": "string", "pattern": "^[0-9]+[MGT]i?$" } },
+                },
+                "condition": { "type": "string", "maxLength": MAX_MESSAGE_BYTES },
+            },
+        },
+    })
+}

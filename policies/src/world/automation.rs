@@ -1,0 +1,90 @@
+//! What decisions know about the policy's rules, and what rules have left on the StatefulSets.
+
+use super::{PoolSize, SetFacts, World};
+use crate::policy::automation::{Members, Outcome};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+/// The annotation of a StatefulSet that holds a [`Scaled`].
+pub const SCALED_BY_RULE: &str = "pilotmesh.io/scaled-by-rule";
+/// The annotation of a StatefulSet with the size that a rule has grown its PVCs to.
+pub const GROWN_BY_RULE: &str = "pilotmesh.io/grown-by-rule";
+
+/// The state of the policy's rules.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RuleFacts {
+    /// The outcome of each rule, by name.
+    pub outcomes: BTreeMap<String, Outcome>,
+    /// How long the coordinator has seen no operation, cleanup or pending change of size.
+    pub members_settled_for: Duration,
+    /// How long it has seen no PVC being expanded.
+    pub volumes_settled_for: Duration,
+}
+
+/// What a StatefulSet says about automatic changes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SetAutomation {
+    /// The annotation [`SCALED_BY_RULE`].
+    pub scaled: Option<Scaled>,
+    /// The annotation [`GROWN_BY_RULE`], in bytes.
+    pub grown: Option<u64>,
+    /// The autoscaler or deployment tool that sets its replica count, if one does.
+    pub size_owner: Option<String>,
+    /// The size in the cluster resource, before [`World::apply_rule_sizes`] replaced it.
+    pub declared: Option<u32>,
+}
+
+/// A rule's change of size, written `3 to 4`.
+///
+/// With a cluster resource, `from` is the size in its spec, and `to` takes its place until the spec changes. The spec is never
+/// written, so a GitOps tool sees no drift. Without a resource, `from` is the previous replica count: if it comes back, something
+/// has reverted the change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Scaled {
+    /// The size before.
+    pub from: u32,
+    /// The size that the rule chose.
+    pub to: u32,
+}
+
+impl Scaled {
+    /// Parses the annotation.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (from, to) = text.split_once(" to ")?;
+        Some(Self { from: from.parse().ok()?, to: to.parse().ok()? })
+    }
+}
+
+impl fmt::Display for Scaled {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} to {}", self.from, self.to)
+    }
+}
+
+impl World {
+    /// Replaces the sizes in the cluster resource with those that rules have chosen. Call it once, before any decision.
+    pub fn apply_rule_sizes(&mut self) {
+        let apply = |set: &mut SetFacts, size: &mut u32| {
+            set.automation.declared = Some(*size);
+            *size = set.automation.scaled.filter(|scaled| scaled.from == *size).map_or(*size, |scaled| scaled.to);
+        };
+        if self.racks.fixed_total().is_some() {
+            for set in self.racks.sets.values_mut().chain([&mut self.set]) {
+                if let Some(PoolSize::Fixed(size)) =
+                    self.racks.pools.get_mut(&set.object.name).map(|pool| &mut pool.size)
+                {
+                    apply(set, size);
+                }
+            }
+        } else if let Some(size) = self.document.as_mut().and_then(|document| document.size.as_mut()) {
+            apply(&mut self.set, size);
+        }
+    }
+
+    /// The recorded members with their current reports, for rules to be evaluated on.
+    pub fn member_reports(&self) -> Box<Members<'_>> {
+        let names = self.record.iter().flat_map(|facts| facts.record.members.keys());
+        names.map(|name| (name, self.live_report(name).map(|report| &report.database))).collect()
+    }
+}
