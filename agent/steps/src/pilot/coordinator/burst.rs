@@ -6,8 +6,8 @@
 use protocol::time::Timestamp;
 use std::time::Duration;
 
-/// How many passes can run in a row without a pause.
-const CAPACITY: u32 = 50;
+/// How many passes can run in a row without a pause: those of two operations, with the reports that follow each step.
+const CAPACITY: u32 = 70;
 /// One more can after this. It equals the pause after an idle pass, so bursts do not raise the sustained rate.
 const REFILL_EVERY: Duration = Duration::from_millis(500);
 
@@ -41,7 +41,7 @@ mod tests {
     #[test]
     fn a_burst_is_limited_and_refills_slowly() {
         let mut burst = Burst::default();
-        assert_eq!([5_000, 5_499, 5_500, 7_000, 600_000].map(|millis| drain(&mut burst, millis)), [50, 0, 1, 3, 50]);
+        assert_eq!([5_000, 5_499, 5_500, 7_000, 600_000].map(|millis| drain(&mut burst, millis)), [70, 0, 1, 3, 70]);
     }
 
     #[test]
