@@ -19,6 +19,7 @@ mod job;
 mod objects;
 mod paint;
 mod pause;
+mod plan;
 mod policy;
 pub mod reference;
 mod replace;
@@ -110,6 +111,8 @@ pub enum Command {
     Status(StatusArgs),
     /// Show what the cluster is waiting for and what you can do, then its recent decisions.
     Why(WhyArgs),
+    /// Show the steps that the coordinator would take for another size, spec or policy. Changes nothing.
+    Plan(plan::PlanArgs),
     /// Check a cluster for common mistakes, and optionally write a support bundle.
     Doctor(doctor::DoctorArgs),
     /// Replace a dead member: delete its PVCs and pod, and approve the replacement.
@@ -134,7 +137,7 @@ pub enum Command {
     Resume(request::RequestArgs),
     /// Raise the size of a cluster's data volumes.
     Expand(expand::ExpandArgs),
-    /// Validate, explain and compare policy files.
+    /// Validate, explain, compare and test policy files.
     Policy {
         /// What to do with them.
         #[command(subcommand)]
@@ -247,6 +250,16 @@ pub enum PolicyCommand {
         #[arg(short, long, value_enum, default_value_t = Output::Text)]
         output: Output,
     },
+    /// Show which rules of a policy would have fired on a saved state or a recording, and when.
+    Test {
+        /// A policy file or `-`.
+        file: String,
+        /// A saved `/state`, or a recording of `/state/watch` or `pilot status --watch -o json`. `-` reads standard input.
+        states: String,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value_t = Output::Text)]
+        output: Output,
+    },
     /// Show which settings differ between two policies.
     Diff {
         /// The current policy: a file, `-` or `preset:NAME`.
@@ -291,6 +304,7 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> 
         Command::Crd(args) => deploy::tell(deploy::crd(&args)),
         Command::Status(args) => blocking(status::run(args)),
         Command::Why(args) => blocking(why::run(args)),
+        Command::Plan(args) => blocking(plan::run(args)),
         Command::Doctor(args) => blocking(doctor::run(args)),
         Command::Replace(args) => blocking(replace::run(args)),
         Command::Approve(args) => blocking(approve::run(args)),

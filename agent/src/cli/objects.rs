@@ -68,6 +68,13 @@ pub(super) async fn create(client: &kube::Client, path: &str, object: &Value) ->
     client.request(request).await.map_err(|error| explain(&error))
 }
 
+/// What the API server would store if the object were replaced with this one.
+pub(super) async fn dry_run_update(client: &kube::Client, path: &str, object: &Value) -> Result<Value, String> {
+    let request = http::Request::put(format!("{path}?dryRun=All")).header("content-type", "application/json");
+    let request = request.body(object.to_string().into_bytes()).map_err(|error| error.to_string())?;
+    client.request(request).await.map_err(|error| explain(&error))
+}
+
 /// Deletes an object with these `DeleteOptions`. It is no error if the object is gone or a precondition excludes it.
 pub(super) async fn delete(client: &kube::Client, path: &str, options: &Value) -> Result<(), String> {
     let request = http::Request::delete(path)

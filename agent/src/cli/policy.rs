@@ -1,16 +1,20 @@
 //! `pilot policy`: what a policy file says, before a pilot runs it.
 
+mod replay;
+
 use super::paint::{Paint, Tone};
 use super::table::{self, Cell};
 use super::{Done, FAILED, Output, PolicyCommand, document, say};
 use policies::fault::Faults;
-use policies::policy::{Explained, Policy, Preset};
+use policies::policy::{Explained, Policy, Preset, automation};
+use policies::setting::Applies;
 use serde_json::json;
 
 pub(super) fn run(command: PolicyCommand) -> Done {
     match command {
         PolicyCommand::Check { files, output } => check(&files, output),
         PolicyCommand::Explain { file, setting, output } => explain(&file, setting.as_deref(), output),
+        PolicyCommand::Test { file, states, output } => replay::run(&valid(&file)?, &states, output),
         PolicyCommand::Diff { from, to, output } => diff(&from, &to, output),
     }
 }
@@ -32,7 +36,7 @@ fn parse(file: &str) -> Result<Result<Policy, Faults>, String> {
     Ok(Policy::parse(&text, &source))
 }
 
-fn valid(file: &str) -> Result<Policy, String> {
+pub(super) fn valid(file: &str) -> Result<Policy, String> {
     parse(file)?.map_err(|faults| faults.to_string())
 }
 
@@ -79,8 +83,15 @@ fn explain(file: &str, setting: Option<&str>, output: Output) -> Done {
     }
     match output {
         Output::Json | Output::Yaml => say(&document(&explained, output)?),
-        Output::Text | Output::Wide => say(&explanation(&explained, setting.is_some(), Paint::for_stdout())),
+        Output::Text | Output::Wide => {
+            let rules = if setting.is_some() { String::new() } else { rule_lines(&policy, "") };
+            say(&(explanation(&explained, setting.is_some(), Paint::for_stdout()) + &rules))
+        }
     }
+}
+
+fn rule_lines(policy: &Policy, prefix: &str) -> String {
+    policy.rules.iter().map(|rule| format!("{prefix}rule {}: {rule}\n", rule.name)).collect()
 }
 
 /// All settings as a table, or one with what it means.
@@ -115,12 +126,21 @@ fn diff(from: &str, to: &str, output: Output) -> Done {
     };
     let changes = old.diff(&new);
     match output {
-        Output::Json | Output::Yaml => say(&document(&changes, output)?),
-        Output::Text | Output::Wide if changes.is_empty() => {
+        Output::Json | Output::Yaml => {
+            let text = |policy: &Policy| json!(policy.rules).to_string();
+            let rules =
+                json!({ "path": automation::PATH, "from": text(&old), "to": text(&new), "applies": Applies::AtOnce });
+            let all = changes.iter().map(|change| json!(change)).chain((old.rules != new.rules).then_some(rules));
+            say(&document(&all.collect::<Vec<_>>(), output)?)
+        }
+        Output::Text | Output::Wide if changes.is_empty() && old.rules == new.rules => {
             say(&format!("no differences: both are policy {}\n", old.hash()))
         }
         Output::Text | Output::Wide => {
-            let lines: String = changes.iter().map(|change| format!("{change}\n")).collect();
+            let mut lines: String = changes.iter().map(|change| format!("{change}\n")).collect();
+            if old.rules != new.rules {
+                lines += &(rule_lines(&old, "- ") + &rule_lines(&new, "+ "));
+            }
             say(&format!("{lines}policy {} becomes {}\n", old.hash(), new.hash()))
         }
     }

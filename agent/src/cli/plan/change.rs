@@ -1,0 +1,151 @@
+//! Makes the user's change in the snapshot.
+
+use super::snapshot::Snapshot;
+use crate::cli::cluster::Cluster;
+use crate::cli::deploy::{self, Form};
+use crate::cli::objects::{self, items, name_of};
+use crate::kubernetes::call::Call;
+use crate::kubernetes::translate::{self, LAST_APPLIED};
+use bootstrap::pod::{POLICY, RESTARTED};
+use bootstrap::{database, manifest, owned};
+use policies::policy::Policy;
+use policies::world::Kept;
+use protocol::request::{PREFIX, STORAGE_SIZE};
+use serde_json::{Value, json};
+
+impl Snapshot {
+    /// As `kubectl scale`.
+    pub(super) fn scale(&mut self, members: u32) -> Result<(), String> {
+        let name = self.names.set.clone();
+        match &mut self.world.document {
+            Some(document) if members > 0 && !document.pools.is_null() => Err(format!(
+                "each pool of {name} has its own size: change it in the cluster resource, and pass that with --file"
+            )),
+            Some(document) if members > 0 => {
+                document.size = Some(members);
+                Ok(())
+            }
+            Some(_) | None => self.patch_set(&name, &json!({ "spec": { "replicas": members } })),
+        }
+    }
+
+    /// As `kubectl rollout restart`.
+    pub(super) fn restart(&mut self) -> Result<(), String> {
+        let patch = json!({ "spec": { "template": { "metadata": { "annotations": { RESTARTED: self.next_id() } } } } });
+        self.patch_set(&self.names.set.clone(), &patch)
+    }
+
+    /// As `kubectl apply`, after `pilot render` if the file has no StatefulSet. Returns the policy in it.
+    pub(super) async fn apply_file(
+        &mut self,
+        cluster: &Cluster,
+        text: &str,
+        source: &str,
+    ) -> Result<Option<Policy>, String> {
+        let mut objects = parse(text, source)?;
+        if objects.iter().all(|object| object["kind"] != "StatefulSet") {
+            let rendered = deploy::render(text, source, self.kept, Form::Json)?;
+            objects = parse(&rendered.out, source)?;
+        }
+        let find =
+            |kind: &str, name: &str| objects.iter().find(|object| object["kind"] == kind && name_of(object) == name);
+        let set = find("StatefulSet", &cluster.name).ok_or_else(|| {
+            let found: Vec<&str> =
+                objects.iter().filter(|object| object["kind"] == "StatefulSet").map(name_of).collect();
+            format!("{source} describes {}, not {}: pass the file of this cluster", found.join(", "), cluster.name)
+        })?;
+        if crate::cli::cluster::agent(&set["spec"]["template"]).is_none() {
+            return Err(format!("the StatefulSet in {source} has no pilot: pass the output of `pilot inject`"));
+        }
+        self.apply_set(cluster, set).await?;
+        let resource = self.kept.and_then(|kept| match kept {
+            Kept::Object => find(database::of_stateful_set(set).kind, &cluster.name),
+            Kept::ConfigMap => find("ConfigMap", &self.names.document()),
+        });
+        if let Some((kept, mut resource)) = self.kept.zip(resource.cloned()) {
+            json_patch::merge(&mut resource, &json!({ "metadata": { "uid": self.next_id(), "resourceVersion": "1" } }));
+            self.take(&Call::GetDocument(kept), Some(resource))?;
+        }
+        let volume = items(&set["spec"]["template"]["spec"]["volumes"]).find(|volume| volume["name"] == POLICY);
+        let policy = volume.and_then(|volume| {
+            find("ConfigMap", volume["configMap"]["name"].as_str()?)?["data"]["policy.yaml"].as_str()
+        });
+        policy
+            .map(|policy| {
+                Policy::parse(policy, &format!("the policy in {source}")).map_err(|faults| faults.to_string())
+            })
+            .transpose()
+    }
+
+    async fn apply_set(&mut self, cluster: &Cluster, wanted: &Value) -> Result<(), String> {
+        let live = self.set(&cluster.name)?.clone();
+        let mut set = live.clone();
+        set["spec"] = merged_spec(&live, wanted);
+        // Only the API server knows the defaults and admission webhooks that decide whether the template differs.
+        set["metadata"]["resourceVersion"] = Value::Null;
+        let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", cluster.namespace, cluster.name);
+        json_patch::merge(&mut set, &json!({ "apiVersion": "apps/v1", "kind": "StatefulSet" }));
+        let checked = objects::dry_run_update(&cluster.client, &path, &set).await;
+        set = live.clone();
+        set["spec"] =
+            checked.map_err(|why| format!("the dry run of StatefulSet {} failed: {why}", cluster.name))?["spec"].take();
+
+        let size = |set: &Value| {
+            let claim = items(&set["spec"]["volumeClaimTemplates"])
+                .find(|claim| name_of(claim) == self.names.claim_template)?;
+            translate::bytes(&claim["spec"]["resources"]["requests"]["storage"])
+        };
+        if let Some(bytes) = size(wanted).filter(|bytes| Some(*bytes) != size(&live)) {
+            set["metadata"]["annotations"][format!("{PREFIX}{STORAGE_SIZE}")] = json!(bytes.to_string());
+            self.notes
+                .push("the volume size changes, which needs Helm or `pilot expand`; volumes never shrink".to_owned());
+        }
+        if let Some(image) = database_image(&set).filter(|image| Some(*image) != database_image(&live)) {
+            self.version = version_in(image);
+            self.notes.push(match &self.version {
+                Some(version) => format!("image {image} is assumed to hold version {version}"),
+                None => {
+                    format!("the tag of image {image} is not a full version, so the version rules were not checked")
+                }
+            });
+        }
+        self.put_set(set)
+    }
+}
+
+fn parse(text: &str, source: &str) -> Result<Vec<Value>, String> {
+    let documents = manifest::read::objects(text, source).map_err(|faults| faults.to_string())?;
+    Ok(documents.into_iter().filter_map(|document| Some(json!(document.object?))).collect())
+}
+
+/// The spec after applying `wanted`. Without kubectl's record of the last manifest, the pod template is replaced.
+fn merged_spec(live: &Value, wanted: &Value) -> Value {
+    let applied = live["metadata"]["annotations"][LAST_APPLIED]
+        .as_str()
+        .and_then(|text| serde_json::from_str::<Value>(text).ok());
+    let mut spec =
+        owned::merge(applied.as_ref().map_or(&Value::Null, |set| &set["spec"]), &wanted["spec"], &live["spec"]);
+    if applied.is_none() {
+        spec["template"] = wanted["spec"]["template"].clone();
+    }
+    let restarted = |spec: &Value| spec["template"]["metadata"]["annotations"].get(RESTARTED).cloned();
+    if let Some(at) = restarted(&spec).or_else(|| restarted(&live["spec"])) {
+        json_patch::merge(&mut spec, &json!({ "template": { "metadata": { "annotations": { RESTARTED: at } } } }));
+    }
+    spec["volumeClaimTemplates"] = live["spec"]["volumeClaimTemplates"].clone();
+    spec
+}
+
+fn database_image(set: &Value) -> Option<&str> {
+    let launches =
+        |container: &&Value| items(&container["command"]).chain(items(&container["args"])).any(|word| word == "launch");
+    items(&set["spec"]["template"]["spec"]["containers"]).find(launches)?["image"].as_str()
+}
+
+/// The version in a tag such as `5.0.9-jammy`.
+fn version_in(image: &str) -> Option<String> {
+    let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
+    let version = tag.split('-').next()?;
+    let numbers: Vec<u32> = version.split('.').map(|number| number.parse().ok()).collect::<Option<_>>()?;
+    (numbers.len() == 3).then(|| version.to_owned())
+}

@@ -1,0 +1,115 @@
+//! `pilot plan`: what the coordinator would do after a change.
+//!
+//! The command copies the cluster's state, makes the change in the copy, and runs the coordinator's decision code on it until
+//! nothing is left to do. Every action is assumed to succeed.
+
+mod change;
+mod forecast;
+mod members;
+mod snapshot;
+#[cfg(test)]
+mod tests;
+
+use super::cluster::{Cluster, KubeArgs};
+use super::source::Source;
+use super::text::quiet;
+use super::{AskArgs, Done, FAILED, Output, deploy, document, policy, say};
+use clap::Args;
+use forecast::{Action, Forecast};
+use policies::policy::Policy;
+use snapshot::Snapshot;
+use std::time::Duration;
+
+/// `pilot plan`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Exits with 1 if something would block.
+
+Examples:
+  pilot plan -n shop orders --members 3
+  pilot plan -n shop orders -f orders.yaml
+  pilot plan -n shop orders --restart --policy policy.yaml")]
+pub struct PlanArgs {
+    /// The cluster's name. Optional if the namespace has only one.
+    pub cluster: Option<String>,
+    /// Plan for this size, as `kubectl scale` sets it on the cluster resource or, without one, on the StatefulSet.
+    #[arg(long, visible_alias = "replicas", value_name = "N", value_parser = clap::value_parser!(u32).range(..=1000))]
+    pub members: Option<u32>,
+    /// Plan for applying this cluster resource or manifest; `-` reads standard input. The API server checks the StatefulSet in
+    /// a dry run, which needs permission to update it.
+    #[arg(short, long, value_name = "FILE")]
+    pub file: Option<String>,
+    /// Plan for `kubectl rollout restart`.
+    #[arg(long)]
+    pub restart: bool,
+    /// Plan with this policy file or `preset:NAME`. Default: the policy in --file, or else the one in effect.
+    #[arg(long, value_name = "FILE")]
+    pub policy: Option<String>,
+    /// Where the cluster is.
+    #[command(flatten)]
+    pub kube: KubeArgs,
+    /// Read the members' reports from the pilot at this HTTP address, and not through the API server.
+    #[arg(long)]
+    pub url: Option<String>,
+    /// How long to wait for a pilot's response.
+    #[arg(long, default_value = "5s", value_parser = humantime::parse_duration)]
+    pub timeout: Duration,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    pub output: Output,
+}
+
+pub(super) async fn run(args: PlanArgs) -> Done {
+    let mut policy = args.policy.as_deref().map(policy::valid).transpose()?;
+    let file = args.file.as_deref().map(deploy::read).transpose()?;
+    let cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await?;
+    let source = match args.url {
+        Some(url) => Source::Url(AskArgs { url, timeout: args.timeout }),
+        None => Source::best(&cluster, args.timeout).await?,
+    };
+    let mut snapshot = Snapshot::read(&cluster, source.get("/state").await?).await?;
+    if let Some((text, name)) = file {
+        policy = policy.or(snapshot.apply_file(&cluster, &text, &name).await?);
+    }
+    if let Some(members) = args.members {
+        snapshot.scale(members)?;
+    }
+    if args.restart {
+        snapshot.restart()?;
+    }
+    let policy = match policy {
+        Some(policy) => policy,
+        None => policy_in_effect(&source)
+            .await
+            .map_err(|why| format!("cannot read the policy in effect, so pass --policy: {why}"))?,
+    };
+    let forecast = forecast::run(snapshot, policy)?;
+    match args.output {
+        Output::Text | Output::Wide => say(&render(&forecast)),
+        Output::Json | Output::Yaml => say(&document(&forecast, args.output)?),
+    }?;
+    Ok(if forecast.blocked.is_empty() { 0 } else { FAILED })
+}
+
+async fn policy_in_effect(source: &Source) -> Result<Policy, String> {
+    Policy::parse(&source.text("/policy").await?, "/policy").map_err(|faults| faults.to_string())
+}
+
+fn render(forecast: &Forecast) -> String {
+    let Forecast { cluster, members_before, members_after, steps, blocked, notes } = forecast;
+    let count = |number: usize, noun: &str| format!("{number} {noun}{}", if number == 1 { "" } else { "s" });
+    let restarts = steps.iter().filter(|step| step.action == Action::Restart).count();
+    let mut lines = vec![format!(
+        "{cluster}: {}, {}{}. Members: {members_before} now, {members_after} afterwards.",
+        count(steps.len(), "step"),
+        count(restarts, "database restart"),
+        if blocked.is_empty() { "" } else { ", then blocked" },
+    )];
+    lines.extend((1..).zip(steps).map(|(number, step)| format!("{number:>4}. {}", step.description)));
+    lines.extend(
+        blocked.iter().map(|reason| format!("blocked: {}: {} ({})", reason.subject, reason.fact, reason.rule.word())),
+    );
+    lines.extend(notes.iter().map(|note| format!("note: {note}")));
+    lines.push("Nothing was changed. The plan assumes that every step succeeds.".to_owned());
+    lines.iter().map(|line| quiet(line) + "\n").collect()
+}

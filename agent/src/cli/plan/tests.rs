@@ -1,0 +1,199 @@
+//! Plans for a healthy cluster behind a fake API server. The sandbox scenarios compare plans with what real clusters then do.
+
+use super::*;
+use crate::answered::answered;
+use crate::cli::deploy::Form;
+use crate::http::sample;
+use crate::pilot::state::MemberState;
+use policies::plan::Rule;
+use policies::world::Kept;
+use protocol::database::{DatabasePhase, RingMember, RingStatus, Versions};
+use protocol::epoch::Epoch;
+use protocol::id::{ClusterId, DatabaseIdentity, PilotName, Uid};
+use protocol::job::JobKind;
+use protocol::record::{ClusterRecord, MemberRecord};
+use serde_json::{Value, json};
+
+fn resource(spec: &str) -> String {
+    format!(
+        "{{apiVersion: pilotmesh.io/v1alpha1, kind: CassandraCluster, metadata: {{name: c}}, \
+         spec: {{pilot: {{image: 'pilot:1'}}, storage: {{size: 10Gi}}, resources: {{limits: {{memory: 8Gi}}}}, {spec}}}}}"
+    )
+}
+
+fn name(ordinal: u32) -> PilotName {
+    PilotName::parse(&format!("c-{ordinal}")).unwrap()
+}
+
+fn member(ordinal: u32) -> MemberRecord {
+    MemberRecord {
+        claim: Uid::new(format!("data-c-{ordinal}")),
+        identity: DatabaseIdentity::new(format!("host-{ordinal}")),
+    }
+}
+
+fn stored(name: &str, mut object: Value) -> Value {
+    json_patch::merge(&mut object, &json!({ "metadata": { "name": name, "uid": name, "resourceVersion": "1" } }));
+    object
+}
+
+fn api(size: u32, kept: Option<Kept>) -> kube::Client {
+    let rendered = deploy::render(&resource(&format!("members: {size}")), "test", kept, Form::Json).unwrap();
+    let rendered: Value = serde_json::from_str(&rendered.out).unwrap();
+    let of_kind = |kind| {
+        stored(
+            "c",
+            rendered["items"].as_array().unwrap().iter().find(|item| item["kind"] == kind).cloned().unwrap_or_default(),
+        )
+    };
+    let (mut set, document) = (of_kind("StatefulSet"), of_kind("CassandraCluster"));
+    set["status"] = json!({ "updateRevision": "first" });
+    let mut record =
+        ClusterRecord::of_members(ClusterId::new("k"), Epoch(1), (0..size).map(|n| (name(n), member(n))).collect());
+    let mut cleanup = policies::job::cleanup::new_record(&record);
+    cleanup.members.values_mut().for_each(|done| *done = true);
+    record.jobs.cleanup = Some(cleanup);
+    answered(move |path, sent| {
+        let pod = |n| {
+            let mut pod = stored(name(n).as_str(), set["spec"]["template"].clone());
+            pod["metadata"]["labels"] =
+                json!({ "controller-revision-hash": "first", "statefulset.kubernetes.io/pod-name": name(n) });
+            pod
+        };
+        let storage = json!({ "storage": "10Gi" });
+        let claim = |n| {
+            stored(
+                &format!("data-c-{n}"),
+                json!({ "spec": { "resources": { "requests": storage } }, "status": { "capacity": storage } }),
+            )
+        };
+        match path.split("/shop/").nth(1).unwrap().split('?').next().unwrap() {
+            "statefulsets" => json!({ "items": [set] }),
+            "statefulsets/c" => sent,
+            "controllerrevisions/first" => json!({ "data": set }),
+            "pods" => json!({ "items": (0..size).map(pod).collect::<Value>() }),
+            "persistentvolumeclaims" => json!({ "items": (0..size).map(claim).collect::<Value>() }),
+            "configmaps/c-pilots" => stored("c-pilots", json!({ "data": { "record": json!(record).to_string() } })),
+            "cassandraclusters/c" => document.clone(),
+            other => panic!("unexpected request for {other}"),
+        }
+    })
+}
+
+async fn cluster(size: u32, kept: Option<Kept>) -> (Cluster, Snapshot) {
+    let mut state = sample::healthy();
+    let model = state.members[0].clone();
+    let ring = RingMember::in_order(
+        (0..size)
+            .map(|n| RingMember { identity: member(n).identity, status: RingStatus::Normal, up: Some(true) })
+            .collect(),
+    );
+    let pilot = |n| {
+        let mut report = sample::report(0);
+        (report.about.pod, report.about.claim, report.ring) =
+            (Uid::new(name(n).as_str()), Some(member(n).claim), Some(ring.clone()));
+        report.about.cluster = Some(ClusterId::new("k"));
+        report.jobs = protocol::job::JobsReport { supported: vec![JobKind::Cleanup], ..Default::default() };
+        let version = || Some("5.0.9".to_owned());
+        (report.database.identity, report.database.version, report.database.replication) =
+            (Some(member(n).identity), version(), Some(3));
+        report.database.versions = Versions { program: version(), last: version(), readable_from: version() };
+        MemberState { name: name(n), report: Some(report.into()), ..model.clone() }
+    };
+    (state.cluster, state.members) = (None, (0..size).map(pilot).collect());
+    let cluster = Cluster::find(api(size, kept), "shop".to_owned(), None).await.unwrap();
+    let snapshot = Snapshot::read(&cluster, state).await.unwrap();
+    (cluster, snapshot)
+}
+
+async fn scaled(from: u32, to: u32, kept: Option<Kept>) -> Forecast {
+    let (_, mut snapshot) = cluster(from, kept).await;
+    snapshot.scale(to).unwrap();
+    forecast::run(snapshot, Policy::default()).unwrap()
+}
+
+async fn applied(file: &str, kept: Option<Kept>) -> Result<Forecast, String> {
+    let (cluster, mut snapshot) = cluster(3, kept).await;
+    let policy = snapshot.apply_file(&cluster, file, "test").await?;
+    forecast::run(snapshot, policy.unwrap())
+}
+
+/// The steps apart from updates of StatefulSets, and then the rules that block.
+fn summary(forecast: &Forecast) -> String {
+    let steps = forecast.steps.iter().filter(|step| step.action != Action::UpdateStatefulSet);
+    let steps = steps.map(|step| format!("{:?} {}", step.action, step.subject));
+    steps.chain(forecast.blocked.iter().map(|reason| reason.rule.word().to_owned())).collect::<Vec<_>>().join(", ")
+}
+
+#[tokio::test]
+async fn scaling_lists_joins_cleanups_and_decommissions_in_order() {
+    assert_eq!(summary(&scaled(3, 4, None).await), "Join c-3, Cleanup c-0, Cleanup c-1, Cleanup c-2, Cleanup c-3");
+    assert_eq!(summary(&scaled(4, 3, None).await), "Terminate c-3, Decommission c-3");
+    assert_eq!(summary(&scaled(5, 3, Some(Kept::Object)).await), "Decommission c-4, Decommission c-3");
+    assert_eq!(summary(&scaled(3, 0, None).await), "Terminate c-2, Terminate c-1, Terminate c-0");
+    assert_eq!(scaled(3, 50, None).await.members_after, 50);
+}
+
+#[tokio::test]
+async fn refused_size_shows_the_restart_that_it_would_cost() {
+    let forecast = scaled(3, 2, None).await;
+    assert_eq!(summary(&forecast), "Terminate c-2, Restart c-2, ReplicasKeepHomes");
+    assert!(
+        render(&forecast).starts_with("c: 3 steps, 1 database restart, then blocked. Members: 3 now, 3 afterwards.\n")
+    );
+    assert_eq!(summary(&scaled(3, 2, Some(Kept::Object)).await), "ReplicasKeepHomes");
+}
+
+#[tokio::test]
+async fn member_that_is_down_blocks_a_join() {
+    let (_, mut snapshot) = cluster(3, None).await;
+    snapshot.report(&name(1)).unwrap().database.phase = DatabasePhase::CrashLooping;
+    snapshot.scale(4).unwrap();
+    assert_eq!(summary(&forecast::run(snapshot, Policy::default()).unwrap()), "AllServing");
+}
+
+#[tokio::test]
+async fn spec_changes_restart_databases_only_if_they_must() {
+    let same = resource("members: 3");
+    let rule = "{name: more, when: cluster.members < 9, add: 1}";
+    for (file, expected) in [
+        (same.clone(), ""),
+        (same.replace("pilot:1", "pilot:2"), "UpdatePilot c-2, UpdatePilot c-1, UpdatePilot c-0"),
+        (resource("members: 3, grace: 20m"), "Restart c-2, Restart c-1, Restart c-0"),
+        (
+            resource("members: 3, grace: 20m, policy: {windows: {schedule: '0 0 29 2 *', duration: 1m}}"),
+            "Wait c, Restart c-2, Restart c-1, Restart c-0",
+        ),
+        (
+            resource(&format!("members: 3, policy: {{scale: {{rules: [{rule}]}}}}")),
+            "Rule rule more, Join c-3, Cleanup c-0, Cleanup c-1, Cleanup c-2, Cleanup c-3",
+        ),
+    ] {
+        // `kubectl apply` has not recorded this StatefulSet, so rules may scale it.
+        for kept in [None, Some(Kept::Object)] {
+            assert_eq!(summary(&applied(&file, kept).await.unwrap()), expected, "{file}");
+        }
+    }
+    let larger = applied(&same.replace("10Gi", "20Gi"), None).await.unwrap();
+    assert_eq!(larger.steps.iter().map(|step| step.action).collect::<Vec<_>>(), [Action::ExpandVolume; 3]);
+}
+
+#[tokio::test]
+async fn new_rack_is_created_and_its_members_join() {
+    let file = resource("members: 5, racks: [{name: rack1, zone: a}, {name: b, zone: b}]");
+    let forecast = applied(&file, Some(Kept::Object)).await.unwrap();
+    assert!(summary(&forecast).starts_with("Join c-b-0, Join c-b-1, Restart c-2"), "{}", render(&forecast));
+    assert_eq!((forecast.members_after, forecast.blocked), (5, Vec::new()));
+}
+
+#[tokio::test]
+async fn downgrade_stops_at_the_first_member() {
+    let forecast = applied(&resource("members: 3, version: 4.1.10"), None).await.unwrap();
+    assert_eq!((forecast.steps.len(), forecast.blocked[0].rule), (1, Rule::VersionFits), "{}", render(&forecast));
+}
+
+#[tokio::test]
+async fn file_of_another_cluster_is_refused() {
+    let error = applied(&resource("members: 3").replace("name: c", "name: other"), None).await.unwrap_err();
+    assert!(error.contains("describes other, not c"), "{error}");
+}
