@@ -30,6 +30,7 @@ fn quick_start_cluster_is_inspected_and_its_dead_node_replaced() {
     quick_start(&laptop);
     inspect(&laptop);
     doctor(&laptop);
+    plan(&laptop);
     replace_dead_node(&laptop);
 }
 
@@ -105,6 +106,38 @@ fn doctor(laptop: &Laptop) {
     let bundle = laptop.attempt("tar -xOf $BUNDLE").1;
     let key = laptop.attempt("kubectl -n shop get secret orders-mesh-keys -o jsonpath='{.data.first}' | base64 -d").1;
     assert!(bundle.contains("pilot started") && !bundle.contains(key.trim()) && !bundle.contains("hunter2"));
+}
+
+fn plan(laptop: &Laptop) {
+    laptop.expect("pilot plan -n shop orders --members 3", "decommission orders-3");
+    laptop.expect("! pilot plan -n shop orders --members 2 --kubeconfig $READER", "(ReplicasKeepHomes)");
+    let manifest = "helm get manifest orders -n shop";
+    laptop.expect(&format!("{manifest} | pilot plan -n shop orders -f -"), "0 database restarts");
+    laptop.expect(&format!("{manifest} | sed s/512Mi/600Mi/ | pilot plan -n shop orders -f -"), "4 database restarts");
+    laptop.expect("pilot plan -n shop orders", "0 database restarts");
+
+    let page = include_str!("../../../docs/tasks/tune.md");
+    let policy = page.split("```").find_map(|block| block.strip_prefix("yaml")).expect("an example policy");
+    let replay = format!(
+        "cd {}; echo '{policy}' > policy.yaml
+         timeout 10 $PILOT_E2E_PILOT_BINARY status -n shop orders --watch -o json > orders.jsonl || true
+         pilot policy test policy.yaml orders.jsonl",
+        laptop.home.path().display()
+    );
+    laptop.expect(&replay, "reads.perSecond.sum = 0");
+
+    // The API server's field managers decide whether a rule may scale.
+    let rule = "{name: more, when: cluster.members > 0, add: 1}";
+    let with_rule = format!(
+        "echo '{{apiVersion: pilotmesh.io/v1alpha1, kind: ClusterPolicy, metadata: {{name: t}}, spec: {{scale: {{rules: [{rule}]}}}}}}' \
+         | pilot plan -n shop orders --policy -"
+    );
+    laptop.await_text(&with_rule, "add orders-4");
+    laptop.run(
+        "echo '{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: orders}, spec: {replicas: 4}}' | sed '1i ---' \
+         | kubectl -n shop apply --server-side --field-manager gitops -f -",
+    );
+    laptop.await_text(&with_rule, "the field manager \"gitops\" sets the size");
 }
 
 fn replace_dead_node(laptop: &Laptop) {

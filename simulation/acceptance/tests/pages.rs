@@ -209,6 +209,9 @@ const TYPED: &[(&str, &[&str])] = &[
             "pilot doctor -n shop orders",
             "pilot doctor -n shop orders --bundle ",
             "pilot replace -n shop orders-3",
+            "pilot plan -n shop orders --members 3",
+            "pilot status -n shop orders --watch ",
+            "pilot policy test ",
         ],
     ),
     (

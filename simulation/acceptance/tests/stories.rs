@@ -22,7 +22,7 @@ use simulation::scenario::runner::Needs::{Check, Members, Nothing, Previous, Set
 use simulation::scenario::runner::{self, Scenario, Summary};
 use simulation::scenario::sandbox::{
     Stage, cleanup, coordinators, deaths, founding, maintenance, membership, outages, repair, replacement, returns,
-    roll, rows, steps, upgrade,
+    roll, rows, steps, tune, upgrade,
 };
 use std::error::Error;
 use std::process::ExitCode;
@@ -76,6 +76,7 @@ const LINES: &[Line] = &[
     },
     Line { name: "maintenance", stories: MAINTENANCE, octet: 47, settings: Some("num_tokens: 4\n"), ..SMOKE_LINE },
     Line { name: "jobs", stories: JOBS, octet: 54, ..SMOKE_LINE },
+    Line { name: "tune", stories: TUNE, octet: 57, ..SMOKE_LINE },
 ];
 
 /// The lines that run if `PILOT_STORIES` is not set.
@@ -98,6 +99,9 @@ const MODEL: &[Story] = &[
         Box::pin(coordinators::kill_idle_coordinator(s))
     }),
     (Members(3), "a_changed_template_rolls_one_member_at_a_time", |s| Box::pin(roll::roll(s))),
+    (Members(3), "plan_predicts_a_scale_out", |s| Box::pin(tune::plan_predicts_scaling(s, 4))),
+    (Members(4), "rule_scales_in_and_yields_when_reverted", |s| Box::pin(tune::rule_scales_in_and_yields(s))),
+    (Members(4), "plan_predicts_a_scale_in", |s| Box::pin(tune::plan_predicts_scaling(s, 3))),
     (Check, "no_older_epoch_committed_after_a_newer_stamp", |s| Box::pin(rows::epochs(s))),
     (Members(3), "no_database_ended_that_nobody_killed", |s| Box::pin(rows::restarts(s))),
     (Members(3), "nothing_is_founded_again_where_a_claim_carries_an_identity", |s| {
@@ -215,6 +219,16 @@ const MAINTENANCE: &[Story] = &[
         Box::pin(maintenance::hung_repair_is_divided_and_can_be_cancelled(s))
     }),
     (Members(3), "pilots_stand_down_for_auto_repair", |s| Box::pin(maintenance::auto_repair_takes_over(s))),
+];
+
+/// Rules and plans, on any real database.
+const TUNE: &[Story] = &[
+    (Setup, "three_members_form", |s| Box::pin(steps::form(s, 3))),
+    (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(rows::write(s))),
+    (Members(3), "rule_scales_out_under_load", |s| Box::pin(tune::rule_scales_out_under_load(s))),
+    (Members(4), "plan_predicts_a_scale_in", |s| Box::pin(tune::plan_predicts_scaling(s, 3))),
+    (Members(3), "plan_predicts_a_rollout", |s| Box::pin(tune::plan_predicts_rollout(s))),
+    (Check, "every_acknowledged_row_is_read_back", |s| Box::pin(rows::all_rows(s))),
 ];
 
 /// Cleanup and repair, each with the failure that it prevents and with interruptions.

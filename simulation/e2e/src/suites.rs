@@ -168,6 +168,13 @@ pub(crate) const SUITES: &[Suite] = &[
                   cargo test --workspace --test stories",
     },
     Suite {
+        name: "stories-tune",
+        tier: Tier::E2e,
+        about: "real Cassandra and OpenSearch: a rule scales out under load, and `pilot plan` predicts a scale-in and a rollout",
+        inputs: REAL,
+        command: "PILOT_STORIES=tune,opensearch-tune cargo test --workspace --test stories",
+    },
+    Suite {
         name: "tour",
         tier: Tier::E2e,
         about: "the README's tour, on the test build",

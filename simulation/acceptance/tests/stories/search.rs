@@ -22,6 +22,7 @@ pub(super) const LINES: &[Line] = &[
     line("opensearch-upgrade", UPGRADE, 43, || upgraded(OPENSEARCH)),
     line("opensearch-pools", POOLS, 44, || pooled(Release::OPENSEARCH)),
     line("opensearch-security", SECURITY, 45, || secure(Release::OPENSEARCH_SECURE)),
+    line("opensearch-tune", super::TUNE, 58, || plain(Release::OPENSEARCH)),
     line("elasticsearch-smoke", SMOKE, 30, || plain(Release::ELASTICSEARCH)),
     line("elasticsearch-operations", OPERATIONS, 31, || plain(Release::ELASTICSEARCH)),
     line("elasticsearch-upgrade", UPGRADE, 33, || upgraded(ELASTICSEARCH)),

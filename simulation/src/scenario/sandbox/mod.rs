@@ -18,6 +18,7 @@ pub mod rows;
 pub mod search;
 pub mod steps;
 mod target;
+pub mod tune;
 pub mod upgrade;
 mod volumes;
 
