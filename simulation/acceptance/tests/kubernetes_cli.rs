@@ -120,7 +120,7 @@ fn plan(laptop: &Laptop) {
     let policy = page.split("```").find_map(|block| block.strip_prefix("yaml")).expect("an example policy");
     let replay = format!(
         "cd {}; echo '{policy}' > policy.yaml
-         timeout 10 $PILOT_E2E_PILOT_BINARY status -n shop orders --watch -o json > orders.jsonl || true
+         export -f pilot; timeout 10 bash -c 'pilot status -n shop orders --watch -o json > orders.jsonl' || true
          pilot policy test policy.yaml orders.jsonl",
         laptop.home.path().display()
     );
