@@ -267,6 +267,22 @@ fn disk_pressure_follows_the_configured_watermark() {
     assert_eq!(plan(&world).act, None, "a starting node does not know its watermark");
 }
 
+#[test]
+fn no_restart_begins_while_the_revision_of_another_pool_is_unknown() {
+    let mut world = cluster(&[0, 1, 2], 3);
+    outdated(&mut world, &[0, 1, 2]);
+    let pool = policies::world::SetFacts { object: object("c-b"), replicas: 1, revision: None, ..world.set.clone() };
+    world.racks.sets.insert("c-b".into(), pool);
+    let member = protocol::record::MemberRecord { claim: claim(9), identity: identity(9) };
+    let data_node = protocol::id::PilotName::parse("c-b-0").expect("valid");
+    record(&mut world).members.insert(data_node, member);
+    for ordinal in 0..3 {
+        pilot(&mut world, ordinal).ring = Some(ring(&[0, 1, 2, 9]).into());
+    }
+    let plan = plan_within(LIMITS, &mut world);
+    assert!(plan.reasons.iter().any(|reason| reason.fact.contains("StatefulSet c-b has the latest")), "{plan:?}");
+}
+
 fn with_a_lost_member(status: HealthStatus) -> World {
     let mut world = cluster(&[0, 1, 2], 3);
     newcomer(&mut world, 2, VolumeState::Empty);

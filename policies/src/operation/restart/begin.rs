@@ -19,6 +19,7 @@ const GUARDS: &[RestartGuard] = &[
     |cx, next| eviction_not_refused(cx, next.pod),
     |cx, _| rollout_not_stopped(cx),
     in_maintenance_window,
+    order_is_known,
     |cx, _| guard::settled(cx, cx.limits.rollout.settle),
     |cx, next| budget::within_budget(cx, next.name),
     |cx, _| admin::hold_ended(cx),
@@ -79,6 +80,16 @@ fn in_maintenance_window(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
         Rule::MaintenanceWindow,
         window::may_start(cx.world).err().map(|why| format!("its restart waits: {why}")),
     )
+}
+
+/// A pool's pods do not look outdated until its controller has seen the new template. A manager would then go before them.
+fn order_is_known(cx: &Context<'_>, next: &Outdated<'_>) -> Check {
+    if !cx.world.capabilities.administered || !next.health.serves {
+        return Ok(());
+    }
+    let behind = cx.record.members.keys().filter_map(|name| cx.world.set_of(name)).find(|set| set.revision.is_none());
+    let why = behind.map(|set| format!("waiting until StatefulSet {} has the latest pod template", set.object.name));
+    guard::defer_if(Rule::UnknownHolds, why)
 }
 
 fn rollout_not_stopped(cx: &Context<'_>) -> Check {
