@@ -390,7 +390,8 @@ fn six_faults_written_into_the_policy_of_a_running_mesh_are_all_told_and_the_old
         "{HEAD}  gossip: {{ intervall: 500ms, phi: 99 }}\n  election:\n    lease: 10\n    step: 1s\n    step: 2s\n  \
          scale: {{ bounds: {{ min: 9, max: 3 }} }}\n  backup: {{ schedule: never }}\n"
     );
-    let names = ["gossip.intervall", "gossip.phi", "election.lease", "election.step", "scale.bounds.min", "backup"];
+    let names =
+        ["gossip.intervall", "gossip.phi", "election.lease", "election.step", "scale.bounds.min", "backup.schedule"];
     let folder = folder();
     let file = folder.path().join("given.yaml");
     std::fs::write(&file, &good).expect("written");
