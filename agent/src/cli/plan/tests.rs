@@ -190,6 +190,7 @@ async fn new_rack_is_created_and_its_members_join() {
 async fn downgrade_stops_at_the_first_member() {
     let forecast = applied(&resource("members: 3, version: 4.1.10"), None).await.unwrap();
     assert_eq!((forecast.steps.len(), forecast.blocked[0].rule), (1, Rule::VersionFits), "{}", render(&forecast));
+    assert!(render(&forecast).contains("c-2 is blocked from starting"), "{}", render(&forecast));
 }
 
 #[tokio::test]
