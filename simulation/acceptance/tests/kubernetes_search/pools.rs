@@ -162,7 +162,7 @@ impl Site {
         must(row.starts_with(&["orders", "5", "5", "green", "True"]), table.clone())?;
         for (path, value, error) in [
             ("/spec/pools/1/roles", json!(["data"]), "roles cannot be changed"),
-            ("/spec/pools/1/storage", json!({ "size": "2Gi" }), "storage cannot be changed"),
+            ("/spec/pools/1/storage", json!({ "size": "2Gi" }), "storage cannot be added or removed"),
             ("/spec/pools/0/name", json!("other"), "the first pool cannot be renamed"),
             ("/spec/pools/-", json!({ "name": "data", "members": 1 }), "Duplicate value"),
             ("/spec/pools/-", json!({ "name": "x", "members": 1, "roles": ["dta"] }), "Unsupported value"),
