@@ -6,7 +6,7 @@ use crate::driver::tls::mounted::Mounted;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
-use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper::client::conn::http1::{Builder, SendRequest};
 use hyper::{Method, Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
@@ -20,6 +20,8 @@ use tokio::net::TcpStream;
 
 /// The longest response, in bytes. The routing table of 100,000 shard copies has about 10 MB.
 const LONGEST: usize = 32 << 20;
+/// The limit of the connection's buffer, which would otherwise grow to 400 kB and stay that large.
+const READ_BUFFER: usize = 64 << 10;
 
 /// How to reach a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -137,7 +139,8 @@ impl Client {
 async fn speak_http(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
 ) -> Result<SendRequest<Full<Bytes>>, ApiError> {
-    let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(unreachable)?;
+    let (sender, connection) =
+        Builder::new().max_buf_size(READ_BUFFER).handshake(TokioIo::new(stream)).await.map_err(unreachable)?;
     // It ends when the sender is dropped, and its errors reach the sender.
     tokio::spawn(connection);
     Ok(sender)

@@ -16,9 +16,27 @@ pub(super) struct RoutingTable {
     indices: BTreeMap<String, IndexRouting>,
 }
 
+/// One index, reduced as soon as it is parsed: a map and a list of copies for each of a thousand would take a megabyte.
 #[derive(Deserialize)]
+#[serde(from = "IndexResponse")]
 struct IndexRouting {
+    /// Their `index` is not set yet.
+    shards: Box<[Shard]>,
+    has_failed_allocations: bool,
+}
+
+#[derive(Deserialize)]
+struct IndexResponse {
     shards: BTreeMap<u32, Vec<ShardCopy>>,
+}
+
+impl From<IndexResponse> for IndexRouting {
+    fn from(index: IndexResponse) -> Self {
+        let has_failed_allocations = index.shards.values().flatten().any(ShardCopy::has_failed);
+        let mut shards = Vec::with_capacity(index.shards.len());
+        shards.extend(index.shards.into_iter().map(|(number, copies)| shard(number, copies)));
+        Self { shards: shards.into(), has_failed_allocations }
+    }
 }
 
 #[derive(Deserialize)]
@@ -51,7 +69,7 @@ impl RoutingTable {
     pub(super) fn copies(&self) -> Vec<(&str, u32)> {
         let is_system = |name: &str| name.strip_prefix(".ds-").unwrap_or(name).starts_with('.');
         let count =
-            |index: &IndexRouting| index.shards.values().next().map_or(0, Vec::len).try_into().unwrap_or(u32::MAX);
+            |index: &IndexRouting| index.shards.first().map_or(0, |shard| shard.wanted).try_into().unwrap_or(u32::MAX);
         let indices = self.indices.iter().filter(|(name, _)| !is_system(name));
         let mut copies: Vec<(&str, u32)> = indices.map(|(name, index)| (name.as_str(), count(index))).collect();
         copies.sort_by_key(|(_, copies)| Reverse(*copies));
@@ -60,26 +78,32 @@ impl RoutingTable {
 
     /// Whether the server has stopped trying to allocate or move some copy.
     pub(super) fn has_failed_allocations(&self) -> bool {
-        self.indices.values().flat_map(|index| index.shards.values().flatten()).any(|copy| {
-            let failures = match copy.state {
-                CopyState::Unassigned => &copy.unassigned_info,
-                CopyState::Started => &copy.relocation_failure_info,
-                CopyState::Initializing | CopyState::Relocating => &None,
-            };
-            failures.as_ref().is_some_and(|failures| failures.failed_attempts >= MAX_RETRIES)
-        })
+        self.indices.values().any(|index| index.has_failed_allocations)
     }
 
     pub(super) fn into_shards(self) -> Vec<Shard> {
-        let of_index = |(name, index): (String, IndexRouting)| {
-            index.shards.into_iter().map(move |(number, copies)| shard(&name, number, copies))
-        };
-        self.indices.into_iter().flat_map(of_index).collect()
+        let mut shards = Vec::with_capacity(self.indices.values().map(|index| index.shards.len()).sum());
+        for (name, index) in self.indices {
+            shards.extend(index.shards.into_iter().map(|shard| Shard { index: name.clone(), ..shard }));
+        }
+        shards
     }
 }
 
-fn shard(index: &str, number: u32, copies: Vec<ShardCopy>) -> Shard {
-    let mut shard = Shard { index: index.to_owned(), number, wanted: copies.len(), ..Shard::default() };
+impl ShardCopy {
+    fn has_failed(&self) -> bool {
+        let failures = match self.state {
+            CopyState::Unassigned => &self.unassigned_info,
+            CopyState::Started => &self.relocation_failure_info,
+            CopyState::Initializing | CopyState::Relocating => &None,
+        };
+        failures.as_ref().is_some_and(|failures| failures.failed_attempts >= MAX_RETRIES)
+    }
+}
+
+fn shard(number: u32, copies: Vec<ShardCopy>) -> Shard {
+    let started = Vec::with_capacity(copies.len());
+    let mut shard = Shard { number, wanted: copies.len(), started, ..Shard::default() };
     for copy in copies {
         match copy.state {
             CopyState::Started | CopyState::Relocating => {
