@@ -1,9 +1,10 @@
 //! Membership over chitchat: one task that keeps gossip running, whatever happens to it.
 
 use super::cut::{Cut, CutsNotAllowed};
+use super::heartbeat::{self, Monitor};
 use super::membership::{
-    DEPARTING, Incident, IncidentKind, KEYS, Membership, MembershipView, OwnView, PeerView, PublishError, Values,
-    check_values,
+    DEPARTING, HEARTBEATS, Incident, IncidentKind, KEYS, Membership, MembershipView, OwnView, PeerView, PublishError,
+    Values, check_values,
 };
 use super::network::{Identity, Network};
 use super::observe::Observer;
@@ -14,12 +15,12 @@ use super::wake::WakeGuard;
 use crate::keyring::SharedKeyRing;
 use crate::machine::{Datagrams, Host, Machine, Network as _, SharedClock};
 use chitchat::{ChitchatConfig, ChitchatHandle, ChitchatId, FailureDetectorConfig, ProtocolVersion, spawn_chitchat};
-use protocol::id::{ClusterId, Generation, PilotName};
+use protocol::id::{ClusterId, Generation, PilotId, PilotName};
 use protocol::view::Liveness;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
@@ -40,6 +41,21 @@ const PEERS_A_ROUND: usize = 3;
 const MOST_INCIDENTS: usize = 16;
 /// Views are not renewed more often than this, however fast values change.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
+/// A view costs time for each peer, so followers in a large mesh wait this long per peer instead.
+const VIEW_PAUSE_PER_PEER: Duration = Duration::from_millis(5);
+/// Rounds between two views of an idle mesh.
+const IDLE_VIEW_ROUNDS: u32 = 6;
+/// Rounds for which an idle pilot holds back values that are not urgent.
+const IDLE_PUBLISH_ROUNDS: u32 = 30;
+/// Heartbeats that may wait: a coordinator gets one from every pilot at once.
+const HEARTBEAT_QUEUE: usize = 2_048;
+
+/// What the handle tells the task beside the values.
+#[derive(Default)]
+struct Flags {
+    has_news: AtomicBool,
+    is_coordinator: AtomicBool,
+}
 
 /// What gossip starts from.
 pub struct GossipStart {
@@ -101,6 +117,7 @@ pub struct ChitchatMembership {
     seeds: watch::Sender<Vec<SocketAddr>>,
     commands: mpsc::Sender<Command>,
     network: Network,
+    flags: Arc<Flags>,
     allow_cuts: bool,
 }
 
@@ -130,7 +147,9 @@ impl ChitchatMembership {
             return Err(GossipError::Advertise { advertise });
         }
         let identity = Identity { cluster: start.cluster.clone(), name: start.name.clone(), advertise };
-        let network = Network::start(socket, identity, start.generation, start.ring.clone())?;
+        let (heartbeats_tx, heartbeats) = mpsc::channel(HEARTBEAT_QUEUE);
+        let network = Network::start(socket, identity, start.generation, start.ring.clone(), heartbeats_tx)?;
+        let flags = Arc::<Flags>::default();
         let (values, values_rx) = watch::channel(Values::new());
         let (seeds, seeds_rx) = watch::channel(start.seeds.clone());
         let (commands, commands_rx) = mpsc::channel(4);
@@ -168,6 +187,9 @@ impl ChitchatMembership {
             values: values_rx,
             seeds: seeds_rx,
             next_seed: 0,
+            heartbeats,
+            flags: flags.clone(),
+            said_at: Duration::ZERO,
             view: view_tx,
             restarts: 0,
             incidents: Vec::new(),
@@ -178,10 +200,41 @@ impl ChitchatMembership {
             clock,
         };
         tokio::spawn(supervisor.run(commands_rx));
-        Ok(Self { view, values, seeds, commands, network, allow_cuts: start.allow_cuts })
+        Ok(Self { view, values, seeds, commands, network, flags, allow_cuts: start.allow_cuts })
     }
 
-    /// Word of every new view: at least two a round.
+    /// Makes this pilot send the coordinator's heartbeats, or stop sending them.
+    pub fn set_coordinator(&self, is_coordinator: bool) {
+        self.flags.is_coordinator.store(is_coordinator, Ordering::Relaxed);
+    }
+
+    /// Whether all live pilots answer the coordinator and none has news, so that gossip has slowed down.
+    pub fn is_idle(&self) -> bool {
+        self.network.throttle.is_engaged()
+    }
+
+    /// Like [`Membership::publish`], but an idle mesh stays idle and spreads the values slowly.
+    ///
+    /// # Errors
+    /// If the values exceed what gossip can carry.
+    pub fn publish_lazily(&mut self, values: &Values) -> Result<(), PublishError> {
+        self.set_values(values, false)
+    }
+
+    fn set_values(&self, values: &Values, is_news: bool) -> Result<(), PublishError> {
+        check_values(values)?;
+        self.values.send_if_modified(|now| {
+            let changed = now != values;
+            if changed {
+                now.clone_from(values);
+                self.flags.has_news.fetch_or(is_news, Ordering::Relaxed);
+            }
+            changed && is_news
+        });
+        Ok(())
+    }
+
+    /// Word of every new view: at least two a round, unless the mesh is idle.
     pub fn changes(&self) -> watch::Receiver<Arc<MembershipView>> {
         self.view.clone()
     }
@@ -223,15 +276,7 @@ impl ChitchatMembership {
 
 impl Membership for ChitchatMembership {
     fn publish(&mut self, values: &Values) -> Result<(), PublishError> {
-        check_values(values)?;
-        self.values.send_if_modified(|now| {
-            let changed = now != values;
-            if changed {
-                now.clone_from(values);
-            }
-            changed
-        });
-        Ok(())
+        self.set_values(values, true)
     }
 
     fn view(&self) -> Arc<MembershipView> {
@@ -265,6 +310,9 @@ struct Supervisor {
     values: watch::Receiver<Values>,
     seeds: watch::Receiver<Vec<SocketAddr>>,
     next_seed: usize,
+    heartbeats: mpsc::Receiver<(PilotId, heartbeat::Message)>,
+    flags: Arc<Flags>,
+    said_at: Duration,
     view: watch::Sender<Arc<MembershipView>>,
     wake: WakeGuard,
     restarts: u64,
@@ -350,9 +398,10 @@ impl Supervisor {
         let mut observer = Observer::default();
         let ended = chitchat.termination_watcher();
         tokio::pin!(ended);
-        let mut ticks = tokio::time::interval(self.settings.interval / 2);
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut tick = 0_u64;
+        let mut monitor = Monitor::new(PilotId { name: self.name.clone(), generation: self.generation }, self.settings);
+        let tick = tokio::time::sleep(Duration::ZERO);
+        tokio::pin!(tick);
+        let (mut greet_at, mut has_changes) = (Duration::ZERO, false);
         let mut first_greetings = tokio::time::interval(self.settings.interval / 16);
         first_greetings.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut greetings_left = FIRST_GREETINGS;
@@ -362,23 +411,33 @@ impl Supervisor {
                     Ok(()) => "it stopped".to_owned(),
                     Err(error) => error.to_string(),
                 }),
-                _ = ticks.tick() => {
-                    tick += 1;
-                    if tick % 2 == 1 {
-                        self.greet_seeds(chitchat);
+                () = &mut tick => {}
+                Some((from, message)) = self.heartbeats.recv() => {
+                    if !monitor.receive(self.clock.boot(), &from, message) {
+                        self.send_heartbeats(chitchat, &mut monitor).await;
+                        continue;
                     }
                 }
                 _ = first_greetings.tick(), if greetings_left > 0 => {
                     greetings_left -= 1;
                     self.greet_seeds(chitchat);
                 }
-                () = changed.notified() => tokio::time::sleep(BETWEEN_LOOKS).await,
+                () = changed.notified(), if !has_changes => {
+                    has_changes = true;
+                    let wait = self.next_view_at().saturating_sub(self.clock.boot());
+                    let deadline = tick.deadline().min(tokio::time::Instant::now() + wait);
+                    tick.as_mut().reset(deadline);
+                    continue;
+                }
                 news = self.values.changed() => if news.is_err() {
                     return LifeEnd::Finished;
                 },
                 command = commands.recv() => match command {
                     Some(Command::Depart(done)) => {
                         self.departing = true;
+                        monitor.wake(self.clock.boot());
+                        monitor.tick(self.clock.boot());
+                        self.send_heartbeats(chitchat, &mut monitor).await;
                         self.say(chitchat).await;
                         self.push_departure(chitchat).await;
                         // Whoever asked may not wait for it.
@@ -386,6 +445,8 @@ impl Supervisor {
                         return LifeEnd::Finished;
                     }
                     Some(Command::Push(peer)) => {
+                        monitor.wake(self.clock.boot());
+                        self.send_heartbeats(chitchat, &mut monitor).await;
                         self.say(chitchat).await;
                         if self.may_push() {
                             // An error means that the task has ended, which the first branch reports.
@@ -397,8 +458,60 @@ impl Supervisor {
                     None => return LifeEnd::Finished,
                 },
             }
+            let now = self.clock.boot();
+            if now >= greet_at {
+                greet_at = now + self.settings.interval * 9 / 10;
+                self.greet_seeds(chitchat);
+            }
+            self.refresh(chitchat, &mut observer, &mut monitor, std::mem::take(&mut has_changes)).await;
+            tick.as_mut().reset(tokio::time::Instant::now() + monitor.tick(self.clock.boot()));
+            self.send_heartbeats(chitchat, &mut monitor).await;
+        }
+    }
+
+    /// The earliest time at which a peer's changed values renew the view.
+    fn next_view_at(&self) -> Duration {
+        let view = self.view.borrow();
+        let peers = if self.flags.is_coordinator.load(Ordering::Relaxed) { 0 } else { view.peers.len() };
+        view.at + BETWEEN_LOOKS.max(VIEW_PAUSE_PER_PEER.mul_f64(peers as f64))
+    }
+
+    /// Publishes this pilot's values and renews the view. In an idle mesh both are rarely due.
+    async fn refresh(
+        &mut self,
+        chitchat: &ChitchatHandle,
+        observer: &mut Observer,
+        monitor: &mut Monitor,
+        has_changes: bool,
+    ) {
+        let (now, round) = (self.check_clock(monitor), self.settings.interval);
+        monitor.set_coordinator(self.flags.is_coordinator.load(Ordering::Relaxed));
+        let has_new_keys = self.ring.borrow_and_update().has_changed();
+        if self.flags.has_news.swap(false, Ordering::Relaxed) || has_new_keys {
+            monitor.wake(now);
+        }
+        let is_active = !monitor.is_idle(now);
+        if is_active || now >= self.said_at + round * IDLE_PUBLISH_ROUNDS {
             self.say(chitchat).await;
-            self.look(chitchat, &mut observer).await;
+        }
+        let view = self.view.borrow().clone();
+        let awaits_peer = view.peers.values().any(|peer| peer.liveness == Liveness::Silent);
+        if is_active || has_changes || awaits_peer || now >= view.at + round * IDLE_VIEW_ROUNDS {
+            self.look(chitchat, observer, monitor).await;
+        }
+    }
+
+    /// Sends what the monitor has queued, and sets the rate of gossip.
+    async fn send_heartbeats(&mut self, chitchat: &ChitchatHandle, monitor: &mut Monitor) {
+        let throttle = &self.network.throttle;
+        if !monitor.is_idle(self.clock.boot()) {
+            throttle.release();
+        } else if !throttle.is_engaged() {
+            throttle.engage(monitor.live_addresses(), self.settings.interval);
+        }
+        let counter = chitchat.with_chitchat(|chitchat| chitchat.self_node_state().heartbeat()).await;
+        for (to, bytes) in monitor.drain(counter.into()).filter_map(|(to, message)| Some((to, message.encode()?))) {
+            self.network.send(to, bytes);
         }
     }
 
@@ -461,6 +574,7 @@ impl Supervisor {
     fn words(&self) -> Values {
         let mut words = self.values.borrow().clone();
         words.insert(KEYS.to_owned(), self.ring.borrow().published());
+        words.insert(HEARTBEATS.to_owned(), heartbeat::advertisement(&self.settings));
         if self.departing {
             words.insert(DEPARTING.to_owned(), "1".to_owned());
         }
@@ -470,6 +584,7 @@ impl Supervisor {
     /// Says it, and takes back what it does not say: also what others may have put into its mouth.
     async fn say(&mut self, chitchat: &ChitchatHandle) {
         self.values.mark_unchanged();
+        self.said_at = self.clock.boot();
         let words = self.words();
         chitchat
             .with_chitchat(|chitchat| {
@@ -509,13 +624,11 @@ impl Supervisor {
         self.next_seed = self.next_seed.wrapping_add(SEEDS_A_ROUND);
     }
 
-    async fn look(&mut self, chitchat: &ChitchatHandle, observer: &mut Observer) {
-        let now = self.clock.boot();
-        if let Some(gap) = self.wake.look(now) {
-            self.incident(IncidentKind::Woken { gap });
-        }
+    async fn look(&mut self, chitchat: &ChitchatHandle, observer: &mut Observer, monitor: &mut Monitor) {
+        let now = self.check_clock(monitor);
         let settings = self.settings;
-        let seen = chitchat.with_chitchat(|chitchat| observer.look(now, chitchat, &settings)).await;
+        let mut seen = chitchat.with_chitchat(|chitchat| observer.look(now, chitchat, &settings)).await;
+        monitor.judge(now, &mut seen.peers);
         let mut counters = self.network.counters();
         counters.undecodable = self.counts.undecodable.load(Ordering::Relaxed);
         counters.foreign = self.counts.foreign.load(Ordering::Relaxed);
@@ -547,6 +660,16 @@ impl Supervisor {
             incidents: self.incidents.clone(),
             counters,
         }));
+    }
+
+    /// Returns the time, and notices if the process was suspended.
+    fn check_clock(&mut self, monitor: &mut Monitor) -> Duration {
+        let now = self.clock.boot();
+        if let Some(gap) = self.wake.look(now) {
+            self.incident(IncidentKind::Woken { gap });
+            monitor.wake(now);
+        }
+        now
     }
 
     fn incident(&mut self, what: IncidentKind) {

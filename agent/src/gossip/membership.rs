@@ -13,6 +13,8 @@ use std::time::Duration;
 pub const DEPARTING: &str = "departing";
 /// The key under which a pilot publishes the mesh keys it accepts, as fingerprints. Gossip's own.
 pub const KEYS: &str = "keys";
+/// The key under which a pilot announces that it answers heartbeats.
+pub(super) const HEARTBEATS: &str = "heartbeats";
 
 /// Values by key.
 pub type Values = BTreeMap<String, String>;
@@ -75,7 +77,7 @@ pub fn check_values(values: &Values) -> Result<(), PublishError> {
     }
     let mut bytes = 0;
     for (key, value) in values {
-        if key == DEPARTING || key == KEYS {
+        if key == DEPARTING || key == KEYS || key == HEARTBEATS {
             return Err(PublishError::Reserved { key: key.clone() });
         }
         let found = key.len() + value.len();

@@ -9,6 +9,7 @@ mod chitchat;
 mod counters;
 mod cut;
 pub mod frame;
+mod heartbeat;
 mod membership;
 mod network;
 mod observe;
@@ -16,6 +17,7 @@ pub mod reassembly;
 mod replay;
 pub mod seal;
 mod settings;
+mod throttle;
 mod transport;
 mod wake;
 

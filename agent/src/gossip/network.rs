@@ -3,18 +3,21 @@
 use super::counters::GossipCounters;
 use super::cut::Cut;
 use super::frame::LONGEST_DATAGRAM;
+use super::heartbeat;
 use super::seal::{Opener, SealError, Sealer};
+use super::throttle::Throttle;
 use crate::keyring::SharedKeyRing;
 use crate::machine::Datagrams;
-use protocol::id::{ClusterId, Generation, PilotName};
+use protocol::id::{ClusterId, Generation, PilotId, PilotName};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// Messages that wait for the gossip task; more are dropped.
 const INBOX: usize = 64;
 /// Messages that wait to be sent; more are dropped.
-const OUTBOX: usize = 256;
+const OUTBOX: usize = 2_048;
 
 /// A genuine message for the gossip task.
 #[derive(Debug)]
@@ -44,6 +47,7 @@ pub(super) struct Identity {
 pub(super) struct Network {
     commands: mpsc::Sender<Command>,
     facts: watch::Receiver<GossipCounters>,
+    pub(super) throttle: Arc<Throttle>,
 }
 
 impl Network {
@@ -54,6 +58,7 @@ impl Network {
         identity: Identity,
         generation: Generation,
         ring: SharedKeyRing,
+        heartbeats: mpsc::Sender<(PilotId, heartbeat::Message)>,
     ) -> Result<Self, SealError> {
         let (commands, inbox) = mpsc::channel(OUTBOX);
         let (facts_tx, facts) = watch::channel(GossipCounters::default());
@@ -65,10 +70,11 @@ impl Network {
             socket,
             cut: Cut::Nobody,
             inbox: None,
+            heartbeats,
             facts: facts_tx,
         };
         tokio::spawn(task.run(inbox));
-        Ok(Self { commands, facts })
+        Ok(Self { commands, facts, throttle: Arc::default() })
     }
 
     /// Delivers to a new inbox from now on, and speaks as `generation`.
@@ -117,6 +123,7 @@ struct Task<S> {
     opener: Opener,
     cut: Cut,
     inbox: Option<mpsc::Sender<Inbound>>,
+    heartbeats: mpsc::Sender<(PilotId, heartbeat::Message)>,
     facts: watch::Sender<GossipCounters>,
 }
 
@@ -129,8 +136,7 @@ impl<S: Datagrams> Task<S> {
     async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
         // One byte more than a frame may have, so that a longer one is seen to be longer.
         let mut buffer = [0_u8; LONGEST_DATAGRAM + 1];
-        let mut sweeps = tokio::time::interval(Duration::from_secs(1));
-        sweeps.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut swept = moment();
         loop {
             tokio::select! {
                 received = self.socket.recv_from(&mut buffer) => match received {
@@ -155,7 +161,10 @@ impl<S: Datagrams> Task<S> {
                     Some(Command::Cut(cut)) => self.cut = cut,
                     None => return,
                 },
-                _ = sweeps.tick() => self.opener.sweep(moment()),
+            }
+            if moment().duration_since(swept) >= Duration::from_secs(1) {
+                swept = moment();
+                self.opener.sweep(swept);
             }
             self.facts.send_replace(self.opener.counters);
         }
@@ -173,11 +182,16 @@ impl<S: Datagrams> Task<S> {
         let (Some(message), Some(inbox)) = (opened.message, &self.inbox) else {
             return;
         };
-        let inbound = Inbound { from: opened.address, message };
-        match inbox.try_send(inbound) {
-            Ok(()) => self.opener.counters.delivered += 1,
-            Err(_) => self.opener.counters.inbox_full += 1,
-        }
+        let is_delivered = match (heartbeat::Message::decode(&message), PilotName::parse(&opened.name)) {
+            (None, _) => inbox.try_send(Inbound { from: opened.address, message }).is_ok(),
+            (Some(Ok(heartbeat)), Ok(name)) => self
+                .heartbeats
+                .try_send((PilotId { name, generation: Generation(opened.generation) }, heartbeat))
+                .is_ok(),
+            (Some(_), _) => return tracing::debug!(peer = opened.name, "ignoring an undecodable heartbeat"),
+        };
+        let counters = &mut self.opener.counters;
+        *(if is_delivered { &mut counters.delivered } else { &mut counters.inbox_full }) += 1;
     }
 
     fn send(&mut self, to: SocketAddr, message: &[u8]) {

@@ -155,7 +155,7 @@ async fn a_value_of_the_greatest_size_arrives_and_too_much_is_refused_whole() {
     assert!(a.gossip.publish(&values).is_err());
     a.say("key-0", "short");
     b.until_said("a", "key-0", "short").await;
-    let seen = b.until("the taken back values gone", |view| view.peers[&name("a")].values.len() == 2).await;
+    let seen = b.until("the taken back values gone", |view| view.peers[&name("a")].values.len() == 3).await;
     assert!(seen.peers[&name("a")].values.contains_key(KEYS));
 }
 
@@ -522,4 +522,18 @@ async fn f55_five_meshes_of_forty_pilots_of_the_same_names_and_with_mixed_seeds_
         assert_eq!(seen.peers.len(), PILOTS - 1);
         assert_eq!(seen.namesake, None);
     }
+}
+
+#[tokio::test]
+async fn idle_mesh_still_spreads_values_admits_a_pilot_and_notices_a_loss() {
+    let (a, mut b, c) = three().await;
+    a.gossip.set_coordinator(true);
+    b.until("idle", |_| b.gossip.is_idle()).await;
+    b.gossip.publish_lazily(&[("disk".to_owned(), "1".to_owned())].into()).expect("small");
+    c.until_said("b", "disk", "1").await;
+    let d = node("d", 1, &[c.address]).await;
+    d.until_live(&["a", "b", "c"]).await;
+    d.until("idle", |_| d.gossip.is_idle()).await;
+    drop(b);
+    c.until_live(&["a", "d"]).await;
 }

@@ -38,18 +38,18 @@ section! {
     /// Gossip and failure detection between pilots. This is separate from the database's own gossip, and never causes a destructive action by itself.
     Gossip at "spec.gossip" in (p => p.gossip), with {}
 
-    /// How often a pilot exchanges its state with three others.
+    /// How often a pilot exchanges a heartbeat with the coordinator and, unless the cluster is idle, its state with three others.
     ///
     /// Raising it slows failure detection and reduces network and CPU use, both in proportion.
     ///
-    /// Source: measured with chitchat 0.13. At 500ms and phi 10, all pilots detect a killed one within 2.5–5.5s, in meshes of 3 to 200.
+    /// Source: measured with chitchat 0.13. At 500ms and phi 10, gossip alone detects a killed pilot within 2.5–5.5s, in meshes of 3 to 200.
     "interval" interval: Duration = GOSSIP_INTERVAL,
 
-    /// The failure detector's threshold: a pilot counts as down after this many of its mean heartbeat intervals without a heartbeat.
+    /// The failure detector's threshold: a pilot counts as down after this many intervals without gossip, or half as many if it also leaves direct probes unanswered.
     ///
     /// Raising it slows failure detection in proportion. Lowering it makes short pauses look like failures. Cassandra's `phi_convict_threshold` uses another scale: its 8 is about 18 here.
     ///
-    /// Source: measured. At 10 there was no false positive in five minutes with up to 70 % packet loss, and none from stalls of 2s.
+    /// Source: measured. At 10, gossip alone had no false positive in five minutes with up to 70 % packet loss, and none from stalls of 2s.
     "phi" phi: Decimal = GOSSIP_PHI,
 
     /// The heartbeat interval assumed for a newly seen pilot. It has the weight of five measured intervals.

@@ -1,0 +1,208 @@
+//! Monitors on a model network, in model time. Pilot 0 coordinates.
+
+use super::*;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use std::sync::Arc;
+
+const SIZE: usize = 5;
+
+struct Node {
+    monitor: Monitor,
+    next_tick: Duration,
+    counter: u64,
+    /// Each pilot's counter as gossip has brought it here, and when.
+    gossiped: [(u64, Duration); SIZE],
+    silent: Vec<usize>,
+}
+
+struct Mesh {
+    now: Duration,
+    nodes: Vec<Node>,
+    is_cut: fn(usize, usize) -> bool,
+    frozen: Option<usize>,
+    older: Option<usize>,
+    loss: f64,
+    rng: StdRng,
+    suspicions: usize,
+}
+
+fn id(index: usize) -> PilotId {
+    PilotId { name: PilotName::parse(&format!("c-{index}")).expect("a name"), generation: Generation(1) }
+}
+
+impl Mesh {
+    fn settled(older: Option<usize>) -> Self {
+        let node = |index| {
+            let mut monitor = Monitor::new(id(index), GossipSettings::default());
+            monitor.set_coordinator(index == 0);
+            Node { monitor, next_tick: Duration::ZERO, counter: 1, gossiped: Default::default(), silent: vec![] }
+        };
+        let (nodes, rng) = ((0..SIZE).map(node).collect(), StdRng::seed_from_u64(1));
+        let mut mesh = Self {
+            now: Duration::ZERO,
+            nodes,
+            is_cut: |_, _| false,
+            frozen: None,
+            older,
+            loss: 0.0,
+            rng,
+            suspicions: 0,
+        };
+        mesh.pass(30_000);
+        mesh
+    }
+
+    fn arrives(&mut self, from: usize, to: usize) -> bool {
+        let is_cut = (self.is_cut)(from.min(to), from.max(to)) || self.frozen == Some(to);
+        !is_cut && !self.rng.random_bool(self.loss)
+    }
+
+    fn pass(&mut self, millis: u64) {
+        for _ in 0..millis / 10 {
+            self.now += Duration::from_millis(10);
+            let frozen = self.frozen;
+            for index in (0..SIZE).filter(|index| frozen != Some(*index)) {
+                if self.now.as_millis().is_multiple_of(500) && !self.nodes[index].monitor.is_idle(self.now) {
+                    self.gossip(index);
+                }
+                if self.now >= self.nodes[index].next_tick {
+                    self.tick(index);
+                }
+                self.deliver(index);
+            }
+        }
+    }
+
+    fn gossip(&mut self, from: usize) {
+        let node = &mut self.nodes[from];
+        node.counter += 10;
+        node.gossiped[from].0 = node.counter;
+        let sent = node.gossiped;
+        for to in 0..SIZE {
+            if self.arrives(from, to) {
+                let newer = self.nodes[to].gossiped.iter_mut().zip(sent).filter(|(known, sent)| sent.0 > known.0);
+                newer.for_each(|(known, sent)| *known = (sent.0, self.now));
+            }
+        }
+    }
+
+    fn tick(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        let view = |other: usize| {
+            let (heartbeat, silence) = (node.gossiped[other].0, self.now - node.gossiped[other].1);
+            let advertised = (self.older != Some(other)).then(|| (HEARTBEATS.to_owned(), "500".to_owned()));
+            PeerView {
+                generation: Generation(1),
+                address: ([127, 0, 0, 1], other as u16).into(),
+                liveness: if silence.as_secs() < 9 { Liveness::Live } else { Liveness::Silent },
+                met: true,
+                heartbeat,
+                silence,
+                timeout: None,
+                phi: None,
+                values: Arc::new(advertised.into_iter().collect()),
+            }
+        };
+        let others = (0..SIZE).filter(|other| *other != index);
+        let mut views: BTreeMap<_, _> = others.clone().map(|other| (id(other).name, view(other))).collect();
+        node.monitor.judge(self.now, &mut views);
+        node.silent = others.filter(|other| views[&id(*other).name].liveness == Liveness::Silent).collect();
+        self.suspicions += node.silent.len();
+        node.next_tick = self.now + node.monitor.tick(self.now);
+    }
+
+    fn deliver(&mut self, from: usize) {
+        let node = &mut self.nodes[from];
+        for (to, message) in node.monitor.drain(node.counter).collect::<Vec<_>>() {
+            let to = usize::from(to.port());
+            assert_ne!(Some(to), self.older, "an older pilot cannot decode a heartbeat");
+            if self.arrives(from, to) && self.nodes[to].monitor.receive(self.now, &id(from), message) {
+                self.tick(to);
+            }
+        }
+    }
+
+    fn idle(&self) -> usize {
+        self.nodes.iter().filter(|node| node.monitor.is_idle(self.now)).count()
+    }
+
+    fn accusers(&self, silent: &[usize]) -> usize {
+        self.nodes.iter().filter(|node| node.silent == silent).count()
+    }
+}
+
+#[test]
+fn news_wakes_an_idle_mesh_at_once_and_for_a_while() {
+    let mut mesh = Mesh::settled(None);
+    assert_eq!(mesh.idle(), SIZE);
+    mesh.nodes[3].monitor.wake(mesh.now);
+    let idle = [30, 4_500, 2_000].map(|millis| (mesh.pass(millis), mesh.idle()).1);
+    assert_eq!((idle, mesh.suspicions), ([0, 0, SIZE], 0));
+}
+
+#[test]
+fn frozen_pilot_is_noticed_by_all_after_five_rounds_and_can_return() {
+    for frozen in [0, 2] {
+        let mut mesh = Mesh::settled(None);
+        mesh.frozen = Some(frozen);
+        mesh.pass(1_950);
+        assert_eq!(mesh.suspicions, 0);
+        mesh.pass(700);
+        assert_eq!(mesh.accusers(&[frozen]), SIZE - 1);
+        mesh.pass(20_000);
+        assert_eq!((mesh.accusers(&[frozen]), mesh.idle()), (SIZE - 1, if frozen == 0 { 0 } else { SIZE - 1 }));
+        mesh.frozen = None;
+        mesh.pass(10_000);
+        assert_eq!((mesh.accusers(&[]), mesh.idle()), (SIZE, SIZE));
+    }
+}
+
+#[test]
+fn old_gossip_does_not_revive_a_frozen_pilot() {
+    let mut mesh = Mesh::settled(None);
+    mesh.nodes[2].counter += 100;
+    mesh.pass(1_000);
+    mesh.nodes[1].gossiped[2].0 = mesh.nodes[2].counter + 2;
+    mesh.frozen = Some(2);
+    mesh.pass(2_650);
+    assert_eq!(mesh.accusers(&[2]), SIZE - 1);
+}
+
+#[test]
+fn broken_link_to_the_coordinator_accuses_nobody() {
+    let mut mesh = Mesh::settled(None);
+    mesh.is_cut = |a, b| (a, b) == (0, 2);
+    mesh.pass(60_000);
+    assert_eq!((mesh.suspicions, mesh.idle()), (0, 0));
+}
+
+#[test]
+fn packet_loss_accuses_nobody() {
+    let mut mesh = Mesh::settled(None);
+    mesh.loss = 0.2;
+    mesh.pass(600_000);
+    assert_eq!(mesh.suspicions, 0);
+}
+
+#[test]
+fn both_sides_of_a_partition_lose_the_other() {
+    let mut mesh = Mesh::settled(None);
+    mesh.is_cut = |a, b| a < 3 && b >= 3;
+    mesh.pass(6_500);
+    assert_eq!((mesh.accusers(&[3, 4]), mesh.accusers(&[0, 1, 2])), (3, 2));
+}
+
+#[test]
+fn mesh_with_an_older_pilot_keeps_gossiping() {
+    let mesh = Mesh::settled(Some(4));
+    assert_eq!((mesh.suspicions, mesh.idle()), (0, 0));
+}
+
+#[test]
+fn gossip_resumes_before_chitchat_forgets_an_idle_peer() {
+    let mut mesh = Mesh::settled(None);
+    mesh.pass(600_000);
+    assert!(mesh.now - mesh.nodes[1].gossiped[2].1 < GossipSettings::default().dead_grace / 2);
+    assert_eq!(mesh.suspicions, 0);
+}
