@@ -361,8 +361,16 @@ pub fn rules(document: Option<Kept>, racks: bool) -> Vec<(Rule, Vec<&'static str
             None => rules.push((rule, vec![verb])),
         }
     }
+    for (rule, verbs) in &mut rules {
+        if matches!(rule, Rule::Set | Rule::Record | Rule::Document | Rule::DocumentMap) {
+            verbs.insert(1, WATCH);
+        }
+    }
     rules
 }
+
+/// The one verb of the Role that is optional. Without it the coordinator polls.
+pub const WATCH: &str = "watch";
 
 /// The rules of a ClusterRole about what belongs to no namespace. Pilots do without it.
 pub fn cluster_rules() -> [(Rule, &'static str); 2] {

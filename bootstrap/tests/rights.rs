@@ -55,7 +55,7 @@ fn who_administers_a_namespace_may_give_pilots_what_they_need_of_documents() {
         assert!(may(&edit, rule, verb), "{verb} on {}", rule.resource());
         verbs += 1;
     }
-    assert_eq!(verbs, 6, "reading the document, telling in it, three for pilots, and Events");
+    assert_eq!(verbs, 7, "reading and watching the document, telling in it, three for pilots, and Events");
     assert!(may(&view, Rule::Pilots, "list") && !may(&view, Rule::Pilots, "create"));
 }
 
@@ -75,17 +75,25 @@ fn every_access_is_listed_once_and_no_rule_allows_more_than_they_need() {
     let all: BTreeSet<Access> = Access::ALL.into_iter().collect();
     assert_eq!(all.len(), Access::ALL.len());
     let allowed: BTreeSet<_> = Kept::ALL.into_iter().flat_map(|kept| rules(Some(kept), true)).collect();
-    let all = allowed.iter().map(|(_, verbs)| verbs.iter().collect::<BTreeSet<_>>().len()).sum::<usize>()
+    let all = allowed
+        .iter()
+        .map(|(_, verbs)| verbs.iter().filter(|verb| **verb != "watch").collect::<BTreeSet<_>>().len())
+        .sum::<usize>()
         + cluster_rules().len();
     assert_eq!(all, Access::ALL.len(), "a verb of a rule that no access needs, or two accesses for one verb");
 }
 
 #[test]
-fn nothing_can_be_deleted_watched_or_escalated_and_no_secret_is_read() {
+fn nothing_can_be_deleted_or_escalated_and_no_secret_is_read() {
     for (rule, verbs) in Kept::ALL.into_iter().flat_map(|kept| rules(Some(kept), true)) {
         assert!(!rule.why().is_empty());
         for verb in verbs {
-            assert!(["get", "list", "create", "update", "patch"].contains(&verb), "{verb} on {}", rule.resource());
+            let watches_one_object = verb == "watch" && rule.objects("orders").len() == 1;
+            assert!(
+                watches_one_object || ["get", "list", "create", "update", "patch"].contains(&verb),
+                "{verb} on {}",
+                rule.resource()
+            );
         }
         assert!(!["secrets", "nodes", "pods/exec", "serviceaccounts"].contains(&rule.resource()));
     }

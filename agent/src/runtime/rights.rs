@@ -2,7 +2,7 @@
 //! on the day when it is needed.
 
 use bootstrap::database::Profile;
-use bootstrap::rights::{Access, Right, Rule, rules};
+use bootstrap::rights::{Access, Right, Rule, WATCH, rules};
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use kube::api::PostParams;
 use policies::document::Kept;
@@ -48,7 +48,7 @@ impl Account {
             let named = rule.objects(&self.set);
             for name in named.iter().map(Some).chain(named.is_empty().then_some(None)) {
                 let mut refused = Vec::new();
-                for &verb in &verbs {
+                for &verb in verbs.iter().filter(|verb| **verb != WATCH) {
                     let answer = reviews.create(&PostParams::default(), &self.question(rule, verb, name)).await?;
                     if answer.status.is_some_and(|status| !status.allowed) {
                         refused.push(verb);

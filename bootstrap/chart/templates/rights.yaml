@@ -31,7 +31,7 @@ rules:
   - apiGroups: [apps]
     resources: [statefulsets]
     resourceNames: [{{ include "pilotmesh.name" . | quote }}]
-    verbs: [get, patch]
+    verbs: [get, watch, patch]
   # Read the template that a pod was created from, so that changes by admission webhooks do not cause restarts.
   - apiGroups: [apps]
     resources: [controllerrevisions]
@@ -44,7 +44,7 @@ rules:
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [{{ include "pilotmesh.name" . }}-pilots]
-    verbs: [get, update]
+    verbs: [get, watch, update]
   # Create the cluster state ConfigMap. Kubernetes cannot restrict `create` to a name.
   - apiGroups: [""]
     resources: [configmaps]
@@ -70,7 +70,7 @@ rules:
   - apiGroups: [pilotmesh.io]
     resources: [{{ $db.plural }}]
     resourceNames: [{{ include "pilotmesh.name" . | quote }}]
-    verbs: [get{{ if not .Values.pools }}, patch{{ end }}]
+    verbs: [get, watch{{ if not .Values.pools }}, patch{{ end }}]
   # Write the {{ $db.kind }}'s status.
   - apiGroups: [pilotmesh.io]
     resources: [{{ $db.plural }}/status]

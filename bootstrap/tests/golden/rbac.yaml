@@ -47,6 +47,7 @@ rules:
       - orders
     verbs:
       - get
+      - watch
       - patch
   # Read the template that a pod was created from, so that changes by admission webhooks do not cause restarts.
   - apiGroups:
@@ -73,6 +74,7 @@ rules:
       - orders-pilots
     verbs:
       - get
+      - watch
       - update
   # Create the cluster state ConfigMap. Kubernetes cannot restrict `create` to a name.
   - apiGroups:
@@ -114,6 +116,7 @@ rules:
       - orders
     verbs:
       - get
+      - watch
   # Write the CassandraCluster's status.
   - apiGroups:
       - pilotmesh.io

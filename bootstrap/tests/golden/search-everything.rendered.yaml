@@ -51,6 +51,7 @@ rules:
       - orders
     verbs:
       - get
+      - watch
       - patch
   # Read the template that a pod was created from, so that changes by admission webhooks do not cause restarts.
   - apiGroups:
@@ -77,6 +78,7 @@ rules:
       - orders-pilots
     verbs:
       - get
+      - watch
       - update
   # Create the cluster state ConfigMap. Kubernetes cannot restrict `create` to a name.
   - apiGroups:

@@ -16,7 +16,8 @@ pub(super) async fn permissions(cluster: &Cluster, template: Template<'_>) -> Re
         Kept::ALL.into_iter().find(|kept| template.flag("--document", "PILOT_DOCUMENT") == Some(kept.word()));
     let path = format!("/apis/authorization.k8s.io/v1/namespaces/{namespace}/localsubjectaccessreviews");
     let mut missing = Vec::new();
-    for (rule, verbs) in rights::rules(document, sets.len() > 1) {
+    for (rule, mut verbs) in rights::rules(document, sets.len() > 1) {
+        verbs.retain(|verb| *verb != rights::WATCH);
         let whole = rule.resource_for(profile);
         let (resource, subresource) = whole.split_once('/').unwrap_or((whole, ""));
         let mut objects = rule.objects(name);

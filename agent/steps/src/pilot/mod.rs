@@ -16,7 +16,7 @@ mod pause;
 mod report;
 
 pub use member::mute;
-pub use report::{decisions, state};
+pub use report::{PUBLISH_AT_MOST, decisions, state};
 
 use crate::effect::Effect;
 use crate::event::{CallId, Event};
@@ -347,7 +347,10 @@ impl Pilot {
             Event::Repaired { operation, result } => self.take_repaired(now, operation, result),
             Event::Job(reply) => self.take_job_reply(now, reply),
             Event::Backup(reply) => self.take_backup_reply(now, reply),
-            Event::Policy(rules) => self.setup.rules = *rules,
+            Event::Policy(rules) => {
+                self.setup.rules = *rules;
+                self.poke(now);
+            }
             Event::Terminate => self.terminate(now),
         }
         self.run(now);
@@ -410,10 +413,11 @@ impl Pilot {
 
     fn take_database(&mut self, mut state: DatabaseState) {
         // Gossip wakes a coordinator for its peers' databases, but not for its own.
-        if let Some(leading) = self.leadership.as_mut().filter(|_| self.setup.capabilities.administered) {
+        if let Some(leading) = &mut self.leadership {
             let old = &self.database;
             leading.poked |= state.phase != old.phase
                 || without_counts(state.search.as_deref()) != without_counts(old.search.as_deref())
+                || state.schema_agreed != old.schema_agreed
                 || state.ring != old.ring;
         }
         // A ring that stays the same stays the very same: it is told again with each report, and compared with each other.
@@ -587,6 +591,15 @@ pub fn is_news(old: &Report, new: &Report) -> bool {
         || member::backups::is_news(old, new)
         || old.jobs.facts.map(|facts| facts.storage_mode) != new.jobs.facts.map(|facts| facts.storage_mode)
         || old.ring != new.ring
+}
+
+/// Whether two reports differ only in figures that change all the time, such as disk use, and that nobody is waiting for.
+pub fn differs_in_usage_only(old: &Report, new: &Report) -> bool {
+    let mut rest = new.clone();
+    let database = &mut rest.database;
+    (database.load, database.disk, database.traffic) = (old.database.load, old.database.disk, old.database.traffic);
+    rest.jobs.facts = old.jobs.facts;
+    rest == *old && !is_news(old, new)
 }
 
 /// A database's report without what changes all the time.

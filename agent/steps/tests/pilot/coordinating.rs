@@ -206,7 +206,7 @@ fn a_coordinator_without_a_majority_says_so_and_gives_the_lease_back_after_two_l
 
     story.followers = vec![];
     let took = story.until("degraded", |story| coordinator(story).degraded.is_some());
-    assert!((3 * SECOND..=4 * SECOND).contains(&took), "{took}");
+    assert!((3 * SECOND..=4 * SECOND + 100).contains(&took), "{took}");
     let seen = coordinator(&story);
     assert_eq!(seen.promises, Some((1, 3)));
     assert!(seen.degraded.is_some_and(|why| why.starts_with("no quorum: 1 of 3")));
@@ -332,8 +332,9 @@ fn a_refused_eviction_is_asked_for_again_after_a_pause_that_grows_from_half_a_mi
         let tries = |story: &Story| story.count(refused);
         story.until("refused", |story| tries(story) == 1);
         for (tried, pause) in (1..).zip([30, 60, 120, 240, 480, 600, 600]) {
-            story.pass(pause * SECOND);
+            story.pass(pause * SECOND - 100);
             assert_eq!(tries(&story), tried, "not before {pause} seconds");
+            story.pass(100);
             story.hears(1, Message::LookAtMe);
             assert_eq!(tries(&story), tried + 1, "after {pause} seconds");
         }

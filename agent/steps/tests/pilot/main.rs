@@ -16,6 +16,7 @@ mod namesake;
 mod orders;
 mod repairing;
 mod reporting;
+mod resync;
 mod stalls;
 mod stored_programs;
 mod story;

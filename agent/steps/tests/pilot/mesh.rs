@@ -186,8 +186,21 @@ fn streams_change_with_the_roster_and_with_who_coordinates_and_need_no_new_look_
     let mut record = story.record();
     record.roster = voters(0..5);
     story.written = Some(record);
+    // Otherwise it removes the two strangers again at once.
+    story.fails = |call| call.is_write().then(forbidden);
     story.hears(1, Message::LookAtMe);
     assert_eq!(story.streams, [1, 2, 3, 4].map(name).into());
     story.is_asked_by(life(3), 9);
     assert_eq!(story.streams, [1, 3].map(name).into(), "to whom it follows, and to who would be next");
+}
+
+#[test]
+fn silent_coordinator_is_given_up_two_seconds_after_its_last_vote_request() {
+    let mut story = Story::beside(member(), running());
+    story.pass_led(1);
+    let (ordinal, peer) = story.peer(1, leads);
+    story.sees_peers([(ordinal, Peer { liveness: Liveness::Silent, ..peer }), story.peer(2, |_| {})]);
+    assert_eq!(story.follows(), Some((1, Epoch(3))));
+    story.pass(SECOND);
+    assert_ne!(story.follows(), Some((1, Epoch(3))));
 }

@@ -55,6 +55,8 @@ pub(crate) struct Agent {
     pub(crate) gossip: gossip::Gossip,
     disk_busy: u64,
     led: Option<u64>,
+    /// What its watches have reported in this epoch.
+    watched: Option<([Option<u64>; 2], bool)>,
     /// The Lease and the record have been read in this life.
     read: (bool, bool),
     /// What it was asked to promise last.
@@ -135,6 +137,7 @@ impl World {
             wanted: BTreeSet::new(),
             disk_busy: 0,
             led: None,
+            watched: None,
             read: (false, false),
             asked: None,
             shown: written::Shown::default(),
@@ -162,8 +165,18 @@ impl World {
         }
         let Some(agent) = self.agents.get(&life) else { return };
         let wait = self.clock(agent.place()).wait(TICK) + planted::happens_to_be(self.options.planted);
+        self.watch(life);
         self.hear(life, Event::Tick);
         self.after(wait, Happening::Tick(life));
+    }
+
+    /// Every other process may watch; the rest poll, as with an older Role. During an outage a watch stalls without an error.
+    fn watch(&mut self, life: Life) {
+        let Some(agent) = self.agents.get_mut(&life).filter(|_| life % 2 == 1) else { return };
+        let watched = agent.led.map(|_| self.cluster.watched());
+        if self.now >= self.broken.outage_until && std::mem::replace(&mut agent.watched, watched) != watched {
+            agent.pilot.notice_change(true);
+        }
     }
 
     /// Something reaches a pilot, or its sockets.

@@ -464,6 +464,16 @@ impl Cluster {
         true
     }
 
+    /// What a coordinator's watches see: the versions of the StatefulSet and the cluster resource, and whether there is a record.
+    pub(crate) fn watched(&self) -> ([Option<u64>; 2], bool) {
+        let version = |kind, name: &str| self.object(kind, name)?["metadata"]["resourceVersion"].as_str()?.parse().ok();
+        let document = self.documents.and_then(|(kind, kept)| match kept {
+            Kept::Object => version(kind, SET),
+            Kept::ConfigMap => version(kind, &names::document(SET)),
+        });
+        ([version(KindId::STATEFUL_SETS, SET), document], self.record().is_some())
+    }
+
     /// What pilots tell in the document, where it is an object of its own.
     pub(crate) fn document_status(&self) -> Option<Value> {
         let (kind, _) = self.documents.filter(|(_, kept)| *kept == Kept::Object)?;

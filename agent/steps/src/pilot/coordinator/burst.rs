@@ -1,6 +1,6 @@
 //! Lets a coordinator skip the pause between reconcile passes for a short burst.
 //!
-//! An operation on a search cluster takes about ten passes that each wait for the one before, and the pauses would take longer than
+//! An operation takes about ten passes that each wait for the one before, and the pauses would take longer than
 //! the server does. The budget keeps a long drain, whose reports change all the time, from flooding the API server.
 
 use protocol::time::Timestamp;

@@ -2,6 +2,7 @@
 
 use super::burst::Burst;
 use super::drift::Corrections;
+use super::resync::Resync;
 use super::slow_reads::Reads;
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseFacts};
 use crate::pilot::election::promises::Promises;
@@ -103,6 +104,7 @@ pub(crate) struct Leadership {
     /// Whether `rest` was lengthened by a failure, and so may not be skipped.
     pub(crate) backs_off: bool,
     pub(crate) burst: Burst,
+    pub(crate) resync: Resync,
     pub(crate) review: Review,
     pub(crate) rules: Tracker,
     pub(crate) hurry: bool,
@@ -263,6 +265,7 @@ impl Leadership {
             review: Review::default(),
             rules: Tracker::default(),
             burst: Burst::default(),
+            resync: Resync::default(),
             hurry: true,
             operation: None,
             degraded: None,

@@ -8,6 +8,7 @@ pub(super) mod drift;
 pub(super) mod leadership;
 pub(super) mod looking;
 pub(super) mod racks;
+mod resync;
 pub(super) mod slow_reads;
 mod world;
 
@@ -16,7 +17,7 @@ use super::{Pilot, Purpose};
 use crate::effect::Effect;
 use crate::kubernetes::call::{Call, EventContent};
 use acting::act_word;
-use leadership::{LOOK_EVERY, LOOK_OFTEN, Step};
+use leadership::Step;
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::epoch::Epoch;
 use protocol::id::PilotName;
@@ -33,6 +34,11 @@ impl Pilot {
     /// The coordinator, if another pilot is, so that it can be sent news directly.
     pub fn remote_coordinator(&self, now: Timestamp) -> Option<PilotName> {
         self.coordinator(now).map(|(id, _)| id.name).filter(|name| name != self.own())
+    }
+
+    /// The first other candidate while there is no coordinator. It needs to know who else has lost the last one.
+    pub fn remote_successor(&self, now: Timestamp) -> Option<PilotName> {
+        self.coordinator(now).is_none().then(|| self.next_in_line(None)).flatten().map(|id| id.name)
     }
 
     /// Whether the coordinator is running an operation, as far as this pilot knows.
@@ -67,17 +73,18 @@ impl Pilot {
         self.ask_in_time(now);
         self.judge_majority(now);
         self.deliver_ready(now);
+        let resyncs = self.leadership.as_ref().is_some_and(|leading| self.is_resync_due(now, leading));
         let Some(leading) = &mut self.leadership else {
             return;
         };
         match &leading.step {
             Step::Idle => {
-                let pause = if leading.hurry { LOOK_OFTEN } else { LOOK_EVERY };
                 let waited = now.since(leading.looked_at);
-                let is_due = waited >= leading.rest && (leading.poked || waited >= pause);
-                let is_urgent = self.setup.capabilities.administered && leading.poked && !leading.backs_off;
+                let is_due = waited >= leading.rest && (leading.poked || resyncs);
+                let is_urgent = leading.poked && !leading.backs_off;
                 if is_due || (is_urgent && leading.burst.has_token(now)) {
                     leading.burst.count(now);
+                    self.count_pass();
                     self.look(now);
                 }
             }

@@ -67,7 +67,12 @@ impl Pilot {
             return;
         };
         let round = leading.round;
-        let told = if round % TOLD_IN_FULL != 1 && leading.knows_roster(name) {
+        // In a large cluster the pilots take turns, or the traffic would grow with the square of their number.
+        let is_turn = match roster.len() as u64 {
+            ..=TOLD_IN_FULL => round % TOLD_IN_FULL == 1,
+            voters => round % voters == u64::from(name.ordinal().unwrap_or(0)) % voters,
+        };
+        let told = if !is_turn && leading.knows_roster(name) {
             Vec::new()
         } else {
             leading.told.entry(name.clone()).or_insert(round);

@@ -13,6 +13,8 @@ use std::time::Duration;
 
 /// A coordinator that asks is believed for so long after its last question.
 const HEARD: Duration = Duration::from_secs(4);
+/// The same if the failure detector has lost it too.
+const HEARD_IF_SILENT: Duration = Duration::from_secs(2);
 /// Ended lives remembered; the oldest news goes first.
 const ENDED: usize = 64;
 /// What another pilot told of an ended process counts for so long: afterwards its report says so, or nobody does.
@@ -123,7 +125,9 @@ impl Pilot {
         if let Some(leading) = &self.leadership {
             return Some((self.setup.id.clone(), leading.epoch));
         }
-        let asked = self.mesh.asked_by.as_ref().filter(|(_, at)| now.since(*at) < HEARD);
+        let asked = self.mesh.asked_by.as_ref().filter(|(promise, at)| {
+            now.since(*at) < HEARD_IF_SILENT || (now.since(*at) < HEARD && !holds_silent(&promise.holder, &self.view))
+        });
         let asked = asked.map(|(promise, _)| (&promise.holder, promise.epoch));
         // It asks everybody it hears, every second or so: of whom this pilot is not asked it reads in the Lease.
         let within = self.setup.rules.lease.saturating_mul(2);

@@ -16,7 +16,7 @@ use protocol::time::Timestamp;
 use std::time::Duration;
 
 /// Shortest time between two publications: gossip carries no more anyway.
-const PUBLISH_AT_MOST: Duration = Duration::from_millis(100);
+pub const PUBLISH_AT_MOST: Duration = Duration::from_millis(100);
 
 impl Pilot {
     /// Where the database stands, by the launcher and by itself.
