@@ -1,6 +1,7 @@
-//! Links the deployed pilot with `layout.ld`, which lowers its resident memory.
+//! Links the deployed pilot with `layout.ld` and packed relocations, which lower its resident memory.
 
 use std::env::var;
+use std::process::Command;
 
 fn main() {
     println!("cargo::rerun-if-changed=layout.ld");
@@ -13,5 +14,19 @@ fn main() {
         && uses_lld
     {
         println!("cargo::rustc-link-arg-bin=pilot=-T{directory}/layout.ld");
+        if static_libc_version() >= Some((2, 36)) {
+            println!("cargo::rustc-link-arg-bin=pilot=-Wl,-z,pack-relative-relocs");
+        }
     }
+}
+
+/// The version of glibc that is linked in, if it is this machine's. One before 2.36 would crash on packed relocations.
+fn static_libc_version() -> Option<(u32, u32)> {
+    let is_static = var("CARGO_ENCODED_RUSTFLAGS").ok()?.contains("+crt-static");
+    if !is_static || var("HOST") != var("TARGET") || var("RUSTC_LINKER").is_ok() {
+        return None;
+    }
+    let output = Command::new("getconf").arg("GNU_LIBC_VERSION").output().ok()?;
+    let mut parts = str::from_utf8(&output.stdout).ok()?.trim().strip_prefix("glibc ")?.split('.');
+    Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
 }
