@@ -17,6 +17,7 @@ use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
+use tokio::runtime::Builder;
 
 /// The sidecar's arguments, as written. Every one may come from the environment instead.
 ///
@@ -166,13 +167,14 @@ fn start(mut args: CheckedArgs, backups: Option<BackupSettings>) -> Result<(), S
     if let Some(profile) = bootstrap::database::named(driver.name()) {
         inherited::apply(&mut args, profile, |name| std::env::var(name).ok())?;
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        // A pilot waits more than it works; the second thread answers probes while the first is busy.
-        .worker_threads(2)
-        .enable_all()
-        .build()
-        .map_err(|error| format!("cannot start: {error}"))?;
-    super::finish(runtime, runtime::run(Host, args.settings(driver))).map_err(|error| error.to_string())
+    // The mesh runs on one thread, because waking a second one for each message costs more than handling it.
+    let start = |builder: &mut Builder| builder.enable_all().build().map_err(|error| format!("cannot start: {error}"));
+    let (mesh, database) =
+        (start(&mut Builder::new_current_thread())?, start(Builder::new_multi_thread().worker_threads(1))?);
+    let result =
+        super::finish(mesh, runtime::run_with_driver_runtime(Host, args.settings(driver), database.handle().clone()));
+    database.shutdown_background();
+    result.map_err(|error| error.to_string())
 }
 
 fn driver(args: &CheckedArgs, backups: Option<BackupSettings>) -> Result<Arc<dyn Driver>, String> {

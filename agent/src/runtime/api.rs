@@ -60,7 +60,8 @@ pub async fn client(kubeconfig: Option<&Path>) -> Result<kube::Client, ApiError>
         Some(path) => given(path, None).await?,
         None => kube::Config::incluster().map_err(|e| ApiError::InCluster(e.to_string()))?,
     };
-    connect(config, SILENT)
+    // A watch is silent while nothing changes. Every call has a timeout of its own.
+    connect(config, super::watches::LIFETIME + SILENT)
 }
 
 /// A person's client, found as `kubectl` finds its own, and the namespace that goes with it.
@@ -175,6 +176,17 @@ impl Api {
             Ok(result) => result,
             Err(_) => Err(Failure::Ambiguous(format!("timed out after {within:?}")).into()),
         }
+    }
+
+    /// Opens a watch on the object that `read` gets. The error of a refusal is its status code.
+    pub(super) async fn watch(&self, read: &Call) -> anyhow::Result<Body> {
+        let path = encode_for(self.profile, &self.names, read, "")?.path;
+        let (collection, name) = path.rsplit_once('/').unwrap_or_default();
+        let uri = format!("{collection}?watch=true&fieldSelector=metadata.name%3D{name}");
+        let request = http::Request::get(uri).header("accept", "application/json").body(Body::empty())?;
+        let response = tokio::time::timeout(TIMEOUT, self.client.send(request)).await??;
+        anyhow::ensure!(response.status().is_success(), response.status());
+        Ok(response.into_body())
     }
 
     async fn exchange(&self, call: &Call) -> Result<Answer, Failed> {

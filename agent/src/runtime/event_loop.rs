@@ -8,20 +8,19 @@ use super::keeper::Written;
 use super::member::Watched;
 use super::mesh_view::Reports;
 use super::policy_file::PolicyFile;
-use super::{AgentError, log_text};
+use super::watches::Watches;
+use super::{AgentError, log_text, packed};
 use crate::event::Event;
 use crate::gossip::{ChitchatMembership, Membership, MembershipView};
 use crate::keyring::KeyRingWatch;
 use crate::launch_client::LauncherEvent;
 use crate::machine::{Machine, SharedClock, Signals};
-use crate::pilot::{Pilot, is_news};
+use crate::pilot::{PUBLISH_AT_MOST, Pilot, differs_in_usage_only, is_news};
 use crate::stream::{Evidence, StreamEvent};
 use policies::policy::Policy;
-use protocol::codec;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotId;
 use protocol::launcher::LauncherStatus;
-use protocol::message::Message;
 use protocol::report::Report;
 use protocol::time::Timestamp;
 use std::mem::discriminant;
@@ -33,6 +32,10 @@ use tokio::time::{Instant, Interval};
 
 /// The shortest time between two updates of the HTTP endpoints' state, which costs more to build than most events to handle.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
+/// The same for each peer in a large cluster.
+const REFRESH_INTERVAL_PER_PEER: Duration = Duration::from_millis(5);
+/// The same while the cluster is idle.
+const IDLE_REFRESH_INTERVAL: Duration = Duration::from_millis(900);
 /// How errors name the task that writes the state file.
 const STATE_WRITER: &str = "the state file writer";
 /// How long shutdown waits for pending writes.
@@ -57,6 +60,8 @@ pub(super) struct Agent<M: Machine> {
     pub(super) launcher_status: Option<LauncherStatus>,
     pub(super) logged_phase: Option<DatabasePhase>,
     pub(super) last_report: Option<Report>,
+    /// The database serves, no operation is open, and gossip has slowed down.
+    pub(super) is_idle: bool,
     /// When the endpoints' state is next updated; `None` if nothing has happened since the last update.
     pub(super) refresh_at: Option<Instant>,
     pub(super) refreshed_at: Instant,
@@ -77,6 +82,7 @@ pub(super) struct Sources<M: Machine> {
     pub(super) inbox: mpsc::Receiver<Event>,
     pub(super) seeds: watch::Receiver<Vec<SocketAddr>>,
     pub(super) signals: M::Signals,
+    pub(super) watches: Watches,
     pub(super) file_poll: Interval,
 }
 
@@ -97,9 +103,17 @@ impl<M: Machine> Agent<M> {
                 self.log_phase_change(&report);
                 self.publish(&report);
                 self.push_news(report);
+                // The state machine holds back a report that follows too soon.
+                self.sources.tick.reset_after(PUBLISH_AT_MOST);
             }
+            self.follow_role();
             self.update_probe_target();
-            self.refresh_at.get_or_insert(self.refreshed_at + REFRESH_INTERVAL);
+            if !self.is_idle {
+                let pause = REFRESH_INTERVAL_PER_PEER.mul_f64(self.sources.views.borrow().peers.len() as f64);
+                self.refresh_at.get_or_insert(self.refreshed_at + pause.clamp(REFRESH_INTERVAL, IDLE_REFRESH_INTERVAL));
+            } else if self.refreshed_at.elapsed() >= IDLE_REFRESH_INTERVAL {
+                self.refresh_endpoints();
+            }
             if outcome.writer_stopped {
                 return Err(AgentError::TaskEnded(STATE_WRITER));
             }
@@ -107,6 +121,17 @@ impl<M: Machine> Agent<M> {
                 return Ok(());
             }
         }
+    }
+
+    /// Starts or stops what only a coordinator does, and notes whether the pilot is idle.
+    fn follow_role(&mut self) {
+        let now = self.now();
+        let is_coordinator = self.pilot.believes_it_coordinates(now).is_some();
+        self.gossip.set_coordinator(is_coordinator);
+        self.sources.watches.set_enabled(is_coordinator);
+        self.is_idle = self.gossip.is_idle()
+            && self.logged_phase == Some(DatabasePhase::Serving)
+            && !self.pilot.operation_is_open(now);
     }
 
     /// Leaves the mesh and waits for pending writes, because the process exits without waiting for its threads.
@@ -136,9 +161,15 @@ impl<M: Machine> Agent<M> {
     /// A closed source is an error: a pilot that went on without it would act on half of the facts.
     async fn next_event(&mut self) -> Result<Option<Event>, AgentError> {
         use AgentError::TaskEnded;
+        // The file poll gives an idle follower all the ticks that it needs.
+        let needs_ticks = !self.is_idle || self.pilot.believes_it_coordinates(self.now()).is_some();
         let sources = &mut self.sources;
         Ok(tokio::select! {
-            _ = sources.tick.tick() => Some(Event::Tick),
+            _ = sources.tick.tick(), if needs_ticks => Some(Event::Tick),
+            is_watching = sources.watches.changed() => {
+                self.pilot.notice_change(is_watching);
+                Some(Event::Tick)
+            }
             changed = sources.views.changed() => {
                 changed.map_err(|_| TaskEnded("gossip"))?;
                 Some(self.on_view()?)
@@ -229,6 +260,9 @@ impl<M: Machine> Agent<M> {
 
     fn publish(&mut self, report: &Report) {
         let published = match self.reports.tell(&self.pilot.id().name, report) {
+            Ok(values) if self.last_report.as_ref().is_some_and(|last| differs_in_usage_only(last, report)) => {
+                self.gossip.publish_lazily(&values).map_err(|error| error.to_string())
+            }
             Ok(values) => self.gossip.publish(&values).map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
         };
@@ -237,18 +271,23 @@ impl<M: Machine> Agent<M> {
         }
     }
 
-    /// Sends the coordinator a report that it may be waiting for, ahead of the next gossip round.
+    /// Sends the coordinator, or its successor, a report that it may be waiting for, ahead of the next gossip round.
     fn push_news(&mut self, report: Report) {
         if self.last_report.as_ref().is_none_or(|last| is_news(last, &report))
             && let Some(coordinator) = self.pilot.remote_coordinator(self.now())
         {
             self.gossip.push_to(&coordinator);
         }
+        if self.last_report.as_ref().is_some_and(|last| last.mesh.silent != report.mesh.silent)
+            && let Some(successor) = self.pilot.remote_successor(self.now())
+        {
+            self.gossip.push_to(&successor);
+        }
         self.last_report = Some(report);
     }
 
-    /// Always updates the target, but wakes the probe task only for another kind of process state, another host ID, or the start
-    /// of an operation.
+    /// Always updates the target, but wakes the probe task only for another kind of process state, another host ID, news in an
+    /// idle cluster, or the start of an operation.
     fn update_probe_target(&self) {
         let status = self.launcher_status.as_ref();
         let new = Watched {
@@ -256,11 +295,13 @@ impl<M: Machine> Agent<M> {
             identity: self.pilot.durable().identity.clone(),
             launcher: status.map(|status| status.life),
             operation_is_open: self.pilot.operation_is_open(self.now()),
+            is_idle: self.is_idle,
         };
         self.probe_target.send_if_modified(|old| {
             let kind = |target: &Watched| target.process.as_ref().map(discriminant);
             let wake = kind(old) != kind(&new)
                 || old.identity != new.identity
+                || (old.is_idle && !new.is_idle)
                 || (new.operation_is_open && !old.operation_is_open);
             *old = new;
             wake
@@ -299,7 +340,7 @@ fn on_stream(event: StreamEvent) -> Option<Event> {
             };
             Some(Event::StreamEnded { peer: PilotId { name: peer, generation }, process_ended })
         }
-        StreamEvent::Message { peer, generation, bytes } => match codec::decode::<Message>(&bytes) {
+        StreamEvent::Message { peer, generation, bytes } => match packed::decode_message(&bytes) {
             Ok(message) => Some(Event::Message(PilotId { name: peer, generation }, message)),
             Err(error) => {
                 tracing::warn!(%peer, %error, "ignoring an undecodable message from a peer");

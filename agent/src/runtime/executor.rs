@@ -2,7 +2,7 @@
 
 use super::api::Api;
 use super::member::{self, Place};
-use super::{backups, jobs, log_text};
+use super::{backups, jobs, log_text, packed};
 use crate::caught::caught;
 use crate::effect::{Effect, LocalAct, StartAs};
 use crate::event::{CallId, Event};
@@ -14,7 +14,6 @@ use crate::pilot::decisions::Entry;
 use crate::pilot::durable::Durable;
 use crate::stream::StreamsHandle;
 use policies::policy::Policy;
-use protocol::codec;
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
 use protocol::launcher::{Ask, Care};
@@ -36,6 +35,7 @@ pub(super) struct Executor<M> {
     pub(super) launcher: LauncherClient,
     pub(super) driver: Arc<dyn crate::driver::Driver>,
     pub(super) place: Place,
+    pub(super) driver_runtime: tokio::runtime::Handle,
     pub(super) events: mpsc::Sender<Event>,
     pub(super) state_writer: mpsc::UnboundedSender<(u64, Box<Durable>)>,
     pub(super) board: Board,
@@ -85,7 +85,7 @@ impl<M: Machine> Executor<M> {
                 Effect::Repair(operation) => self.run_repair(operation),
                 Effect::Job(call) => {
                     let (driver, launcher, events) = (self.driver.clone(), self.launcher.clone(), self.events.clone());
-                    tokio::spawn(jobs::call(call, driver, self.place.address, launcher, events));
+                    self.driver_runtime.spawn(jobs::call(call, driver, self.place.address, launcher, events));
                 }
                 Effect::Backup(BackupCall::Run(run)) => self.start_backup_call(Some(*run)),
                 Effect::Backup(BackupCall::CleanUp) => self.start_backup_call(None),
@@ -132,7 +132,7 @@ impl<M: Machine> Executor<M> {
     }
 
     fn send_message(&self, to: &PilotName, message: &Message) {
-        match codec::encode(message) {
+        match packed::encode_message(message) {
             Ok(bytes) => {
                 if let Err(error) = self.streams.send(to, bytes) {
                     tracing::debug!(%to, %error, "cannot send a message to a peer");
@@ -170,7 +170,7 @@ impl<M: Machine> Executor<M> {
         let seeds = self.seeds(&act);
         let action = log_text::action(&act);
         tracing::info!(act = action, "running a database action");
-        tokio::spawn(async move {
+        self.driver_runtime.spawn(async move {
             let acted = caught(member::act(&machine, act, &place, seeds, driver, &launcher)).await;
             let result = acted.unwrap_or_else(|panicked| Err(panicked.to_string()));
             if let Err(error) = &result {
@@ -183,7 +183,7 @@ impl<M: Machine> Executor<M> {
     fn run_repair(&self, operation: OperationId) {
         let (driver, launcher, events) = (self.driver.clone(), self.launcher.clone(), self.events.clone());
         tracing::info!(%operation, "pre-replacement repair started");
-        tokio::spawn(async move {
+        self.driver_runtime.spawn(async move {
             let repaired = caught(member::repair(&driver, launcher)).await;
             let result = repaired.unwrap_or_else(|panicked| Err(panicked.to_string()));
             match &result {

@@ -1,5 +1,6 @@
 //! Writes the pilot's memory to its volume, in order, and says when it is there.
 
+use super::packed;
 use crate::pilot::durable::Durable;
 use crate::state_file::{Loaded, StateFile, StateFileError};
 use protocol::id::Generation;
@@ -79,7 +80,7 @@ pub fn begin_life<D: Disk>(mut disk: D, loaded: Loaded, wall: u64) -> Result<Mem
         Loaded::GoodButSuspect { bytes, reason } => (Some(bytes), Some(reason)),
         Loaded::Damaged { reason } => (None, Some(reason)),
     };
-    let mut durable = match bytes.map(|b| serde_json::from_slice::<Durable>(&b)) {
+    let mut durable = match bytes.map(|b| packed::decode_state(&b)) {
         Some(Ok(durable)) => durable,
         Some(Err(error)) => {
             suspicion = Some(format!("cannot parse the state file: {error}"));
@@ -89,7 +90,7 @@ pub fn begin_life<D: Disk>(mut disk: D, loaded: Loaded, wall: u64) -> Result<Mem
     };
     let before = durable.generation.map_or(0, |g| g.0);
     durable.generation = Some(Generation(before.saturating_add(1).max(wall)));
-    disk.write(&serde_json::to_vec(&durable)?)?;
+    disk.write(&packed::encode_state(&durable)?)?;
     Ok(Memory { disk, durable, suspicion })
 }
 
@@ -139,7 +140,7 @@ pub fn write_newest(
         newest = newer;
     }
     let (number, durable) = newest;
-    let result = serde_json::to_vec(&durable)
+    let result = packed::encode_state(&durable)
         .map_err(|e| e.to_string())
         .and_then(|bytes| disk.write(&bytes).map_err(|e| e.to_string()));
     Written { number, result }

@@ -24,8 +24,12 @@ use tokio::time::Instant;
 
 /// Between two looks at a running database.
 const LOOK_EVERY: Duration = Duration::from_millis(1000);
+/// The same while the cluster is idle.
+const IDLE_LOOK_EVERY: Duration = Duration::from_secs(2);
 /// Probes stay fast for this long after an operation, because the next one waits for the database to recover from it.
 const FAST_AFTER_OPERATION: Duration = Duration::from_secs(5);
+/// Every member reads the whole ring, so fast probes slow down as it grows.
+const PROBE_PAUSE_PER_MEMBER: Duration = Duration::from_millis(10);
 /// A look ends after so long with what was seen.
 const LOOK_WITHIN: Duration = Duration::from_secs(8);
 /// Between two looks at the volume of a database that does not run.
@@ -70,6 +74,8 @@ pub struct Watched {
     pub launcher: Option<u64>,
     /// Whether the coordinator is running an operation, which may be waiting for what this member sees.
     pub operation_is_open: bool,
+    /// Whether the database serves and no pilot has had news for a while.
+    pub is_idle: bool,
 }
 
 /// Looks for life: a look that panics is one that saw nothing, and the next one may do better.
@@ -124,7 +130,8 @@ pub async fn look(
                 let begun = Instant::now();
                 let state = driver.probe(look).await;
                 let fastest = driver.fastest_probe_interval().filter(|_| begun < fast_until);
-                let pause = probe_pause(fastest, begun.elapsed());
+                let members = state.ring.as_ref().map_or(0, |ring| ring.len());
+                let pause = if now.is_idle { IDLE_LOOK_EVERY } else { probe_pause(fastest, begun.elapsed(), members) };
                 board.set_figures(driver.figures());
                 let version = state.version.clone();
                 if events.send(Event::Database(Box::new(state))).await.is_err() {
@@ -176,8 +183,9 @@ pub async fn look(
 }
 
 /// The pause after a probe that took `took`. Faster probing takes at most a fifth of the time, however large the cluster is.
-fn probe_pause(fastest: Option<Duration>, took: Duration) -> Duration {
-    fastest.map_or(LOOK_EVERY, |fastest| fastest.max(took.saturating_mul(4)).min(LOOK_EVERY))
+fn probe_pause(fastest: Option<Duration>, took: Duration, members: usize) -> Duration {
+    let affordable = took.saturating_mul(4).max(PROBE_PAUSE_PER_MEMBER.mul_f64(members as f64));
+    fastest.map_or(LOOK_EVERY, |fastest| fastest.max(affordable).min(LOOK_EVERY))
 }
 
 /// Where the members are, for a start.
@@ -364,8 +372,9 @@ mod tests {
     #[test]
     fn slow_probes_are_not_repeated_quickly() {
         let ms = Duration::from_millis;
-        assert_eq!([1, 100, 5_000].map(|took| probe_pause(Some(ms(100)), ms(took))), [ms(100), ms(400), LOOK_EVERY]);
-        assert_eq!(probe_pause(None, ms(1)), LOOK_EVERY);
+        assert_eq!([1, 100, 5_000].map(|took| probe_pause(Some(ms(100)), ms(took), 3)), [ms(100), ms(400), LOOK_EVERY]);
+        assert_eq!([50, 200].map(|members| probe_pause(Some(ms(100)), ms(1), members)), [ms(500), LOOK_EVERY]);
+        assert_eq!(probe_pause(None, ms(1), 3), LOOK_EVERY);
     }
 
     /// A database that always has one figure. Its volume may hang: that tells when it is read, and answers when the other is gone.
@@ -427,7 +436,13 @@ mod tests {
         let folder = tempfile::tempdir().expect("folder");
         let (launcher, _nobody) = LauncherClient::connect(folder.path().join("none"));
         let (events, mut heard) = mpsc::channel(16);
-        let of = |process| Watched { process: Some(process), identity: None, launcher: None, operation_is_open: false };
+        let of = |process| Watched {
+            process: Some(process),
+            identity: None,
+            launcher: None,
+            operation_is_open: false,
+            is_idle: false,
+        };
         let running = |pid| of(ProcessState::Running { pid, since: Millis(0) });
         let (tell, watched) = watch::channel(running(1));
         let (end, hangs) = std::sync::mpsc::channel::<()>();
@@ -463,7 +478,13 @@ mod tests {
         let (launcher, _nobody) = LauncherClient::connect(folder.path().join("none"));
         let board = Board::new();
         let (events, mut heard) = mpsc::channel(16);
-        let of = |process| Watched { process: Some(process), identity: None, launcher: None, operation_is_open: false };
+        let of = |process| Watched {
+            process: Some(process),
+            identity: None,
+            launcher: None,
+            operation_is_open: false,
+            is_idle: false,
+        };
         let (tell, watched) = watch::channel(of(ProcessState::Running { pid: 1, since: Millis(0) }));
         let address = IpAddr::from([127, 0, 0, 1]);
         let looking = look(Host, Arc::new(Counts::default()), address, launcher, watched, events, board.clone());

@@ -77,7 +77,12 @@ impl Reports {
             return;
         }
         let report = match Report::from_values(values) {
-            Ok(report) => Some(Arc::new(report)),
+            Ok(mut report) => {
+                // Most members see the same ring, and a copy for each would grow with the square of their number.
+                let mut known = self.read.values().filter_map(|read| read.report.as_ref()?.ring.as_ref());
+                report.ring = report.ring.map(|ring| known.find(|known| **known == ring).cloned().unwrap_or(ring));
+                Some(Arc::new(report))
+            }
             Err(error) => {
                 tracing::trace!(peer = %name, %error, "no report yet");
                 None

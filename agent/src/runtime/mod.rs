@@ -13,6 +13,7 @@ pub mod keeper;
 mod log_text;
 pub mod member;
 pub mod mesh_view;
+mod packed;
 mod policy_file;
 mod rights;
 mod seeds;
@@ -20,9 +21,11 @@ pub mod settings;
 mod startup;
 mod versions;
 mod volume;
+mod watches;
 
 use crate::machine::Machine;
 use settings::AgentSettings;
+use tokio::runtime::Handle;
 
 /// Why an agent ended.
 #[derive(Debug, thiserror::Error)]
@@ -64,7 +67,16 @@ pub enum AgentError {
 /// # Errors
 /// When it cannot start, or must not go on.
 pub async fn run(machine: impl Machine, settings: AgentSettings) -> Result<(), AgentError> {
-    let mut agent = startup::start(machine, &settings).await?;
+    run_with_driver_runtime(machine, settings, Handle::current()).await
+}
+
+/// Like [`run`], but calls the database driver on another runtime, where a slow volume cannot delay heartbeats.
+pub(crate) async fn run_with_driver_runtime(
+    machine: impl Machine,
+    settings: AgentSettings,
+    driver_runtime: Handle,
+) -> Result<(), AgentError> {
+    let mut agent = startup::start(machine, &settings, driver_runtime).await?;
     agent.run().await?;
     agent.shut_down().await;
     Ok(())

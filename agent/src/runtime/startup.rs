@@ -13,6 +13,7 @@ use super::policy_file::PolicyFile;
 use super::rights::Account;
 use super::seeds::Seeds;
 use super::settings::AgentSettings;
+use super::watches::Watches;
 use crate::event::Event;
 use crate::gossip::{ChitchatMembership, GossipStart};
 use crate::http::Board;
@@ -59,7 +60,11 @@ struct Stored<M: Machine> {
 }
 
 /// Starts everything that the event loop needs.
-pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> Result<Agent<M>, AgentError> {
+pub(super) async fn start<M: Machine>(
+    machine: M,
+    settings: &AgentSettings,
+    driver_runtime: tokio::runtime::Handle,
+) -> Result<Agent<M>, AgentError> {
     // This comes first, because PID 1 of a container loses a SIGTERM that arrives before it has a handler.
     let signals = machine.signals().map_err(AgentError::Signals)?;
     let clock = machine.clock();
@@ -96,6 +101,7 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
         launcher,
         driver: settings.driver.clone(),
         place: cx.place(),
+        driver_runtime,
         events,
         state_writer,
         board,
@@ -115,6 +121,7 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
         inbox,
         seeds: seeds.watch(machine.clone(), first_seeds),
         signals,
+        watches: Watches::new(executor.api.clone(), settings.document),
         file_poll: interval(FILE_POLL),
     };
     Ok(Agent {
@@ -132,6 +139,7 @@ pub(super) async fn start<M: Machine>(machine: M, settings: &AgentSettings) -> R
         launcher_status: None,
         logged_phase: None,
         last_report: None,
+        is_idle: false,
         refresh_at: Some(Instant::now()),
         refreshed_at: Instant::now(),
         _endpoints: endpoints,
@@ -284,8 +292,9 @@ fn spawn_probes<M: Machine>(executor: &Executor<M>, durable: &Durable) -> watch:
         identity: durable.identity.clone(),
         launcher: None,
         operation_is_open: false,
+        is_idle: false,
     });
-    tokio::spawn(member::keep_looking(
+    executor.driver_runtime.spawn(member::keep_looking(
         executor.machine.clone(),
         executor.driver.clone(),
         executor.place.address,

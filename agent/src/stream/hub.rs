@@ -11,12 +11,12 @@ use crate::gossip::Cut;
 use crate::keyring::{Fingerprint, SharedKeyRing};
 use crate::machine::{ByteStream, Listener, Network};
 use protocol::id::{ClusterId, PilotId, PilotName};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::{AbortHandle, JoinError, JoinSet};
 use tokio::time::Instant;
 
 /// Messages queued for one stream; more are dropped.
@@ -87,6 +87,8 @@ struct State<S> {
     unproven: BTreeMap<IpAddr, usize>,
     tasks: JoinSet<Done<S>>,
     next_id: u64,
+    /// Nothing waits to be dialled or closed, so the timer can rest.
+    is_settled: bool,
     cut: watch::Sender<Cut>,
     counters: StreamCounters,
     traffic: Arc<Traffic>,
@@ -102,6 +104,7 @@ impl<S: ByteStream> State<S> {
             unproven: BTreeMap::new(),
             tasks: JoinSet::new(),
             next_id: 0,
+            is_settled: false,
             cut: watch::Sender::default(),
             counters: StreamCounters::default(),
             traffic: Arc::default(),
@@ -124,6 +127,10 @@ impl<N: Network> Hub<N> {
         Self { network, listener, own, cluster, ring, settings, events, facts, state: State::new() }
     }
 
+    pub(super) fn traffic(&self) -> Arc<Traffic> {
+        self.state.traffic.clone()
+    }
+
     /// Runs until every handle is gone, or nobody listens to the events any more.
     pub(super) async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
         let (heard_tx, mut heard) = mpsc::channel(256);
@@ -143,17 +150,7 @@ impl<N: Network> Hub<N> {
                     self.state.counters.received += 1;
                     vec![StreamEvent::Message { peer: from.name, generation: from.generation, bytes }]
                 }
-                Some(done) = self.state.tasks.join_next() => match done {
-                    Ok(Done::Accepted { from, proven }) => {
-                        self.release(from);
-                        self.admit(None, proven, &heard_tx)
-                    }
-                    Ok(Done::Dialled { to, proven }) => self.admit(Some(to), proven, &heard_tx),
-                    Ok(Done::Ended { id, end }) => self.ended(id, end),
-                    Ok(Done::Probed { peer, evidence }) => self.probed(&peer, evidence),
-                    // Aborted by this hub, which has struck it off already, or ended by a panic.
-                    Err(error) => self.vanished(error.id()),
-                },
+                Some(done) = self.state.tasks.join_next() => self.finish(done, &heard_tx),
                 command = commands.recv() => {
                     match command {
                         Some(Command::Keep(wanted)) => self.keep(wanted),
@@ -165,20 +162,38 @@ impl<N: Network> Hub<N> {
                     }
                     Vec::new()
                 }
-                _ = housekeeping.tick() => {
+                Ok(()) = self.ring.changed() => {
+                    self.keep_house();
+                    Vec::new()
+                }
+                _ = housekeeping.tick(), if !self.state.is_settled => {
                     self.keep_house();
                     Vec::new()
                 }
             };
             self.state.counters.now_streams = self.state.streams.len() as u64;
             self.state.counters.now_unproven = self.state.unproven.values().sum::<usize>() as u64;
-            self.state.traffic.write_into(&mut self.state.counters);
             self.facts.send_replace(self.state.counters);
             for event in news {
                 if self.events.send(event).await.is_err() {
                     return;
                 }
             }
+        }
+    }
+
+    fn finish(&mut self, done: Result<Done<N::Stream>, JoinError>, heard: &mpsc::Sender<Heard>) -> Vec<StreamEvent> {
+        self.state.is_settled = false;
+        match done {
+            Ok(Done::Accepted { from, proven }) => {
+                self.release(from);
+                self.admit(None, proven, heard)
+            }
+            Ok(Done::Dialled { to, proven }) => self.admit(Some(to), proven, heard),
+            Ok(Done::Ended { id, end }) => self.ended(id, end),
+            Ok(Done::Probed { peer, evidence }) => self.probed(&peer, evidence),
+            // Aborted by this hub, which has struck it off already, or ended by a panic.
+            Err(error) => self.vanished(error.id()),
         }
     }
 
@@ -381,8 +396,12 @@ impl<N: Network> Hub<N> {
     fn dial(&mut self) {
         let now = Instant::now();
         let state = &mut self.state;
+        let open = state.streams.values().filter(|stream| stream.queue.is_some());
+        let connected: BTreeSet<&PilotName> = open.map(|stream| &stream.peer.id.name).collect();
+        state.is_settled =
+            connected.len() == state.streams.len() && state.dials.keys().all(|name| connected.contains(name));
         for (name, dial) in &mut state.dials {
-            let stands = state.streams.values().any(|s| s.peer.id.name == *name && s.queue.is_some());
+            let stands = connected.contains(name);
             let Some(&address) = state.wanted.get(name) else {
                 continue;
             };

@@ -86,11 +86,12 @@ impl Streams {
         }
         let own = Hello { id: start.own, address };
         let (events_tx, events) = mpsc::channel(1024);
-        let (commands, commands_rx) = mpsc::channel(1024);
+        let (commands, commands_rx) = mpsc::channel(4096);
         let (facts_tx, facts) = watch::channel(StreamCounters::default());
         let hub = Hub::new(network, listener, own, start.cluster, start.ring, start.settings, events_tx, facts_tx);
+        let traffic = hub.traffic();
         tokio::spawn(hub.run(commands_rx));
-        let handle = StreamsHandle { commands, facts, address, allow_cuts: start.allow_cuts };
+        let handle = StreamsHandle { commands, facts, traffic, address, allow_cuts: start.allow_cuts };
         Ok((handle, events))
     }
 }
@@ -100,6 +101,7 @@ impl Streams {
 pub struct StreamsHandle {
     commands: mpsc::Sender<Command>,
     facts: watch::Receiver<StreamCounters>,
+    traffic: std::sync::Arc<traffic::Traffic>,
     address: SocketAddr,
     allow_cuts: bool,
 }
@@ -145,7 +147,9 @@ impl StreamsHandle {
 
     /// What was counted.
     pub fn counters(&self) -> StreamCounters {
-        *self.facts.borrow()
+        let mut counters = *self.facts.borrow();
+        self.traffic.write_into(&mut counters);
+        counters
     }
 
     fn ask(&self, command: Command) -> Result<(), SendRefused> {

@@ -3,7 +3,7 @@
 use super::event::StreamCounters;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Counted by every connection, read by the hub. The figures are for people: no order among them is needed.
+/// Counted by every connection, read by the handle. The figures are for people: no order among them is needed.
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
     sent_frames: AtomicU64,

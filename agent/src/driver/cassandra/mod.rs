@@ -429,6 +429,10 @@ impl Driver for Cassandra {
         unfinished_join::discard(&self.settings)
     }
 
+    fn fastest_probe_interval(&self) -> Option<Duration> {
+        Some(Duration::from_millis(250))
+    }
+
     fn probe<'a>(&'a self, look: Look<'a>) -> BoxFuture<'a, DatabaseState> {
         Box::pin(self.look(look))
     }

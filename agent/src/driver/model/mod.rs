@@ -246,6 +246,10 @@ impl Driver for Model {
         volume::move_aside(&self.settings.volume, label)
     }
 
+    fn fastest_probe_interval(&self) -> Option<Duration> {
+        Some(Duration::from_millis(100))
+    }
+
     fn probe<'a>(&'a self, look: Look<'a>) -> BoxFuture<'a, DatabaseState> {
         Box::pin(self.look(look))
     }
