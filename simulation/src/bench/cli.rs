@@ -4,7 +4,7 @@ use super::figures::{Figure, load};
 use super::mesh::{BenchError, Mesh};
 use super::notice::{self, Fault};
 use super::takeover::{self, Way};
-use super::{backup, idle, search, serf, table::table};
+use super::{backup, idle, scaling, search, serf, suspicions, table::table};
 use crate::sandbox::home::Kind;
 use crate::sandbox::multicall;
 use crate::sandbox::stop::Stop;
@@ -27,8 +27,17 @@ Exit codes: 0 everything was measured, whatever the results; 1 a measurement fai
 )]
 struct Cli {
     /// The cluster sizes to measure, in turn.
-    #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "3,9", value_parser = clap::value_parser!(u32).range(3..=50))]
+    #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "3,9", value_parser = clap::value_parser!(u32).range(3..=250))]
     pilots: Vec<u32>,
+    /// What to measure at each size.
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "scaling,idle,failures", conflicts_with_all = ["search", "backup"])]
+    measure: Vec<Part>,
+    /// Run the pilots beside real Cassandra servers.
+    #[arg(long, conflicts_with_all = ["search", "backup", "serf"])]
+    cassandra: bool,
+    /// The policy's `gossip.interval`. A longer one lets more pilots share this machine.
+    #[arg(long, value_name = "MILLISECONDS", default_value_t = 500, value_parser = clap::value_parser!(u32).range(100..=5_000))]
+    gossip_interval: u32,
     /// Measure three pilots on this real server instead: their share of a join, a drain and a restart, and their memory with many
     /// indices.
     #[arg(long, value_enum, value_name = "SERVER", conflicts_with_all = ["pilots", "serf"])]
@@ -60,6 +69,20 @@ struct Cli {
     /// Output format.
     #[arg(short, long, value_enum, default_value_t = Output::Table)]
     output: Output,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Part {
+    /// The pilots' share of formation, a join and a decommission.
+    Scaling,
+    /// Memory, CPU, traffic and API requests.
+    Idle,
+    /// Failure detection and failover.
+    Failures,
+    /// False suspicions on this network, which you can make lossy.
+    Suspicions,
+    /// False suspicions while some pilots are short of CPU.
+    Starvation,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -121,7 +144,9 @@ async fn run(cli: &Cli) -> ExitCode {
                 pilots(cli, size, &stop, &mut results).await;
             }
         }
-        beside(cli, &stop, &mut results).await;
+        if !cli.cassandra && cli.measure.iter().any(|part| matches!(part, Part::Idle | Part::Failures)) {
+            beside(cli, &stop, &mut results).await;
+        }
     }
     tell(cli, &results);
     if results.faults.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
@@ -130,12 +155,12 @@ async fn run(cli: &Cli) -> ExitCode {
 async fn pilots(cli: &Cli, size: usize, stop: &Stop, results: &mut Results) {
     eprintln!("{size} pilots: starting the cluster (load {:.1})", load().unwrap_or(f64::NAN));
     let kind = match cli.search {
-        None if cli.backup.is_some() => Kind::Cassandra,
+        None if cli.cassandra || cli.backup.is_some() => Kind::Cassandra,
         None => Kind::Model,
         Some(Server::OpenSearch) => Kind::OpenSearch,
         Some(Server::Elasticsearch) => Kind::Elasticsearch,
     };
-    let mesh = match Mesh::start(kind, size, cli.pilot.as_ref()).await {
+    let mesh = match Mesh::start(kind, size, cli.pilot.as_ref(), cli.gossip_interval).await {
         Ok(mesh) => mesh,
         Err(error) => return results.faults.push(format!("{size} pilots: {error}")),
     };
@@ -164,8 +189,26 @@ async fn measure(cli: &Cli, mesh: &Mesh, figures: &mut Vec<Figure>) -> Result<()
         let measured = backup::measure(mesh, megabytes, cli.medusa.as_deref(), figures).await;
         return measured.map_err(|error| BenchError::Ended(error.to_string()));
     }
-    eprintln!("{} pilots: idle for {} s", mesh.size, cli.idle);
-    figures.extend(idle::measure(mesh, Duration::from_secs(u64::from(cli.idle))).await?);
+    let window = Duration::from_secs(u64::from(cli.idle));
+    // In the order of their declaration, because scaling starts with the formation.
+    for part in Part::value_variants().iter().filter(|part| cli.measure.contains(part)) {
+        eprintln!("{} pilots: {part:?}", mesh.size);
+        match part {
+            Part::Scaling => figures.extend(scaling::measure(mesh, repeat).await?),
+            Part::Idle => figures.extend(idle::measure(mesh, window).await?),
+            Part::Failures => failures(mesh, repeat, figures).await?,
+            Part::Suspicions => figures.push(suspicions::measure(mesh, window, None).await?),
+            Part::Starvation => {
+                for seconds in 1..=3 {
+                    figures.push(suspicions::measure(mesh, window, Some(Duration::from_secs(seconds))).await?);
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn failures(mesh: &Mesh, repeat: usize, figures: &mut Vec<Figure>) -> Result<(), BenchError> {
     for fault in [Fault::Silent, Fault::Ended] {
         eprintln!("{} pilots: failure detection, {repeat} times", mesh.size);
         figures.extend(notice::measure(mesh, fault, repeat).await?);
@@ -186,7 +229,8 @@ async fn beside(cli: &Cli, stop: &Stop, results: &mut Results) {
     for size in &cli.pilots {
         let size = usize::try_from(*size).unwrap_or(usize::MAX);
         eprintln!("{size} serf agents");
-        let repeat = usize::try_from(cli.repeat).unwrap_or(usize::MAX);
+        let repeat =
+            if cli.measure.contains(&Part::Failures) { usize::try_from(cli.repeat).unwrap_or(usize::MAX) } else { 0 };
         let window = Duration::from_secs(u64::from(cli.idle));
         let measured = tokio::select! {
             measured = serf::measure(&program, size, window, repeat) => measured,

@@ -1,16 +1,20 @@
 //! A mesh to be measured: a sandbox of pilots, in a folder of its own.
 
+use super::figures::{Figure, Load, Subject};
 use crate::sandbox::distribution::Progress;
 use crate::sandbox::engine::{Options, PodView, Sandbox, SandboxError};
 use crate::sandbox::home::{Home, HomeError, Kind, Wish, processes_of};
+use crate::sandbox::manifests::NAMESPACE;
 use crate::sandbox::process::{self, Signal};
 use crate::sandbox::running::{self, RunError};
+use crate::scenario::observer::read_objects;
 use crate::story::observer::Observer;
 use crate::story::{Snapshot, StoryError};
 use protocol::epoch::Epoch;
 use protocol::id::PilotId;
 use protocol::view::Liveness;
 use std::path::PathBuf;
+use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 /// A mesh comes to rest within this, and so much more for each pilot, which join one after the other; or the measurement
@@ -24,11 +28,11 @@ apiVersion: pilotmesh.io/v1alpha1
 kind: ClusterPolicy
 metadata: { name: bench }
 spec:
-  scale: { bounds: { min: 1, max: 100 }, settle: 0s }
+  scale: { bounds: { min: 1, max: 1000 }, settle: 0s }
   rollout: { settle: 0s }
 ";
 /// Quiet after a mesh has come to rest: detectors see regular rounds again before the next fault.
-const QUIET: Duration = Duration::from_secs(5);
+const QUIET: Duration = Duration::from_secs(8);
 /// Processes that outlive the end are given so long before they are killed.
 const LAST_PATIENCE: Duration = Duration::from_secs(10);
 
@@ -82,7 +86,12 @@ pub(super) struct Rest {
 
 impl Mesh {
     /// Starts the pilots, of this build where one is named; they form the mesh by themselves.
-    pub(super) async fn start(kind: Kind, size: usize, pilot: Option<&PathBuf>) -> Result<Self, BenchError> {
+    pub(super) async fn start(
+        kind: Kind,
+        size: usize,
+        pilot: Option<&PathBuf>,
+        gossip_ms: u32,
+    ) -> Result<Self, BenchError> {
         let folder = tempfile::Builder::new()
             .prefix("pilotmesh-bench-")
             .tempdir()
@@ -92,10 +101,14 @@ impl Mesh {
             layout: home.layout.clone(),
             replicas: u32::try_from(size).unwrap_or(u32::MAX),
             database: running::database(kind, Progress::Shown).await?,
-            policy: POLICY.to_owned(),
+            policy: format!(
+                "{POLICY}  gossip: {{ interval: {gossip_ms}ms, priorInterval: {}ms, maxInterval: {}ms }}\n",
+                gossip_ms * 2,
+                gossip_ms * 4
+            ),
             pilot: pilot.cloned(),
             stock_timing: false,
-            grace: 60,
+            grace: 180,
             octet: home.made.octet,
             streaming: None,
             images: Vec::new(),
@@ -106,6 +119,7 @@ impl Mesh {
     /// Waits until every member serves, every pilot holds every other live, and all name one coordinator; and then
     /// for some quiet.
     pub(super) async fn rest(&self) -> Result<Rest, BenchError> {
+        self.formed().await;
         let sandbox = &self.sandbox;
         let observer = Observer::start(sandbox.api().clone(), sandbox.contacts(), sandbox.pods_reader());
         let mut looks = observer.changes();
@@ -124,6 +138,49 @@ impl Mesh {
                 let what = format!("a mesh of {} at rest", self.size);
                 return Err(StoryError::Late { what, waited, seen: seen.describe() }.into());
             }
+        }
+    }
+
+    /// Waits for all members without asking the pilots, which would add to their memory. The caller's time limit applies.
+    pub(super) async fn formed(&self) {
+        while !self.has_members(self.size) {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// Whether there are exactly this many members and pods, and no operation is open.
+    pub(super) fn has_members(&self, count: usize) -> bool {
+        let set = self.sandbox.options().database.set();
+        let record = read_objects(&self.sandbox.api().lock().unwrap_or_else(PoisonError::into_inner), set).0;
+        record.is_some_and(|record| record.intent.is_none() && record.members.len() == count)
+            && self.sandbox.pods().len() == count
+    }
+
+    /// The pod that holds the Lease.
+    pub(super) fn lease_holder(&self) -> Option<String> {
+        let name = bootstrap::names::lease(self.sandbox.options().database.set());
+        let api = self.sandbox.api().lock().unwrap_or_else(PoisonError::into_inner);
+        let lease = api.get(api.kind("coordination.k8s.io", "leases")?, NAMESPACE, &name)?;
+        Some(PilotId::parse(lease["spec"]["holderIdentity"].as_str()?)?.name.to_string())
+    }
+
+    pub(super) fn figure(
+        &self,
+        what: &str,
+        unit: &'static str,
+        aim: Option<f64>,
+        samples: Vec<f64>,
+        load: Load,
+    ) -> Figure {
+        Figure {
+            subject: Subject::Pilots,
+            pilots: self.size,
+            what: what.to_owned(),
+            unit,
+            samples,
+            given_up: 0,
+            aim,
+            load,
         }
     }
 
@@ -170,7 +227,8 @@ fn at_rest(seen: &Snapshot, size: usize) -> Option<Rest> {
             .coordinator
             .as_ref()
             .is_some_and(|c| c.pilot.as_str() == name && c.epoch == epoch && c.degraded.is_none());
-        follows && state.members.len() == size && state.members.iter().all(|m| is_current(seen, m))
+        // A decommissioned member stays listed until gossip forgets it.
+        follows && state.members.iter().filter(|m| is_current(seen, m)).count() == size
     });
     if !all_agree {
         return None;

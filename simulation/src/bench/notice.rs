@@ -48,7 +48,7 @@ pub(super) async fn measure(mesh: &Mesh, fault: Fault, repeat: usize) -> Result<
         load: Load::begin(),
     };
     let mut figures = match fault {
-        Fault::Silent => vec![(Sign::Detected, figure("SIGSTOP to the last notice", Some(6.0)))],
+        Fault::Silent => vec![(Sign::Detected, figure("SIGSTOP to the last notice", None))],
         Fault::Ended => vec![
             (Sign::Evidence, figure("SIGKILL to the last one told", Some(1.0))),
             (Sign::Detected, figure("SIGKILL to the last own detector", None)),

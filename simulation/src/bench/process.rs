@@ -41,6 +41,10 @@ impl Tree {
         Self(fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(entry).collect())
     }
 
+    pub(super) fn children(&self, pid: u32) -> usize {
+        self.0.values().filter(|(_, parent)| *parent == pid).count()
+    }
+
     /// Whether a descendant of this process runs another program than it does.
     pub(super) fn runs_other(&self, pid: u32) -> bool {
         let Some((own, _)) = self.0.get(&pid) else { return false };

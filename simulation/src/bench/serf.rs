@@ -12,7 +12,7 @@ use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
 
 /// Agents know each other within this.
-const JOINED: Duration = Duration::from_secs(60);
+const JOINED: Duration = Duration::from_secs(180);
 /// A notice that has not come within this is given up.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Quiet before a fault.
@@ -119,6 +119,8 @@ pub(super) async fn measure(
     let mut agents = Vec::new();
     for number in 0..size {
         agents.push(start(program, number, &to)?);
+        // Joins that come all at once get lost, until the next full exchange a minute later.
+        tokio::time::sleep(Duration::from_millis(250)).await;
     }
     let figure = |what: &str, unit: &'static str, load: Load| Figure {
         subject: Subject::Serf,
@@ -148,8 +150,11 @@ pub(super) async fn measure(
         .zip(&after)
         .filter_map(|(a, b)| Some((b.as_ref()?.cpu - a.as_ref()?.cpu) / span * 100.0))
         .collect();
-    let mut figures = vec![memory, cpu];
-    for (what, fault) in [("SIGSTOP to the last notice", Signal::Stop), ("SIGKILL to the last notice", Signal::Kill)] {
+    let mut peak = figure("agent's memory, peak", "MB", load.end());
+    peak.samples = after.iter().flatten().map(|u| u.peak).collect();
+    let mut figures = vec![memory, peak, cpu];
+    let faults = [("SIGSTOP to the last notice", Signal::Stop), ("SIGKILL to the last notice", Signal::Kill)];
+    for (what, fault) in faults.into_iter().filter(|_| repeat > 0) {
         let mut notice = figure(what, "s", Load::begin());
         for round in 0..repeat {
             // Never the first: the others join through it.

@@ -33,7 +33,7 @@ impl Way {
     fn figure(self) -> (&'static str, f64, Signal) {
         match self {
             Self::Ended => ("coordinator SIGKILL to the next stamp", 2.0, Signal::Kill),
-            Self::Silent => ("coordinator SIGSTOP to the next stamp", 8.0, Signal::Stop),
+            Self::Silent => ("coordinator SIGSTOP to the next stamp", 2.5, Signal::Stop),
             Self::Orderly => ("coordinator SIGTERM to the next stamp", 1.0, Signal::Term),
         }
     }

@@ -34,6 +34,8 @@ pub(super) async fn measure(
 
 async fn idle(mesh: &Mesh, with: &str, window: Duration) -> Result<[Figure; 4], BenchError> {
     await_green(mesh).await?;
+    // Gossip and probes slow down a few seconds after the last change.
+    tokio::time::sleep(Duration::from_secs(10)).await;
     eprintln!("{with}: idle for {} s", window.as_secs());
     let pids: Vec<u32> = mesh.sandbox.pods().iter().filter_map(|pod| pod.processes.get("pilot").copied()).collect();
     let look = || -> Result<Vec<Used>, BenchError> {

@@ -290,6 +290,12 @@ fn database_settings(
                 ballast_bytes: bound.unwrap_or(0) * BALLAST_SECONDS,
                 ..Behaviour::default()
             };
+            // The databases' own gossip grows with the square of their number, and would leave no CPU for the pilots.
+            if options.replicas > 50 {
+                let behaviour = &mut settings.behaviour;
+                behaviour.gossip_ms = u64::from(options.replicas) * 150;
+                (behaviour.silence_ms, behaviour.request_ms) = (behaviour.gossip_ms * 20, 30_000);
+            }
             serde_json::to_vec(&settings).map_err(io::Error::other)
         }
     }

@@ -1,0 +1,100 @@
+//! How soon the pilots notice a change of size, and their share of each step on Cassandra or the model database.
+//!
+//! Whatever time the database is not seen working counts as the pilots', including the sandbox's handling of pods.
+
+use super::figures::{Figure, Load};
+use super::mesh::{BenchError, Mesh};
+use super::process::Tree;
+use crate::sandbox::engine::{Database, PodView};
+use agent::driver::model::wire::{self, Answer, Mode, Operation};
+use protocol::database::RingStatus;
+use std::net::SocketAddr;
+use std::sync::PoisonError;
+use std::time::{Duration, Instant};
+use tokio::net::TcpStream;
+
+const SAMPLE_EVERY: Duration = Duration::from_millis(25);
+/// The most seconds that the pilots should add to a step.
+const SHARE_AIM: f64 = 1.0;
+/// The requests of one reconcile pass, which an idle coordinator's Lease renewals take ten seconds to reach.
+const REQUESTS_PER_PASS: u64 = 5;
+
+/// Measures a cluster that has just been created, then adds and removes a member `repeat` times.
+pub(super) async fn measure(mesh: &Mesh, repeat: usize) -> Result<Vec<Figure>, BenchError> {
+    let load = Load::begin();
+    let formed = pilots_share(mesh, mesh.size, true).await / mesh.size as f64;
+    let (mut noticed, mut joins, mut leaves) = (Vec::new(), Vec::new(), Vec::new());
+    for _ in 0..repeat {
+        for (members, shares) in [(mesh.size + 1, &mut joins), (mesh.size, &mut leaves)] {
+            // Long enough to become idle, and out of step with any polling.
+            tokio::time::sleep(Duration::from_secs_f64(8.0 + 4.0 * rand::random::<f64>())).await;
+            let coordinator = mesh.lease_holder().unwrap_or_default();
+            let requests =
+                || mesh.sandbox.api().lock().unwrap_or_else(PoisonError::into_inner).counters().total(&coordinator);
+            let (before, begun) = (requests(), Instant::now());
+            mesh.sandbox.scale(u32::try_from(members).unwrap_or(u32::MAX))?;
+            while requests() < before + REQUESTS_PER_PASS {
+                tokio::time::sleep(SAMPLE_EVERY / 5).await;
+            }
+            let waited = begun.elapsed().as_secs_f64();
+            noticed.push(waited);
+            shares.push(waited + pilots_share(mesh, members, members > mesh.size).await);
+        }
+    }
+    let load = load.end();
+    Ok(vec![
+        mesh.figure("a change of size is noticed", "s", Some(0.5), noticed, load),
+        mesh.figure("formation: the pilots' share per member", "s", Some(SHARE_AIM), vec![formed], load),
+        mesh.figure("join: the pilots' share", "s", Some(SHARE_AIM), joins, load),
+        mesh.figure("decommission: the pilots' share", "s", Some(SHARE_AIM), leaves, load),
+    ])
+}
+
+/// The seconds without work in the database, until the cluster has this many members and pods.
+async fn pilots_share(mesh: &Mesh, members: usize, grows: bool) -> f64 {
+    let (mut share, mut sampled) = (Duration::ZERO, Instant::now());
+    while !mesh.has_members(members) {
+        tokio::time::sleep(SAMPLE_EVERY).await;
+        let is_working = is_database_working(mesh, grows).await;
+        let span = std::mem::replace(&mut sampled, Instant::now()).elapsed();
+        share += if is_working { Duration::ZERO } else { span };
+    }
+    share.as_secs_f64()
+}
+
+async fn is_database_working(mesh: &Mesh, grows: bool) -> bool {
+    let (tree, pods, database) = (Tree::read(), mesh.sandbox.pods(), &mesh.sandbox.options().database);
+    let children = |pod: &PodView| pod.processes.get("database").map_or(0, |launcher| tree.children(*launcher));
+    let running = pods.iter().filter(|pod| children(pod) > 0);
+    let servers = running.map(|pod| SocketAddr::new(pod.address, database.describe().client_port));
+    if matches!(database, Database::Model) {
+        return !model_agrees(servers).await;
+    }
+    if !grows {
+        // `nodetool cleanup` or `decommission` runs beside the server.
+        return pods.iter().any(|pod| children(pod) > 1);
+    }
+    for server in servers {
+        if TcpStream::connect(server).await.is_err() {
+            return true;
+        }
+    }
+    false
+}
+
+/// Whether every server serves or has left, and each sees exactly those that serve as members.
+async fn model_agrees(servers: impl Iterator<Item = SocketAddr>) -> bool {
+    let mut rings = Vec::new();
+    for server in servers {
+        match wire::ask(server, &Operation::Status, Duration::from_secs(1)).await {
+            Ok(Answer::Status(status)) if status.mode == Mode::Normal => rings.push(status.ring),
+            Ok(Answer::Status(status)) if status.mode == Mode::Left => {}
+            Ok(_) | Err(_) => return false,
+        }
+    }
+    rings.iter().all(|ring| {
+        let mut members = ring.iter().filter(|member| member.status != RingStatus::Left);
+        members.clone().count() == rings.len()
+            && members.all(|member| member.status == RingStatus::Normal && member.up == Some(true))
+    })
+}
