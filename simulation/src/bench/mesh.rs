@@ -156,6 +156,13 @@ impl Mesh {
             && self.sandbox.pods().len() == count
     }
 
+    /// Continues a stopped pilot, and waits until its peers no longer allow it a longer timeout for having stalled.
+    pub(super) async fn resume(&self, pod: &str) -> Result<(), BenchError> {
+        self.signal(pod, Signal::Continue)?;
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        Ok(())
+    }
+
     /// The pod that holds the Lease.
     pub(super) fn lease_holder(&self) -> Option<String> {
         let name = bootstrap::names::lease(self.sandbox.options().database.set());

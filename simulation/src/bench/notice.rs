@@ -147,7 +147,7 @@ async fn once(mesh: &Mesh, fault: Fault) -> Result<Noticed, BenchError> {
     mesh.sandbox.hold_starts(false);
     sent?;
     if fault == Fault::Silent {
-        mesh.signal(victim.name.as_str(), Signal::Continue)?;
+        mesh.resume(victim.name.as_str()).await?;
     }
     let last = |all: Vec<Duration>| if all.len() == others { all.into_iter().max() } else { None };
     Ok(Noticed { evidence: last(evidence), detected: last(detected) })

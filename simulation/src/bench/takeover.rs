@@ -64,7 +64,7 @@ pub(super) async fn measure(mesh: &Mesh, way: Way, repeat: usize) -> Result<Figu
         mesh.sandbox.hold_starts(false);
         sent?;
         if way == Way::Silent {
-            mesh.signal(name, Signal::Continue)?;
+            mesh.resume(name).await?;
         }
         match stamped {
             Some(at) => figure.samples.push(Duration::from_millis(at.saturating_sub(begun)).as_secs_f64()),

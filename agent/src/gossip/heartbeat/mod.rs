@@ -25,6 +25,10 @@ use std::time::Duration;
 
 /// How many probes a peer must leave unanswered. A pilot that is short of CPU sends them more slowly, and so waits longer.
 const PROBES: u32 = 10;
+/// A peer that answers only after this many probes is erratic: starved, or behind a lossy link. Its timeout is doubled.
+const ERRATIC_PROBES: u32 = 3;
+/// For how many rounds it then counts as erratic.
+const ERRATIC_ROUNDS: u32 = 60;
 /// The most late pilots in a beacon. With more, it confirms nobody.
 const MAX_LATE: usize = 8;
 /// How many rounds of full gossip follow a change.
@@ -50,6 +54,7 @@ struct Peer {
     is_coordinator: bool,
     is_suspect: bool,
     unanswered: u32,
+    erratic_until: Duration,
     settled: Option<Fingerprint>,
 }
 
@@ -68,6 +73,7 @@ impl Peer {
             is_coordinator: false,
             is_suspect: false,
             unanswered: 0,
+            erratic_until: Duration::ZERO,
             settled: None,
         }
     }
@@ -78,13 +84,20 @@ impl Peer {
         now.saturating_sub(gossiped.max(self.heard_at).max(self.confirmed_at).unwrap_or(at))
     }
 
+    fn clear_suspicion(&mut self, now: Duration, settings: &GossipSettings) {
+        if self.unanswered >= ERRATIC_PROBES {
+            self.erratic_until = now + settings.interval * ERRATIC_ROUNDS;
+        }
+        (self.is_suspect, self.unanswered) = (false, 0);
+    }
+
     /// Combines chitchat's verdict in `view` with the heartbeats, and writes the result back.
     fn judge(&mut self, now: Duration, view: &mut PeerView, settings: &GossipSettings) {
         let (silence, slow_timeout) = (self.silence(now), settings.interval.mul_f64(settings.phi));
-        let timeout = slow_timeout / 2;
         if silence <= late_after(settings) {
-            (self.is_suspect, self.unanswered) = (false, 0);
+            self.clear_suspicion(now, settings);
         }
+        let timeout = if now < self.erratic_until { slow_timeout } else { slow_timeout / 2 };
         self.is_live = view.liveness == Liveness::Live;
         if self.is_live {
             self.live_in_chitchat_at = now;
@@ -209,7 +222,7 @@ impl Monitor {
             return false;
         };
         (peer.heard_at, peer.counter) = (Some(now), peer.counter.max(message.counter));
-        (peer.is_suspect, peer.unanswered) = (false, 0);
+        peer.clear_suspicion(now, &self.settings);
         match message.kind {
             Kind::Probe => self.outbox.push((peer.address, reply)),
             Kind::Reply { settled, coordinating } => {
@@ -224,7 +237,10 @@ impl Monitor {
                 self.outbox.push((peer.address, reply));
                 // Two coordinators would confirm a dead pilot to each other forever.
                 if !self.is_coordinator {
-                    self.follow(now, members == Some(self.members), &late, idle);
+                    // To a starved coordinator everybody looks late, so it is not believed, and gossip decides.
+                    let is_credible = now >= peer.erratic_until || late.is_empty();
+                    let late = if is_credible { late.as_slice() } else { &[] };
+                    self.follow(now, is_credible && members == Some(self.members), late, idle);
                     return true;
                 }
             }

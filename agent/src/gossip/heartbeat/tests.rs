@@ -159,6 +159,24 @@ fn frozen_pilot_is_noticed_by_all_after_five_rounds_and_can_return() {
 }
 
 #[test]
+fn pilot_that_has_stalled_gets_twice_the_timeout_for_a_while() {
+    for starved in [0, 2] {
+        let mut mesh = Mesh::settled(None);
+        for stall in [1_800, 4_000, 4_000] {
+            mesh.frozen = Some(starved);
+            mesh.pass(stall);
+            mesh.frozen = None;
+            mesh.pass(600);
+        }
+        mesh.pass(31_000);
+        assert_eq!(mesh.suspicions, 0);
+        mesh.frozen = Some(starved);
+        mesh.pass(2_650);
+        assert_eq!(mesh.accusers(&[starved]), SIZE - 1);
+    }
+}
+
+#[test]
 fn old_gossip_does_not_revive_a_frozen_pilot() {
     let mut mesh = Mesh::settled(None);
     mesh.nodes[2].counter += 100;
