@@ -79,6 +79,14 @@ pub(crate) fn away(world: &World, record: &ClusterRecord, left_out: Option<&Pilo
         };
         away.insert(name.clone(), why);
     }
+    // A member whose pod was just deleted still serves, but only until it is drained.
+    for (name, _) in counted() {
+        if world.pods.get(name).is_some_and(|pod| pod.terminating)
+            || world.live_report(name).is_some_and(|report| report.database.terminating)
+        {
+            away.entry(name.clone()).or_insert_with(|| format!("the pod of {name} is terminating"));
+        }
+    }
     away
 }
 

@@ -65,6 +65,15 @@ fn a_roll_waits_until_those_that_were_restarted_have_served_for_a_while_and_for_
 }
 
 #[test]
+fn terminating_member_counts_as_unavailable_while_it_still_serves() {
+    let mut world = healthy(&[0, 1, 2], 3);
+    outdated(&mut world, &[2]);
+    assert!(intent_of(&plan(&world)).is_some());
+    world.pods.get_mut(&name(0)).expect("a pod").terminating = true;
+    assert!(waits_for(&plan(&world), Rule::RollInBudget));
+}
+
+#[test]
 fn a_restart_begins_within_what_may_be_unavailable_and_what_replication_tolerates() {
     let mut world = healthy(&[0, 1, 2, 3, 4], 5);
     outdated(&mut world, &[4]);
