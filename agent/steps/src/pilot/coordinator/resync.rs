@@ -11,8 +11,6 @@ use protocol::time::Timestamp;
 use std::time::Duration;
 
 const RESYNC_EVERY: Duration = Duration::from_secs(90);
-/// With a cluster resource, passes also correct drift and update its status.
-const RESYNC_RESOURCE_EVERY: Duration = Duration::from_secs(30);
 /// How many polls in a row must find nothing. Some writes, such as status updates, are put off for a few seconds.
 const QUIET_POLLS: u32 = 2;
 
@@ -40,10 +38,11 @@ impl Pilot {
         if leading.hurry {
             return waited >= LOOK_OFTEN;
         }
-        if !leading.resync.is_watching || leading.resync.quiet_polls < QUIET_POLLS || !policy.rules.is_empty() {
+        // Rules and a cluster resource's status depend on values whose changes start no pass.
+        let needs_polls = !policy.rules.is_empty() || self.setup.document.is_some();
+        if !leading.resync.is_watching || leading.resync.quiet_polls < QUIET_POLLS || needs_polls {
             return waited >= LOOK_EVERY;
         }
-        let every = if self.setup.document.is_some() { RESYNC_RESOURCE_EVERY } else { RESYNC_EVERY };
         let schedules = || {
             [
                 policy.backup.schedule(),
@@ -53,7 +52,7 @@ impl Pilot {
             ]
         };
         let is_new_minute = leading.resync.minute != self.clock.map(|unix| unix / 60);
-        waited >= every || (is_new_minute && schedules().iter().any(Option::is_some))
+        waited >= RESYNC_EVERY || (is_new_minute && schedules().iter().any(Option::is_some))
     }
 
     /// Notes the start of a pass.
