@@ -10,11 +10,15 @@ use std::time::Duration;
 const CAPACITY: u32 = 70;
 /// One more can after this. It equals the pause after an idle pass, so bursts do not raise the sustained rate.
 const REFILL_EVERY: Duration = Duration::from_millis(500);
+/// A second bucket limits all passes, paused or not, to 240 in any minute. A pass takes up to six requests.
+const TOTAL_CAPACITY: u32 = 80;
+const TOTAL_REFILL_EVERY: Duration = Duration::from_millis(375);
 
-/// A token bucket that every pass draws from.
+/// Two token buckets that every pass draws from.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Burst {
     full_at: Timestamp,
+    total_full_at: Timestamp,
 }
 
 impl Burst {
@@ -23,9 +27,15 @@ impl Burst {
         self.full_at.since(now) + REFILL_EVERY <= REFILL_EVERY * CAPACITY
     }
 
+    /// Whether any pass may start.
+    pub(crate) fn allows_pass(self, now: Timestamp) -> bool {
+        self.total_full_at.since(now) + TOTAL_REFILL_EVERY <= TOTAL_REFILL_EVERY * TOTAL_CAPACITY
+    }
+
     /// Counts a pass. One that finds the bucket empty keeps it empty, so that bursts do not add to a high regular rate.
     pub(crate) fn count(&mut self, now: Timestamp) {
         self.full_at = self.full_at.max(now).plus(REFILL_EVERY).min(now.plus(REFILL_EVERY * CAPACITY));
+        self.total_full_at = self.total_full_at.max(now).plus(TOTAL_REFILL_EVERY);
     }
 }
 
@@ -42,6 +52,19 @@ mod tests {
     fn a_burst_is_limited_and_refills_slowly() {
         let mut burst = Burst::default();
         assert_eq!([5_000, 5_499, 5_500, 7_000, 600_000].map(|millis| drain(&mut burst, millis)), [70, 0, 1, 3, 70]);
+    }
+
+    #[test]
+    fn a_burst_and_regular_passes_share_one_limit() {
+        let mut burst = Burst::default();
+        let mut passes = drain(&mut burst, 5_000);
+        for now in (5_250..=65_000).step_by(250).map(Timestamp::from_millis) {
+            if burst.allows_pass(now) {
+                burst.count(now);
+                passes += 1;
+            }
+        }
+        assert_eq!(passes, 240);
     }
 
     #[test]

@@ -82,7 +82,7 @@ impl Pilot {
                 let waited = now.since(leading.looked_at);
                 let is_due = waited >= leading.rest && (leading.poked || resyncs);
                 let is_urgent = leading.poked && !leading.backs_off;
-                if is_due || (is_urgent && leading.burst.has_token(now)) {
+                if leading.burst.allows_pass(now) && (is_due || (is_urgent && leading.burst.has_token(now))) {
                     leading.burst.count(now);
                     self.count_pass();
                     self.look(now);
