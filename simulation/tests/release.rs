@@ -55,8 +55,9 @@ fn release_is_complete_and_its_archive_runs_a_cluster() {
     );
     assert_eq!(shell("cd dist; sha256sum --check SHA256SUMS").matches(": OK").count(), 3);
     assert!(shell("tar -xOf dist/pilot-image-*.tar index.json").contains("/pilot:"));
-    let rendered =
-        shell(r#""$("$ROOT/.ci/helm")" template orders dist/*.tgz -f "$ROOT/docs/examples/orders-values.yaml""#);
+    let rendered = shell(
+        r#""$("$ROOT/.ci/helm")" template --kube-version 1.33.0 orders dist/*.tgz -f "$ROOT/docs/examples/orders-values.yaml""#,
+    );
     assert!(rendered.contains("kind: StatefulSet"), "{rendered}");
     shell("mkdir bin; tar -xzf dist/pilotmesh-*.tar.gz --strip-components=1 -C bin");
     run_cluster(&directory.path().join("bin"), "kubectl-pilot");

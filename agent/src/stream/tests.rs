@@ -62,8 +62,11 @@ impl Node {
     }
 
     async fn until(&self, what: &str, is: impl Fn(&StreamCounters) -> bool) {
-        let mut facts = self.handle.facts.clone();
-        let wait = facts.wait_for(|counters| is(counters));
+        let wait = async {
+            while !is(&self.handle.counters()) {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
+        };
         if tokio::time::timeout(DEADLINE, wait).await.is_err() {
             panic!("never {what}: {:?}", self.handle.counters());
         }

@@ -281,7 +281,6 @@ const HERE: &[&str] = &[
 
 /// Not typed as they stand, and why.
 const NOT_TYPED: &[(&str, &str)] = &[
-    ("cargo build --profile dist ", "the same as with RUSTFLAGS, which is typed"),
     ("kubectl -n shop create secret generic orders-s3 ", "S3 is tested in the sandbox, with the mounted files"),
     ("pilot approve -n shop restore-", "the tests approve the name that the restore prints"),
     ("pilot backup export ", "the cassandra-backup suite runs it with its own server's address"),
