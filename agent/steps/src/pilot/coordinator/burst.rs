@@ -10,15 +10,15 @@ use std::time::Duration;
 const CAPACITY: u32 = 70;
 /// One more can after this. It equals the pause after an idle pass, so bursts do not raise the sustained rate.
 const REFILL_EVERY: Duration = Duration::from_millis(500);
-/// A second bucket limits all passes, paused or not, to 240 in any minute. A pass takes up to six requests.
-const TOTAL_CAPACITY: u32 = 80;
-const TOTAL_REFILL_EVERY: Duration = Duration::from_millis(375);
+/// A second bucket counts the requests of all passes, paused or not, and limits them to about 1,400 in any minute.
+const REQUEST_CAPACITY: u32 = 500;
+const REQUEST_EVERY: Duration = Duration::from_millis(67);
 
 /// Two token buckets that every pass draws from.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Burst {
     full_at: Timestamp,
-    total_full_at: Timestamp,
+    requests_full_at: Timestamp,
 }
 
 impl Burst {
@@ -29,13 +29,13 @@ impl Burst {
 
     /// Whether any pass may start.
     pub(crate) fn allows_pass(self, now: Timestamp) -> bool {
-        self.total_full_at.since(now) + TOTAL_REFILL_EVERY <= TOTAL_REFILL_EVERY * TOTAL_CAPACITY
+        self.requests_full_at.since(now) < REQUEST_EVERY * REQUEST_CAPACITY
     }
 
     /// Counts a pass. One that finds the bucket empty keeps it empty, so that bursts do not add to a high regular rate.
-    pub(crate) fn count(&mut self, now: Timestamp) {
+    pub(crate) fn count(&mut self, now: Timestamp, requests: u32) {
         self.full_at = self.full_at.max(now).plus(REFILL_EVERY).min(now.plus(REFILL_EVERY * CAPACITY));
-        self.total_full_at = self.total_full_at.max(now).plus(TOTAL_REFILL_EVERY);
+        self.requests_full_at = self.requests_full_at.max(now).plus(REQUEST_EVERY * requests);
     }
 }
 
@@ -45,7 +45,7 @@ mod tests {
 
     fn drain(burst: &mut Burst, millis: u64) -> usize {
         let now = Timestamp::from_millis(millis);
-        std::iter::from_fn(|| burst.has_token(now).then(|| burst.count(now))).take(100).count()
+        std::iter::from_fn(|| burst.has_token(now).then(|| burst.count(now, 6))).take(100).count()
     }
 
     #[test]
@@ -60,18 +60,18 @@ mod tests {
         let mut passes = drain(&mut burst, 5_000);
         for now in (5_250..=65_000).step_by(250).map(Timestamp::from_millis) {
             if burst.allows_pass(now) {
-                burst.count(now);
+                burst.count(now, 6);
                 passes += 1;
             }
         }
-        assert_eq!(passes, 240);
+        assert_eq!(passes * 6, 1_398);
     }
 
     #[test]
     fn regular_passes_keep_the_bucket_empty() {
         let mut burst = Burst::default();
         drain(&mut burst, 5_000);
-        burst.count(Timestamp::from_millis(5_250));
+        burst.count(Timestamp::from_millis(5_250), 6);
         assert_eq!([5_500, 5_750].map(|millis| drain(&mut burst, millis)), [0, 1]);
     }
 }

@@ -83,7 +83,8 @@ impl Pilot {
                 let is_due = waited >= leading.rest && (leading.poked || resyncs);
                 let is_urgent = leading.poked && !leading.backs_off;
                 if leading.burst.allows_pass(now) && (is_due || (is_urgent && leading.burst.has_token(now))) {
-                    leading.burst.count(now);
+                    // Five reads and a write. A cluster resource adds itself, its Pilot objects and its other racks.
+                    leading.burst.count(now, if self.setup.document.is_some() { 9 } else { 6 });
                     self.count_pass();
                     self.look(now);
                 }
