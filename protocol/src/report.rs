@@ -313,6 +313,17 @@ impl Report {
                 (ring.len() == lines).then(|| RingMember::in_order(ring))
             }
         };
+        Self::from_values_with_ring(values, ring)
+    }
+
+    /// As [`Self::from_values`], for a caller that has already parsed the ring.
+    ///
+    /// # Errors
+    /// If another value is missing or malformed.
+    pub fn from_values_with_ring(
+        values: &BTreeMap<String, String>,
+        ring: Option<Shared<[RingMember]>>,
+    ) -> Result<Self, ReportError> {
         let search = values.get(keys::SEARCH).map(|text| parse(keys::SEARCH, text)).transpose()?;
         let jobs = values.get(keys::JOBS).map(|text| parse(keys::JOBS, text)).transpose()?.unwrap_or_default();
         let backup = values.get(keys::BACKUP).map(|text| parse(keys::BACKUP, text)).transpose()?;

@@ -76,13 +76,16 @@ impl Reports {
         if self.read.get(name).is_some_and(|read| Arc::ptr_eq(&read.said, values) || read.said == *values) {
             return;
         }
-        let report = match Report::from_values(values) {
-            Ok(mut report) => {
-                // Most members see the same ring, and a copy for each would grow with the square of their number.
-                let mut known = self.read.values().filter_map(|read| read.report.as_ref()?.ring.as_ref());
-                report.ring = report.ring.map(|ring| known.find(|known| **known == ring).cloned().unwrap_or(ring));
-                Some(Arc::new(report))
-            }
+        // Most members see the same ring. Parsing and holding it for each would grow with the square of their number.
+        let known = self.read.values().filter(|read| read.set.is_none()).find_map(|read| {
+            read.report.as_ref()?.ring.as_ref().filter(|_| ring_values(&read.said).eq(ring_values(values))).cloned()
+        });
+        let parsed = match known {
+            Some(ring) => Report::from_values_with_ring(values, Some(ring)),
+            None => Report::from_values(values),
+        };
+        let report = match parsed {
+            Ok(report) => Some(Arc::new(report)),
             Err(error) => {
                 tracing::trace!(peer = %name, %error, "no report yet");
                 None
@@ -118,6 +121,11 @@ impl Reports {
             }
         }
     }
+}
+
+/// The gossiped values that hold the ring.
+fn ring_values(values: &Values) -> impl Iterator<Item = (&String, &String)> {
+    values.iter().filter(|(key, _)| key.starts_with(protocol::keys::RING))
 }
 
 #[cfg(test)]
@@ -195,6 +203,17 @@ mod tests {
             .collect();
         assert_eq!((rings.len(), rings[0].len()), (999, 1_000));
         assert!(rings.iter().all(|ring| ring.is_same(rings[0])));
+    }
+
+    #[test]
+    fn equal_rings_are_shared_and_a_different_one_is_parsed() {
+        let mut values = said(5);
+        let chunk = values.get_mut(&name(3)).and_then(|values| values.get_mut("ring.0")).expect("a chunk");
+        *chunk = chunk.replace(identity(4).as_str(), identity(9).as_str());
+        let view = Reports::default().translate(&view(&values, &name(0)));
+        let ring = |n| view.peers[&name(n)].report.as_ref().and_then(|r| r.ring.clone()).expect("a ring");
+        assert!(ring(1).is_same(&ring(4)));
+        assert_eq!([1, 3].map(|n| ring(n)[4].identity.clone()), [identity(4), identity(9)]);
     }
 
     #[test]
