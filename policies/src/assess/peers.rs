@@ -8,6 +8,9 @@ use protocol::record::{ClusterRecord, Intent};
 use protocol::report::Report;
 use std::collections::BTreeSet;
 
+/// How many members a message quotes by name.
+const MOST_NAMED: usize = 5;
+
 /// What peers say of one identity.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum PeersSay {
@@ -95,13 +98,16 @@ pub(crate) fn peers_say(
     if gone == asked {
         PeersSay::Gone
     } else {
+        let unnamed = heard.len().saturating_sub(MOST_NAMED);
+        let mut heard: BTreeSet<String> = heard.into_iter().take(MOST_NAMED).collect();
         if normal > 0 {
             heard.insert(format!("{normal} see it normal and up"));
         }
         if gone > 0 {
             heard.insert(format!("{gone} of the members do not see it"));
         }
-        PeersSay::Unsettled(heard.into_iter().collect::<Vec<_>>().join(", "))
+        let rest = (unnamed > 0).then(|| format!("and {unnamed} more have not confirmed it"));
+        PeersSay::Unsettled(heard.into_iter().chain(rest).collect::<Vec<_>>().join(", "))
     }
 }
 

@@ -179,3 +179,14 @@ fn what_a_join_began_itself_is_gone_on_with() {
     }
     panic!("it is not told to join");
 }
+
+#[test]
+fn a_wait_names_at_most_five_members() {
+    let mut world = left(&[0, 1, 2, 3, 4, 5, 6, 7], 7, &[]);
+    for peer in 0..7 {
+        sees(&mut world, peer, 7, |line| line.status = RingStatus::Leaving);
+    }
+    let plan = plan(&world);
+    let message = &plan.reasons.last().expect("a reason").fact;
+    assert!(message.ends_with("c-4 sees it leaving and up, and 2 more have not confirmed it"), "{message}");
+}
