@@ -30,11 +30,14 @@ struct Cli {
     #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "3,9", value_parser = clap::value_parser!(u32).range(3..=250))]
     pilots: Vec<u32>,
     /// What to measure at each size.
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "scaling,idle,failures", conflicts_with_all = ["search", "backup"])]
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "scaling,idle,failures", default_value_if("adopt", "true", "idle"), conflicts_with_all = ["search", "backup"])]
     measure: Vec<Part>,
     /// Run the pilots beside real Cassandra servers.
     #[arg(long, conflicts_with_all = ["search", "backup", "serf"])]
     cassandra: bool,
+    /// Adopt a cluster of the full size instead of joining its members one at a time, which is slow above 100. Measures `idle` only.
+    #[arg(long, conflicts_with_all = ["search", "backup", "cassandra", "measure"])]
+    adopt: bool,
     /// The policy's `gossip.interval`. A longer one lets more pilots share this machine.
     #[arg(long, value_name = "MILLISECONDS", default_value_t = 500, value_parser = clap::value_parser!(u32).range(100..=5_000))]
     gossip_interval: u32,
@@ -160,7 +163,7 @@ async fn pilots(cli: &Cli, size: usize, stop: &Stop, results: &mut Results) {
         Some(Server::OpenSearch) => Kind::OpenSearch,
         Some(Server::Elasticsearch) => Kind::Elasticsearch,
     };
-    let mesh = match Mesh::start(kind, size, cli.pilot.as_ref(), cli.gossip_interval).await {
+    let mesh = match Mesh::start(kind, size, cli.pilot.as_ref(), cli.gossip_interval, cli.adopt).await {
         Ok(mesh) => mesh,
         Err(error) => return results.faults.push(format!("{size} pilots: {error}")),
     };

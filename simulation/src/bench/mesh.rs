@@ -4,7 +4,7 @@ use super::figures::{Figure, Load, Subject};
 use crate::sandbox::distribution::Progress;
 use crate::sandbox::engine::{Options, PodView, Sandbox, SandboxError};
 use crate::sandbox::home::{Home, HomeError, Kind, Wish, processes_of};
-use crate::sandbox::manifests::NAMESPACE;
+use crate::sandbox::manifests::{CLAIM, NAMESPACE};
 use crate::sandbox::process::{self, Signal};
 use crate::sandbox::running::{self, RunError};
 use crate::scenario::observer::read_objects;
@@ -84,6 +84,23 @@ pub(super) struct Rest {
     pub(super) pilots: Vec<(PilotId, PodView)>,
 }
 
+/// Starts all model databases at once, as members of a cluster that the pilots then adopt.
+async fn start_adopting(options: Options) -> Result<Sandbox, BenchError> {
+    let set = options.database.set();
+    let first_pod = [127, options.octet, 0, 2].into();
+    for ordinal in 0..options.replicas {
+        let volume = options.layout.volume(&format!("{CLAIM}-{set}-{ordinal}")).join("model");
+        crate::model_database::adoption::prepare(&volume, first_pod)
+            .map_err(|source| BenchError::System { doing: "prepare a volume", source })?;
+    }
+    let add_flag = |pod: &mut serde_json::Value| {
+        if let Some(args) = pod["initContainers"][0]["args"].as_array_mut() {
+            args.push(bootstrap::pod::ADOPT.into());
+        }
+    };
+    Ok(Sandbox::start_with_template(options, add_flag).await?)
+}
+
 impl Mesh {
     /// Starts the pilots, of this build where one is named; they form the mesh by themselves.
     pub(super) async fn start(
@@ -91,6 +108,7 @@ impl Mesh {
         size: usize,
         pilot: Option<&PathBuf>,
         gossip_ms: u32,
+        adopt: bool,
     ) -> Result<Self, BenchError> {
         let folder = tempfile::Builder::new()
             .prefix("pilotmesh-bench-")
@@ -113,7 +131,8 @@ impl Mesh {
             streaming: None,
             images: Vec::new(),
         };
-        Ok(Self { sandbox: Sandbox::start(options).await?, size, home, folder })
+        let sandbox = if adopt { start_adopting(options).await? } else { Sandbox::start(options).await? };
+        Ok(Self { sandbox, size, home, folder })
     }
 
     /// Waits until every member serves, every pilot holds every other live, and all name one coordinator; and then

@@ -22,6 +22,7 @@
 //! members, authentication. A founder whose seeds know of a cluster is refused, where Cassandra would let it in without
 //! data. Without `fsync` an acknowledged row survives the process and not the machine.
 
+pub(crate) mod adoption;
 mod client;
 mod coordinate;
 mod disk;

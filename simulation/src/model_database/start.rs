@@ -45,10 +45,11 @@ pub(super) enum StartError {
 }
 
 /// Opens the volume and the port. From then on the process says what it does.
-pub(super) async fn open(config: ProcessConfig) -> Result<(Rc<Node>, TcpListener), StartError> {
+pub(super) async fn open(mut config: ProcessConfig) -> Result<(Rc<Node>, TcpListener), StartError> {
     if config.behaviour.replication == 0 {
         return Err(StartError::Replication);
     }
+    super::adoption::open(&mut config)?;
     let (disk, id, notes) = Disk::open(&config.volume, config.behaviour.fsync)?;
     if let Some(Notes { cluster, stage, .. }) = &notes {
         if *cluster != config.cluster {

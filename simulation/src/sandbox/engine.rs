@@ -219,6 +219,19 @@ impl Sandbox {
     /// # Errors
     /// If the folder cannot be used.
     pub async fn start_with_settings(options: Options, database_settings: Option<&str>) -> Result<Self, SandboxError> {
+        Self::start_with_template(options, |pod| {
+            if let Some(env) = pod["containers"][0]["env"].as_array_mut() {
+                env.extend(database_settings.map(|value| json!({ "name": DATABASE_SETTINGS, "value": value })));
+            }
+        })
+        .await
+    }
+
+    /// As [`Self::start`]. `edit` changes the pod spec of a new cluster.
+    pub(crate) async fn start_with_template(
+        options: Options,
+        edit: impl FnOnce(&mut Value),
+    ) -> Result<Self, SandboxError> {
         let layout = &options.layout;
         if let Some(more) = layout.too_long_by() {
             return Err(SandboxError::TooLong { dir: layout.root().to_owned(), more });
@@ -287,9 +300,7 @@ impl Sandbox {
             sandbox
                 .create("/api/v1/namespaces/default/services", manifests::service_of(sandbox.options.database.set()))?;
             let mut set = manifests::stateful_set(&template);
-            if let Some(env) = set["spec"]["template"]["spec"]["containers"][0]["env"].as_array_mut() {
-                env.extend(database_settings.map(|value| json!({ "name": DATABASE_SETTINGS, "value": value })));
-            }
+            edit(&mut set["spec"]["template"]["spec"]);
             if let Database::Search(servers) = &sandbox.options.database {
                 servers.adapt(&mut set);
                 if let Some(resource) = servers.resource(&servers.pools) {

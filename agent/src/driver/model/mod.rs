@@ -193,8 +193,7 @@ fn seeds(context: &StartContext) -> Result<Vec<IpAddr>, RenderError> {
                 return Err(RenderError::NobodyToJoin { address: context.address });
             }
         }
-        StartKind::Adopt => return Err(RenderError::NotAsBefore { driver: "model" }),
-        StartKind::Return => {
+        StartKind::Return | StartKind::Adopt => {
             seeds.insert(context.address);
         }
     }
