@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 /// After a mesh has come to rest it settles for so long before it counts as idle.
 const SETTLE: Duration = Duration::from_secs(30);
+/// The same per member of a large cluster. After an adoption, the coordinator annotates each PVC.
+const SETTLE_EACH: Duration = Duration::from_secs(1);
 
 struct Look {
     at: Instant,
@@ -35,7 +37,7 @@ fn requests(mesh: &Mesh) -> BTreeMap<String, u64> {
 /// Memory, processor, traffic and API requests over a window in which nothing happens; one sample a pilot.
 pub(super) async fn measure(mesh: &Mesh, window: Duration) -> Result<Vec<Figure>, BenchError> {
     mesh.formed().await;
-    tokio::time::sleep(SETTLE).await;
+    tokio::time::sleep(SETTLE.max(SETTLE_EACH * u32::try_from(mesh.size).unwrap_or(u32::MAX))).await;
     let pods = mesh.sandbox.pods();
     let coordinator = mesh.lease_holder().ok_or_else(|| BenchError::Ended("there is no coordinator".to_owned()))?;
     let load = Load::begin();

@@ -85,7 +85,9 @@ pub(super) struct Rest {
 }
 
 /// Starts all model databases at once, as members of a cluster that the pilots then adopt.
-async fn start_adopting(options: Options) -> Result<Sandbox, BenchError> {
+async fn start_adopting(mut options: Options) -> Result<Sandbox, BenchError> {
+    // Hundreds of pilots that start together leave a coordinator too little CPU to keep a Lease of the default duration.
+    options.policy.push_str("  election: { lease: 60s, step: 10s }\n");
     let set = options.database.set();
     let first_pod = [127, options.octet, 0, 2].into();
     for ordinal in 0..options.replicas {
