@@ -124,7 +124,8 @@ fn plan(laptop: &Laptop) {
          pilot policy test policy.yaml orders.jsonl",
         laptop.home.path().display()
     );
-    laptop.expect(&replay, "reads.perSecond.sum = 0");
+    // A member that has just joined has no request rate yet.
+    laptop.await_text(&replay, "reads.perSecond.sum = 0");
 
     // The API server's field managers decide whether a rule may scale.
     let rule = "{name: more, when: cluster.members > 0, add: 1}";
