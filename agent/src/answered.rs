@@ -36,7 +36,8 @@ impl tower_service::Service<http::Request<Body>> for Answered {
             let sent = request.into_body().collect().await.expect("a body").to_bytes();
             let object = answer(&path, serde_json::from_slice(&sent).unwrap_or_default());
             let missing = || json!({ "kind": "Status", "status": "Failure", "reason": "NotFound", "code": 404 });
-            let (status, object) = if object.is_null() { (404, missing()) } else { (200, object) };
+            let object = if object.is_null() { missing() } else { object };
+            let status: u16 = serde_json::from_value(object["code"].clone()).unwrap_or(200);
             let mut response = http::Response::new(Body::from(object.to_string().into_bytes()));
             *response.status_mut() = http::StatusCode::from_u16(status).expect("a status");
             Ok(response)

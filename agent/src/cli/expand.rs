@@ -17,6 +17,7 @@ use std::time::Duration;
 
 const SIZE: &str = "/spec/resources/requests/storage";
 const SAVED: &str = "statefulset.json";
+const ATTEMPTS: u32 = 10;
 
 /// Arguments of `pilot expand`.
 #[derive(Debug, Args)]
@@ -60,13 +61,8 @@ pub(super) async fn run(args: ExpandArgs) -> Done {
     let connected = api::client_of_a_person(args.kube.kubeconfig.as_deref(), args.kube.context.as_deref()).await;
     let (client, default) = connected.map_err(|error| error.to_string())?;
     let target = Target { client, namespace: name(&args.kube.namespace.unwrap_or(default))?, name: args.name };
-    target.finish().await?;
     let (name, size) = (&target.name, &args.size);
-    let set = objects::read(&target.client, &target.set()).await?;
-    let set = set.ok_or_else(|| format!("namespace {} has no StatefulSet {name}", target.namespace))?;
-    if let Some(resized) = target.resized(&set, size).await? {
-        target.replace(&set, &resized).await?;
-    }
+    target.resize(size).await?;
     say(&format!(
         "StatefulSet {name} has the volume size {size}. The coordinator expands the PVCs: watch `kubectl get pvc`, and \
          `pilot why` if they do not grow\n"
@@ -84,6 +80,26 @@ impl Target {
 
     fn config_maps(&self) -> String {
         format!("/api/v1/namespaces/{}/configmaps", self.namespace)
+    }
+
+    /// Succeeds only once the size has been read back: any concurrent write, even of the status, prevents the deletion.
+    async fn resize(&self, size: &Quantity) -> Result<(), String> {
+        self.finish().await?;
+        let (name, mut attempts) = (&self.name, 0);
+        loop {
+            let set = objects::read(&self.client, &self.set()).await?;
+            let set = set.ok_or_else(|| format!("namespace {} has no StatefulSet {name}", self.namespace))?;
+            let Some(resized) = self.resized(&set, size).await? else { return Ok(()) };
+            if attempts == ATTEMPTS {
+                return Err(format!(
+                    "StatefulSet {name} was not resized, because something else keeps changing it: suspend any sync, \
+                     and run this command again"
+                ));
+            }
+            self.replace(&set, &resized).await?;
+            tokio::time::sleep(Duration::from_millis(200) * attempts).await;
+            attempts += 1;
+        }
     }
 
     /// The manifest with the new size, or `None` if it has that size already.
@@ -189,5 +205,60 @@ impl Target {
             Err(kube::Error::Api(status)) => Err(status.message),
             Err(error) => Err(format!("POST {path}: {error}")),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::answered::answered;
+    use std::sync::{Arc, Mutex};
+
+    /// Resizes from 1Gi to 2Gi while the first deletions conflict. Returns the result and the StatefulSet's final size.
+    async fn resize_with_conflicts(conflicts: u32) -> (Result<(), String>, Value) {
+        let claim =
+            json!({ "metadata": { "name": "data" }, "spec": { "resources": { "requests": { "storage": "1Gi" } } } });
+        let pod = json!({ "spec": { "containers": [{ "args": ["agent", "--set=orders"] }] } });
+        let set =
+            json!({ "metadata": { "name": "orders" }, "spec": { "template": pod, "volumeClaimTemplates": [claim] } });
+        let state = Arc::new(Mutex::new((set, Value::Null, conflicts)));
+        let shared = Arc::clone(&state);
+        let client = answered(move |path, body| {
+            let (set, saved, conflicts) = &mut *shared.lock().unwrap();
+            let conflict = json!({ "kind": "Status", "status": "Failure", "code": 409 });
+            let object = if path.contains("/statefulsets") { set } else { saved };
+            match path.rsplit('/').next().unwrap() {
+                _ if body.is_null() => object.clone(),
+                "orders" if *conflicts > 0 => {
+                    *conflicts -= 1;
+                    conflict
+                }
+                "orders" | "orders-expand" => object.take(),
+                _ if object.is_null() => {
+                    *object = body;
+                    object.clone()
+                }
+                _ => conflict,
+            }
+        });
+        let target = Target { client, namespace: "shop".to_owned(), name: "orders".to_owned() };
+        let result = target.resize(&size("2Gi").unwrap()).await;
+        let (set, saved, _) = state.lock().unwrap().clone();
+        assert_eq!(saved, Value::Null, "the ConfigMap was left behind");
+        (result, set["spec"]["volumeClaimTemplates"][0].pointer(SIZE).unwrap().clone())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_conflicting_deletion_is_retried() {
+        for conflicts in [0, 1, ATTEMPTS - 1] {
+            assert_eq!(resize_with_conflicts(conflicts).await, (Ok(()), json!("2Gi")), "{conflicts} conflicts");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn constant_conflicts_are_an_error() {
+        let (result, size) = resize_with_conflicts(ATTEMPTS).await;
+        assert!(result.unwrap_err().contains("was not resized"));
+        assert_eq!(size, "1Gi");
     }
 }
