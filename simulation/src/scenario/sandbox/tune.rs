@@ -137,7 +137,13 @@ async fn compare(
     change(stage, &before).await?;
     let writes = audit::record_writes(stage, since)?;
     let records: Vec<&ClusterRecord> = before.record.iter().chain(writes.iter().map(|write| &write.record)).collect();
-    let taken: Vec<String> = records.windows(2).filter_map(|pair| step(pair[0], pair[1])).collect();
+    let mut steps: Vec<(String, Option<&IntentKind>)> = records
+        .windows(2)
+        .filter_map(|pair| Some((step(pair[0], pair[1])?, pair[1].intent.as_ref().map(|intent| &intent.kind))))
+        .collect();
+    // A postponed restart is opened again for the same pod. A second restart would name the new pod.
+    steps.dedup_by(|next, last| next == last && matches!(next.1, Some(IntentKind::Restart { .. })));
+    let taken: Vec<String> = steps.into_iter().map(|(step, _)| step).collect();
     must(!taken.is_empty() && planned == taken, format!("planned {planned:?}, but the cluster did {taken:?}"))?;
     stage.evidence.step("pilot plan", took, None, format!("planned and done: {}", taken.join(", ")));
     Ok(())
