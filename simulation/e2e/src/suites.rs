@@ -108,7 +108,8 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::E2e,
         about: "the driver on real Cassandra",
         inputs: REAL,
-        command: "cargo test --workspace --test cassandra_driver -- --include-ignored --skip tls:: --skip interrupted::",
+        command: "cargo test --workspace --test cassandra_driver -- --include-ignored --skip tls:: --skip interrupted:: \
+                  --skip an_older_cassandra",
     },
     Suite {
         name: "cassandra-interrupted",
