@@ -46,7 +46,7 @@ fn rendered(value: &str) -> Option<Value> {
         return None;
     }
     let arguments = format!(
-        "template orders bootstrap/chart -n shop -f docs/examples/orders-values.yaml -s templates/monitoring.yaml \
+        "template --kube-version 1.37.0 orders bootstrap/chart -n shop -f docs/examples/orders-values.yaml -s templates/monitoring.yaml \
          --set monitoring.{value}=true,monitoring.labels.release=main,monitoring.runbookUrl=https://wiki.example/db"
     );
     let mut helm = Command::new(String::from_utf8_lossy(&helm.stdout).trim());
