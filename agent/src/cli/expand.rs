@@ -92,8 +92,8 @@ impl Target {
             let Some(resized) = self.resized(&set, size).await? else { return Ok(()) };
             if attempts == ATTEMPTS {
                 return Err(format!(
-                    "StatefulSet {name} was not resized, because something else keeps changing it: suspend any sync, \
-                     and run this command again"
+                    "StatefulSet {name} was not resized, because something else keeps changing it: suspend any GitOps \
+                     sync, and run this command again"
                 ));
             }
             self.replace(&set, &resized).await?;
