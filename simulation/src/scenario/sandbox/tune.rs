@@ -103,7 +103,7 @@ pub async fn plan_predicts_rollout(stage: &mut Stage) -> Result<(), StoryError> 
     let file = tempfile::NamedTempFile::new().map_err(failed)?;
     let arguments = format!("--file {}", file.path().display());
     std::fs::write(&file, set.to_string()).map_err(failed)?;
-    let unchanged = plan(stage, &arguments).await?;
+    let unchanged = unblocked_plan(stage, &arguments).await?;
     must(unchanged.is_empty(), format!("an unchanged manifest would cause {unchanged:?}"))?;
     let variables = set["spec"]["template"]["spec"]["containers"][0]["env"].as_array_mut();
     variables.ok_or_else(|| failed("the database has no variables"))?.push(json!({ "name": "PLANNED", "value": "1" }));
@@ -122,13 +122,9 @@ async fn compare(
 ) -> Result<(), StoryError> {
     let before = settled(stage).await?;
     // In a search cluster, the order of restarts and a drain depend on shards that may still be moving.
-    stage
-        .until_true("a plan that is not blocked", Duration::from_secs(60), || async {
-            plan(stage, "--restart").await.is_ok()
-        })
-        .await?;
+    unblocked_plan(stage, "--restart").await?;
     let (since, begun) = (audit::next(stage), Instant::now());
-    let planned = plan(stage, arguments).await?;
+    let planned = unblocked_plan(stage, arguments).await?;
     let took = begun.elapsed();
     let is_write = |entry: &crate::kubernetes::AuditEntry| {
         entry.user == "admin" && matches!(entry.method, Method::Patch | Method::Delete | Method::Post)
@@ -161,6 +157,17 @@ fn step(old: &ClusterRecord, new: &ClusterRecord) -> Option<String> {
         [old_cleanup, new_cleanup].map(|done| done.get(&member.identity)) == [Some(&false), Some(&true)]
     })?;
     Some(format!("cleanup {name}"))
+}
+
+/// Retries a blocked plan: the pilot that is asked learns by gossip that its peers have recovered from the previous change.
+async fn unblocked_plan(stage: &Stage, arguments: &str) -> Result<Vec<String>, StoryError> {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    loop {
+        match plan(stage, arguments).await {
+            Err(_) if Instant::now() < deadline => tokio::time::sleep(Duration::from_millis(200)).await,
+            result => return result,
+        }
+    }
 }
 
 /// The planned steps that the cluster state records. A blocked plan is an error.
