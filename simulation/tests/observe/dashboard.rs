@@ -11,8 +11,17 @@ fn queries(panel: &Value) -> Vec<String> {
     own.chain(items(&panel["panels"]).flat_map(queries)).collect()
 }
 
-/// Checks that each selected query returns data for these pods.
-fn check(start: impl FnOnce() -> Sandbox, pods: &[&str], is_selected: impl Fn(&str) -> bool) {
+/// Tells Prometheus the current pods. A recreated pod has a new address.
+fn write_targets(sandbox: &Sandbox, directory: &Path) {
+    let targets = sandbox.urls().into_iter().map(|(pod, url)| {
+        json!({ "targets": [url.trim_start_matches("http://")], "labels": { "__meta_kubernetes_pod_name": pod } })
+    });
+    std::fs::write(directory.join("next"), targets.collect::<Value>().to_string()).expect("written");
+    std::fs::rename(directory.join("next"), directory.join("targets.json")).expect("renamed");
+}
+
+/// Checks that each selected query returns data, and that `pod` appears under its name.
+fn check(start: impl FnOnce() -> Sandbox, pod: &str, is_selected: impl Fn(&str) -> bool) {
     if !has(&["prometheus", "curl"]) {
         return;
     }
@@ -22,11 +31,10 @@ fn check(start: impl FnOnce() -> Sandbox, pods: &[&str], is_selected: impl Fn(&s
     let job = dashboard["templating"]["list"][1]["current"]["value"].as_str().expect("a job");
 
     let sandbox = start();
-    let target = |pod: &&str| json!({ "targets": [sandbox.url(pod).trim_start_matches("http://")], "labels": { "__meta_kubernetes_pod_name": pod } });
     let configuration = json!({ "scrape_configs": [{
         "job_name": "pods",
         "scrape_interval": "1s",
-        "static_configs": pods.iter().map(target).collect::<Value>(),
+        "file_sd_configs": [{ "files": ["targets.json"], "refresh_interval": "1s" }],
         "relabel_configs": monitor["spec"]["podMetricsEndpoints"][0]["relabelings"],
     }] });
     let directory = tempfile::tempdir().expect("a directory");
@@ -39,10 +47,11 @@ fn check(start: impl FnOnce() -> Sandbox, pods: &[&str], is_selected: impl Fn(&s
     let mut selected = queries(&dashboard);
     selected.retain(|query| is_selected(query));
     assert!(!selected.is_empty());
-    selected.push(format!("pilot_build_info{{instance='{}'}}", pods[0]));
+    selected.push(format!("pilot_build_info{{instance='{pod}'}}"));
     for query in selected {
         let query = format!("query={}", query.replace("$job", job).replace("$__rate_interval", "1m"));
         eventually(&format!("{query} has data"), || {
+            write_targets(&sandbox, directory.path());
             let answer = curl(&format!("http://{address}/api/v1/query"), &["--data-urlencode", &query])?;
             assert_eq!(answer["status"], "success", "{query}: {answer}");
             items(&answer["data"]["result"]).next().map(|_| ()).ok_or_else(|| answer.to_string())
@@ -60,7 +69,7 @@ fn general_panels_have_data() {
         sandbox
     };
     let is_general = |query: &str| !query.contains("cassandra_") && !query.contains("search_");
-    check(start, &["cassandra-0", "cassandra-1"], is_general);
+    check(start, "cassandra-0", is_general);
 }
 
 #[test]
@@ -71,6 +80,6 @@ fn database_panels_have_data_on_real_servers() {
     }
     for (database, prefix) in [("cassandra", "cassandra_"), ("opensearch", "search_")] {
         let start = || Sandbox::start(Path::new(SANDBOX), &format!("--database {database} --replicas 1"));
-        check(start, &[&format!("{database}-0")], |query| query.contains(prefix));
+        check(start, &format!("{database}-0"), |query| query.contains(prefix));
     }
 }

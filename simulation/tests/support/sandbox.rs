@@ -2,6 +2,7 @@
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
@@ -55,9 +56,17 @@ impl Sandbox {
 
     /// The base URL of a pod's pilot.
     pub(crate) fn url(&self, pod: &str) -> String {
+        self.urls().remove(pod).expect(pod)
+    }
+
+    /// The base URLs of all pilots, by pod.
+    pub(crate) fn urls(&self) -> BTreeMap<String, String> {
         let status: Value = serde_json::from_str(&self.command("status --json")).expect("JSON");
-        let pilot = status["pilots"].as_array().into_iter().flatten().find(|pilot| pilot["name"] == pod);
-        pilot.and_then(|pilot| pilot["stateUrl"].as_str()).expect(pod).trim_end_matches("/state").to_owned()
+        let pilots = status["pilots"].as_array().into_iter().flatten();
+        pilots
+            .filter_map(|pilot| pilot["name"].as_str().zip(pilot["stateUrl"].as_str()))
+            .map(|(pod, url)| (pod.to_owned(), url.trim_end_matches("/state").to_owned()))
+            .collect()
     }
 }
 
