@@ -266,11 +266,21 @@ fn a_coordinator_whose_lease_is_not_its_own_any_more_steps_down_at_the_next_look
 fn a_coordinator_that_finds_a_higher_epoch_steps_down_and_stands_again_above_it() {
     let refused = |why| Message::Refused { round: 1, why };
     let (asked, holder) = (Epoch(2), life(1));
-    let signs: [(&str, bool, Option<Message>); 6] = [
+    let signs: [(&str, bool, Option<Message>); 8] = [
         ("the set's stamp", true, None),
         ("a promise", true, Some(refused(Refusal::Lower { asked, promised: Epoch(9) }))),
         ("a floor", true, Some(refused(Refusal::BelowFloor { asked, floor: Epoch(9) }))),
         ("its own epoch promised to another", true, Some(refused(Refusal::Taken { epoch: asked, holder }))),
+        (
+            "a late refusal that names its promise",
+            false,
+            Some(refused(Refusal::Lower { asked: Epoch(1), promised: asked })),
+        ),
+        (
+            "a late refusal that names its floor",
+            false,
+            Some(refused(Refusal::BelowFloor { asked: Epoch(1), floor: asked })),
+        ),
         ("one who does not know yet", false, Some(refused(Refusal::FloorUnknown))),
         (
             "an answer to an epoch of before",

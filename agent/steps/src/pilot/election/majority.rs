@@ -102,8 +102,10 @@ impl Pilot {
             return;
         };
         let higher = match why {
-            Refusal::Lower { promised, .. } => Some(*promised),
-            Refusal::BelowFloor { floor, .. } => Some(*floor),
+            // A delayed answer to an earlier term may name the current epoch. A rival at that epoch shows as `Taken`.
+            Refusal::Lower { promised: epoch, .. } | Refusal::BelowFloor { floor: epoch, .. } => {
+                (*epoch > leading.epoch).then_some(*epoch)
+            }
             Refusal::Taken { epoch, .. } => Some(*epoch),
             Refusal::FloorUnknown => None,
         };
