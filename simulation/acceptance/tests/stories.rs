@@ -285,7 +285,11 @@ async fn run() -> ExitCode {
                 summary::skipped(line.stories.len(), &format!("sandbox scenarios, {name}"), &why);
             }
         } else if name == "cassandra-backup" && simulation::sandbox::s3::S3Server::find().is_none() {
-            summary::skipped(stories.len(), "Cassandra backups", "MinIO is not installed (.ci/minio installs it)");
+            summary::skipped(
+                stories.len(),
+                "Cassandra backups",
+                "minio is not in PATH: set PILOT_E2E_MINIO=$(.ci/minio)",
+            );
             summary.skipped += stories.len();
         } else if let Err(error) = line.run(&stories, &mut summary).await {
             summary.failed.push(format!("{name}: cannot start the sandbox: {error}"));
