@@ -73,6 +73,8 @@ impl Story {
     /// Three members at rest.
     pub(crate) async fn cost_at_rest(&mut self) -> Outcome {
         self.watcher.until("a settled mesh", PATIENCE, |seen| seen.mesh.is_settled(3)).await?;
+        // The pilots slow down gradually, and the kubelet's latest sample may be from the last join.
+        tokio::time::sleep(WINDOW).await;
         let (before, begun) = (self.used().await?, Instant::now());
         tokio::time::sleep(WINDOW).await;
         let told = self.since(&before, begun).await?;
