@@ -54,6 +54,8 @@ pub(super) struct Agent<M: Machine> {
     pub(super) cut_file: Option<CutFile>,
     /// Tells the task that probes the database what to expect.
     pub(super) probe_target: watch::Sender<Watched>,
+    /// Tells the task that annotates the pod whether the member transfers data.
+    pub(super) transfers_data: watch::Sender<bool>,
     /// The `--seed` arguments.
     pub(super) seed_names: Vec<String>,
     /// `None` while the launcher is not connected.
@@ -323,6 +325,9 @@ impl<M: Machine> Agent<M> {
         if own.and_then(|member| member.report.as_ref()?.jobs.backup.as_ref()).is_some_and(|backup| backup.restoring) {
             health.ready.push(("restore".to_owned(), Err("the backup has not been loaded yet".to_owned())));
         }
+        let transfers =
+            own.and_then(|member| member.report.as_deref()).is_some_and(super::consolidation::transfers_data);
+        self.transfers_data.send_if_modified(|known| std::mem::replace(known, transfers) != transfers);
         board.set(state, self.pilot.decisions(), health);
     }
 

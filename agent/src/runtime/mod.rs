@@ -3,6 +3,7 @@
 pub mod api;
 mod applied;
 mod backups;
+mod consolidation;
 mod cuts;
 mod discovery;
 mod event_loop;

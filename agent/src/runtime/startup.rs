@@ -108,6 +108,8 @@ pub(super) async fn start<M: Machine>(
         peers: Peers::default(),
         backup_call: None,
     };
+    let transfers_data =
+        super::consolidation::protect(account.client.clone(), &settings.namespace, settings.pod.to_string());
     spawn_permission_check(account, executor.events.clone());
     let probe_target = spawn_probes(&executor, pilot.durable());
     tracing::info!(pilot = %cx.id, policy = %policy.hash(), "pilot started");
@@ -135,6 +137,7 @@ pub(super) async fn start<M: Machine>(
         policy_file,
         cut_file: settings.cuts.clone().map(CutFile::new),
         probe_target,
+        transfers_data,
         seed_names: settings.seeds.clone(),
         launcher_status: None,
         logged_phase: None,
