@@ -1,6 +1,7 @@
 //! Sends calls to the Kubernetes API, once each, in time.
 
 mod list;
+mod oidc;
 
 use crate::kubernetes::call::{Answer, Call, Failure, TIMEOUT};
 use crate::kubernetes::translate::{HttpCall, Names, encode_for, read};
@@ -77,15 +78,23 @@ pub async fn client_of_a_person(
     kubeconfig: Option<&Path>,
     context: Option<&str>,
 ) -> Result<(kube::Client, String), ApiError> {
-    let config = match (kubeconfig, context) {
-        (Some(path), _) => given(path, context).await?,
-        (None, Some(_)) => {
-            kube::Config::from_kubeconfig(&choose(context)).await.map_err(|e| ApiError::Person(e.to_string()))?
-        }
-        (None, None) => kube::Config::infer().await.map_err(|e| ApiError::Person(e.to_string()))?,
-    };
+    let mut config = config_of_a_person(kubeconfig, context).await?;
+    if config.auth_info.auth_provider.as_ref().is_some_and(|provider| provider.name == "oidc") {
+        oidc::refresh(Path::new("kubectl"), kubeconfig, context).await;
+        config = config_of_a_person(kubeconfig, context).await?;
+    }
     let namespace = config.default_namespace.clone();
     Ok((connect(config, SILENT)?, namespace))
+}
+
+async fn config_of_a_person(kubeconfig: Option<&Path>, context: Option<&str>) -> Result<kube::Config, ApiError> {
+    match (kubeconfig, context) {
+        (Some(path), _) => given(path, context).await,
+        (None, Some(_)) => {
+            kube::Config::from_kubeconfig(&choose(context)).await.map_err(|e| ApiError::Person(e.to_string()))
+        }
+        (None, None) => kube::Config::infer().await.map_err(|e| ApiError::Person(e.to_string())),
+    }
 }
 
 async fn given(path: &Path, context: Option<&str>) -> Result<kube::Config, ApiError> {
