@@ -1,11 +1,13 @@
 //! The roles of a search cluster's members, and the sizes that they rule out.
 
 use crate::assess::peers::replication;
+use crate::assess::search::reports;
 use crate::plan::Rule;
 use crate::world::World;
 use protocol::id::PilotName;
 use protocol::record::ClusterRecord;
 use protocol::search::{Roles, holds_data, is_manager_eligible};
+use std::collections::BTreeMap;
 
 /// Three manager-eligible members tolerate the loss of one. More are never required.
 const RESILIENT_MANAGERS: u32 = 3;
@@ -63,9 +65,20 @@ pub(crate) fn shortfall(world: &World, record: &ClusterRecord, size: impl Fn(&st
     if remaining < data.min(copies) {
         let why = format!(
             "{remaining} data nodes would remain, and an index has {copies} copies of each shard: keep more data nodes, \
-             or lower its `number_of_replicas` first"
+             or lower its `number_of_replicas` first (see `GET _cat/indices?expand_wildcards=all&h=index,rep`)"
         );
         return Some((Rule::ReplicasKeepHomes, why));
+    }
+    // Only the highest number of copies is reported, and an index with fewer has a smaller share in each zone.
+    if let Some(why) = (1..=copies).rev().find_map(|copies| zones_lack_room(world, record, &sets, &size, copies)) {
+        return Some((Rule::ReplicasKeepHomes, why));
+    }
+    let (now, remaining) = count(&serves_snapshots);
+    let only_serves_snapshots = |roles: &Roles| serves_snapshots(roles) && !holds_data(roles);
+    if now > 0 && remaining == 0 && holds_shards(world, &only_serves_snapshots) {
+        let why = "no member with the role `search` or `warm` would remain, and they hold shards: add such a pool, or \
+                   remove their searchable snapshots and search replicas first";
+        return Some((Rule::RolesKept, why.to_owned()));
     }
     NEEDED_FOR_WRITES.into_iter().find_map(|role| {
         let (now, remaining) = count(&|roles| has_role(roles, role));
@@ -74,6 +87,60 @@ pub(crate) fn shortfall(world: &World, record: &ClusterRecord, size: impl Fn(&st
         let why = format!("no member with the role `{role}` would remain: add a pool with that role first");
         (in_use && now > 0 && remaining == 0).then_some((Rule::RolesKept, why))
     })
+}
+
+/// Whether a node with these roles is given shards of any kind.
+pub(crate) fn gets_shards(roles: &Roles) -> bool {
+    holds_data(roles) || serves_snapshots(roles)
+}
+
+/// Whether a member with such roles reports shards.
+fn holds_shards(world: &World, has: &dyn Fn(&Roles) -> bool) -> bool {
+    reports(world).any(|(_, _, search)| has(&search.roles) && search.shards > Some(0))
+}
+
+/// OpenSearch keeps searchable snapshots and search replicas on nodes with these roles, which need no data role.
+fn serves_snapshots(roles: &Roles) -> bool {
+    roles.contains("search") || roles.contains("warm")
+}
+
+/// Zone awareness allows each zone an even share of a shard's copies, and counts a zone until its last node has left. So the drain
+/// of that node would never end if the other zones have no room for its copies.
+fn zones_lack_room(
+    world: &World,
+    record: &ClusterRecord,
+    sets: &[&str],
+    size: &impl Fn(&str) -> u32,
+    copies: u32,
+) -> Option<String> {
+    if !world.balances_zones() {
+        return None;
+    }
+    let mut zones: BTreeMap<&str, Nodes> = BTreeMap::new();
+    for set in sets.iter().filter(|set| holds_data(of_set(world, set))) {
+        let nodes = Nodes { now: members_of(record, set), then: size(set) };
+        if nodes.now > 0 || nodes.then > 0 {
+            let zone = zones.entry(world.racks.pools.get(*set)?.zone.as_deref()?).or_default();
+            zone.now += nodes.now;
+            zone.then = zone.then.saturating_add(nodes.then);
+        }
+    }
+    let share = copies.div_ceil(u32::try_from(zones.len()).ok()?.max(1));
+    let places_now: u32 = zones.values().map(|zone| zone.now.min(share)).sum();
+    let places_then: u32 = zones.values().map(|zone| zone.then.min(share)).sum();
+    (places_then < places_now.min(copies)).then(|| {
+        format!(
+            "zone awareness allows {share} of an index's {copies} copies in each zone, so the remaining data nodes could hold \
+             only {places_then}: add a data pool in another zone, or remove the awareness setting first"
+        )
+    })
+}
+
+/// The data nodes of a zone, before and after a change of size.
+#[derive(Default)]
+struct Nodes {
+    now: u32,
+    then: u32,
 }
 
 /// The number of recorded members in this StatefulSet.

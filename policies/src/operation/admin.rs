@@ -5,6 +5,7 @@
 
 use crate::assess::availability::{is_away_for_long, not_all_serving, returning};
 use crate::assess::peers::all_see;
+use crate::assess::roles::{self, gets_shards};
 use crate::assess::search::{health, needed_by, reports, search_of};
 use crate::assess::stranger::strangers;
 use crate::guard::{Check, wait_if};
@@ -15,7 +16,9 @@ use protocol::id::PilotName;
 use protocol::order::OrderKind;
 use protocol::record::{ClusterRecord, IntentKind};
 use protocol::report::Report;
-use protocol::search::{Goal, holds_data};
+use protocol::search::Goal;
+
+const HOLDING: &str = "holding replica allocation, so that its shards are not rebuilt elsewhere while it restarts";
 
 /// If the plan has no action: commands what no stage of an operation waits for. That is admitting nodes, undoing what is no longer
 /// wanted, and applying settings.
@@ -43,7 +46,7 @@ const FOR_CLUSTER: [(Goal, Wanted, Rule, &str); 4] = [
     ),
     (
         Goal::FinishRestart,
-        |world, record| !is_restarting(world, record),
+        |world, record| !is_restarting(world, record) && !awaits_return(world, record),
         Rule::AllocationHeld,
         "resuming replica allocation",
     ),
@@ -92,17 +95,20 @@ pub(super) fn drain(cx: &Context<'_>, plan: Plan, name: &PilotName) -> Plan {
         .unwrap_or_else(|| plan.wait(name, Rule::DrainFirst, why))
 }
 
-/// Whether replica allocation has to be held before the member's pod is evicted. Not if its node has no data role, or is out of the cluster anyway.
+/// Whether replica allocation has to be held before the member's pod is evicted. Not if its node gets no shards, or is out of the cluster anyway.
 pub(super) fn needs_hold(world: &World, name: &PilotName) -> bool {
     search_of(world, name)
-        .is_some_and(|search| search.health.is_some() && holds_data(&search.roles) && !search.allocation_restricted)
+        .is_some_and(|search| search.health.is_some() && gets_shards(&search.roles) && !search.allocation_restricted)
 }
 
 /// Holds replica allocation for the member's restart.
 pub(super) fn hold(cx: &Context<'_>, plan: Plan, name: &PilotName) -> Plan {
-    let fact = "holding replica allocation, so that its shards are not rebuilt elsewhere while it restarts";
-    let commanded = command(cx, &plan, name, Goal::PrepareRestart, Rule::AllocationHeld, fact);
-    commanded.unwrap_or_else(|| plan.wait(name, Rule::AllocationHeld, fact))
+    request_hold(cx, &plan, name).unwrap_or_else(|| plan.wait(name, Rule::AllocationHeld, HOLDING))
+}
+
+/// Commands the hold, unless that was done a moment ago.
+pub(super) fn request_hold(cx: &Context<'_>, plan: &Plan, name: &PilotName) -> Option<Plan> {
+    command(cx, plan, name, Goal::PrepareRestart, Rule::AllocationHeld, HOLDING)
 }
 
 /// The hold for the previous restart has ended. Until then, that member does not get its replicas back.
@@ -170,6 +176,24 @@ fn is_restarting(world: &World, record: &ClusterRecord) -> bool {
         && record.members.get(name).is_some_and(|member| !(is_up(&member.identity) && lacks_replicas))
         && !is_away_for_long(world, name);
     serves || (!is_stuck && (is_unheard || returning(world, record).contains(name)))
+}
+
+/// Whether a data node that a user has deleted or evicted is about to stop, or is expected back soon.
+fn awaits_return(world: &World, record: &ClusterRecord) -> bool {
+    let was_just_held = |name: &PilotName| world.told_to_administer.contains(&(name.clone(), Goal::PrepareRestart));
+    let is_about_to_stop = |name: &PilotName| {
+        was_just_held(name) && world.live_report(name).is_some_and(|report| report.database.terminating)
+    };
+    let is_expected = |name: &PilotName| {
+        let is_stuck = world.pods.get(name).is_some_and(|pod| pod.stuck.is_some());
+        !is_stuck && world.declares(name) && gets_shards(roles::of_set(world, name.set()))
+    };
+    // Another terminating member keeps serving until its last copies have replicas, which the hold would prevent.
+    let needs_replicas = reports(world).any(|(_, report, search)| {
+        report.database.terminating && report.database.phase == DatabasePhase::Serving && search.needed_by.is_some()
+    });
+    record.members.keys().any(is_about_to_stop)
+        || (!needs_replicas && returning(world, record).into_iter().any(is_expected))
 }
 
 /// Commands one call towards the goal, if one is due and was not commanded a moment ago.

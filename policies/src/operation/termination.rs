@@ -1,5 +1,6 @@
 //! Answers terminating members that are to come back. This changes no membership, so it runs beside any operation.
 
+use super::admin;
 use crate::assess::{availability, search, size};
 use crate::guard::scale_in;
 use crate::plan::{Plan, Rule};
@@ -31,6 +32,10 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     let keeps_serving = |name: &PilotName, phase| phase == DatabasePhase::Serving && is_needed(name);
 
     let (name, report) = waiting.find(|(name, report)| !leaves(name) && !keeps_serving(name, report.database.phase))?;
+    // Nothing lifts a hold while the cluster is paused.
+    if report.database.phase == DatabasePhase::Serving && !world.is_paused() && admin::needs_hold(world, &name) {
+        return admin::request_hold(cx, plan, &name);
+    }
     let operation = record.name_operation("return", &name);
     let fact = format!(
         "its pod is terminating and the replica count is {}: draining the database for a restart",

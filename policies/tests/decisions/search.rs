@@ -169,6 +169,7 @@ fn terminating_member_serves_on_while_it_has_a_last_copy() {
     node(&mut world, 1).needed_by = Some("items".into());
     assert_eq!(plan(&world).act, None);
     node(&mut world, 1).needed_by = None;
+    node(&mut world, 1).allocation_restricted = true;
     assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAndReturn, .. })));
 }
 
@@ -409,4 +410,35 @@ fn granted_decommission_that_has_not_begun_gives_way_to_a_loss() {
     loses_its_data(&mut world, 2);
     written(&mut world);
     assert_eq!(intent_of(&plan(&world)), Some(replacement()));
+}
+
+#[test]
+fn deleted_pod_stops_only_under_a_hold_that_lasts_until_it_is_back() {
+    let mut world = cluster(&[0, 1, 2], 3);
+    pilot(&mut world, 2).database.terminating = true;
+    assert_eq!(commanded(&world), Some((name(2), Goal::PrepareRestart)));
+    for ordinal in 0..3 {
+        node(&mut world, ordinal).allocation_restricted = true;
+        node(&mut world, ordinal).due = vec![Goal::FinishRestart];
+    }
+    assert!(matches!(plan(&world).act, Some(Act::Order { kind: OrderKind::EndAndReturn, .. })));
+    pilot(&mut world, 2).database.terminating = false;
+    pilot(&mut world, 2).database.phase = DatabasePhase::Starting;
+    assert_eq!(commanded(&world), None);
+    let mut with_last_copy = world.clone();
+    pilot(&mut with_last_copy, 1).database.terminating = true;
+    node(&mut with_last_copy, 1).needed_by = Some("logs".into());
+    assert_eq!(commanded(&with_last_copy), Some((name(0), Goal::FinishRestart)));
+    pilot(&mut world, 2).database.phase = DatabasePhase::CrashLooping;
+    assert_eq!(commanded(&world), Some((name(0), Goal::FinishRestart)));
+}
+
+#[test]
+fn node_for_searchable_snapshots_gets_a_hold_and_a_manager_does_not() {
+    for (role, expected) in [("warm", Some((name(2), Goal::PrepareRestart))), ("cluster_manager", None)] {
+        let mut world = cluster(&[0, 1, 2], 3);
+        pilot(&mut world, 2).database.terminating = true;
+        node(&mut world, 2).roles = [role.to_owned()].into();
+        assert_eq!(commanded(&world), expected, "{role}");
+    }
 }
