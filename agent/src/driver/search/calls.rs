@@ -7,7 +7,7 @@ use super::cluster_settings::{APPLIED, ENABLE, EXCLUDE, HOLD, INCLUDE, MEMBERS, 
 use hyper::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use steps::database::search::AdminCall;
 
 const VOTES: &str = "/_cluster/voting_config_exclusions";
@@ -25,7 +25,7 @@ pub(super) async fn make(
     let (method, path, body) = request(product, call, seen);
     tracing::info!("admin call: {call}");
     if method == Method::PUT {
-        for name in archived(&seen.settings.persistent).chain(archived(&seen.settings.transient)) {
+        for (_, name) in seen.settings.archived() {
             tracing::warn!("removing the cluster setting {name}, which the server has archived as unknown or invalid");
         }
     }
@@ -109,17 +109,10 @@ fn request(product: Product, call: &AdminCall, seen: &Snapshot) -> (Method, Stri
         }
     }
     body["persistent"] = Value::Object(persistent);
-    for (scope, settings) in [("persistent", &seen.settings.persistent), ("transient", &seen.settings.transient)] {
-        if archived(settings).next().is_some() {
-            body[scope]["archived.*"] = Value::Null;
-        }
+    for (scope, _) in seen.settings.archived() {
+        body[scope]["archived.*"] = Value::Null;
     }
     (Method::PUT, "/_cluster/settings?timeout=10s".to_owned(), Some(body))
-}
-
-/// The settings that an upgrade or a removed plugin has made invalid. The server rejects every update that leaves one in place.
-fn archived(settings: &BTreeMap<String, Value>) -> impl Iterator<Item = &String> {
-    settings.keys().filter(|name| name.starts_with("archived."))
 }
 
 /// A list as one setting. Null removes the setting.
@@ -147,6 +140,7 @@ mod tests {
             settings: serde_json::from_value(settings).unwrap(),
             has_failed_allocations: false,
             knows_roles: true,
+            knows_places: true,
         };
         request(Product::OpenSearch, call, &seen).2.unwrap()
     }

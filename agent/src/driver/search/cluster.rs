@@ -18,7 +18,7 @@ use steps::database::search::{AdminView, DynamicSettings, Node};
 /// The ID of the block that is in place until the manager has loaded the cluster state from disk.
 const NOT_RECOVERED: &str = "1";
 /// The most bytes of names in one URL. The server's limit for the request line is 4 kB.
-const NAMES_PER_REQUEST: usize = 2_000;
+pub(super) const NAMES_PER_REQUEST: usize = 2_000;
 
 /// Reads the cluster state through one node.
 #[derive(Debug, Clone)]
@@ -68,6 +68,8 @@ pub(super) struct Snapshot {
     pub(super) has_failed_allocations: bool,
     /// False if a node that is not a member did not report its roles.
     pub(super) knows_roles: bool,
+    /// When to read it again, if the server did not explain in time why replicas are unassigned.
+    pub(super) retry_at: Option<std::time::Instant>,
 }
 
 #[derive(Default, Deserialize)]
@@ -179,8 +181,10 @@ impl Reader {
                 ..DynamicSettings::default()
             },
         };
-        placement::limit_copies(client, &mut view).await;
-        Ok(Snapshot { head, view, health, copies, settings, has_failed_allocations, knows_roles })
+        let retry_at = placement::limit_copies(client, &source, &mut view).await;
+        // Rewriting the filters also removes archived settings, as every update by the pilots does.
+        view.filters_changed |= settings.archived().next().is_some();
+        Ok(Snapshot { head, view, health, copies, settings, has_failed_allocations, knows_roles, retry_at })
     }
 
     async fn health(&self, client: &mut Client, table: &RoutingTable) -> Result<Health, ApiError> {

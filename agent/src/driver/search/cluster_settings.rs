@@ -58,6 +58,14 @@ impl ClusterSettings {
         self.transient.contains_key(ENABLE) || self.text(ENABLE).is_some_and(|value| !value.eq_ignore_ascii_case("all"))
     }
 
+    /// The settings that an upgrade or a removed plugin has made invalid, each with its scope. The server rejects every update that
+    /// leaves one in place.
+    pub(super) fn archived(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        let persistent = self.persistent.keys().map(|name| ("persistent", name));
+        let transient = self.transient.keys().map(|name| ("transient", name));
+        persistent.chain(transient).filter(|(_, name)| name.starts_with("archived."))
+    }
+
     /// Whether the filters in effect differ from those that the pilots wrote.
     pub(super) fn filters_changed(&self) -> bool {
         self.list(INCLUDE) != self.member_ids()

@@ -5,6 +5,7 @@ use hyper::{Method, StatusCode};
 use protocol::id::DatabaseIdentity;
 use serde::Deserialize;
 use serde_json::json;
+use std::collections::BTreeMap;
 use steps::database::search::{AdminView, Shard};
 
 #[derive(Default, Deserialize)]
@@ -19,9 +20,10 @@ pub(super) struct Explanation {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct NodeDecision {
+pub(super) struct NodeDecision {
     node_id: String,
-    node_name: String,
+    pub(super) node_name: String,
+    pub(super) node_attributes: BTreeMap<String, String>,
     deciders: Vec<Decider>,
 }
 
@@ -34,16 +36,16 @@ struct Decider {
 }
 
 impl Explanation {
-    /// Whether the index's tier, its own filters or zone awareness keep the copy off this node. Unlike a full disk, a hold or a
-    /// drain, these do not pass.
-    pub(super) fn rules_out(&self, node: &DatabaseIdentity) -> bool {
-        let is_lasting = |decider: &Decider| match decider.decider.as_str() {
-            "data_tier" | "awareness" => true,
-            "filter" => decider.explanation.contains("index setting"),
-            _ => false,
-        };
-        let decisions = self.node_allocation_decisions.iter().filter(|decision| decision.node_id == node.as_str());
-        decisions.flat_map(|decision| &decision.deciders).any(|decider| decider.decision == "NO" && is_lasting(decider))
+    /// What the server says about this node. Nothing if it is down.
+    pub(super) fn about(&self, node: &DatabaseIdentity) -> Option<&NodeDecision> {
+        self.node_allocation_decisions.iter().find(|decision| decision.node_id == node.as_str())
+    }
+}
+
+impl NodeDecision {
+    /// Whether this decider keeps the copy off the node.
+    pub(super) fn refuses(&self, decider: &str) -> bool {
+        self.deciders.iter().any(|own| own.decider == decider && own.decision == "NO")
     }
 }
 

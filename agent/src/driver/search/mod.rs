@@ -11,6 +11,7 @@ mod cluster_settings;
 mod container;
 mod explain;
 mod figures;
+mod filters;
 mod history;
 mod launch;
 mod placement;
@@ -108,7 +109,9 @@ impl Search {
     /// Adds backups, if there are settings for them.
     #[must_use]
     pub fn with_backups(self, settings: Option<BackupSettings>) -> Self {
-        Self { backups: settings.map(|settings| backup::Backups { server: self.settings.clone(), settings }), ..self }
+        let backups =
+            settings.map(|settings| backup::Backups { product: self.product, server: self.settings.clone(), settings });
+        Self { backups, ..self }
     }
 
     fn shared(&self) -> MutexGuard<'_, Shared> {

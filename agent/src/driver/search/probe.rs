@@ -122,7 +122,11 @@ impl Prober {
         if !head.is_usable() {
             return Ok(Contact::NoManager);
         }
-        if self.snapshot.as_ref().is_none_or(|known| known.head.state_uuid != head.state_uuid || !known.knows_roles) {
+        let is_current = |known: &Snapshot| {
+            let is_due = known.retry_at.is_some_and(|at| at <= std::time::Instant::now());
+            known.head.state_uuid == head.state_uuid && known.knows_roles && !is_due
+        };
+        if !self.snapshot.as_ref().is_some_and(is_current) {
             self.snapshot = Some(reader.snapshot(&mut self.client, head).await?);
         }
         Ok(Contact::InCluster)

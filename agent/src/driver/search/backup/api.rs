@@ -55,6 +55,8 @@ fn failure(error: ApiError) -> Failure {
     let permanent = matches!(&error, ApiError::Status { status, reason } if is_final(status) && !passes(reason));
     let hint = if matches!(error, ApiError::Denied(_)) {
         ". Backups log in with the superuser Secret, if there is one"
+    } else if error.is_license_expired() {
+        ". Renew the license, or return to the free one with `POST /_license/start_basic?acknowledge=true`. The task then resumes"
     } else if matches!(&error, ApiError::Status { reason, .. } if reason.contains("repository type [")) {
         ". Add the destination's plugin to `plugins`: repository-s3, repository-gcs or repository-azure"
     } else {

@@ -2,11 +2,13 @@
 
 mod api;
 mod catalog;
+mod repository;
 mod restore;
 
+use super::Product;
 use super::client::Endpoint;
 use super::settings::Settings;
-use crate::backup::{BackupSettings, Meter, Provider, Result, Workspace};
+use crate::backup::{BackupSettings, Meter, Result, Workspace};
 use crate::driver::{BackupDriver, JobContext};
 use api::{Api, POLL_EVERY};
 use bootstrap::database::search::HTTP_PORT;
@@ -28,29 +30,12 @@ const STARTED: &str = "snapshot";
 
 /// The backup driver of one member.
 pub(super) struct Backups {
+    pub(super) product: Product,
     pub(super) server: Settings,
     pub(super) settings: BackupSettings,
 }
 
 impl Backups {
-    /// The server settings that the destination needs.
-    pub(super) fn server_settings(&self) -> Vec<(&'static str, String)> {
-        let storage = &self.settings.storage;
-        let Some(destination) = &storage.destination else { return Vec::new() };
-        let endpoint = storage.endpoint.as_ref().map(|uri| uri.to_string().trim_end_matches('/').to_owned());
-        let settings = match destination.provider {
-            Provider::Folder => vec![("path.repo", Some(format!("/{}", destination.path)))],
-            Provider::S3 => vec![
-                ("s3.client.default.path_style_access", endpoint.as_ref().map(|_| true.to_string())),
-                ("s3.client.default.endpoint", endpoint),
-                ("s3.client.default.region", storage.region.clone()),
-            ],
-            Provider::Gcs => vec![("gcs.client.default.endpoint", endpoint)],
-            Provider::Azure => Vec::new(),
-        };
-        settings.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
-    }
-
     /// The pilot's own user may not read or write documents, and a snapshot does both.
     fn api(&self, context: JobContext<'_>) -> Api {
         Api::new(Endpoint {
@@ -58,35 +43,6 @@ impl Backups {
             tls: self.server.tls.client.as_ref().map(|certificate| certificate.secret.clone()),
             credentials: self.server.superuser.clone().or_else(|| self.server.credentials.clone()),
         })
-    }
-
-    async fn register(&self, api: &mut Api, repository: &str, run: &StepRun) -> Result<()> {
-        let destination =
-            self.settings.storage.destination.as_ref().ok_or_else(|| Failure::permanent("no destination is set"))?;
-        let cluster = Source::of(&run.task.work).cluster.unwrap_or(&self.settings.cluster);
-        let path = format!("{}/{cluster}", destination.path);
-        let (bucket, path) = (&destination.bucket, path.trim_start_matches('/'));
-        let (kind, mut settings) = match destination.provider {
-            Provider::Folder => ("fs", json!({ "location": format!("/{path}") })),
-            Provider::S3 => ("s3", json!({ "bucket": bucket, "base_path": path })),
-            Provider::Gcs => ("gcs", json!({ "bucket": bucket, "base_path": path })),
-            Provider::Azure => ("azure", json!({ "container": bucket, "base_path": path })),
-        };
-        settings["readonly"] = json!((repository == SOURCE).to_string());
-        if let Some(bandwidth) = run.bandwidth {
-            settings["max_snapshot_bytes_per_sec"] = json!(format!("{bandwidth}b"));
-        }
-        // The server refuses to register a repository that is in use, even with the same settings.
-        let known = api.get(repository).await?;
-        if known
-            .as_object()
-            .into_iter()
-            .flatten()
-            .any(|(_, known)| known["type"] == kind && known["settings"] == settings)
-        {
-            return Ok(());
-        }
-        api.send(Method::PUT, repository, Some(json!({ "type": kind, "settings": settings }))).await.map(drop)
     }
 
     async fn step(&self, run: &StepRun, api: &mut Api, meter: &Meter) -> Result<Summary> {
@@ -118,7 +74,7 @@ impl Backups {
             }
             Step::Check => {
                 let catalog = Catalog::read(api, OWN).await?;
-                let newest = catalog.newest_of(cluster).filter(|_| work.backup == LATEST);
+                let newest = if work.backup == LATEST { catalog.newest_of(cluster) } else { None };
                 let path = format!("{OWN}/{}", newest.unwrap_or(&work.backup));
                 return Ok(Summary { name: api.complete_snapshot(&path).await?.snapshot, ..Summary::default() });
             }

@@ -5,12 +5,14 @@ use serde_json::Value;
 use std::path::Path;
 
 const FOLDERS: &str = "path.repo";
+pub(super) const ENDPOINT: &str = "s3.client.default.endpoint";
 /// Each plugin, and the settings that the pilots give it.
-const PLUGINS: [(&str, &[&str]); 2] = [
+const PLUGINS: [(&str, &[&str]); 3] = [
     (
         "repository-s3",
         &["s3.client.default.endpoint", "s3.client.default.path_style_access", "s3.client.default.region"],
     ),
+    ("repository-azure", &["azure.client.default.endpoint_suffix"]),
     ("repository-gcs", &["gcs.client.default.endpoint"]),
 ];
 
@@ -36,6 +38,19 @@ pub(super) fn keep_folders(variable: Option<String>, file: &str, settings: &mut 
     flatten("", serde_saphyr::from_str(file).unwrap_or_default(), &mut configured);
     if let Some(theirs) = variable.map(Value::from).or_else(|| configured.remove(FOLDERS)) {
         *ours = joined_folders(&theirs, ours);
+    }
+}
+
+/// Leaves out an endpoint that only follows from the region, if the container's variable or configuration file has its own.
+pub(super) fn keep_endpoint(has_variable: bool, file: &str, settings: &mut Flat) {
+    let Some(region) = settings.get("s3.client.default.region") else { return };
+    let regional = format!("https://s3.{}.amazonaws.com", text(region));
+    let is_derived = settings.get(ENDPOINT).is_some_and(|endpoint| text(endpoint).starts_with(&regional))
+        && !settings.contains_key("s3.client.default.path_style_access");
+    let mut configured = Flat::new();
+    flatten("", serde_saphyr::from_str(file).unwrap_or_default(), &mut configured);
+    if is_derived && (has_variable || configured.contains_key(ENDPOINT)) {
+        settings.remove(ENDPOINT);
     }
 }
 
@@ -72,6 +87,21 @@ mod tests {
         };
         assert_eq!(kept("modules"), 1);
         assert_eq!(kept("plugins/repository-s3"), 2);
+    }
+
+    #[test]
+    fn region_does_not_replace_the_users_endpoint() {
+        let has_ours = |has_variable, file, endpoint: &str| {
+            let ours = [(ENDPOINT, endpoint), ("s3.client.default.region", "eu-west-1")];
+            let mut settings = Flat::from(ours.map(|(name, value)| (name.into(), value.into())));
+            keep_endpoint(has_variable, file, &mut settings);
+            settings.contains_key(ENDPOINT)
+        };
+        let regional = "https://s3.eu-west-1.amazonaws.com";
+        assert!(has_ours(false, "", regional));
+        assert!(!has_ours(true, "", regional));
+        assert!(!has_ours(false, "s3.client.default: { endpoint: minio }", regional));
+        assert!(has_ours(true, "", "https://given.example"));
     }
 
     #[test]

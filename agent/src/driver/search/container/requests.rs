@@ -39,7 +39,30 @@ pub(super) fn check(launch: &Launch, initializes: bool, mut given: Vec<Given>) -
         Product::Elasticsearch => &ELASTICSEARCH,
     };
     requests::check_mount(bootstrap::pod::CREDENTIALS_AT, launch.security.is_some(), initializes)?;
-    requests::check(profile, &given, &provided, initializes)
+    if let Some((name, _)) =
+        given.iter().find(|(name, value)| is_overridden(name, value.as_deref().unwrap_or_default()))
+    {
+        let problem = format!(
+            "the pilot cannot honor {}, so the cluster may be less secure than it asks: remove it",
+            name.escape_debug()
+        );
+        if initializes {
+            return Err(format!("no cluster is initialized, because {problem}"));
+        }
+        tracing::warn!("{problem}");
+    }
+    requests::check(profile, &given, &provided, initializes).map_err(|error| format!("{error}. {REINSTALL}"))
+}
+
+const REINSTALL: &str = "Security can be set only in a new cluster: first uninstall this one and delete its PVCs and its cluster \
+                         state, as docs/tasks/uninstall.md says";
+
+/// Whether this requires client certificates, or moves the configuration to where the pilot does not look.
+fn is_overridden(name: &str, value: &str) -> bool {
+    let name = name.to_lowercase().replace("__", "_").replace('.', "_");
+    let is_client_auth = name.ends_with("http_ssl_client_authentication") || name.ends_with("http_clientauth_mode");
+    let is_elsewhere = !["", "/usr/share/elasticsearch/config"].contains(&value.trim_end_matches('/'));
+    (is_client_auth && value.to_lowercase().starts_with("require")) || (name == "es_path_conf" && is_elsewhere)
 }
 
 #[cfg(test)]
@@ -85,7 +108,15 @@ mod tests {
         }
         let with_keystore = launch(&Settings { keystore: vec![at("secret")], ..from("open") }, StartKind::Found);
         assert!(prepare(&with_keystore).unwrap_err().contains("bootstrap.password"));
-        let variable = vec![("ES_SETTING_XPACK_SECURITY_ENABLED".to_owned(), Some("true".to_owned()))];
-        assert!(check(&launch(&from("open"), StartKind::Found), true, variable).is_err());
+        for (name, value, expected) in [
+            ("ES_SETTING_XPACK_SECURITY_ENABLED", "true", "first uninstall"),
+            ("ES_PATH_CONF", "/config", "cannot honor"),
+            ("ES_SETTING_XPACK_SECURITY_HTTP_SSL_CLIENT__AUTHENTICATION", "required", "cannot honor"),
+            ("plugins.security.ssl.http.clientauth_mode", "REQUIRE", "cannot honor"),
+        ] {
+            let variable = vec![(name.to_owned(), Some(value.to_owned()))];
+            let error = check(&launch(&from("open"), StartKind::Found), true, variable).unwrap_err();
+            assert!(error.contains(expected), "{error}");
+        }
     }
 }

@@ -141,7 +141,6 @@ impl Security {
                 set("plugins.security.nodes_dn", json!([subject(&self.internode)?]));
                 set("plugins.security.allow_default_init_securityindex", json!(true));
                 server.entry("plugins.security.restapi.roles_enabled".to_owned()).or_insert(json!(["all_access"]));
-                server.entry("plugins.security.system_indices.enabled".to_owned()).or_insert(json!(true));
             }
             Product::Elasticsearch => {
                 set("xpack.security.enabled", json!(true));
@@ -252,17 +251,13 @@ mod tests {
     }
 
     #[test]
-    fn opensearch_reloads_any_certificate_and_protects_system_indices_by_default() {
+    fn opensearch_reloads_any_certificate() {
         let directory = tempfile::tempdir().unwrap();
         let (security, mut server) = (mounted(directory.path()), Flat::new());
         security.configure(Product::OpenSearch, &mut server).unwrap();
         for layer in ["http", "transport"] {
             assert_eq!(server[&format!("plugins.security.ssl.{layer}.enforce_cert_reload_dn_verification")], false);
         }
-        let protects = "plugins.security.system_indices.enabled";
-        assert_eq!(server.insert(protects.to_owned(), json!(false)), Some(json!(true)));
-        security.configure(Product::OpenSearch, &mut server).unwrap();
-        assert_eq!(server[protects], false);
     }
 
     #[test]

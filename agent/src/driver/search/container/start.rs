@@ -2,7 +2,7 @@
 
 use super::{extras, files, repository, requests, write_seeds};
 use crate::driver::search::launch::Launch;
-use crate::driver::search::settings::{Flat, text};
+use crate::driver::search::settings::{Flat, flatten, text};
 use crate::driver::search::{Product, volume};
 use bootstrap::database::search::is_owned;
 use serde_json::Value;
@@ -39,6 +39,7 @@ pub(super) fn prepare(launch: &Launch) -> Result<Command, String> {
     write_seeds(launch)?;
     disable_mmap_if_needed(&mut settings);
     configure_security(launch, &mut settings)?;
+    protect_system_indices(launch, &mut settings);
     // The servers read an empty argument or variable as an unset one, which for `node.roles` means all roles.
     for name in settings.iter().filter(|(_, value)| value.as_array().is_some_and(Vec::is_empty)).map(|(name, _)| name) {
         files::append_once(&config.join(format!("{}.yml", launch.product.name())), "", &format!("{name}: []"))?;
@@ -131,7 +132,26 @@ fn fit_repository(launch: &Launch, settings: &mut Flat) {
     repository::drop_unknown_settings(&launch.home(), settings);
     let variable = ["path.repo", "ES_SETTING_PATH_REPO"].into_iter().find_map(|name| env::var(name).ok());
     let file = fs::read_to_string(launch.config().join(format!("{}.yml", launch.product.name())));
-    repository::keep_folders(variable, &file.unwrap_or_default(), settings);
+    let file = file.unwrap_or_default();
+    repository::keep_folders(variable, &file, settings);
+    repository::keep_endpoint(env::var_os(repository::ENDPOINT).is_some(), &file, settings);
+}
+
+/// OpenSearch's security plugin does so only if asked to. A value from the user, in any place, stays.
+fn protect_system_indices(launch: &Launch, settings: &mut Flat) {
+    if launch.product == Product::OpenSearch && launch.security.is_some() {
+        let file = fs::read_to_string(launch.config().join("opensearch.yml")).unwrap_or_default();
+        enable_by_default("plugins.security.system_indices.enabled", &file, settings);
+    }
+}
+
+/// Turns a setting on, unless the settings, a variable or the configuration file have it.
+fn enable_by_default(name: &str, file: &str, settings: &mut Flat) {
+    let mut configured = Flat::new();
+    flatten("", serde_saphyr::from_str(file).unwrap_or_default(), &mut configured);
+    if !configured.contains_key(name) && env::var_os(name).is_none() {
+        settings.entry(name.to_owned()).or_insert(true.into());
+    }
 }
 
 fn disable_mmap_if_needed(settings: &mut Flat) {
@@ -235,6 +255,17 @@ mod tests {
             variables.map(|(name, _)| name.to_string_lossy().into_owned()).collect()
         };
         (named(true), named(false))
+    }
+
+    #[test]
+    fn default_yields_to_the_users_value() {
+        let value = |file: &str, mut settings: Flat| {
+            enable_by_default("a.b", file, &mut settings);
+            settings.remove("a.b")
+        };
+        assert_eq!(value("", Flat::new()), Some(true.into()));
+        assert_eq!(value("a: { b: false }", Flat::new()), None);
+        assert_eq!(value("", Flat::from([("a.b".to_owned(), false.into())])), Some(false.into()));
     }
 
     #[test]

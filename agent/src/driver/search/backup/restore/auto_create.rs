@@ -53,7 +53,8 @@ impl Restore<'_> {
 
     /// A transient value leaves the user's persistent one alone.
     async fn set_auto_creation(&mut self, value: Value) -> Result<()> {
-        let body = json!({ "transient": { SETTING: value } });
+        // The server rejects every update that leaves an archived setting in place.
+        let body = json!({ "transient": { SETTING: value, "archived.*": null }, "persistent": { "archived.*": null } });
         self.api.send(Method::PUT, "/_cluster/settings", Some(body)).await.map(drop)
     }
 }
