@@ -33,7 +33,7 @@ pub struct ExpandArgs {
     #[arg(value_parser = size)]
     pub size: Quantity,
     /// For a rollback: set the claim template even if the PVCs are larger, which they then stay. A missing StatefulSet is no error.
-    #[arg(long)]
+    #[arg(long, env = "PILOT_EXPAND_ROLLBACK")]
     pub rollback: bool,
     /// Where the cluster is.
     #[command(flatten)]

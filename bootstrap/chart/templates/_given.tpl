@@ -73,7 +73,9 @@ a command line and mount path, with its `field`, its `name` and, if that is know
   {{- end }}
   {{- with include "pilotmesh.rowFor" (list $db.rules.harmful .name) | fromJson }}
     {{- $isHarmless := or (eq (toString $.Values.checkSettings) "false") (contains "$" $value) (include "pilotmesh.matches" (list .unless $value)) }}
-    {{- range $mounts }}{{ $isHarmless = or $isHarmless (hasPrefix (print . "/") (print $value "/")) }}{{ end }}
+    {{- if not (hasSuffix "_PATH_CONF" $one.name) }}
+      {{- range $mounts }}{{ $isHarmless = or $isHarmless (hasPrefix (print . "/") (print $value "/")) }}{{ end }}
+    {{- end }}
     {{- if not $isHarmless }}
       {{ $one.field }} sets {{ $one.name }}, which must {{ .rule }}: {{ .remedy }}. If it does work in your pods, set checkSettings to false
     {{- end }}

@@ -58,6 +58,10 @@ spec:
       env:
         - name: POD_NAMESPACE
           valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+        {{- /* An older pilot ignores a variable, but fails on a flag that it does not know. */}}
+        {{- with .flag }}
+        - { name: {{ . }}, value: "true" }
+        {{- end }}
       {{- range $pod.initContainers }}
       {{- if eq .name "pilot-install" }}
       {{- pick . "image" "imagePullPolicy" "resources" "securityContext" | toYaml | nindent 6 }}

@@ -3,6 +3,14 @@
 {{- $name := include "pilotmesh.name" . -}}
 {{- $size := (include "pilotmesh.firstPool" . | fromJson).storage.size -}}
 {{- $rules := include "pilotmesh.expandRules" $name | fromYamlArray -}}
+{{- /* The other StatefulSets get their owner back. On OpenShift that takes the permission to delete them. */ -}}
+{{- $others := list -}}
+{{- with .Values.pools | default .Values.racks -}}
+{{- range rest . }}{{ $others = append $others (printf "%s-%v" $name .name) }}{{ end -}}
+{{- end -}}
+{{- with $others -}}
+{{- $rules = append $rules (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" . "verbs" (list "patch" "delete")) -}}
+{{- end -}}
 {{- $args := list "expand" "-n" $.Release.Namespace $name (include "pilotmesh.scalar" (list $size)) -}}
 {{- range dig "spec" "volumeClaimTemplates" list (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
 {{- $now := .spec.resources.requests.storage -}}
@@ -18,11 +26,11 @@
 {{- end -}}
 {{- end -}}
 {{- /* A rollback renders nothing and runs the hooks of the revision that it returns to, so every revision needs this one. */}}
-{{- include "pilotmesh.job" (dict "root" $ "purpose" "rollback" "hook" "pre-rollback" "rules" $rules "args" (append $args "--rollback")) }}
+{{- include "pilotmesh.job" (dict "root" $ "purpose" "rollback" "hook" "pre-rollback" "rules" $rules "args" $args "flag" "PILOT_EXPAND_ROLLBACK") }}
 
 {{- define "pilotmesh.expandRules" -}}
 - { apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote . }}], verbs: [get, patch, delete] }
-- { apiGroups: [apps], resources: [statefulsets], verbs: [create] }
+- { apiGroups: [apps], resources: [statefulsets], verbs: [create, list] }
 - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list] }
 - { apiGroups: [""], resources: [configmaps], resourceNames: [{{ . }}-pilots], verbs: [get] }
 - { apiGroups: [""], resources: [configmaps], resourceNames: [{{ . }}-expand], verbs: [get, delete] }

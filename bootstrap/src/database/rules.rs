@@ -106,8 +106,9 @@ impl Profile {
             let Some(row) = self.rules.harmful.iter().find(|row| matches(row.names, name)) else { continue };
             let value = value.unwrap_or_default();
             let holds = |mount: &&str| format!("{value}/").starts_with(&format!("{}/", mount.trim_end_matches('/')));
+            let is_mounted = !name.ends_with("_PATH_CONF") && mounts.iter().any(holds);
             // Only the running pod can resolve a reference.
-            if !matches(row.unless, value) && !value.contains('$') && !mounts.iter().any(holds) {
+            if !matches(row.unless, value) && !value.contains('$') && !is_mounted {
                 broken.push((name, row));
             }
         }

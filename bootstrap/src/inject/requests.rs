@@ -1,14 +1,17 @@
 //! What the database container asks for, and would not get under a pilot.
 
-use super::Options;
-use super::edit::{Step, find};
+use super::edit::{Step, find, keys};
 use super::facts::{Judge, in_container, in_env, in_pod};
+use super::{Companions, Options};
 use crate::cluster::Quantity;
 use crate::cluster::check::jvm::largest_heap;
 use crate::database::Protection;
 use crate::database::rules::{MOUNT_SINGLE_FILES, WRITABLE};
 use crate::manifest::Value;
+use crate::pod;
 use policies::fault::quiet;
+
+const MIGRATE: &str = "a running cluster cannot get security: create a new one with the Secrets, and migrate the data";
 
 /// A setting, variable, command line or mount path, with its place and its value if that is known.
 type Given = (Vec<Step>, String, Option<String>);
@@ -28,12 +31,12 @@ impl Judge<'_> {
         let (profile, mounts) = (self.profile, self.mount_paths(container));
         let mut provided = Vec::from_iter(options.credentials.as_ref().map(|_| Protection::Passwords));
         if options.tls.is_some() {
-            provided.extend([Protection::ClientTls, Protection::InternodeTls]);
+            provided.push(Protection::ClientTls);
+            provided.extend(self.has_internode_tls(options).then_some(Protection::InternodeTls));
         }
         for (at, name, value) in self.given(container) {
             for (name, needs) in profile.unmet_requests(&name, value.as_deref(), &provided) {
-                let flag = if needs == Protection::Passwords { "--credentials-secret" } else { "--tls-secret" };
-                let remedy = format!("pass {flag}; remove it only if you want a cluster without that protection");
+                let remedy = self.security_remedy(needs);
                 let rule = "come with a Secret for the pilot, or the cluster would run without it";
                 self.object(&at, &format!("a request for security ({})", quiet(name)), rule, &remedy);
             }
@@ -51,6 +54,61 @@ impl Judge<'_> {
         }
         self.heap(container);
         self.driver_file(options);
+    }
+
+    fn security_remedy(&self, needs: Protection) -> String {
+        let is_fixed = self.profile.injection.security_is_fixed();
+        if is_fixed && self.had_pilots {
+            return MIGRATE.to_owned();
+        }
+        let what = match needs {
+            Protection::Passwords => "--credentials-secret",
+            Protection::InternodeTls if !is_fixed => {
+                "--tls-secret, and add a driver.yaml with `tls.internode` to the input"
+            }
+            Protection::ClientTls | Protection::InternodeTls => "--tls-secret",
+        };
+        format!("pass {what}; remove it only if you want a cluster without that protection")
+    }
+
+    /// Whether `--tls-secret` also encrypts the traffic between members. If the input does not show it, the pilot checks at its start.
+    fn has_internode_tls(&self, options: &Options) -> bool {
+        if self.profile.injection.security_is_fixed() {
+            return true;
+        }
+        match self.driver_yaml(options) {
+            Some(file) => file.at(&["tls", "internode"]).is_some(),
+            None => self.had_pilots || self.extras.companions != Companions::All,
+        }
+    }
+
+    fn driver_yaml(&self, options: &Options) -> Option<Value> {
+        let config_map = self.other("ConfigMap", options.settings.as_ref()?)?;
+        let file = policies::file::read_object(config_map.get("data")?.text_at(&["driver.yaml"])?).ok()?;
+        Some(Value::from(&file))
+    }
+
+    /// A forgotten flag must not turn security off, and a new one must not split a running cluster.
+    pub(super) fn earlier_secrets(&mut self, options: &Options) {
+        let earlier = self.earlier;
+        let had = |volume: &str| earlier.iter().any(|name| name == volume);
+        for (flag, volume, secret) in [
+            ("--credentials-secret", pod::CREDENTIALS, &options.credentials),
+            ("--superuser-secret", pod::SUPERUSER, &self.extras.superuser),
+            ("--tls-secret", pod::CLIENT_TLS, &options.tls),
+        ] {
+            if had(volume) && secret.is_none() {
+                let rule = "be given as in the earlier injection, or the pilots would lose that Secret";
+                let remedy = "repeat the flag. If you mean to drop the Secret, inject the original manifest instead";
+                self.missing(&keys(&[flag]), rule, remedy);
+            }
+        }
+        let adds_tls = self.had_pilots && !options.adopt && options.tls.is_some() && !had(pod::CLIENT_TLS);
+        if adds_tls && self.profile.injection.security_is_fixed() {
+            let rule =
+                "be omitted as in the earlier injection, because members with and without TLS cannot communicate";
+            self.conflict(&keys(&["--tls-secret"]), "new", rule, MIGRATE);
+        }
     }
 
     fn given(&self, container: &str) -> Vec<Given> {
@@ -85,10 +143,7 @@ impl Judge<'_> {
     /// With a `driver.yaml`, a Secret takes effect only if that file names it.
     fn driver_file(&mut self, options: &Options) {
         let Some(name) = &options.settings else { return };
-        let Some(config_map) = self.other("ConfigMap", name) else { return };
-        let text = config_map.get("data").and_then(|data| data.text_at(&["driver.yaml"]));
-        let Some(Ok(file)) = text.map(policies::file::read_object) else { return };
-        let file = Value::from(&file);
+        let Some(file) = self.driver_yaml(options) else { return };
         for (flag, secret, key) in [
             ("--credentials-secret", &options.credentials, "credentials"),
             ("--superuser-secret", &self.extras.superuser, "superuser"),

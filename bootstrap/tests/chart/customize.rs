@@ -151,7 +151,9 @@ fn refused_expansion_can_be_withdrawn_and_any_can_be_rolled_back() {
     let job = &named(objects(&template(helm, "a", &values(LEAST)).unwrap()))["Job a-rollback"];
     assert_eq!(job["metadata"]["annotations"]["helm.sh/hook"], "pre-rollback");
     let args = &job["spec"]["template"]["spec"]["containers"][0]["args"];
-    assert_eq!(*args, json!(["expand", "-n", "shop", "a", "1Gi", "--rollback"]));
+    assert_eq!(*args, json!(["expand", "-n", "shop", "a", "1Gi"]));
+    let env = job["spec"]["template"]["spec"]["containers"][0]["env"].as_array().unwrap();
+    assert!(env.contains(&json!({ "name": "PILOT_EXPAND_ROLLBACK", "value": "true" })), "{env:?}");
 }
 
 #[test]

@@ -32,7 +32,7 @@ pub(super) const RULES: Rules = Rules {
     requests: &[
         Request { names: "CASSANDRA_((ADMIN|SUPERUSER)_)?PASSWORD(_FILE)?", unless: "", needs: Protection::Passwords },
         Request {
-            names: r"(?i)cassandra[._](settings\.|cfg_yaml_)?(authenticator|authorizer)(\.class_name)?",
+            names: r"(?i)cassandra[._](settings[._]|cfg_yaml_)?(authenticator|authorizer)([._]+class_name)?",
             unless: "|.*AllowAll.*",
             needs: Protection::Passwords,
         },
@@ -42,12 +42,12 @@ pub(super) const RULES: Rules = Rules {
             needs: Protection::Passwords,
         },
         Request {
-            names: r"(?i)cassandra[._](settings\.)?(client_encryption(_options[._]enabled)?|enable_(ssl|tls)|(ssl|tls)_enabled)",
+            names: r"(?i)cassandra[._](settings[._]|cfg_yaml_)?(client_encryption(_options[._]+enabled)?|enable_(ssl|tls)|(ssl|tls)_enabled)",
             unless: OFF,
             needs: Protection::ClientTls,
         },
         Request {
-            names: r"(?i)cassandra[._](settings\.)?(server_encryption_options[._])?internode_encryption",
+            names: r"(?i)cassandra[._](settings[._]|cfg_yaml_)?(server_encryption_options[._]+)?internode_encryption",
             unless: OFF,
             needs: Protection::InternodeTls,
         },
@@ -63,8 +63,8 @@ pub(super) const RULES: Rules = Rules {
     jvm_variable: "JVM_OPTS",
     backup_plugins: &[],
     operators: &[("k8ssandra.io", "K8ssandra"), ("cassandra.datastax.com", "K8ssandra's cass-operator")],
-    operator_fields: "size is `members`, config is `settings`, storageConfig is `storage`, and passwords, which are on by \
-                      default there, need `authentication`",
+    operator_fields: "size is `members`, config is `settings`, storageConfig is `storage`, and passwords need \
+                      `authentication`",
     catalogs: &[
         ("4", include_str!("../../../chart/settings/cassandra-4.yaml")),
         ("5", include_str!("../../../chart/settings/cassandra-5.yaml")),

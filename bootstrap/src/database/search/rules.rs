@@ -44,6 +44,18 @@ const HARMFUL: &[Harmful] = &[
         rule: "be false, because the server stops if it cannot lock its memory, which a restricted pod does not allow",
         remedy: "remove it; Kubernetes gives pods no swap by default",
     },
+    Harmful {
+        names: r"(?i).*security[._](http[._]ssl[._]client_+authentication|ssl[._]http[._]clientauth_+mode)",
+        unless: "(?i)|none|optional",
+        rule: "not require client certificates, because the pilot would turn that off",
+        remedy: "remove it, and check the certificates in a proxy in front of the cluster",
+    },
+    Harmful {
+        names: "(ES|OPENSEARCH)_PATH_CONF",
+        unless: "|/usr/share/(open|elastic)search/config/?",
+        rule: "be absent, because the pilot checks and writes the configuration in the image's own directory",
+        remedy: "remove it, and move that directory's settings to `settings`, `authentication` and `tls`",
+    },
     // The only index settings that a node accepts.
     Harmful {
         names: r"index\.(codec|store\.).*|ES_SETTING_INDEX_(CODEC|STORE_).*",
