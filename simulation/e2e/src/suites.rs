@@ -221,6 +221,10 @@ pub(crate) const SUITES: &[Suite] = &[
     search!("opensearch-operations", "real OpenSearch: scaling, interrupted drains, a broken setting, lost volumes"),
     search!("opensearch-upgrade", "real OpenSearch: minor and major upgrades, refused versions"),
     search!("opensearch-pools", "real OpenSearch: scaling and rolling pools of managers and data nodes"),
+    search!(
+        "opensearch-logging",
+        "real OpenSearch: streams, aliases and zones through a scale-in, upgrade and restore"
+    ),
     search!("opensearch-security", "real OpenSearch: users, TLS, certificate reload, keystore"),
     search!(
         "elasticsearch-operations",

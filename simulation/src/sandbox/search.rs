@@ -32,6 +32,8 @@ const FRUGAL: [&str; 4] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-
 /// All members share the machine's disk, whose usage says nothing about them.
 const DEFAULTS: &str = "cluster.routing.allocation.disk.threshold_enabled: false\n";
 
+const AWARENESS: &str = "cluster.routing.allocation.awareness.attributes";
+
 /// The servers of a sandbox.
 #[derive(Debug, Clone)]
 pub struct Servers {
@@ -54,6 +56,9 @@ pub struct Pool {
     pub members: u32,
     /// Its members' roles.
     pub roles: Vec<&'static str>,
+    /// Its zone. If the first pool has one, the copies of a shard are spread over the zones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub zone: Option<&'static str>,
 }
 
 impl Servers {
@@ -136,6 +141,7 @@ impl Servers {
             set["spec"]["replicas"] = json!(pool.members);
             let roles = format!("--roles={}", pool.roles.join(","));
             arguments.extend([format!("--rack={}", pool.name), roles, "--document=config-map".to_owned()]);
+            arguments.extend(pool.zone.map(|zone| format!("--zone={zone}")));
         }
         let pod = &mut set["spec"]["template"]["spec"];
         if let Some(list) = pod["initContainers"][0]["args"].as_array_mut() {
@@ -159,6 +165,7 @@ impl Servers {
                 "storage": { "size": "1Gi" },
                 "resources": { "limits": { "memory": "2Gi" } },
                 "pools": pools,
+                "settings": self.awareness(),
             },
         });
         Some(json!({
@@ -169,17 +176,26 @@ impl Servers {
         }))
     }
 
+    fn awareness(&self) -> Value {
+        match self.pools.first().and_then(|pool| pool.zone) {
+            Some(_) => json!({ AWARENESS: "zone" }),
+            None => json!({}),
+        }
+    }
+
     /// The driver's settings, except for its paths, for a pod with this image and these server settings.
     pub(super) fn settings(&self, layout: &Layout, image: &str, overrides: Option<&str>) -> Settings {
         let other = self.others.iter().find(|other| image.ends_with(&format!(":{}", other.release.version)));
         let home = other.unwrap_or(&self.first);
         let mounted = |name| self.secure.then(|| secret(layout, name));
         let certificate = mounted(TLS_SECRET).map(|secret| Certificate { secret });
+        let awareness =
+            self.awareness().get(AWARENESS).map(|zone| format!("{AWARENESS}: {zone}\n")).unwrap_or_default();
         Settings {
             archive: Some(home.archive.clone()),
             heap: Some("384m".to_owned()),
             jvm_options: FRUGAL.map(str::to_owned).into(),
-            overrides: Some(format!("{DEFAULTS}{}", overrides.unwrap_or_default())),
+            overrides: Some(format!("{DEFAULTS}{awareness}{}", overrides.unwrap_or_default())),
             cluster_settings: fs::read_to_string(cluster_settings(layout)).ok(),
             plugins: home.plugins.clone(),
             keystore: mounted("keystore").into_iter().collect(),

@@ -6,7 +6,7 @@ use simulation::sandbox::distribution::search::{Release, ensure_search};
 use simulation::sandbox::engine::Database;
 use simulation::sandbox::search::Servers;
 use simulation::scenario::runner::Needs::{Check, Members, Nothing, Previous, Setup};
-use simulation::scenario::sandbox::search::{self, pools, recovery, restarts, scaling, security, settings};
+use simulation::scenario::sandbox::search::{self, logging, pools, recovery, restarts, scaling, security, settings};
 use simulation::scenario::sandbox::{rows, steps};
 use std::error::Error;
 
@@ -18,10 +18,11 @@ const ELASTICSEARCH: [Release; 3] =
 
 pub(super) const LINES: &[Line] = &[
     line("opensearch-smoke", SMOKE, 40, || plain(Release::OPENSEARCH)),
-    line("opensearch-operations", OPERATIONS, 41, || plain(Release::OPENSEARCH)),
+    line("opensearch-operations", OPERATIONS, 41, || plain(Release::OPENSEARCH_FULL)),
     line("opensearch-upgrade", UPGRADE, 43, || upgraded(OPENSEARCH)),
-    line("opensearch-pools", POOLS, 44, || pooled(Release::OPENSEARCH)),
+    line("opensearch-pools", POOLS, 44, || pooled(Release::OPENSEARCH_FULL)),
     line("opensearch-security", SECURITY, 45, || secure(Release::OPENSEARCH_SECURE)),
+    line("opensearch-logging", LOGGING, 46, logging_cluster),
     line("opensearch-tune", super::TUNE, 58, || plain(Release::OPENSEARCH)),
     line("elasticsearch-smoke", SMOKE, 30, || plain(Release::ELASTICSEARCH)),
     line("elasticsearch-operations", OPERATIONS, 31, || plain(Release::ELASTICSEARCH)),
@@ -52,6 +53,11 @@ fn pooled(release: Release) -> Fetched {
     Ok(Database::Search(Servers { pools: pools::layout(release.product, [3, 3, 0]), ..servers(release)? }))
 }
 
+fn logging_cluster() -> Fetched {
+    let others = vec![ensure_search(Release::OPENSEARCH_FULL_NEXT, Progress::Shown)?];
+    Ok(Database::Search(Servers { others, pools: logging::layout(2), ..servers(Release::OPENSEARCH_SCHEDULER)? }))
+}
+
 /// The first member is a dedicated manager, which in OpenSearch cannot check a password until a data node has joined.
 fn secure(release: Release) -> Fetched {
     Ok(Database::Search(Servers {
@@ -73,6 +79,7 @@ const OPERATIONS: &[Story] = &[
     FORM,
     WRITE,
     (Members(3), "dynamic_settings_need_no_restart", |s| Box::pin(settings::dynamic(s))),
+    (Members(3), "deleted_pod_restarts_under_a_hold", |s| Box::pin(restarts::deleted_pod(s))),
     (Members(3), "scale_in_below_the_copies_is_refused", |s| Box::pin(scaling::refused_scale_in(s))),
     (Members(3), "blocked_drain_is_explained_and_cancelled", |s| Box::pin(scaling::cancelled_drain(s))),
     (Members(3), "scale_out_to_five", |s| Box::pin(scaling::scale(s, 5))),
@@ -126,4 +133,14 @@ const SECURITY: &[Story] = &[
     (Previous, "pilot_user_can_remove_a_manager", |s| Box::pin(pools::resize(s, [1, 2, 0]))),
     READ,
     (Nothing, "changed_password_does_not_affect_the_pilots", |s| Box::pin(security::password_is_changed(s))),
+];
+
+const LOGGING: &[Story] = &[
+    (Setup, "two_zones_get_a_pipeline_a_stream_and_an_alias", |s| Box::pin(logging::set_up(s))),
+    WRITE,
+    (Setup, "scale_in_finishes_beside_a_replica_without_a_place", |s| Box::pin(logging::scale_in(s))),
+    (Nothing, "removal_of_a_zone_is_refused", |s| Box::pin(logging::refused_zone_removal(s))),
+    (Nothing, "major_upgrade_leaves_no_archived_setting", |s| Box::pin(logging::upgrade(s))),
+    (Nothing, "stream_and_alias_are_restored", |s| Box::pin(logging::restore(s))),
+    READ,
 ];

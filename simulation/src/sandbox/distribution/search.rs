@@ -1,5 +1,6 @@
 //! OpenSearch and Elasticsearch for this machine: the servers' integration-test distributions from Maven Central, verified against
-//! committed checksums. They are the real servers without most modules, and without a Docker entrypoint.
+//! committed checksums. They are the real servers without most modules, and without a Docker entrypoint. conda-forge's OpenSearch
+//! has all modules, but needs `micromamba`, so only the longer test suites use it.
 
 use super::checksums::Checksums;
 use super::{FetchError, LAST_LINES, Missing, Progress, cache_root, failed, prerequisites, remove};
@@ -11,7 +12,8 @@ use std::process::{Command, Stdio};
 
 const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy";
 const ZIPS: &str = include_str!("../../../assets/search/zips.sha256");
-const SECURITY_PLUGIN: &str = "opensearch-security.zip";
+/// The build of conda-forge's packages, which pins their content.
+const CONDA_BUILD: &str = "hd8ed1ab_0";
 /// The cache if the sandbox runs as root. The servers then run as `nobody`, who cannot enter root's home directory.
 const ROOT_CACHE: &str = "/var/cache/pilotmesh";
 
@@ -22,8 +24,10 @@ pub struct Release {
     pub product: Product,
     /// Its version.
     pub version: &'static str,
-    /// Whether OpenSearch's security plugin is fetched too. Elasticsearch always includes security.
-    security_plugin: bool,
+    /// An OpenSearch plugin that is fetched too, without the prefix `opensearch-`. Elasticsearch always includes security.
+    plugin: Option<&'static str>,
+    /// Whether it comes from conda-forge, with all modules.
+    full: bool,
     /// Whether it needs Java 21 or later instead of 17.
     newer_java: bool,
 }
@@ -31,11 +35,17 @@ pub struct Release {
 impl Release {
     /// The OpenSearch that the sandbox runs.
     pub const OPENSEARCH: Self =
-        Self { product: Product::OpenSearch, version: "2.19.6", security_plugin: false, newer_java: false };
+        Self { product: Product::OpenSearch, version: "2.19.6", plugin: None, full: false, newer_java: false };
     /// An earlier minor version, to upgrade from.
     pub const OPENSEARCH_BEFORE: Self = Self { version: "2.15.0", ..Self::OPENSEARCH };
-    /// The latest OpenSearch 2 whose security plugin is pinned.
-    pub const OPENSEARCH_SECURE: Self = Self { version: "2.19.4", security_plugin: true, ..Self::OPENSEARCH };
+    /// OpenSearch 2 with all modules, such as ingest processors and reindexing.
+    pub const OPENSEARCH_FULL: Self = Self { version: "2.19.1", full: true, ..Self::OPENSEARCH };
+    /// That with the security plugin.
+    pub const OPENSEARCH_SECURE: Self = Self { plugin: Some("security"), ..Self::OPENSEARCH_FULL };
+    /// That with a plugin whose settings [`Self::OPENSEARCH_FULL_NEXT`] does not know.
+    pub const OPENSEARCH_SCHEDULER: Self = Self { plugin: Some("job-scheduler"), ..Self::OPENSEARCH_FULL };
+    /// OpenSearch 3 with all modules.
+    pub const OPENSEARCH_FULL_NEXT: Self = Self { version: "3.5.0", newer_java: true, ..Self::OPENSEARCH_FULL };
     /// The Elasticsearch that the sandbox runs.
     pub const ELASTICSEARCH: Self = Self { product: Product::Elasticsearch, version: "8.19.21", ..Self::OPENSEARCH };
     /// An earlier minor version, to upgrade from.
@@ -63,7 +73,7 @@ pub struct SearchHome {
 /// If the machine lacks a program, Maven Central cannot be reached, or a download has the wrong checksum.
 pub fn ensure_search(release: Release, progress: Progress) -> Result<SearchHome, FetchError> {
     let root = if rustix::process::geteuid().is_root() { PathBuf::from(ROOT_CACHE) } else { cache_root()? };
-    let suffix = if release.security_plugin { "-security" } else { "" };
+    let suffix = release.plugin.map(|plugin| format!("-{plugin}")).unwrap_or_default();
     let name = format!("{}-{}{suffix}", release.product.name(), release.version);
     let home = root.join(&name);
     let java = prerequisites::check(!home.exists()).map_err(|missing| FetchError::Missing { missing })?;
@@ -75,7 +85,7 @@ pub fn ensure_search(release: Release, progress: Progress) -> Result<SearchHome,
         lock.lock().map_err(|e| failed("lock", &path, e))?;
         if !home.exists() {
             if progress == Progress::Shown {
-                eprintln!("fetching {name} from Maven Central");
+                eprintln!("fetching {name} from {}", if release.full { "conda-forge" } else { "Maven Central" });
             }
             let staging = root.join(format!(".{name}.new"));
             remove(&staging)?;
@@ -85,7 +95,7 @@ pub fn ensure_search(release: Release, progress: Progress) -> Result<SearchHome,
         }
     }
     let java_home = if release.newer_java { Some(newer_java()?) } else { java.ancestors().nth(2).map(Path::to_owned) };
-    let plugin = release.security_plugin.then(|| format!("file://{}", home.join(SECURITY_PLUGIN).display()));
+    let plugin = release.plugin.map(|plugin| format!("file://{}/opensearch-{plugin}.zip", home.display()));
     Ok(SearchHome { release, archive: Archive { home, java_home }, plugins: plugin.into_iter().collect() })
 }
 
@@ -100,12 +110,17 @@ fn newer_java() -> Result<PathBuf, FetchError> {
 /// Downloads and unpacks a server below `staging`, and returns its directory.
 fn fetch(release: Release, staging: &Path, jar: &Path) -> Result<PathBuf, FetchError> {
     let (name, version) = (release.product.name(), release.version);
-    let server = download(&format!("org.{name}.distribution.integ-test-zip"), name, version, staging)?;
-    run(Command::new(jar).arg("xf").arg(server).current_dir(staging))?;
-    let home = staging.join(format!("{name}-{version}"));
-    if release.security_plugin {
-        let plugin = download("org.opensearch.plugin", "opensearch-security", &format!("{version}.0"), staging)?;
-        fs::rename(&plugin, home.join(SECURITY_PLUGIN)).map_err(|e| failed("move", &plugin, e))?;
+    let home = if release.full {
+        install_from_conda(version, staging)?
+    } else {
+        let server = download(&format!("org.{name}.distribution.integ-test-zip"), name, version, staging)?;
+        run(Command::new(jar).arg("xf").arg(server).current_dir(staging))?;
+        staging.join(format!("{name}-{version}"))
+    };
+    if let Some(plugin) = release.plugin {
+        let artifact = format!("opensearch-{plugin}");
+        let zip = download("org.opensearch.plugin", &artifact, &format!("{version}.0"), staging)?;
+        fs::rename(&zip, home.join(format!("{artifact}.zip"))).map_err(|e| failed("move", &zip, e))?;
     }
     let bin = home.join("bin");
     for script in fs::read_dir(&bin).map_err(|e| failed("read", &bin, e))?.flatten() {
@@ -117,6 +132,16 @@ fn fetch(release: Release, staging: &Path, jar: &Path) -> Result<PathBuf, FetchE
     let is_kept = |line: &&str| !["Xlog:gc", "HeapDump", "ErrorFile", "G1"].iter().any(|word| line.contains(word));
     let options: Vec<&str> = options.lines().filter(is_kept).collect();
     fs::write(&path, options.join("\n")).map_err(|e| failed("write", &path, e))?;
+    Ok(home)
+}
+
+fn install_from_conda(version: &str, staging: &Path) -> Result<PathBuf, FetchError> {
+    let mut create = Command::new("micromamba");
+    // With hard links, our changes would reach micromamba's cache.
+    create.args(["create", "-q", "-y", "--no-deps", "--always-copy", "-c", "conda-forge", "-p"]).arg(staging);
+    run(create.arg(format!("opensearch={version}={CONDA_BUILD}")))?;
+    let home = staging.join("libexec/opensearch");
+    fs::create_dir_all(home.join("plugins")).map_err(|e| failed("create", &home, e))?;
     Ok(home)
 }
 

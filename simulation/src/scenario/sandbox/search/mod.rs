@@ -1,5 +1,6 @@
 //! Scenarios for OpenSearch and Elasticsearch. Results are checked against the server's own API, not only the pilots' reports.
 
+pub mod logging;
 pub mod pools;
 pub mod recovery;
 pub mod restarts;

@@ -16,11 +16,25 @@ pub fn layout(product: Product, [managers, data, clients]: [u32; 3]) -> Vec<Pool
         Product::Elasticsearch => "master",
     };
     let mut pools = vec![
-        Pool { name: "managers", members: managers, roles: vec![manager] },
-        Pool { name: "data", members: data, roles: vec!["data"] },
+        Pool { name: "managers", members: managers, roles: vec![manager], zone: None },
+        Pool { name: "data", members: data, roles: vec!["data"], zone: None },
     ];
-    pools.extend((clients > 0).then(|| Pool { name: "clients", members: clients, roles: vec!["coordinating"] }));
+    pools.extend((clients > 0).then(|| Pool {
+        name: "clients",
+        members: clients,
+        roles: vec!["coordinating"],
+        zone: None,
+    }));
     pools
+}
+
+/// Writes these pools into the cluster resource.
+pub(super) fn request(stage: &Stage, pools: &[Pool]) -> Result<(), StoryError> {
+    let resource = servers(stage)?.resource(pools).unwrap_or_default();
+    let name = resource["metadata"]["name"].as_str().unwrap_or_default();
+    let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
+    stage.sandbox.ask(Request::patch("admin", &path, PatchKind::Merge, json!({ "data": resource["data"] })))?;
+    Ok(())
 }
 
 /// Sets the pools' sizes in the resource, and waits until the server has these nodes with these roles.
@@ -30,10 +44,7 @@ pub fn layout(product: Product, [managers, data, clients]: [u32; 3]) -> Vec<Pool
 pub async fn resize(stage: &mut Stage, sizes: [u32; 3]) -> Result<(), StoryError> {
     let (before, begun, servers) = (stage.seen(), Instant::now(), servers(stage)?);
     let pools = layout(servers.product(), sizes);
-    let resource = servers.resource(&pools).unwrap_or_default();
-    let name = resource["metadata"]["name"].as_str().unwrap_or_default();
-    let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
-    stage.sandbox.ask(Request::patch("admin", &path, PatchKind::Merge, json!({ "data": resource["data"] })))?;
+    request(stage, &pools)?;
     let members = sizes.iter().sum::<u32>() as usize;
     let after =
         stage.until(&format!("{members} members"), PATIENCE * 2, |seen: &Snapshot| seen.is_settled(members)).await?;

@@ -1,6 +1,9 @@
 //! Rolling restarts and upgrades.
 
-use super::{ENABLE, HELD_FOR, SETTINGS, admin, await_clean, await_condition, condition, nodes, report, servers};
+use super::{
+    ENABLE, HELD_FOR, SETTINGS, admin, await_clean, await_condition, condition, eventually, get, last_pod, nodes,
+    report, servers,
+};
 use crate::sandbox::client::Rest;
 use crate::sandbox::engine::{DATABASE_SETTINGS, Sandbox, SandboxError};
 use crate::scenario::sandbox::roll::roll_by;
@@ -22,6 +25,24 @@ pub async fn roll(stage: &mut Stage) -> Result<(), StoryError> {
     let setting = "node.attr.rolled: again\n";
     roll_checked(stage, "roll to new settings", |sandbox| sandbox.set_database_env(DATABASE_SETTINGS, setting)).await?;
     all_nodes_have(stage, "/attributes/rolled", "again").await
+}
+
+/// A pod that a user deletes restarts under an allocation hold.
+///
+/// # Errors
+/// If its node is down without one, or the hold stays.
+pub async fn deleted_pod(stage: &mut Stage) -> Result<(), StoryError> {
+    await_clean(stage).await?;
+    let before = stage.seen();
+    stage.sandbox.delete_pod(&last_pod(&before), None)?;
+    eventually(async || {
+        let health = get(stage, "/_cluster/health").await?;
+        must(health["number_of_nodes"] != before.pods.len(), "the node is still in the cluster")
+    })
+    .await?;
+    let settings = get(stage, SETTINGS).await?;
+    must(settings["persistent"][ENABLE] == "primaries", format!("a data node is down, with the settings {settings}"))?;
+    await_clean(stage).await
 }
 
 /// Upgrades every member to one of the sandbox's other versions.
@@ -97,7 +118,7 @@ async fn roll_checked(
     await_clean(stage).await?;
     let (before, since) = (stage.seen(), audit::next(stage));
     let (contacts, settings) = (stage.sandbox.contacts(), admin(stage)?);
-    let data_nodes = super::get(stage, "/_cluster/health").await?["number_of_data_nodes"].take();
+    let data_nodes = get(stage, "/_cluster/health").await?["number_of_data_nodes"].take();
     let mut samples = 0;
     let watch_server = async {
         loop {
