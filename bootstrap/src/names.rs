@@ -64,6 +64,13 @@ pub fn may_be_pod_of(set: &str, pod: &PilotName) -> bool {
     pod.ordinal().is_some() && (pod.set() == set || rack_of(set, pod.set()).is_some())
 }
 
+/// Whether this can be the StatefulSet of an adopted pool: it starts like the first up to that one's last dash, as the official
+/// charts name their node groups, or with its whole name.
+pub fn may_be_adopted_pool(first: &str, name: &str) -> bool {
+    let stem = first.rsplit_once('-').map_or(first, |(stem, _)| stem);
+    name != first && name.strip_prefix(stem).is_some_and(|rest| rest.starts_with('-'))
+}
+
 /// The headless Service through which members and pilots find each other.
 pub fn members(set: &str) -> String {
     format!("{set}-members")

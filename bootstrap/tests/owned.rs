@@ -313,3 +313,37 @@ fn additional_pool_is_created_with_its_own_resources_and_storage() {
     );
     assert_eq!(drift(&[&first(), &created]), None);
 }
+
+/// An adopted pool with this version and size.
+fn adopted(name: &str, version: &str) -> Value {
+    let database =
+        json!({ "command": [format!("{}/pilot", bootstrap::pod::BIN_AT)], "image": format!("opensearch:{version}") });
+    let pod = json!({ "containers": [database, { "name": "pilot", "args": ["--roles=data"] }] });
+    let template = json!({ "metadata": { "labels": { "pilotmesh.io/pool-of": "db" } }, "spec": pod });
+    json!({ "metadata": { "name": name }, "spec": { "template": template, "updateStrategy": { "type": "OnDelete" } } })
+}
+
+fn adopted_pools(written: &[&Value], listed: bool) -> RackFacts {
+    let mut sets = sets(written);
+    let (first, _) = sets.own.get_mut("db").unwrap();
+    first.requests.extend(listed.then(|| ("pools".to_owned(), "db-hot".to_owned())));
+    sets.facts("db", &[], &["db-hot"].into()).unwrap().1
+}
+
+#[test]
+fn adopted_pools_are_never_copied_or_created() {
+    let (first, hot) = (adopted("db", "2.19.1"), adopted("db-hot", "2.19.1-plugins"));
+    let pools = adopted_pools(&[&first, &hot], true);
+    assert_eq!((pools.refused.as_deref(), pools.fixed_total()), (None, Some(2)));
+    assert_eq!(pools.pools["db-hot"].roles, ["data".to_owned()].into());
+    for pools in [pools, adopted_pools(&[&first], true), adopted_pools(&[&first, &hot], false)] {
+        assert_eq!(pools.drift, [].into());
+    }
+}
+
+#[test]
+fn adopted_pools_do_not_roll_while_their_versions_differ() {
+    let pools = adopted_pools(&[&adopted("db", "3.5.0"), &adopted("db-hot", "2.19.1")], true);
+    assert!(pools.refused.unwrap().contains("give all pools the same version"));
+    assert_eq!(pools.sets["db-hot"].revision, None);
+}

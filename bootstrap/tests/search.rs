@@ -14,6 +14,8 @@ use std::path::Path;
 
 #[path = "search/adoption.rs"]
 mod adoption;
+#[path = "search/groups.rs"]
+mod groups;
 #[path = "search/pools.rs"]
 mod pools;
 mod support;

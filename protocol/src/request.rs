@@ -17,6 +17,12 @@ pub const STORAGE_SIZE: &str = "storage-size";
 /// one pod.
 pub const RESTORE_MEMBERS: &str = "restore-members";
 
+/// The other StatefulSets of a cluster that was adopted as several, separated by commas. `pilot inject --pool` sets it.
+pub const POOLS: &str = "pools";
+
+/// On one of those StatefulSets, `true` drains and removes all its members.
+pub const REMOVE_POOL: &str = "remove-pool";
+
 /// The jobs that users start and cancel. The value of each annotation is a [`JobRequest`].
 pub const JOBS: [(&str, JobKind); 3] =
     [("repair", JobKind::FullRepair), ("cleanup", JobKind::Cleanup), ("upgrade-sstables", JobKind::UpgradeSstables)];

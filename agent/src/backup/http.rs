@@ -71,7 +71,9 @@ fn timed_out(elapsed: Elapsed) -> HttpError {
 #[async_trait::async_trait]
 impl HttpService for Http {
     async fn call(&self, mut request: HttpRequest) -> std::result::Result<HttpResponse, HttpError> {
-        if let Some(key) = self.google_kms_key.as_ref().filter(|_| request.method() == Method::PUT) {
+        if request.method() == Method::PUT
+            && let Some(key) = &self.google_kms_key
+        {
             request.headers_mut().insert("x-goog-encryption-kms-key-name", key.clone());
         }
         let mut query = request.uri().query().unwrap_or_default().split('&');
@@ -80,9 +82,10 @@ impl HttpService for Http {
         if response.headers().contains_key("x-amz-archive-status") {
             response.extensions_mut().insert(Archived);
         }
-        let Some(tiers) = self.tiers.as_ref().filter(|_| is_listing && response.status().is_success()) else {
+        if !is_listing || !response.status().is_success() {
             return Ok(response);
-        };
+        }
+        let Some(tiers) = &self.tiers else { return Ok(response) };
         let (head, body) = response.into_parts();
         let page = body.bytes().await?;
         tiers.read(&page).map_err(|error| HttpError::new(HttpErrorKind::Decode, error))?;

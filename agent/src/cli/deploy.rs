@@ -330,6 +330,10 @@ pub(super) fn run_render(args: RenderArgs) -> Result<Told, String> {
 /// # Errors
 /// With every reason why it cannot be done safely.
 pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, String> {
+    inject_with_pools(args, Vec::new(), text, source)
+}
+
+fn inject_with_pools(args: &InjectArgs, pools: Vec<String>, text: &str, source: &str) -> Result<Told, String> {
     // Without a look at it, a variable PILOT_IMAGE that is empty would go into the set.
     let image = args.image.as_deref().unwrap_or_default();
     if !args.remove && !bootstrap::names::is_image(image) {
@@ -345,6 +349,7 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
         extras.backup_options = args.backup.options();
         extras.restore_from = args.backup.restore_from();
         extras.platform_ids = args.platform_ids;
+        extras.pools = pools;
         extras.companions = match args.output {
             _ if args.all => Companions::All,
             _ if args.statefulset_only || args.component => Companions::None,
@@ -363,7 +368,9 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
             && object.get("metadata").and_then(Value::name) == Some(&done.set)
     };
     let object = || done.objects.iter().find(is_it).ok_or("the StatefulSet is missing from the result");
-    if !args.remove && !args.all {
+    // The remark's commands would take the permissions for pools away.
+    let has_pools = done.after.contains(bootstrap::owned::adopted::POOL_OF);
+    if !args.remove && !args.all && !has_pools {
         let set = &done.set;
         let namespace = object()?.get("metadata").and_then(|metadata| metadata.text_at(&["namespace"]));
         let namespace = namespace
@@ -403,9 +410,21 @@ pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, Strin
     Ok(Told { out, remarks })
 }
 
-pub(super) fn run_inject(args: &InjectArgs) -> Result<Told, String> {
+const POOL: &str = "pool";
+
+/// A flag that [`InjectArgs`] has no place for: it is a released type, which cannot grow.
+pub(super) fn pool_flag() -> clap::Arg {
+    clap::Arg::new(POOL).long(POOL).value_name("NAME").action(clap::ArgAction::Append).conflicts_with_all(["remove", "component"]).help(
+        "Another StatefulSet of the same OpenSearch or Elasticsearch cluster, to adopt as a pool. Repeat it for each. \
+         It needs --adopt, --all, and --set with the managers' StatefulSet",
+    )
+}
+
+/// `matches` are those of `pilot`.
+pub(super) fn run_inject(args: &InjectArgs, matches: &clap::ArgMatches) -> Result<Told, String> {
+    let pools = matches.subcommand_matches("inject").and_then(|inject| inject.get_many::<String>(POOL));
     let (text, source) = read(&args.file)?;
-    inject(args, &text, &source)
+    inject_with_pools(args, pools.into_iter().flatten().cloned().collect(), &text, &source)
 }
 
 fn options(args: &InjectArgs) -> Options {

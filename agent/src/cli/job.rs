@@ -167,8 +167,8 @@ fn listed<'a>(record: &'a ClusterRecord, name: &'static str, kind: JobKind) -> O
         members_total: if run.state == RunState::Finished { run.done.len() } else { members_total },
         started: Some(rfc3339(run.started)),
         scope: run.scope.as_deref(),
-        left_out: left_out.names().filter(|_| is_scheduled(&run.job)).map(str::to_owned).collect(),
-        reason: record.jobs.repair_reason().filter(|_| kind == JobKind::FullRepair),
+        left_out: if is_scheduled(&run.job) { left_out.names().map(str::to_owned).collect() } else { Vec::new() },
+        reason: if kind == JobKind::FullRepair { record.jobs.repair_reason() } else { None },
     })
 }
 

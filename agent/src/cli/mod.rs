@@ -102,6 +102,7 @@ pub enum Command {
     /// Print the Kubernetes manifests for a cluster resource in a file, ready for `kubectl apply`.
     Render(deploy::RenderArgs),
     /// Add pilots to an existing StatefulSet manifest, or remove them.
+    #[command(arg(deploy::pool_flag()))]
     Inject(Box<deploy::InjectArgs>),
     /// Print the ServiceAccount, Role and RoleBinding for a StatefulSet's pilots.
     Rbac(deploy::RbacArgs),
@@ -307,7 +308,7 @@ fn run(command: Command, matches: &ArgMatches) -> ExitCode {
         Command::FirstSize(args) => blocking(first_size::run(args)),
         Command::Setup(command) => blocking(setup::run(command)),
         Command::Render(args) => deploy::tell(deploy::run_render(args)),
-        Command::Inject(args) => deploy::tell(deploy::run_inject(&args)),
+        Command::Inject(args) => deploy::tell(deploy::run_inject(&args, matches)),
         Command::Rbac(args) => deploy::tell(deploy::rbac(args)),
         Command::Crd(args) => deploy::tell(deploy::crd(&args)),
         Command::Status(args) => blocking(status::run(args)),

@@ -390,7 +390,7 @@ pub(super) fn notes(state: &StateDocument, member: &MemberState) -> Vec<String> 
             notes.push(format!("streamed {} of {}", bytes(progress.done), bytes(progress.total)));
         }
         if database.schema_agreed == Some(false) {
-            notes.push("schema disagreement".to_owned());
+            notes.push("schema not yet agreed".to_owned());
         }
     }
     let votes = state.roster.iter().any(|voter| voter.name == member.name);

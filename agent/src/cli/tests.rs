@@ -302,7 +302,8 @@ fn losing_orders_2(generations_ago: u64) -> StateDocument {
     let generation = protocol::id::Generation(state.members[2].generation.0 - generations_ago);
     let lost = vec![protocol::id::PilotId { name: name(2), generation }];
     let mesh = &mut std::sync::Arc::make_mut(state.members[0].report.as_mut().unwrap()).mesh;
-    (mesh.silent, mesh.ended) = (lost.clone(), lost);
+    mesh.silent = lost.clone();
+    mesh.ended = lost;
     state
 }
 
@@ -331,7 +332,8 @@ fn planned_restart_leaves_no_note_in_other_rows() {
     killed.members[2].liveness = Liveness::Silent;
     killed.operation = state().operation;
     let operation = killed.operation.as_mut().unwrap();
-    (operation.kind, operation.subject) = ("restart".into(), "orders-2".into());
+    operation.kind = "restart".into();
+    operation.subject = "orders-2".into();
     operation.step = "orders-2 is starting in its new pod".into();
     assert_eq!(status::step(operation), "starting in its new pod");
     for state in [restarting, killed, losing_orders_2(1)] {

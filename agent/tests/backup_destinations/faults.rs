@@ -142,7 +142,8 @@ async fn key_covers_every_object_and_class_only_chunks() {
         ("gs://backups/shop", "x-goog-encryption-kms-key-name", "x-goog-storage-class"),
     ] {
         let (mut site, objects) = model(url, |_| None);
-        (site.write.kms_key, site.write.storage_class) = (Some("keys/a".into()), Some("COLDLINE".into()));
+        site.write.kms_key = Some("keys/a".into());
+        site.write.storage_class = Some("COLDLINE".into());
         site.back_up("1").await.unwrap();
         let objects = objects.lock().unwrap();
         assert_eq!(objects.len(), 3);

@@ -23,7 +23,8 @@ async fn minio_over_tls_with_a_kms_key_a_storage_class_and_a_proxy() {
     let Some(server) = Server::minio(false) else { return };
     let (mut site, proxy) = (server.site(S3), Proxy::to(server.address));
     site.secret("HTTPS_PROXY", &proxy.url());
-    (site.write.kms_key, site.write.storage_class) = (Some("backups".into()), Some("REDUCED_REDUNDANCY".into()));
+    site.write.kms_key = Some("backups".into());
+    site.write.storage_class = Some("REDUCED_REDUNDANCY".into());
     site.use_every_operation().await;
     let (tunnels, chunks) = (proxy.tunnels(), chunks(&server));
     assert!(tunnels > 0 && chunks.len() == 2, "{chunks:?}");
@@ -34,7 +35,8 @@ async fn minio_over_tls_with_a_kms_key_a_storage_class_and_a_proxy() {
     site.set_data(b"third");
     site.write.storage_class = Some("NONE".into());
     refused(site.back_up("3").await, "Choose a storage class");
-    (site.write.kms_key, site.write.storage_class) = (Some("unknown".into()), None);
+    site.write.kms_key = Some("unknown".into());
+    site.write.storage_class = None;
     refused(site.back_up("3").await, "KMS key exists");
     assert_eq!(proxy.tunnels(), tunnels);
 

@@ -116,7 +116,24 @@ pub fn pool_fields(spec: &serde_json::Value) -> serde_json::Value {
         return serde_json::Value::Null;
     }
     let fields = ["pools", "resources", "storage", "heap"].into_iter();
-    fields.filter_map(|name| Some((name, spec.get(name)?.clone()))).collect()
+    let mut fields: serde_json::Value = fields.filter_map(|name| Some((name, spec.get(name)?.clone()))).collect();
+    // A dynamic setting overrides a static one.
+    let attributes = ["clusterSettings", "settings"].into_iter().find_map(|field| setting(&spec[field], AWARENESS));
+    if attributes.is_some_and(|attributes| attributes.to_string().split(['"', ',', ' ']).any(|name| name == "zone")) {
+        fields[policies::world::ZONE_AWARENESS] = true.into();
+    }
+    fields
+}
+
+/// The setting with the node attributes over which the copies of a shard are spread.
+pub(crate) const AWARENESS: &str = "cluster.routing.allocation.awareness.attributes";
+
+/// A setting whose name may be dotted, nested or both.
+fn setting<'a>(settings: &'a serde_json::Value, name: &str) -> Option<&'a serde_json::Value> {
+    settings.as_object()?.iter().find_map(|(key, value)| match name.strip_prefix(key.as_str())? {
+        "" => Some(value),
+        rest => setting(value, rest.strip_prefix('.')?),
+    })
 }
 
 impl SharedSpec {

@@ -19,6 +19,7 @@ pub use crate::database::cassandra::{Authentication, CassandraCluster, KIND, PLU
 pub use crate::database::cassandra::{ClientTls, InternodeTls, PlainText, Tls, render, render_with_document};
 pub use crate::database::unprofiled::definitions;
 pub use definition::{all_definitions, digests, roles};
+pub(crate) use desired::AWARENESS;
 pub use desired::{Cluster, Pool, SharedSpec, pool_fields};
 pub use features::{Binding, Features, ObjectMetadata, Service};
 pub use input::Loaded;

@@ -228,6 +228,11 @@ pub(crate) trait Injection: Sync {
     /// The cluster name and the seed hosts with which this container starts, as far as the input shows them.
     fn membership(&self, judge: &Judge<'_>, container: &str) -> (Option<String>, Vec<String>);
 
+    /// The roles of this container's server. Empty if it has the default ones.
+    fn roles(&self, _judge: &Judge<'_>, _container: &str) -> Vec<String> {
+        Vec::new()
+    }
+
     /// The content of a `driver.yaml` that uses the Secrets of these parts.
     fn driver_settings(&self, parts: &PilotParts) -> Map;
 
@@ -246,6 +251,11 @@ pub(crate) trait Injection: Sync {
     /// The same for an adopted cluster.
     fn adopted_removal_note(&self) -> Option<&'static str> {
         None
+    }
+
+    /// Whether passwords and TLS, also between members, are turned on together and only in a new cluster.
+    fn security_is_fixed(&self) -> bool {
+        false
     }
 
     /// Whether Kubernetes may roll the pilots into a running cluster, which is safe only if a ready pod lets the next one stop.

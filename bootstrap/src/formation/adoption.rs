@@ -23,6 +23,13 @@ pub fn adopt(world: &World, mint: &ClusterId) -> Plan {
     if !plan.reasons.is_empty() {
         return plan;
     }
+    if let Some(why) = &world.racks.refused {
+        refuse(&mut plan, set, format!("cannot adopt the cluster: {why}"));
+    }
+    // No member sees the nodes of a pool whose pods are being restarted.
+    for pool in world.set.adopted_pools().filter(|pool| !world.racks.sets.contains_key(*pool)) {
+        wait(&mut plan, pool, "its StatefulSet has no pilots yet: apply the whole output of `pilot inject`");
+    }
     let declared = world.declared();
     if declared.is_empty() {
         wait(&mut plan, set, "the replica count is 0: there are no members to adopt");
@@ -123,8 +130,8 @@ fn disagrees(
     let stranger = ring.iter().find(|line| line.status != RingStatus::Left && !members.contains_key(&line.identity));
     if let Some(line) = stranger.filter(|_| world.capabilities.administered) {
         let fact = format!(
-            "it sees node {}, which belongs to no pod of this StatefulSet (see `GET _cat/nodes?h=id,name&full_id`). Only \
-             a cluster of one StatefulSet can be adopted",
+            "it sees node {}, which belongs to no pod with a pilot (see `GET _cat/nodes?h=id,name&full_id`). If the \
+             cluster has other StatefulSets, add them with `pilot inject --adopt --all --pool NAME`",
             line.identity
         );
         return Some((Verdict::Refuse, fact));

@@ -38,10 +38,11 @@ impl Judge<'_> {
         }
         let (cluster, seeds) = self.profile.injection.membership(self, container);
         let services: Vec<&str> = seeds.iter().map(|seed| service_of(seed)).collect();
-        let own = self.set.text_at(&["metadata", "name"]).unwrap_or_default();
+        let (own, group) = (self.own_name(), self.extras.group.as_ref());
+        let is_adopted = |name: &str| name == own || group.is_some_and(|group| group.contains(name));
         for other in self.others {
             let (kind, name) = identity(other);
-            if !["StatefulSet", "Deployment"].contains(&kind) || (kind, name) == ("StatefulSet", own) {
+            if !["StatefulSet", "Deployment"].contains(&kind) || (kind == "StatefulSet" && is_adopted(name)) {
                 continue;
             }
             let Some((other_cluster, other_seeds)) = self.membership_of(other) else { continue };
@@ -52,14 +53,18 @@ impl Judge<'_> {
             if cluster == other_cluster && (finds_us || other_service.is_some_and(|name| services.contains(&name))) {
                 let found = format!("one part of a cluster that also includes {kind} {}", quiet(name));
                 let rule = "be the whole cluster, because the pilots would not manage the other members";
-                let remedy = "leave both as they are, and restore a backup into a new cluster with pools or racks";
-                self.object(&keys(&["metadata", "name"]), &found, rule, remedy);
+                let remedy = if kind == "StatefulSet" && !self.profile.roles.is_empty() {
+                    format!("adopt them together: add --all and --pool {}", quiet(name))
+                } else {
+                    "leave both as they are, and restore a backup into a new cluster with pools or racks".to_owned()
+                };
+                self.object(&keys(&["metadata", "name"]), &found, rule, &remedy);
             }
         }
     }
 
     /// The cluster name and seeds of another workload, if it runs the same database.
-    fn membership_of(&self, workload: &Map) -> Option<(Option<String>, Vec<String>)> {
+    pub(super) fn membership_of(&self, workload: &Map) -> Option<(Option<String>, Vec<String>)> {
         let (set, injection) = (Value::from(workload.clone()), self.profile.injection);
         let containers = set.list_at(&["spec", "template", "spec", "containers"]);
         let is_database = |container: &&Value| {

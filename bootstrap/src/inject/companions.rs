@@ -7,6 +7,7 @@ use crate::database::Profile;
 use crate::manifest::merge::merge;
 use crate::manifest::tree::{Map, Value, map};
 use crate::names;
+use crate::owned::adopted::POOL_OF;
 use crate::owned::rendered::member_ports;
 use crate::pod::PilotParts;
 use crate::rbac::{self, Subject};
@@ -63,8 +64,9 @@ pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options:
     let mut objects = Vec::new();
     if judge.extras.companions == Companions::All {
         let namespace = judge.set.text_at(&["metadata", "namespace"]).map(str::to_owned);
+        let racks = judge.extras.group.is_some();
         let subject =
-            Subject { set: facts.set.clone(), namespace, account: facts.account.clone(), document: None, racks: false };
+            Subject { set: facts.set.clone(), namespace, account: facts.account.clone(), document: None, racks };
         objects.extend(rbac::objects_for(profile, &subject, &profile.labels(&facts.set)));
         // Unlike the other objects, a policy is meant to be edited, so even a generated one stays.
         if options.policy.is_none() && judge.other("ConfigMap", &names::policy(&facts.set)).is_none() {
@@ -75,7 +77,8 @@ pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options:
         }
     }
     if facts.needs_discovery {
-        objects.push(discovery(&setup, profile, &facts.set, selector(judge.set)));
+        let of_pools = judge.extras.group.as_ref().map(|group| Map::default().with(POOL_OF, Some(&group.first)));
+        objects.push(discovery(&setup, profile, &facts.set, of_pools.as_ref().or(selector(judge.set))));
     }
     objects.retain(|object| {
         let (kind, name) = identity(object);
@@ -85,7 +88,7 @@ pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options:
     objects
 }
 
-fn mark(object: &mut Map, set: &str) {
+pub(super) fn mark(object: &mut Map, set: &str) {
     merge(object, &map! { "metadata": map! { "annotations": Map::default().with(GENERATED_FOR, Some(set)) } });
 }
 

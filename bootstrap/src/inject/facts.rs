@@ -8,15 +8,17 @@ use crate::database::Profile;
 use crate::manifest::tree::{Map, Value};
 use crate::names;
 use crate::pod;
-use policies::fault::{Fault, FaultKind, Position, quoted};
+use policies::fault::{Fault, FaultKind, Position, quiet, quoted};
 
 /// What a Service must do for the pilots.
 const DISCOVERY: &str = "select the pods and have clusterIP: None and publishNotReadyAddresses: true, so that pilots find each other before any pod is ready";
 
 /// A set into which pilots may be brought.
 pub(crate) struct Facts {
-    /// Its name.
+    /// Its name, or that of the first pool.
     pub(crate) set: String,
+    /// The roles of its members, if it is a pool.
+    pub(crate) roles: Vec<String>,
     /// Its headless Service.
     pub(crate) service: Option<String>,
     /// The database's container.
@@ -46,8 +48,17 @@ pub(crate) struct Judge<'a> {
     pub(crate) place: &'a dyn Fn(&[Step]) -> Position,
     /// Pilots were injected before.
     pub(crate) had_pilots: bool,
+    /// The containers and volumes that they brought.
+    pub(crate) earlier: &'a [String],
     pub(crate) faults: Vec<Fault>,
     pub(crate) notes: Vec<String>,
+}
+
+/// The command that deletes a StatefulSet and keeps its pods.
+pub(crate) fn orphan_command(set: &Value) -> String {
+    let name = quiet(set.text_at(&["metadata", "name"]).unwrap_or_default());
+    let namespace = set.text_at(&["metadata", "namespace"]).map_or("NAMESPACE".to_owned(), quiet);
+    format!("kubectl -n {namespace} delete statefulset {name} --cascade=orphan")
 }
 
 /// Steps into the pod template's spec.
@@ -127,10 +138,11 @@ impl Judge<'_> {
             let rule = format!("be adopted without it, which is all that pilots support for {}", self.profile.title);
             self.refuse(&keys(&["metadata"]), FaultKind::Unsupported, found, &rule, "omit --tls-secret");
         }
+        self.earlier_secrets(options);
         self.foreign_names();
         self.network();
         self.retention();
-        let set = self.name();
+        let set = self.name().map(|own| self.extras.group.as_ref().map_or(own, |group| group.first.clone()));
         let (service, needs_discovery) = self.service();
         let container = self.container(options);
         let data = container.as_deref().and_then(|container| self.data(container, options));
@@ -142,6 +154,7 @@ impl Judge<'_> {
                 (in_container(container, &["volumeMounts"]), Shape::List),
             ]);
             self.in_the_way(container);
+            self.check_pool(container, options);
             let profile = self.profile;
             profile.injection.check_container(self, container, data.as_ref().map(|data| data.path.as_str()), options);
             if options.adopt {
@@ -155,6 +168,7 @@ impl Judge<'_> {
             ["serviceAccountName", "serviceAccount"].iter().find_map(|field| find(self.set, &in_pod(&[field]))?.text());
         let facts = Facts {
             set: set?,
+            roles: self.profile.injection.roles(self, container.as_deref()?),
             service,
             needs_discovery,
             container: container?,
@@ -217,12 +231,13 @@ impl Judge<'_> {
         );
         let at = keys(&["spec", "podManagementPolicy"]);
         if find(self.set, &at).and_then(Value::text) != Some("Parallel") {
+            let remedy =
+                format!("run `{}`, which keeps pods and PVCs, then apply the injected file", orphan_command(self.set));
             self.conflict(
                 &at,
                 "not Parallel in the existing StatefulSet",
                 "be Parallel, and the field is immutable",
-                "run `kubectl delete statefulset NAME --cascade=orphan`, which keeps pods and PVCs, then apply \
-                 the injected file",
+                &remedy,
             );
         }
     }
@@ -320,6 +335,10 @@ impl Judge<'_> {
 
     /// The StatefulSet's Service, and whether the pilots need another.
     fn service(&mut self) -> (Option<String>, bool) {
+        // No Service of one pool lists the pods of the others.
+        if self.extras.group.is_some() {
+            return (None, true);
+        }
         let at = keys(&["spec", "serviceName"]);
         let name = find(self.set, &at).and_then(Value::text).filter(|name| !name.is_empty());
         let is_suitable = name.map_or(Some(false), |name| Some(can_discover(self.other("Service", name)?, self.set)));

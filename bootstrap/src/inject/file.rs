@@ -2,6 +2,7 @@
 
 use super::companions::{identity, is_generated_for};
 use super::edit::Step;
+use super::pools::Group;
 use super::{Extras, Fault, INJECTED, Options, inject_with, remove, warnings};
 use crate::cluster::input::other_operator;
 use crate::database::{self, Profile};
@@ -53,6 +54,13 @@ pub fn inject_file_for(
 /// # Errors
 /// As [`inject_file`].
 pub fn inject_file_with(text: &str, source: &str, options: &Options, extras: &Extras) -> Result<Done, Faults> {
+    match Group::find(text, source, options.set.as_deref(), &extras.pools)? {
+        Some(group) => group.inject(text, source, options, extras),
+        None => inject_one(text, source, options, extras),
+    }
+}
+
+pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &Extras) -> Result<Done, Faults> {
     let (mut documents, trees) = read_file(text, source)?;
     let (mut number, object) =
         choose(&documents, options.set.as_deref()).map_err(|fault| faults(source, vec![fault]))?;
@@ -106,6 +114,22 @@ fn belongs_to(object: &Map, set: &Map) -> bool {
 /// # Errors
 /// When there is none, or what was replaced cannot be understood.
 pub fn remove_file(text: &str, source: &str, set: Option<&str>) -> Result<Done, Faults> {
+    if set.is_none()
+        && let Some(group) = Group::find(text, source, None, &[])?
+    {
+        group.refuse_removal_at_once(source)?;
+    }
+    remove_one(text, source, set)
+}
+
+/// The file with this StatefulSet printed as an injection prints it.
+pub(super) fn laid_out(text: &str, source: &str, set: &str) -> Result<String, Faults> {
+    let (documents, _) = read_file(text, source)?;
+    let (number, object) = choose(&documents, Some(set)).map_err(|fault| faults(source, vec![fault]))?;
+    whole(&documents, number, object).map_err(|error| faults(source, vec![super::unwritable(&error)]))
+}
+
+fn remove_one(text: &str, source: &str, set: Option<&str>) -> Result<Done, Faults> {
     let (mut documents, trees) = read_file(text, source)?;
     let (number, object) = choose(&documents, set).map_err(|fault| faults(source, vec![fault]))?;
     let place = |at: &[Step]| place(trees[number].node.as_ref(), at);
@@ -123,9 +147,9 @@ pub fn remove_file(text: &str, source: &str, set: Option<&str>) -> Result<Done, 
     let there = object.get("metadata").is_some_and(|metadata| metadata.at(&["uid"]).is_some());
     if there && policy(object) != policy(&done.object) {
         done.notes.push(format!(
-            "spec.podManagementPolicy is restored, and the field is immutable: run `kubectl delete statefulset {} \
-             --cascade=orphan`, which keeps pods and PVCs, then apply this",
-            name(object)
+            "spec.podManagementPolicy is restored, and the field is immutable: run `{}`, which keeps pods and PVCs, then \
+             apply this",
+            super::facts::orphan_command(&object.clone().into())
         ));
         // It will be another one.
         if let Some(metadata) = done.object.get_mut("metadata").and_then(Value::map_mut) {
@@ -148,7 +172,7 @@ pub fn remove_file(text: &str, source: &str, set: Option<&str>) -> Result<Done, 
 /// What only a cluster writes into an object, which would refuse it when it comes back. The `uid` stays: by it a set that is there is known.
 const OF_THE_CLUSTER: [&str; 5] = ["resourceVersion", "generation", "creationTimestamp", "managedFields", "selfLink"];
 
-fn read_file(text: &str, source: &str) -> Result<(Vec<Document>, Vec<Tree>), Faults> {
+pub(super) fn read_file(text: &str, source: &str) -> Result<(Vec<Document>, Vec<Tree>), Faults> {
     let trees = read::trees(text, source, Dialect::Kubectl)?;
     let mut documents: Vec<Document> = trees.iter().map(Tree::document).collect();
     for object in documents.iter_mut().filter_map(|document| document.object.as_mut()) {
@@ -169,16 +193,16 @@ fn read_file(text: &str, source: &str) -> Result<(Vec<Document>, Vec<Tree>), Fau
     Ok((documents, trees))
 }
 
-fn faults(source: &str, found: Vec<Fault>) -> Faults {
+pub(super) fn faults(source: &str, found: Vec<Fault>) -> Faults {
     Faults::collect(source, found).unwrap_or(Faults { source: source.to_owned(), faults: Vec::new(), omitted: 0 })
 }
 
-fn is_set(object: &Map) -> bool {
+pub(super) fn is_set(object: &Map) -> bool {
     object.get("kind").and_then(Value::text) == Some("StatefulSet")
         && object.get("apiVersion").and_then(Value::text) == Some("apps/v1")
 }
 
-fn name(object: &Map) -> &str {
+pub(super) fn name(object: &Map) -> &str {
     object.get("metadata").and_then(Value::name).unwrap_or_default()
 }
 
@@ -225,7 +249,7 @@ fn choose<'d>(documents: &'d [Document], wanted: Option<&str>) -> Result<(usize,
             FaultKind::Conflict,
             format!("a manifest with the StatefulSets {}", names.join(", ")),
             "contain only one",
-            "select one with --set",
+            "select one with --set. To adopt the others as its pools, also name each with --pool",
         )),
     }
 }

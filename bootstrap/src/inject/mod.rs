@@ -13,6 +13,7 @@ pub mod edit;
 mod environment;
 pub(crate) mod facts;
 mod file;
+mod pools;
 mod requests;
 mod warnings;
 
@@ -87,6 +88,10 @@ pub struct Extras {
     pub companions: Companions,
     /// Whether to leave the user and group IDs to the platform.
     pub platform_ids: bool,
+    /// The other StatefulSets of the cluster that is adopted.
+    pub pools: Vec<String>,
+    /// Those, and the ones that an earlier injection adopted.
+    pub(crate) group: Option<pools::Group>,
 }
 
 /// A set with pilots.
@@ -141,8 +146,18 @@ fn inject_with(
     notes.extend(dropped);
     let root = Value::Map(object);
     let profile = extras.profile.unwrap_or_else(|| database::detect(&root, options));
-    let mut judge =
-        Judge { profile, extras, notes: Vec::new(), set: &root, others, place, faults: Vec::new(), had_pilots };
+    let brought: Vec<String> = earlier.iter().map(|earlier| earlier.name.clone()).collect();
+    let mut judge = Judge {
+        profile,
+        extras,
+        notes: Vec::new(),
+        set: &root,
+        others,
+        place,
+        faults: Vec::new(),
+        had_pilots,
+        earlier: &brought,
+    };
     if options.adopt && had_pilots && !adopted {
         judge.founded();
     }
@@ -168,6 +183,9 @@ fn inject_with(
         annotations.set(INJECTED, json(&record(&log)).map_err(|error| vec![unwritable(&error)])?);
     }
     notes.extend(warnings::of(&judge, &facts, &object));
+    if judge.is_additional_pool() {
+        return Ok((Injected { object, notes }, pools::binding(&judge, &facts)));
+    }
     let mut companions = companions::objects(&judge, &facts, &object, options);
     companions.extend(companions::driver_settings(&judge, &parts, &object, &mut notes));
     Ok((Injected { object, notes }, companions))
@@ -291,8 +309,9 @@ impl Work {
         {
             self.notes.push(format!(
                 "spec.podManagementPolicy becomes Parallel, and the field is immutable. If StatefulSet {} exists, \
-                 run `kubectl delete statefulset {0} --cascade=orphan` first. Its PVCs must be empty; to keep existing data, use --adopt",
+                 run `{}` first. Its PVCs must be empty; to keep existing data, use --adopt",
                 facts.set,
+                facts::orphan_command(self.editor.root()),
             ));
         }
         for entry in PilotParts::set_rules().entries() {
@@ -314,6 +333,9 @@ impl Work {
         let mut agent = parts.agent_for(profile);
         if facts.needs_discovery && facts.service.is_some() {
             agent.append("args", [format!("--seed={}:{}", names::discovery(&facts.set), pod::GOSSIP_PORT)]);
+        }
+        if let Some(group) = &extras.group {
+            self.join_pools(group, facts, &mut agent);
         }
         self.inherit(names, &mut agent);
         self.mount_parent(&facts.data, &mut agent);
@@ -491,7 +513,8 @@ impl Work {
                 ));
             }
             None => {
-                self.editor.set(&in_pod(&["serviceAccountName"]), names::account(&facts.set));
+                let account = names::account(self.editor.root().text_at(&["metadata", "name"]).unwrap_or_default());
+                self.editor.set(&in_pod(&["serviceAccountName"]), account);
                 self.editor.set(&token, false);
             }
         }

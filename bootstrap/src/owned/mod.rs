@@ -1,6 +1,7 @@
 //! What the objects that pilots keep are meant to be, and how they have drifted from that. When they are corrected is decided in
 //! [`policies::drift`].
 
+pub mod adopted;
 mod merge;
 mod pool_pod;
 pub mod racks;

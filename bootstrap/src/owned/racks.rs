@@ -69,6 +69,9 @@ impl Sets {
         pods: &[PoolPod],
         needed: &BTreeSet<&str>,
     ) -> Option<(SetFacts, RackFacts)> {
+        if let Some(adopted) = self.adopted_facts(name) {
+            return Some(adopted);
+        }
         let (first, written) = self.own.get(name)?;
         let refused = self.refuse(first, written, named).or_else(|| self.changed_roles(name, named));
         let mut racks = RackFacts { refused, ..RackFacts::default() };
@@ -100,6 +103,7 @@ impl Sets {
             };
             if let Some((facts, _)) = found {
                 let revision = facts.revision.clone().filter(|_| drift.as_ref().is_none_or(Drift::is_of_owner_only));
+                racks.pools.extend(further.removed_pool().map(|pool| (set.to_owned(), pool)));
                 racks.sets.insert(set.to_owned(), SetFacts { revision, ..facts.clone() });
             }
             racks.drift.extend(drift.filter(|_| !ends).map(|drift| (set.to_owned(), drift)));
@@ -213,6 +217,12 @@ fn pilot_arguments(set: &Value) -> impl Iterator<Item = &Value> {
     pilot_in(template).and_then(|at| template.pointer(&at)).into_iter().flat_map(|pilot| items(&pilot["args"]))
 }
 
+/// The roles of a StatefulSet's members. Empty if they have the default ones.
+pub(super) fn roles_of(set: &Value) -> BTreeSet<String> {
+    let listed = pilot_arguments(set).find_map(|argument| value_of(ROLES, argument));
+    listed.into_iter().flat_map(|roles| roles.split(',')).map(str::to_owned).collect()
+}
+
 /// The rack that the pilots of this set are told; none where it is not the same for all.
 fn rack_of(set: &Value) -> Option<&str> {
     let template = &set["spec"]["template"];
@@ -305,6 +315,14 @@ impl Further<'_> {
         if is_hidden {
             pool_pod::hide_from_clients(template, profile.client_port.name);
         }
+    }
+
+    /// What decisions need to know of a pool with a zone that is no longer listed.
+    fn removed_pool(&self) -> Option<world::Pool> {
+        let found = self.found?;
+        let zone = pilot_arguments(found).find_map(|argument| value_of(POOL_ZONE, argument))?;
+        let pool = world::Pool { zone: Some(zone.to_owned()), roles: roles_of(found), ..world::Pool::default() };
+        self.pool.is_none().then_some(pool)
     }
 
     /// A pool that is no longer listed keeps its roles until its members are decommissioned.

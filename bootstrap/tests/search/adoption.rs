@@ -171,3 +171,19 @@ fn what_an_operator_manages_is_not_adopted() {
         assert!(adopted(text, Some("users"), Some("certs")).unwrap_err().contains("(ECK)"));
     }
 }
+
+#[test]
+fn forgotten_flag_does_not_drop_a_secret() {
+    let secured = adopted(ELASTIC, Some("users"), Some("certs")).unwrap().after;
+    let errors = adopted(&secured, None, None).unwrap_err();
+    for flag in ["--credentials-secret", "--tls-secret"] {
+        assert!(errors.contains(&format!("{flag} is missing")), "{errors}");
+    }
+}
+
+#[test]
+fn running_open_cluster_cannot_get_tls() {
+    let open = inject_file(UNINJECTED, "", &options()).unwrap().after;
+    let errors = inject_file(&open, "", &Options { tls: Some("certs".into()), ..options() }).unwrap_err().to_string();
+    assert!(errors.contains("migrate the data"), "{errors}");
+}

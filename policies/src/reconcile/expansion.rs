@@ -57,10 +57,12 @@ pub(crate) fn due_before_join(world: &World, name: &PilotName) -> Option<String>
 pub(crate) fn wanted(world: &World, set: &SetFacts) -> Option<u64> {
     let of_cluster = world.set.storage.max(world.document.as_ref().and_then(|document| document.storage));
     let of_pool = match world.racks.pools.get(&set.object.name) {
-        Some(pool) => pool.storage.or(of_cluster),
+        Some(_) if world.has_adopted_pools() => None,
+        Some(pool) if pool.storage.is_some() => pool.storage,
+        Some(_) if world.racks.named.contains(&set.object.name) => of_cluster,
         // A pool that is not listed may have had a size of its own.
-        None if world.racks.are_in_use() => None,
-        None => of_cluster,
+        Some(_) | None if world.racks.are_in_use() => None,
+        Some(_) | None => of_cluster,
     };
     // Racks grow together, and pools separately.
     let grown = if world.racks.fixed_total().is_some() { set } else { &world.set }.automation.grown;

@@ -43,6 +43,10 @@ pub(crate) fn refuse(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
     if world.replicas() != wanted || !said.is_some_and(over) {
         return Ok(None);
     }
+    // The refused replica count has been set back, so the condition is all that is left of it. The next operation clears it.
+    if world.has_adopted_pools() {
+        return Ok(None);
+    }
     let change = |record: &mut ClusterRecord| record.say_no_more(SIZE_REFUSED);
     cx.write(
         plan.clone(),
@@ -75,7 +79,13 @@ pub(crate) fn give(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, Ou
         let change = |r: &mut ClusterRecord| record_refusal(r, *rule, message);
         return cx.write(plan.clone(), change, *rule, message.clone()).map(Some);
     }
-    let give = |set: &SetFacts| give_to(cx, plan, set, wanted.of(&set.object.name), refused.clone());
+    // An adopted pool's replica count is the only record of its request, which has to outlast a wait for the other pools.
+    let keeps_requests = world.has_adopted_pools() && world.racks.refused.is_some();
+    let target = |set: &SetFacts| match set.wanted() {
+        requested @ 1.. if keeps_requests => requested,
+        _ => wanted.of(&set.object.name),
+    };
+    let give = |set: &SetFacts| give_to(cx, plan, set, target(set), refused.clone());
     world.sets().map(give).find_map(Result::transpose).transpose()
 }
 

@@ -71,6 +71,7 @@ impl fmt::Display for Scaled {
 impl World {
     /// Replaces the sizes in the cluster resource with those that rules have chosen. Call it once, before any decision.
     pub fn apply_rule_sizes(&mut self) {
+        self.size_adopted_pools();
         let apply = |set: &mut SetFacts, size: &mut u32| {
             set.automation.declared = Some(*size);
             *size = set.automation.scaled.filter(|scaled| scaled.overrides(*size)).map_or(*size, |scaled| scaled.to);

@@ -3,6 +3,7 @@
 //! A write can only be aimed by a [`Target`], and a `Target` can only be had from a fact that was read and whose
 //! stamp is not above the writer's epoch. So a coordinator cannot build a write to something it has not read.
 
+mod adopted;
 mod automation;
 mod capabilities;
 mod context;
@@ -21,7 +22,7 @@ pub use document::{DocumentStatus, Kept, SearchMemberStatus, SearchStatus, Statu
 pub use drift::{Drift, Owned};
 pub use fence::{Finding, OUT_OF_SERVICE, Question};
 pub use pilots::{PilotObject, PilotStatus};
-pub use pool::{Pool, PoolFacts, PoolSize, Rack, RackFacts, share};
+pub use pool::{Pool, PoolFacts, PoolSize, Rack, RackFacts, ZONE_AWARENESS, share};
 
 use crate::policy::Policy;
 use digests::Digests;

@@ -101,6 +101,16 @@ impl PoolFacts {
     }
 }
 
+/// The key of [`super::DocumentFacts::pools`] that is true if the server spreads the copies of a shard over the pools' zones.
+pub const ZONE_AWARENESS: &str = "zoneAwareness";
+
+impl super::World {
+    /// Whether the cluster resource turns on zone awareness.
+    pub(crate) fn balances_zones(&self) -> bool {
+        self.document.as_ref().is_some_and(|document| document.pools[ZONE_AWARENESS] == true)
+    }
+}
+
 /// How many of so many members the rack at this place has, counted from 0. What does not divide goes to the first ones.
 pub fn share(members: u32, racks: usize, place: usize) -> u32 {
     let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);

@@ -346,3 +346,32 @@ fn fixed_sizes_above_the_policy_bound_are_refused() {
     assert!(refusal.starts_with("the pools have 103 members in total, but `scale.bounds.max`"), "{refusal}");
     assert!(sized(&mut world).0.is_empty());
 }
+
+#[test]
+fn adopted_pool_keeps_its_request_while_the_pools_are_refused() {
+    let mut world = two([3, 3], [3, 2], 6);
+    world.document = None;
+    world.set.requests.insert(protocol::request::POOLS.to_owned(), SECOND.to_owned());
+    world.racks.named.clear();
+    world.racks.refused = Some("the versions differ".to_owned());
+    while matches!(plan(&world).act, Some(Act::WriteRecord { .. })) {
+        written(&mut world);
+    }
+    let (sizes, plan) = sized(&mut world);
+    assert_eq!(sizes, ["c-b 3/2"]);
+    assert_eq!(begun(&plan), None);
+}
+
+#[test]
+fn last_nodes_of_one_of_two_aware_zones_stay() {
+    let mut world = two([3, 3], [3, 3], 6);
+    world.capabilities = policies::world::Capabilities::SEARCH;
+    world.document.as_mut().unwrap().pools = json!({ "zoneAwareness": true });
+    for (set, size) in [("c", 3), (SECOND, 0)] {
+        let pool = Pool { zone: Some(set.to_owned()), size: PoolSize::Fixed(size), ..Pool::default() };
+        world.racks.pools.insert(set.to_owned(), pool);
+    }
+    written(&mut world);
+    let refusal = record(&mut world).condition(SIZE_REFUSED).expect("refused").message.clone();
+    assert!(refusal.contains("zone awareness allows 2 of an index's 3 copies"), "{refusal}");
+}

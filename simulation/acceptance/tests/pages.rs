@@ -259,6 +259,14 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "simulation/acceptance/tests/kubernetes_search/groups.rs",
+        &[
+            "for release in orders orders-hot; ",
+            "pilot inject -f releases.yaml ",
+            "kubectl -n shop scale statefulset/orders-hot ",
+        ],
+    ),
+    (
         "simulation/acceptance/tests/model_kubernetes/kubectl.rs",
         &[
             "kubectl -n shop get pvc -l ",

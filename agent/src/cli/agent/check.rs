@@ -210,7 +210,8 @@ impl AgentArgs {
         let pod = pod.and_then(|text| door.name("--pod", text));
         if let (Some(set), Some(pod)) = (&set, &pod) {
             let of_set = bootstrap::names::may_be_pod_of(set.as_str(), pod);
-            if !of_set {
+            let of_pool = pod.ordinal().is_some() && bootstrap::names::may_be_adopted_pool(set.as_str(), pod.set());
+            if !of_set && !(of_pool && self.adopt) {
                 door.fault(format!("--pod is `{pod}` but must be a pod of --set, such as `{set}-0`"));
             }
         }

@@ -123,7 +123,7 @@ pub(super) async fn wait(target: &Target) -> Done {
     loop {
         let (_, state, pending) = read(&cluster).await?;
         let record = &state.record;
-        followed = followed.filter(|_| !pending).or_else(|| record.task.clone().filter(|_| !pending));
+        followed = if pending { None } else { followed.or_else(|| record.task.clone()) };
         if followed.as_ref().is_some_and(|task| state.details.restore_of(&task.id).is_some()) {
             progress.describe_restore(&state);
         }

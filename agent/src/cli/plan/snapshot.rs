@@ -128,9 +128,11 @@ impl Snapshot {
             .document_facts(name, world.document.as_ref(), &racks)
             .ok_or(format!("StatefulSet {name} does not exist"))?;
         world.set = set;
-        if lists_pools || !racks.is_empty() {
+        if lists_pools || !racks.is_empty() || world.has_adopted_pools() {
             world.racks = pools;
         }
+        let is_own = |set: &str| set == name || racks.contains(set) || self.sets.own.contains_key(set);
+        world.claims.retain(|pod, _| is_own(pod.set()));
         world.apply_rule_sizes();
         Ok(world)
     }

@@ -4,6 +4,7 @@ use super::{Level, cluster_name, disk_percent, overview, phase, phase_name};
 use crate::pilot::state::{MemberState, StateDocument};
 use protocol::database::DatabasePhase;
 use protocol::overview::Notice;
+use protocol::report::ApiReach;
 use protocol::search::{HealthStatus, worst_health};
 use protocol::view::Liveness;
 use serde::Serialize;
@@ -69,6 +70,10 @@ fn mesh(state: &StateDocument, namespace: &str) -> Vec<Finding> {
     }
     let quorum = "make sure that most pilots run, and reach each other and the Kubernetes API";
     match state.coordinator.as_ref().map(|coordinator| &coordinator.degraded) {
+        None if state.roster.is_empty() && state.me.api != ApiReach::Unreachable => {
+            let wait = "wait; if this lasts a minute, check that the pilots reach each other and the Kubernetes API";
+            findings.push(Finding::new(Level::Working, "the first coordinator is being elected".to_owned(), wait));
+        }
         None => add("there is no coordinator".to_owned(), quorum),
         Some(Some(reason)) => add(format!("the coordinator cannot act: {reason}"), quorum),
         Some(None) => {}

@@ -8,6 +8,7 @@ mod sets;
 
 use crate::kubernetes::call::{Answer, Call, Failure, LeaseContent, LeaseFacts, OwnPod};
 use bootstrap::cluster::{self, Cluster, Pool, Quantity};
+use bootstrap::owned::adopted::POOL_OF;
 use bootstrap::owned::racks::RACK_OF;
 pub use encode::{encode, encode_for};
 pub use items::Item;
@@ -245,8 +246,25 @@ impl Names {
         bootstrap::names::may_be_pod_of(&self.set, &pod).then_some(pod)
     }
 
+    /// The same, or a pod that can be one of an adopted pool.
+    fn pod_of_any_pool(&self, name: &str) -> Option<PilotName> {
+        let (set, _) = name.rsplit_once('-')?;
+        if !bootstrap::names::may_be_adopted_pool(&self.set, set) {
+            return self.pod_of(name);
+        }
+        PilotName::parse(name).ok().filter(|pod| pod.ordinal().is_some())
+    }
+
     fn pod_of_claim(&self, name: &str) -> Option<PilotName> {
-        self.pod_of(name.strip_prefix(self.claim_template.as_str())?.strip_prefix('-')?)
+        let pod = name.strip_prefix(self.claim_template.as_str()).and_then(|rest| rest.strip_prefix('-'));
+        let shared = pod.and_then(|pod| self.pod_of_any_pool(pod));
+        // The official search charts name each claim template after its StatefulSet.
+        if shared.is_some() || ![self.set.as_str(), self.pod.set()].contains(&self.claim_template.as_str()) {
+            return shared;
+        }
+        let (twice, _) = name.rsplit_once('-')?;
+        let (template, pod) = name.split_at_checked(twice.len() / 2)?;
+        self.pod_of_any_pool(pod.strip_prefix('-')?).filter(|pod| pod.set() == template)
     }
 }
 
@@ -265,10 +283,12 @@ pub fn decode_items(
         Call::ListPods => {
             // One that somebody made by hand under such a name is nobody's whom pilots may touch.
             let owned = |name: &PilotName, body: &Value| {
-                let of_cluster = name.set() == names.set || body["metadata"]["labels"][RACK_OF] == names.set;
+                let labels = &body["metadata"]["labels"];
+                let of_cluster =
+                    name.set() == names.set || labels[RACK_OF] == names.set || labels[POOL_OF] == names.set;
                 (of_cluster && is_made_by(body, name.set())).then(|| pod(body)).transpose()
             };
-            list(items, |name| names.pod_of(name), owned).map(|pods| Answer::Pods(pods, version.clone()))
+            list(items, |name| names.pod_of_any_pool(name), owned).map(|pods| Answer::Pods(pods, version.clone()))
         }
         Call::ListClaims => {
             let claims = list(items, |name| names.pod_of_claim(name), |_, body| claim(body).map(Some))?;

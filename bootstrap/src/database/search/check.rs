@@ -1,11 +1,10 @@
 //! Pools that are well-formed, but whose members would not start or would get no shards.
 
+use crate::cluster::AWARENESS;
 use crate::cluster::check::given::{self, Given};
 use crate::cluster::reader::{Found, Reader};
 use crate::manifest::node::NodeExt;
 use policies::fault::{FaultKind, quiet};
-
-const AWARENESS: &str = "cluster.routing.allocation.awareness.attributes";
 
 fn pools<'n>(spec: &Found<'n>) -> Vec<Found<'n>> {
     spec.find("pools").map(|pools| pools.items()).unwrap_or_default()

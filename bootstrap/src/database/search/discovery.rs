@@ -6,7 +6,7 @@ use super::inject::Configuration;
 use crate::inject::adoption::{hosts, service_of};
 use crate::inject::companions::selects;
 use crate::inject::edit::keys;
-use crate::inject::facts::{Judge, in_container};
+use crate::inject::facts::{Judge, in_container, orphan_command};
 use crate::manifest::{Map, Value};
 use policies::fault::quiet;
 
@@ -34,9 +34,9 @@ pub(super) fn check(judge: &mut Judge<'_>, container: &str, configuration: &Conf
         return;
     }
     let remedy = format!(
-        "set it to Parallel in the input. The field is immutable, so before you apply the result, run `kubectl delete \
-         statefulset {} --cascade=orphan`, which keeps pods and PVCs, and check that spec.replicas is the current count",
-        quiet(judge.set.text_at(&["metadata", "name"]).unwrap_or_default())
+        "set it to Parallel in the input. The field is immutable, so before you apply the result, run `{}`, which \
+         keeps pods and PVCs, and check that spec.replicas is the current count",
+        orphan_command(judge.set)
     );
     let why = "after all pods have stopped, the first would wait forever for the others";
     if replicas == Some(1) {
@@ -60,7 +60,8 @@ fn check_seeds(judge: &mut Judge<'_>, container: &str, configuration: &Configura
         return judge.object(&in_container(container, &[]), &format!("a server without {SEEDS}"), rule, &remedy);
     }
     let services: Vec<Option<&Map>> = seeds.iter().map(|seed| judge.other("Service", service_of(seed))).collect();
-    if services.iter().flatten().any(|service| lists_unready_pods(service, judge.set)) {
+    let pools = judge.pools();
+    if services.iter().flatten().any(|service| pools.iter().any(|set| lists_unready_pods(service, set))) {
         return;
     }
     if services.is_empty() || services.contains(&None) {
@@ -74,7 +75,8 @@ fn check_seeds(judge: &mut Judge<'_>, container: &str, configuration: &Configura
     let rule = "resolve to them before they are ready, or the cluster cannot form after all its pods have stopped";
     let remedy = format!(
         "if Service {name} selects these pods, set publishNotReadyAddresses: true in it, and let clients use another Service. \
-         If it selects others, this is one part of a larger cluster, which cannot be adopted"
+         If it selects others, this is one part of a larger cluster: add its other StatefulSets to the input, and name \
+         them with --pool"
     );
     judge.object(&configuration.place(container, SEEDS), &found, rule, &remedy);
 }

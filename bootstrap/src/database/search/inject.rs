@@ -4,7 +4,7 @@
 //! So a manifest that depends on either is rejected here, before it is applied.
 
 use super::settings::{flatten, is_owned};
-use super::{Product, adoption, security};
+use super::{Product, adoption, roles, security};
 use crate::database::Injection;
 use crate::inject::adoption::hosts;
 use crate::inject::database::Image;
@@ -13,7 +13,6 @@ use crate::inject::facts::{Judge, in_container, in_env, in_pod};
 use crate::inject::{Options, Work};
 use crate::manifest::{Map, Value};
 use crate::pod::{self, PilotParts};
-use policies::fault::quoted;
 
 /// Settings that take effect from a configuration file although the pilot manages them, because it sets no variable in their place.
 const NOT_OVERRIDDEN: [&str; 6] = [
@@ -78,7 +77,7 @@ impl Injection for Product {
             judge.conflict(&at, "true", rule, "remove it; the restricted Pod Security level does not require it");
         }
         let configuration = self.configuration(judge, container);
-        check_roles(judge, container, &configuration, options.adopt);
+        roles::check(judge, container, &configuration, options.adopt);
         // An adopted server keeps its roles and discovery, which have their own checks.
         let is_kept = |name: &str| options.adopt && !name.starts_with("cluster.initial_");
         let is_refused = |name: &str| NOT_OVERRIDDEN.contains(&name) && !is_kept(name);
@@ -164,6 +163,10 @@ impl Injection for Product {
         (configuration.get("cluster.name").map(str::to_owned), seeds)
     }
 
+    fn roles(&self, judge: &Judge<'_>, container: &str) -> Vec<String> {
+        roles::of(&self.configuration(judge, container))
+    }
+
     fn driver_settings(&self, parts: &PilotParts) -> Map {
         security::driver_settings(self.profile, true)
             .with("volume", Some(&parts.data))
@@ -180,6 +183,10 @@ impl Injection for Product {
 
     fn adopted_removal_note(&self) -> Option<&'static str> {
         Some(adoption::REMOVAL_NOTE)
+    }
+
+    fn security_is_fixed(&self) -> bool {
+        true
     }
 
     /// A member serves before its shards have recovered, so the next pod could hold their only current copy.
@@ -228,27 +235,6 @@ impl Product {
             let remedy =
                 format!("pass {SECURITY_FLAGS}; or to run without security, set the variable {name} to \"{off}\"");
             judge.conflict(&in_container(container, &["env"]), found, rule, &remedy);
-        }
-    }
-}
-
-/// A StatefulSet with only some roles is one group of a larger cluster. With pilots, it would form a cluster of its own.
-fn check_roles(judge: &mut Judge<'_>, container: &str, configuration: &Configuration, adopts: bool) {
-    let rule = "include data, and master or cluster_manager, because pilots manage one StatefulSet with all roles";
-    let remedy = if adopts {
-        "a cluster of several StatefulSets cannot be adopted, so leave the roles as they are: take a snapshot, and restore it \
-         into a new cluster with pools"
-    } else {
-        "inject pilots only if this StatefulSet is the whole cluster, and then remove the setting"
-    };
-    let roles = configuration.get("node.roles").unwrap_or_default();
-    let has = |role: &str| roles.split(',').any(|one| one.trim_matches([' ', '[', ']', '"']) == role);
-    if configuration.has("node.roles") && !(has("data") && (has("master") || has("cluster_manager"))) {
-        judge.conflict(&configuration.place(container, "node.roles"), &quoted(roles), rule, remedy);
-    }
-    for name in ["node.master", "node.data"] {
-        if adopts && configuration.get(name) == Some("false") {
-            judge.conflict(&configuration.place(container, name), &format!("{name}: false"), rule, remedy);
         }
     }
 }

@@ -7,6 +7,7 @@ mod inject;
 mod pools;
 mod read;
 mod render;
+mod roles;
 mod rules;
 mod security;
 mod settings;

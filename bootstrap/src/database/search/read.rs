@@ -79,6 +79,10 @@ impl Resource for Product {
         // Lines and columns would refer to this JSON text, which the user never sees.
         let describe =
             |Fault { path, found, rule, remedy, .. }: &Fault| format!("{path} is {found} but must {rule}: {remedy}");
+        let mut fields = fields.clone();
+        if let Some(fields) = fields.as_object_mut() {
+            fields.remove(policies::world::ZONE_AWARENESS);
+        }
         let mut node = policies::file::read_object(&fields.to_string()).map_err(|fault| describe(&fault))?;
         crate::cluster::normalize::spellings(&mut node);
         let mut reader = Reader { profile: self.profile, faults: Vec::new() };

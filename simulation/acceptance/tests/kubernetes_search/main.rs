@@ -16,6 +16,7 @@ mod adopt;
 #[path = "../kubernetes_story/cluster.rs"]
 #[allow(dead_code, reason = "shared with the Cassandra tests, which use the rest")]
 mod cluster;
+mod groups;
 mod observe;
 mod pools;
 mod single;
@@ -33,8 +34,12 @@ type Outcome = Result<(), ScenarioError>;
 type Part = Scenario<Site, Outcome>;
 
 /// The name of each line, its first StatefulSet, and its scenarios.
-const LINES: [(&str, &str, &[Part]); 3] =
-    [("single", "orders", single::PARTS), ("pools", "orders", pools::PARTS), ("adopt", adopt::SET, adopt::PARTS)];
+const LINES: [(&str, &str, &[Part]); 4] = [
+    ("single", "orders", single::PARTS),
+    ("pools", "orders", pools::PARTS),
+    ("adopt", adopt::SET, adopt::PARTS),
+    ("groups", adopt::SET, groups::PARTS),
+];
 
 fn main() -> ExitCode {
     // The documented commands call this program as `pilot`.

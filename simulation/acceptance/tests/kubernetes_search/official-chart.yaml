@@ -1,11 +1,12 @@
 # A Helm template with what matters to adoption in the official OpenSearch and Elastic charts: names, selector, variables,
 # probes, update strategy and default security. It omits their root init containers, which a restricted namespace rejects.
 {{- $isElastic := eq .Values.product "elasticsearch" }}
+{{- $name := printf "orders-%s" (.Values.nodeGroup | default "master") }}
 {{- $home := printf "/usr/share/%s" .Values.product }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: orders-master-config
+  name: {{ $name }}-config
 data:
   {{ .Values.product }}.yml: |
     network.host: 0.0.0.0
@@ -15,33 +16,33 @@ data:
 apiVersion: v1
 kind: Service
 metadata:
-  name: orders-master-headless
+  name: {{ $name }}-headless
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: { app: orders-master }
+  selector: { app: {{ $name }} }
   ports: [{ name: http, port: 9200 }, { name: transport, port: 9300 }]
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: orders-master-pdb
+  name: {{ $name }}-pdb
 spec:
   maxUnavailable: 1
-  selector: { matchLabels: { app: orders-master } }
+  selector: { matchLabels: { app: {{ $name }} } }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: orders-master
+  name: {{ $name }}
 spec:
-  serviceName: orders-master-headless
-  replicas: 3
+  serviceName: {{ $name }}-headless
+  replicas: {{ .Values.replicas }}
   podManagementPolicy: Parallel
   updateStrategy: { type: RollingUpdate }
-  selector: { matchLabels: { app: orders-master } }
+  selector: { matchLabels: { app: {{ $name }} } }
   template:
-    metadata: { labels: { app: orders-master } }
+    metadata: { labels: { app: {{ $name }} } }
     spec:
       securityContext: { fsGroup: 1000, runAsUser: 1000, runAsNonRoot: true, seccompProfile: { type: RuntimeDefault } }
       automountServiceAccountToken: {{ $isElastic }}
@@ -61,11 +62,13 @@ spec:
           readinessProbe: { tcpSocket: { port: 9200 }, periodSeconds: 5 }
           env:
             - { name: node.name, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            - { name: cluster.initial_master_nodes, value: "orders-master-0,orders-master-1,orders-master-2," }
+            {{- if contains "master" .Values.roles }}
+            - { name: cluster.initial_master_nodes, value: "{{ range until (int .Values.replicas) }}{{ $name }}-{{ . }},{{ end }}" }
+            {{- end }}
             - { name: discovery.seed_hosts, value: orders-master-headless }
             - { name: cluster.name, value: orders }
             - { name: network.host, value: 0.0.0.0 }
-            - { name: node.roles, value: "master,ingest,data,remote_cluster_client," }
+            - { name: node.roles, value: "{{ .Values.roles }}," }
             - name: {{ $isElastic | ternary "ES" "OPENSEARCH" }}_JAVA_OPTS
               value: {{ .Values.javaOptions }}
             - name: {{ $isElastic | ternary "ELASTIC_PASSWORD" "OPENSEARCH_INITIAL_ADMIN_PASSWORD" }}
@@ -81,17 +84,17 @@ spec:
             {{- end }}
             {{- end }}
           volumeMounts:
-            - { name: orders-master, mountPath: {{ $home }}/data }
+            - { name: {{ $name }}, mountPath: {{ $home }}/data }
             - { name: config-copy, mountPath: {{ $home }}/config/{{ .Values.product }}.yml, subPath: {{ .Values.product }}.yml }
             {{- if $isElastic }}
             - { name: certs, mountPath: {{ $home }}/config/certs, readOnly: true }
             {{- end }}
       volumes:
-        - { name: config, configMap: { name: orders-master-config } }
+        - { name: config, configMap: { name: {{ $name }}-config } }
         - { name: config-copy, emptyDir: {} }
         {{- if $isElastic }}
         - { name: certs, secret: { secretName: orders-master-certs } }
         {{- end }}
   volumeClaimTemplates:
-    - metadata: { name: orders-master }
+    - metadata: { name: {{ $name }} }
       spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Gi } } }

@@ -241,6 +241,19 @@ impl Story {
         Ok(Told::Shown)
     }
 
+    /// With `OrderedReady`, the first pod must become ready alone before Kubernetes creates the second.
+    pub(crate) async fn delete_all_ordered_pods(&mut self) -> Outcome {
+        let (before, begun) = (self.hosts().await?, Instant::now());
+        self.cluster.kubectl(&["delete", "pod", "-l", "statefulset.kubernetes.io/pod-name", "--grace-period=5"])?;
+        self.rolled("three new pods", 3, true).await?;
+        self.watcher.until("three members", PATIENCE, |seen| seen.mesh.is_settled(3)).await?;
+        self.until_all_up(3).await?;
+        let after = self.hosts().await?;
+        must(after == before, format!("the members are {after:?}, and were {before:?}"))?;
+        self.evidence.step("all pods deleted", begun.elapsed(), None, "they returned in order, with their host IDs");
+        Ok(Told::Shown)
+    }
+
     /// The pilots go, and all of them stay who they are.
     pub(crate) async fn give_back(&mut self) -> Outcome {
         let before = self.hosts().await?;

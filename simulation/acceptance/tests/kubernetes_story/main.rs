@@ -144,6 +144,7 @@ const ADOPT: &[Part] = &[
     (Setup, "rows_are_written_from_here_to_the_end", |s| Box::pin(s.write())),
     (Setup, "pilots_are_injected_one_by_one_and_adopt_the_three_as_who_they_are", |s| Box::pin(s.adopt())),
     (Members(3), "pilots_roll_the_set_once_that_is_handed_to_them", |s| Box::pin(s.hand_roll_over())),
+    (Members(3), "ordered_pods_return_after_all_were_deleted", |s| Box::pin(s.delete_all_ordered_pods())),
     (Members(3), "a_fourth_member_joins_by_kubectl_scale", |s| Box::pin(s.scale(4))),
     (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
     (Members(4), "the_pilots_are_taken_out_and_the_four_run_on_as_who_they_are", |s| Box::pin(s.give_back())),

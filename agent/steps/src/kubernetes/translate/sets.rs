@@ -4,7 +4,8 @@ use super::pods::{sidecar, template};
 use super::{Item, Names, OF, WANTED_SIZE, annotation, count, object, unreadable};
 use crate::kubernetes::call::Failure;
 use bootstrap::cluster::DOCUMENT;
-use bootstrap::names::rack_of;
+use bootstrap::names::{may_be_adopted_pool, rack_of};
+use bootstrap::owned::adopted::is_pool_of;
 use bootstrap::owned::racks::{RACK_OF, Sets};
 use policies::digests::Digests;
 use policies::world::{GROWN_BY_RULE, SCALED_BY_RULE, Scaled, SetAutomation, SetFacts, Size};
@@ -82,11 +83,11 @@ pub(super) fn sets(names: &Names, items: impl IntoIterator<Item = impl Item>) ->
     for item in items {
         let name = item.name().into_owned();
         let is_first = name == names.set;
-        if !is_first && rack_of(&names.set, &name).is_none() {
+        if !is_first && rack_of(&names.set, &name).is_none() && !may_be_adopted_pool(&names.set, &name) {
             continue;
         }
         let mut body = item.whole()?.into_owned();
-        if is_first || body["spec"]["selector"]["matchLabels"][RACK_OF] == names.set {
+        if is_first || body["spec"]["selector"]["matchLabels"][RACK_OF] == names.set || is_pool_of(&body, &names.set) {
             let facts = set(&body)?;
             // Half of its bytes, and of no use here.
             if let Some(metadata) = body.get_mut("metadata").and_then(Value::as_object_mut) {

@@ -2,7 +2,6 @@
 //! took the first set for all would take the members of the others for gone.
 
 use super::leadership::Seen;
-use bootstrap::names;
 use bootstrap::owned::racks::Sets;
 use policies::racks::recorded;
 use protocol::id::PilotName;
@@ -18,6 +17,7 @@ impl Seen {
     /// Whether more sets than the first have to be read.
     pub(crate) fn shows_racks(&self) -> bool {
         self.document.as_ref().is_some_and(|document| !document.racks.is_empty() || !document.pools.is_null())
+            || self.set.adopted_pools().next().is_some()
             || !self.needed().is_empty()
     }
 
@@ -39,7 +39,7 @@ impl Seen {
         let mut claims = std::mem::take(&mut self.claims);
         let (needed, racks) = (self.needed(), &self.racks);
         let is_rack = |set: &str| needed.contains(set) || racks.sets.contains_key(set) || racks.drift.contains_key(set);
-        claims.retain(|pod, _| names::rack_of(&self.set.object.name, pod.set()).is_none() || is_rack(pod.set()));
+        claims.retain(|pod, _| pod.set() == self.set.object.name || is_rack(pod.set()));
         Self { claims, ..self }
     }
 }
