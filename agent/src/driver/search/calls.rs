@@ -140,7 +140,7 @@ mod tests {
             settings: serde_json::from_value(settings).unwrap(),
             has_failed_allocations: false,
             knows_roles: true,
-            knows_places: true,
+            retry_at: None,
         };
         request(Product::OpenSearch, call, &seen).2.unwrap()
     }
