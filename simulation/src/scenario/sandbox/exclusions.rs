@@ -48,8 +48,10 @@ pub async fn jobs_leave_out_tables(stage: &mut Stage) -> Result<(), StoryError> 
     let scheduled = repaired().await?;
     must(scheduled == ["mixed.rows"], format!("the schedule has repaired {scheduled:?}"))?;
     let list = pilot(stage, "job list -o wide").await?;
-    let has_time = |table: &str| list.lines().any(|line| line.starts_with(table));
-    must(TABLES.into_iter().filter(|table| has_time(table)).eq(["mixed.rows"]), list.clone())?;
+    // The others keep the time of an earlier complete repair, if there was one.
+    let time_of = |table: &str| list.lines().find_map(|line| line.strip_prefix(table)).map(str::trim);
+    let has_new_time = |table: &&str| time_of(table).is_some() && time_of(table) == time_of("mixed.rows");
+    must(TABLES.into_iter().filter(has_new_time).eq(["mixed.rows"]), list.clone())?;
     must(list.contains("all except behind, mixed.samples, mixed.skipped and 1 more"), list.clone())?;
 
     let refusal = pilot(stage, &format!("job start repair --only {STAGING}")).await;
