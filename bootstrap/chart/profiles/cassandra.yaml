@@ -76,7 +76,7 @@ rules:
     unless: ""
     needs: authentication
   - names: >-
-      (?i)cassandra[._](settings\.|cfg_yaml_)?(authenticator|authorizer)(\.class_name)?
+      (?i)cassandra[._](settings[._]|cfg_yaml_)?(authenticator|authorizer)([._]+class_name)?
     unless: "|.*AllowAll.*"
     needs: authentication
   - names: >-
@@ -84,11 +84,11 @@ rules:
     unless: (?i)|false|no|none|0
     needs: authentication
   - names: >-
-      (?i)cassandra[._](settings\.)?(client_encryption(_options[._]enabled)?|enable_(ssl|tls)|(ssl|tls)_enabled)
+      (?i)cassandra[._](settings[._]|cfg_yaml_)?(client_encryption(_options[._]+enabled)?|enable_(ssl|tls)|(ssl|tls)_enabled)
     unless: (?i)|false|no|none|0
     needs: tls.client
   - names: >-
-      (?i)cassandra[._](settings\.)?(server_encryption_options[._])?internode_encryption
+      (?i)cassandra[._](settings[._]|cfg_yaml_)?(server_encryption_options[._]+)?internode_encryption
     unless: (?i)|false|no|none|0
     needs: tls.internode
   securityRemedy: set `authentication` for passwords and `tls` for encryption, and then remove it

@@ -116,6 +116,19 @@ rules:
       be false, because the server stops if it cannot lock its memory, which a
       restricted pod does not allow
     remedy: remove it; Kubernetes gives pods no swap by default
+  - names: >-
+      (?i).*security[._](http[._]ssl[._]client_+authentication|ssl[._]http[._]clientauth_+mode)
+    unless: (?i)|none|optional
+    rule: not require client certificates, because the pilot would turn that off
+    remedy: remove it, and check the certificates in a proxy in front of the cluster
+  - names: (ES|OPENSEARCH)_PATH_CONF
+    unless: "|/usr/share/(open|elastic)search/config/?"
+    rule: >-
+      be absent, because the pilot checks and writes the configuration in the image's
+      own directory
+    remedy: >-
+      remove it, and move that directory's settings to `settings`, `authentication`
+      and `tls`
   - names: index\.(codec|store\.).*|ES_SETTING_INDEX_(CODEC|STORE_).*
     unless: .*
     rule: ""
