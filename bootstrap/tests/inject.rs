@@ -364,8 +364,9 @@ fn what_is_no_longer_asked_for_goes_from_a_set_that_a_cluster_gave_back() {
     let said = Options { settings: Some("drv".into()), tls: Some("certs".into()), ..options() };
     let live = from_a_cluster(&injected(BEFORE, &said));
     assert!(live.contains("serviceAccount: orders-pilot") && live.contains("certs"), "{live}");
-    let again = inject_file(&live, "orders.yaml", &options()).unwrap().after;
-    let set_again = set(&again);
+    let again = inject_file(&live, "orders.yaml", &options()).unwrap();
+    assert!(again.notes.iter().any(|note| note.contains("earlier injection had --tls-secret")), "{:?}", again.notes);
+    let set_again = set(&again.after);
     let pod = |path: &[&str]| set_again.list_at(&[&["spec", "template", "spec"][..], path].concat()).to_vec();
     let volumes: Vec<String> = pod(&["volumes"]).iter().filter_map(|v| v.name().map(str::to_owned)).collect();
     let claims: Vec<String> = set_again

@@ -58,6 +58,7 @@ impl Group {
     }
 
     pub(super) fn inject(&self, text: &str, source: &str, options: &Options, extras: &Extras) -> Result<Done, Faults> {
+        self.check_namespaces(text, source)?;
         let extras = Extras { group: Some(self.clone()), ..extras.clone() };
         let inject = |text: &str, set: &str| {
             inject_one(text, source, &Options { set: Some(set.to_owned()), ..options.clone() }, &extras)
@@ -108,6 +109,20 @@ impl Group {
             }
         }
         Ok(all)
+    }
+
+    fn check_namespaces(&self, text: &str, source: &str) -> Result<(), Faults> {
+        let (documents, _) = read_file(text, source)?;
+        let objects = documents.iter().filter_map(|document| document.object.as_ref());
+        let sets = objects.filter(|object| is_set(object) && self.contains(name(object)));
+        let namespaces: BTreeSet<&str> = sets.filter_map(|set| set.get("metadata")?.text_at(&["namespace"])).collect();
+        if namespaces.len() < 2 {
+            return Ok(());
+        }
+        let found = quiet(&Vec::from_iter(namespaces).join(", "));
+        let rule = "be the same in all pools of a cluster, which share its Secrets and Role";
+        let remedy = "leave the cluster as it is, and restore a backup into a new one";
+        Err(faults(source, vec![conflict("metadata.namespace", &found, rule, remedy)]))
     }
 
     /// A pilot finds the PVCs of the other pools by their names.
@@ -202,13 +217,6 @@ impl<'a> Judge<'a> {
         let Some(first) = self.other("StatefulSet", &group.first).map(|first| Value::from(first.clone())) else {
             return;
         };
-        let namespace = ["metadata", "namespace"];
-        if let (Some(own), Some(expected)) = (self.set.text_at(&namespace), first.text_at(&namespace))
-            && own != expected
-        {
-            let rule = format!("be {}, because all pools share its Secrets and Role", quiet(expected));
-            self.conflict(&keys(&namespace), &quiet(own), &rule, elsewhere);
-        }
         if let (Some(version), Some(expected)) = (version_of(self.set, container), version_of(&first, container))
             && version != expected
         {

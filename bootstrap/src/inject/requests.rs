@@ -88,7 +88,7 @@ impl Judge<'_> {
         Some(Value::from(&file))
     }
 
-    /// A forgotten flag must not turn security off, and a new one must not split a running cluster.
+    /// A forgotten flag must not turn security off unnoticed, and a new one must not split a running cluster.
     pub(super) fn earlier_secrets(&mut self, options: &Options) {
         let earlier = self.earlier;
         let had = |volume: &str| earlier.iter().any(|name| name == volume);
@@ -97,10 +97,18 @@ impl Judge<'_> {
             ("--superuser-secret", pod::SUPERUSER, &self.extras.superuser),
             ("--tls-secret", pod::CLIENT_TLS, &options.tls),
         ] {
-            if had(volume) && secret.is_none() {
+            if !had(volume) || secret.is_some() {
+                continue;
+            }
+            if self.profile.injection.security_is_fixed() {
                 let rule = "be given as in the earlier injection, or the pilots would lose that Secret";
                 let remedy = "repeat the flag. If you mean to drop the Secret, inject the original manifest instead";
                 self.missing(&keys(&[flag]), rule, remedy);
+            } else {
+                self.notes.push(format!(
+                    "warning: the earlier injection had {flag}, so the members would restart without that Secret: repeat \
+                     the flag, unless you mean to drop it"
+                ));
             }
         }
         let adds_tls = self.had_pilots && !options.adopt && options.tls.is_some() && !had(pod::CLIENT_TLS);

@@ -81,8 +81,8 @@ fn groups_that_the_pilots_cannot_manage_are_refused() {
     let (first, hot) = cluster.rsplit_once("---\n").unwrap();
     let with_hot = |from: &str, to: &str| format!("{first}---\n{}", hot.replace(from, to));
     let in_namespaces = cluster
-        .replace("metadata: { name: orders }", "metadata: { name: orders, namespace: a }")
-        .replace("metadata: { name: orders-hot }", "metadata: { name: orders-hot, namespace: b }");
+        .replace("\nmetadata: { name: orders }", "\nmetadata: { name: orders, namespace: a }")
+        .replace("\nmetadata: { name: orders-hot }", "\nmetadata: { name: orders-hot, namespace: b }");
     for (text, pool, expected) in [
         (with_hot("orders-hot", "hot"), "hot", "start like orders"),
         (with_hot("shop-search", "other"), "orders-hot", "another cluster name"),
@@ -95,4 +95,12 @@ fn groups_that_the_pilots_cannot_manage_are_refused() {
         let errors = adopted(&text, "orders", pool).expect_err(expected);
         assert!(errors.contains(expected), "{errors}");
     }
+}
+
+#[test]
+fn forgotten_secret_flag_is_refused() {
+    let secured = Options { adopt: true, credentials: Some("pilot".into()), ..options() };
+    let done = inject_file(UNINJECTED, "", &secured).unwrap();
+    let errors = inject_file(&done.after, "", &options()).unwrap_err().to_string();
+    assert!(errors.contains("be given as in the earlier injection"), "{errors}");
 }
