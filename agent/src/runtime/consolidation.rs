@@ -55,7 +55,8 @@ pub(super) fn protect(client: kube::Client, namespace: &str, pod: String) -> wat
 async fn annotate(pods: &kube::Api<Pod>, name: &str, transfers: bool) -> kube::Result<()> {
     let metadata = pods.get(name).await?.metadata;
     let Some(annotations) = changes(&metadata.annotations.unwrap_or_default(), transfers) else { return Ok(()) };
-    let patch = json!({ "metadata": { "resourceVersion": metadata.resource_version, "annotations": annotations } });
+    let (uid, version) = (metadata.uid, metadata.resource_version);
+    let patch = json!({ "metadata": { "uid": uid, "resourceVersion": version, "annotations": annotations } });
     pods.patch(name, &PatchParams::default(), &Patch::Merge(patch)).await.map(drop)
 }
 

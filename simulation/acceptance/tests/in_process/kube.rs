@@ -16,7 +16,7 @@ use protocol::record::{ClusterRecord, IntentKind};
 use serde_json::Value;
 use simulation::world::cluster::{Cluster, SET};
 use simulation::world::database::{Data, Databases, Seed, Stage, Start, Turn};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
@@ -176,7 +176,7 @@ impl Kube {
         if !creates && !guarded {
             return Err(format!("{what} names no uid and resourceVersion"));
         }
-        if !done {
+        if !done || only_protects_own_pod(life, call, body) {
             return Ok(());
         }
         if creates && call.path.ends_with("/configmaps") {
@@ -393,4 +393,14 @@ impl Kube {
 
 pub(crate) fn ended(job: Job, code: i32) -> Event {
     Event::Ended { job, end: End { code: Some(code), ..End::default() } }
+}
+
+/// Any pilot may set and remove Karpenter's annotation on its own pod. No decision reads it, so it needs no epoch.
+fn only_protects_own_pod(life: &Life, call: &HttpCall, body: &Value) -> bool {
+    let keys = |value: &Value| value.as_object().map(|map| map.keys().cloned().collect::<BTreeSet<String>>());
+    let has_only = |value: &Value, expected: &[&str]| keys(value).is_some_and(|keys| keys.iter().eq(expected));
+    call.path.trim_end_matches('?').ends_with(&format!("/pods/{}", life.pod))
+        && has_only(body, &["metadata"])
+        && has_only(&body["metadata"], &["annotations", "resourceVersion", "uid"])
+        && has_only(&body["metadata"]["annotations"], &["karpenter.sh/do-not-disrupt", "pilotmesh.io/transfers-data"])
 }
