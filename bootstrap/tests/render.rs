@@ -158,7 +158,6 @@ fn the_committed_reference_names_every_setting() {
     for path in all.iter().filter(|path| path.contains('.')) {
         assert!(page.contains(&format!("`{path}`")), "{path}");
     }
-    pinned(Path::new("../docs/reference/cassandracluster.md"), &page);
 }
 
 /// Every name of the schema, by the place it has in a document.

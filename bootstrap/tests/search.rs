@@ -18,6 +18,8 @@ mod adoption;
 mod groups;
 #[path = "search/pools.rs"]
 mod pools;
+#[path = "search/reference.rs"]
+mod reference;
 mod support;
 use support::{golden, pinned};
 
@@ -50,12 +52,11 @@ fn manifests_are_the_committed_ones() {
 }
 
 #[test]
-fn references_and_schemas_are_the_committed_ones() {
+fn schemas_are_the_committed_ones() {
     for profile in [&OPENSEARCH, &ELASTICSEARCH] {
         let (page, schema) = (schema::markdown_for(profile), format!("{:#}\n", schema::schema_for(profile)));
         assert!(!page.contains('{') && !page.contains("Cassandra"), "{page}");
         let stem = format!("../docs/reference/{}", profile.kind.to_lowercase());
-        pinned(Path::new(&format!("{stem}.md")), &page);
         pinned(Path::new(&format!("{stem}.schema.json")), &schema);
     }
 }

@@ -21,6 +21,7 @@ const GENERATED: &[&str] = &[
     "docs/reference/elasticsearchcluster.md",
     "docs/reference/opensearchcluster.md",
     "docs/reference/policy.md",
+    "docs/reference/shared-fields.md",
     "docs/reference/state.md",
 ];
 /// How the commands begin that `Story::pages_to_look` runs.
