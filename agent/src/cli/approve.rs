@@ -109,7 +109,9 @@ fn repair_warning(approved: &OperationId, pending: &[Awaited], namespace: &str) 
             "To have the pilots repair first, run `pilot approve -n {namespace} {}` now, before the replacement starts",
             awaited.operation
         ),
-        None => "The pilots cannot run the repair for this replacement".to_owned(),
+        None => {
+            "The pilots cannot run the repair for this replacement. OpenSearch and Elasticsearch need none".to_owned()
+        }
     };
     Some(format!(
         "warning: {approved} skips the repair. Unless you have run a full repair on every other member since the \

@@ -157,7 +157,7 @@ fn header(state: &StateDocument, summary: &Summary, paint: Paint, wide: bool) ->
     if let Some(trouble) = &me.trouble {
         line("trouble", Tone::Bad, trouble.clone());
     }
-    if state.gossip.lonely {
+    if state.gossip.lonely && state.roster.len().max(state.members.len()) > 1 {
         line(
             "gossip",
             Tone::Bad,

@@ -356,3 +356,13 @@ fn member_that_was_scaled_in_is_shown_as_removed() {
         assert!(!screen.contains("unreachable"), "{screen}");
     }
 }
+
+#[test]
+fn only_member_is_not_told_to_check_its_network() {
+    let mut state = state();
+    state.gossip.lonely = true;
+    state.roster.truncate(1);
+    state.members.truncate(1);
+    let status = status::render(&state, None, Paint::Plain, false);
+    assert!(!status.contains("cannot reach any other pilot"), "{status}");
+}

@@ -182,7 +182,7 @@ fn meaning(rule: Rule) -> &'static str {
         Rule::StampFirst => "a coordinator first writes its epoch to the objects it manages, to fence its predecessors",
         Rule::UnknownHolds => "nothing is changed while the state of a member or Kubernetes object is uncertain",
         Rule::ReplaceByApproval => {
-            "a member is replaced after an approval (or an out-of-service node taint) and a repair of its peers"
+            "a member is replaced after an approval (or an out-of-service node taint) and, on Cassandra, a repair"
         }
         Rule::TombstonesGone => {
             "a member that was down for longer than tombstones are kept stays stopped, or deleted rows would reappear"

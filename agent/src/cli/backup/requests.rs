@@ -29,7 +29,8 @@ pub(super) async fn state(cluster: &Cluster) -> Result<State, String> {
     let details = BackupDetails::of(&jobs);
     jobs.backups.map(|record| State { record: *record, details }).ok_or_else(|| {
         format!(
-            "cluster {} has no backup destination yet: set `backup.destination`, and wait for its pods to restart",
+            "cluster {} has no backup destination yet. If `backup.destination` is set, try again once its pods have \
+             started with it. Otherwise set it",
             cluster.name
         )
     })

@@ -148,6 +148,6 @@ fn start(cx: &Context<'_>, plan: Plan, joining: Joining<'_>, report: &Report, mo
             (OrderKind::Replace { cluster, identity: identity.clone(), move_aside }, Rule::ReplaceByApproval)
         }
     };
-    let fact = "all members are serving and agree on the ring: starting the new member";
+    let fact = "all members are serving and agree on the membership: starting the new member";
     plan.order((&joining.joiner.name, report), joining.operation, kind, rule, fact)
 }

@@ -113,8 +113,8 @@ fn report_for_search<L>(cx: &Context<'_, L>, mut plan: Plan, first: &Lost<'_>, l
     } else {
         format!(
             "Indices without an active copy of some shard include [{}]. Restore the volume, or bring back the other \
-             members that hold them. Otherwise restore or delete these indices, and the replacement starts by itself. \
-             To replace it now and leave them red, approve the replacement",
+             members that hold them. If you delete these indices instead, the replacement starts by itself. \
+             To restore them from a backup, which needs all members, or to leave them red, first approve the replacement",
             health.red_indices.join(", ")
         )
     };
