@@ -366,3 +366,13 @@ fn only_member_is_not_told_to_check_its_network() {
     let status = status::render(&state, None, Paint::Plain, false);
     assert!(!status.contains("cannot reach any other pilot"), "{status}");
 }
+
+#[test]
+fn search_member_without_a_pool_is_not_shown_in_a_rack() {
+    let mut state = crate::http::sample::healthy();
+    let shows_rack = |state: &_| status::render(state, None, Paint::Plain, false).contains("rack1");
+    std::sync::Arc::make_mut(state.members[0].report.as_mut().unwrap()).overview.rack = Some("rack1".into());
+    assert!(shows_rack(&state));
+    state.members[0].database.as_mut().unwrap().search = Some(Box::default());
+    assert!(!shows_rack(&state));
+}

@@ -116,7 +116,14 @@ pub(crate) fn progress<'a>(state: &'a StateDocument, name: &OperationId) -> Opti
 
 /// A member's rack or pool. Its StatefulSet stands in if its pilot reports none.
 pub(crate) fn group(member: &MemberState) -> &str {
-    member.report.as_ref().and_then(|report| report.overview.rack.as_deref()).unwrap_or(member.name.set())
+    let reported = member.report.as_ref().and_then(|report| report.overview.rack.as_deref());
+    let has_pools = member.database.as_ref().is_some_and(|database| database.search.is_some());
+    match reported {
+        // A pilot that was given no pool reports the default rack.
+        Some(bootstrap::pod::DEFAULT_RACK) if has_pools => member.name.set(),
+        Some(group) => group,
+        None => member.name.set(),
+    }
 }
 
 /// A member's last reported phase.
