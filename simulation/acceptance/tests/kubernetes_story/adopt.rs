@@ -6,7 +6,7 @@ use crate::typed::IMAGE;
 use crate::watch::SET;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 impl Story {
     /// As many have it: the official image with its entry point, settings as variables, one claim for all data.
@@ -244,10 +244,13 @@ impl Story {
     /// With `OrderedReady`, the first pod must become ready alone before Kubernetes creates the second.
     pub(crate) async fn delete_all_ordered_pods(&mut self) -> Outcome {
         let (before, begun) = (self.hosts().await?, Instant::now());
+        let clock = |story: &Self| story.writer.as_ref().map_or(Duration::ZERO, |writer| writer.elapsed());
+        let from = clock(self).saturating_sub(Duration::from_secs(1));
         self.cluster.kubectl(&["delete", "pod", "-l", "statefulset.kubernetes.io/pod-name", "--grace-period=5"])?;
         self.rolled("three new pods", 3, true).await?;
         self.watcher.until("three members", PATIENCE, |seen| seen.mesh.is_settled(3)).await?;
         self.until_all_up(3).await?;
+        self.outages.push((from, clock(self)));
         let after = self.hosts().await?;
         must(after == before, format!("the members are {after:?}, and were {before:?}"))?;
         self.evidence.step("all pods deleted", begun.elapsed(), None, "they returned in order, with their host IDs");

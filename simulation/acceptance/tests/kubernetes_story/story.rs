@@ -52,7 +52,7 @@ pub(crate) struct Story {
     pub(crate) desk: Desk,
     /// When API servers were starting, from and until.
     pub(crate) servers_started: Vec<(SystemTime, SystemTime)>,
-    /// The periods on the writer's clock in which all nodes were without power, or their databases were starting.
+    /// The periods on the writer's clock in which a scenario had stopped all members, or their databases were starting.
     pub(crate) outages: Vec<(Duration, Duration)>,
     /// Whether its scenarios drain or power off nodes, so that it must restore them after a failure.
     pub(crate) disrupts_nodes: bool,
