@@ -6,10 +6,11 @@ use std::process::{Command, Stdio};
 use std::{env, fs, io};
 use tempfile::TempDir;
 
-const PAGES: [&str; 3] = [
+const PAGES: [&str; 4] = [
     include_str!("../../../../docs/databases/search/quick-start.md"),
     include_str!("../../../../docs/databases/search/adopt.md"),
     include_str!("../../../../docs/tasks/install.md"),
+    include_str!("../../../../docs/databases/search/configure.md"),
 ];
 
 /// The first command in the manual that begins with this text.
