@@ -1,5 +1,5 @@
 # A three-member Cassandra cluster. `pilot render` turns this file into cassandra-statefulset.yaml.
-# docs/reference/cassandracluster.md lists every field.
+# docs/reference/cassandracluster.md and shared-fields.md list every field.
 apiVersion: pilotmesh.io/v1alpha1
 kind: CassandraCluster
 metadata:

@@ -1,5 +1,5 @@
 # A three-member OpenSearch cluster without security. `pilot render` turns this file into opensearch-statefulset.yaml.
-# docs/reference/opensearchcluster.md lists every field. An ElasticsearchCluster has the same fields.
+# docs/reference/opensearchcluster.md and shared-fields.md list every field. An ElasticsearchCluster has the same fields.
 apiVersion: pilotmesh.io/v1alpha1
 kind: OpenSearchCluster
 metadata:

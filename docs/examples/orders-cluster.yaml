@@ -1,4 +1,4 @@
-# The manual's example cluster, as input for `pilot render`. All fields: docs/reference/cassandracluster.md.
+# The manual's example cluster, as input for `pilot render`. All fields: docs/reference/cassandracluster.md and shared-fields.md.
 apiVersion: pilotmesh.io/v1alpha1
 kind: CassandraCluster
 metadata:
