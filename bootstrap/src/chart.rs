@@ -169,7 +169,9 @@ fn add_spellings(schema: &mut Value) {
         pool["required"] = json!(["name"]);
         pool["oneOf"] = json!([{ "required": ["members"] }, { "required": ["replicas"] }]);
     }
-    schema["properties"]["heap"]["pattern"] = json!(HEAP);
+    if let Some(heap) = schema.pointer_mut("/properties/heap") {
+        heap["pattern"] = json!(HEAP);
+    }
     schema["properties"]["imagePullSecrets"]["items"] = json!({ "type": ["string", "object"], "required": ["name"] });
 }
 

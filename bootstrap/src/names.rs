@@ -79,6 +79,14 @@ pub fn members(set: &str) -> String {
     format!("{set}-members")
 }
 
+/// The DNS name of a Service. Without a namespace, it resolves only in the Service's own.
+pub(crate) fn service_host(service: &str, namespace: Option<&str>) -> String {
+    match namespace {
+        Some(namespace) => format!("{service}.{namespace}.svc"),
+        None => service.to_owned(),
+    }
+}
+
 /// The Service that leads to the caught-up secondaries of a database with a primary.
 pub fn read_service(set: &str) -> String {
     format!("{set}-read")

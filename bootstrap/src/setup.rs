@@ -5,6 +5,7 @@
 use crate::labels::Labels;
 use crate::manifest::digest::digest;
 use crate::manifest::tree::{Map, Value, list, map};
+use crate::names;
 use crate::pod::{self, INSTALL};
 use crate::profile::Profile;
 use serde_json::json;
@@ -43,15 +44,16 @@ impl<'a> Setup<'a> {
             "Create the mesh key. This cannot read or change any Secret. Kubernetes cannot restrict it to a name.",
         );
         let labels = format!("--labels={}", self.labels.selector_text());
-        self.job("keys", rule, list!["setup", "keys", crate::names::keys(self.name), labels], Vec::new())
+        self.job("keys", rule, list!["setup", "keys", names::keys(self.name), labels], Vec::new())
     }
 
     /// The Service Binding Secret, and the objects that copy the credentials and the CA into it.
-    pub(crate) fn binding(&self, credentials: Option<&String>, tls: Option<&String>) -> Vec<Map> {
+    pub(crate) fn binding(&self, credentials: Option<&String>, tls: Option<&String>, members: u32) -> Vec<Map> {
         let (name, kind) = (format!("{}-binding", self.name), self.profile.name);
-        let host = self.namespace.map_or(self.name.to_owned(), |namespace| format!("{}.{namespace}.svc", self.name));
+        let host = names::service_host(self.name, self.namespace);
         let port = self.profile.client_port;
-        let uri = format!("http{}://{host}:{}", if tls.is_some() { "s" } else { "" }, port.number);
+        let url = |host: &str| format!("http{}://{host}:{}", if tls.is_some() { "s" } else { "" }, port.number);
+        let uri = url(&host);
         let entries = map! {
             "type": kind,
             "provider": "pilotmesh",
@@ -63,6 +65,12 @@ impl<'a> Setup<'a> {
         secret.set("type", format!("servicebinding.io/{kind}"));
         // Spring Cloud Bindings reads `uris` and `contact-points`.
         let entries = match port.name {
+            _ if self.profile.rendering.binding_lists_members => {
+                let domain = names::service_host(&names::members(self.name), self.namespace);
+                let urls: Vec<String> =
+                    (0..members).map(|ordinal| url(&format!("{}-{ordinal}.{domain}", self.name))).collect();
+                entries.with("uri", Some(&uri)).with("endpoints", Some(urls.join(",")))
+            }
             "http" => entries.with("uri", Some(&uri)).with("uris", Some(&uri)),
             _ => entries.with("contact-points", Some(&host)),
         };

@@ -161,3 +161,7 @@ another version of the chart writes there besides is no reason to restart a data
 {{- end -}}
 {{- end -}}
 {{- end -}}
+
+{{/* The release's notes have no warnings of this family. */}}
+{{- define "pilotmesh.cassandra.warnings" -}}
+{{- end -}}

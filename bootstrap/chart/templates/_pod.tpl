@@ -132,7 +132,7 @@ spec:
     # An unmodified image. The launcher runs as PID 1 and starts the database when the pilot allows it.
     # No probes: they would kill a waiting or bootstrapping member, and the launcher restarts a crashed one.
     - name: database
-      image: {{ .Values.image | default (printf "%s:%s" $db.image $version) | quote }}
+      image: {{ .Values.image | default (printf "%s:%s%s" $db.image (($db.rendering).tagPrefix | default "") $version) | quote }}
       {{- with .Values.imagePullPolicy }}
       imagePullPolicy: {{ . }}
       {{- end }}
@@ -149,6 +149,9 @@ spec:
       ports:
         - { name: {{ $db.clientPort.name }}, containerPort: {{ $db.clientPort.number }} }
         - { name: {{ $db.peerPort.name }}, containerPort: {{ $db.peerPort.number }} }
+        {{- with ($db.rendering).metricsPort }}
+        - { name: {{ .name }}, containerPort: {{ .number }} }
+        {{- end }}
       resources:
         {{- include "pilotmesh.resources" $pool.resources | nindent 8 }}
       securityContext:

@@ -245,3 +245,7 @@ the {{ $field }} of pool {{ $new.name }} cannot be changed: add a new pool, then
 {{- end -}}
 {{- with $errors }}{{ fail (join "\n" .) }}{{ end -}}
 {{- end -}}
+
+{{/* The release's notes have no warnings of this family. */}}
+{{- define "pilotmesh.search.warnings" -}}
+{{- end -}}

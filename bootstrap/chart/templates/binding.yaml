@@ -21,7 +21,15 @@ stringData:
   host: {{ $host }}
   port: {{ $db.clientPort.number | quote }}
   ssl: {{ empty $tls | not | quote }}
-  {{- if eq $db.clientPort.name "http" }}
+  {{- if ($db.rendering).bindingListsMembers }}
+  {{- $scheme := empty $tls | ternary "http" "https" }}
+  {{- $urls := list }}
+  {{- range until (int .Values.members) }}
+  {{- $urls = append $urls (printf "%s://%s-%d.%[2]s-members.%[4]s.svc:%[5]v" $scheme (include "pilotmesh.name" $) . $.Release.Namespace $db.clientPort.number) }}
+  {{- end }}
+  uri: {{ $scheme }}://{{ $host }}:{{ $db.clientPort.number }}
+  endpoints: {{ join "," $urls }}
+  {{- else if eq $db.clientPort.name "http" }}
   uri: http{{ if $tls }}s{{ end }}://{{ $host }}:{{ $db.clientPort.number }}
   uris: http{{ if $tls }}s{{ end }}://{{ $host }}:{{ $db.clientPort.number }}
   {{- else }}

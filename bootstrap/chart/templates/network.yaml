@@ -46,6 +46,10 @@ spec:
     - ports:
         - port: 7300
           protocol: TCP
+        {{- with ($db.rendering).metricsPort }}
+        - port: {{ .number }}
+          protocol: TCP
+        {{- end }}
       {{- if kindIs "slice" (.Values.network).stateNamespaces }}
       from:
         - podSelector:

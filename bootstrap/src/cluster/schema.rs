@@ -38,7 +38,7 @@ pub fn schema_for(profile: &Profile) -> Value {
 
 /// The indefinite article before the database's name or kind.
 pub(crate) fn article(profile: &Profile) -> &'static str {
-    if profile.title.starts_with(['A', 'E', 'I', 'O', 'U']) { "an" } else { "a" }
+    if profile.title.starts_with(['A', 'E', 'I', 'O', 'U', 'a', 'e', 'i', 'o', 'u']) { "an" } else { "a" }
 }
 
 fn file_name(profile: &Profile) -> String {

@@ -3,6 +3,7 @@
 //! No other module of this crate names a database. To add one, write its folder and add it to `register!`.
 
 pub mod cassandra;
+pub mod etcd;
 pub(crate) mod input;
 pub mod search;
 
@@ -25,7 +26,7 @@ macro_rules! register {
 }
 
 // Messages and generated files list the databases in this order.
-register![cassandra::DATABASE, search::OPENSEARCH_DATABASE, search::ELASTICSEARCH_DATABASE];
+register![cassandra::DATABASE, search::OPENSEARCH_DATABASE, search::ELASTICSEARCH_DATABASE, etcd::DATABASE];
 
 /// A database's profile and the code that goes with it.
 pub(crate) struct Database {

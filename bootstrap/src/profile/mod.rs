@@ -81,11 +81,34 @@ pub struct Profile {
     /// Whether clients must write to one member. The client Service then leads to it, and a read Service to the others.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_primary: bool,
+    #[serde(skip_serializing_if = "Rendering::is_plain")]
+    pub(crate) rendering: Rendering,
     pub(crate) rules: Rules,
     #[serde(skip)]
     pub(crate) pool_kind: PoolKind,
     #[serde(skip)]
     pub(crate) registry: &'static Registry,
+}
+
+/// What only some databases need in their rendered objects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Rendering {
+    /// What precedes the version in the official image's tags.
+    pub(crate) tag_prefix: &'static str,
+    /// The port on which the database serves its own metrics. It is open to the same clients as the pilot's.
+    pub(crate) metrics_port: Option<Port>,
+    /// Whether clients take a list of all members' URLs, which the Service Binding Secret then has as `endpoints`.
+    pub(crate) binding_lists_members: bool,
+}
+
+impl Rendering {
+    /// None of it.
+    pub(crate) const PLAIN: Self = Self { tag_prefix: "", metrics_port: None, binding_lists_members: false };
+
+    fn is_plain(&self) -> bool {
+        *self == Self::PLAIN
+    }
 }
 
 /// How the StatefulSets of one cluster may differ.

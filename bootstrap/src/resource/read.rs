@@ -146,7 +146,7 @@ impl Reader {
         Some(Storage { size: size?, class: all(class)? })
     }
 
-    fn resources(&mut self, found: &Found<'_>) -> Option<Resources> {
+    pub(crate) fn resources(&mut self, found: &Found<'_>) -> Option<Resources> {
         let s = self.section(found, &["requests", "limits"])?;
         let requests = s.get("requests").map(|found| self.amounts(&found));
         let limits = s.get("limits").map(|found| self.amounts(&found));

@@ -130,7 +130,8 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
     let set = render.set()?;
     if let Some(binding) = &cluster.spec.features.binding {
         let tls = render.parts().client_tls;
-        objects.extend(Setup::of(cluster.profile, &set).binding(binding.credentials_secret.as_ref(), tls.as_ref()));
+        let setup = Setup::of(cluster.profile, &set);
+        objects.extend(setup.binding(binding.credentials_secret.as_ref(), tls.as_ref(), cluster.spec.members));
     }
     objects.push(set);
     objects.iter_mut().for_each(|object| customize::object(object, cluster));
@@ -237,6 +238,8 @@ impl Render<'_> {
                 }
             }
         };
+        let mut read_only_ports = vec![tcp(HTTP_PORT)];
+        read_only_ports.extend(profile.rendering.metrics_port.map(|port| tcp(port.number)));
         self.object("networking.k8s.io/v1", "NetworkPolicy", self.name()).with(
             "spec",
             Some(map! {
@@ -254,7 +257,7 @@ impl Render<'_> {
                     }
                     .about(&format!("Between members: {}, and the pilots' control connections and gossip.", profile.title)),
                     clients.about(&format!("{} clients.", profile.client_protocol)),
-                    map! { "ports": list![tcp(HTTP_PORT)] }
+                    map! { "ports": read_only_ports }
                         .with("from", self.state_readers())
                         .about("Probes, metrics and status. These endpoints are read-only."),
                 ],
@@ -458,10 +461,11 @@ impl Render<'_> {
     fn database(&self, parts: &PilotParts) -> Map {
         let spec = self.spec();
         let profile = self.cluster.profile;
-        let image = spec.image.clone().unwrap_or_else(|| format!("{}:{}", profile.image, self.version()));
+        let official = || format!("{}:{}{}", profile.image, profile.rendering.tag_prefix, self.version());
+        let image = spec.image.clone().unwrap_or_else(official);
         let amounts = self.first_pool().and_then(|pool| pool.resources.as_ref()).unwrap_or(&spec.resources);
-        let ports = [profile.client_port, profile.peer_port]
-            .map(|port| map! { "name": port.name, "containerPort": port.number });
+        let ports = [profile.client_port, profile.peer_port].into_iter().chain(profile.rendering.metrics_port);
+        let ports: Vec<Map> = ports.map(|port| map! { "name": port.name, "containerPort": port.number }).collect();
         let mut mounts = parts.launch_mounts_for(self.cluster.profile);
         mounts.push(map! { "name": DATA, "mountPath": profile.data_dir });
         mounts.push(map! { "name": "tmp", "mountPath": "/tmp" });
@@ -477,7 +481,7 @@ impl Render<'_> {
             .with("command", Some(parts.launch_command()))
             .with("args", Some(parts.launch_args()))
             .with("env", Some(list![parts.launch_env()]))
-            .with("ports", Some(ports.to_vec()))
+            .with("ports", Some(ports))
             .with("resources", Some(resources(amounts)))
             .with("securityContext", Some(pod::restricted().with("readOnlyRootFilesystem", Some(profile.read_only_root))))
             .with("volumeMounts", Some(mounts))

@@ -18,7 +18,7 @@ pub use tls::{ClientTls, InternodeTls, PlainText, Tls};
 
 use super::{Database, Port, Profile, REGISTRY, Versions};
 use crate::labels::Labels;
-use crate::profile::PoolKind;
+use crate::profile::{PoolKind, Rendering};
 
 /// The `kind` of the resource.
 pub const KIND: &str = "CassandraCluster";
@@ -64,6 +64,7 @@ pub static PROFILE: Profile = Profile {
     pools_field: "racks",
     pools_guide: "docs/databases/cassandra/racks.md",
     has_primary: false,
+    rendering: Rendering::PLAIN,
     rules: rules::RULES,
     pool_kind: PoolKind::Racks,
     registry: &REGISTRY,

@@ -17,7 +17,7 @@ mod status;
 pub use settings::{OWNED, is_name as is_setting_name, is_owned};
 
 use super::{Database, Port, Profile, REGISTRY, Versions};
-use crate::profile::PoolKind;
+use crate::profile::{PoolKind, Rendering};
 
 /// The port for clients.
 pub const HTTP_PORT: u16 = 9200;
@@ -59,6 +59,7 @@ pub static OPENSEARCH: Profile = Profile {
     pools_field: "pools",
     pools_guide: GUIDE,
     has_primary: false,
+    rendering: Rendering::PLAIN,
     rules: rules::OPENSEARCH,
     pool_kind: PoolKind::Independent,
     registry: &REGISTRY,
@@ -112,6 +113,7 @@ pub static ELASTICSEARCH: Profile = Profile {
     pools_field: "pools",
     pools_guide: GUIDE,
     has_primary: false,
+    rendering: Rendering::PLAIN,
     rules: rules::ELASTICSEARCH,
     pool_kind: PoolKind::Independent,
     registry: &REGISTRY,

@@ -1,0 +1,70 @@
+# Generated from bootstrap/src/database. Regenerate: REGENERATE=1 cargo test -p bootstrap
+name: etcd
+title: etcd
+family: etcd
+kind: EtcdCluster
+plural: etcdclusters
+image: gcr.io/etcd-development/etcd
+versions: {default: 3.6.16, pattern: '^3\.[4-7]\.[0-9]{1,3}$', description: 'a release from 3.4 to 3.7, such as 3.6.16'}
+user: 65532
+group: 65532
+readOnlyRoot: true
+grace: 60
+dataDir: /var/lib/etcd
+tlsDir: /etc/pilot/tls
+backsUpItself: false
+clientPort: {name: client, number: 2379}
+peerPort: {name: peer, number: 2380}
+roles: []
+poolNoun: pool
+poolsField: pools
+poolsGuide: docs/databases/etcd/index.md
+rendering: {tagPrefix: v, metricsPort: {name: metrics, number: 2381}, bindingListsMembers: true}
+rules:
+  foreignImages: .*gardener.*
+  tags: '3|3\.[4-7](\..*)?'
+  clusterNameSetting: initial-cluster-token
+  stockClusterName: etcd-cluster
+  ignoredSettings: []
+  invalidSettings: ""
+  fixedHeap: false
+  requests:
+  - {names: 'ETCD_ROOT_PASSWORD(_FILE)?', unless: "", needs: authentication}
+  - {names: '(?i)(ETCD_)?(auto.tls|client.cert.auth|(client.)?(cert|key).file|(trusted.)?ca.file)', unless: '(?i)|0|f|false', needs: tls.client}
+  securityRemedy: set `authentication` for passwords and `tls` for encryption
+  harmful: []
+  writtenPaths: null
+  jvmVariable: ""
+  backupPlugins: []
+isDefault: false
+reservedSettings:
+- "advertise-client-urls"
+- "auto-tls"
+- "ca-file"
+- "cert-file"
+- "client-cert-file"
+- "client-key-file"
+- "config-file"
+- "data-dir"
+- "discovery*"
+- "enable-grpc-gateway"
+- "experimental-peer-skip-client-san-verification"
+- "force-new-cluster*"
+- "initial-*"
+- "key-file"
+- "listen-*"
+- "name"
+- "peer-auto-tls"
+- "peer-ca-file"
+- "peer-cert-file"
+- "peer-client-cert-auth"
+- "peer-client-cert-file"
+- "peer-client-key-file"
+- "peer-key-file"
+- "peer-skip-client-san-verification"
+- "peer-trusted-ca-file"
+- "proxy*"
+- "strict-reconfig-check"
+- "trusted-ca-file"
+- "unsafe-no-fsync"
+- "wal-dir"

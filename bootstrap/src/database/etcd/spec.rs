@@ -1,0 +1,103 @@
+//! The `EtcdCluster` resource. The comments here are the reference that people read.
+
+use crate::manifest::Map;
+use crate::resource::{Apart, Features, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
+use schemars::JsonSchema;
+
+/// An etcd cluster managed by pilots, in one namespace.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+pub(super) struct EtcdCluster {
+    /// The cluster's name and namespace. Both are part of the members' URLs.
+    pub(super) metadata: Metadata,
+    /// The desired state.
+    pub(super) spec: Spec,
+}
+
+/// The desired state of the cluster.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub(super) struct Spec {
+    /// The initial number of members, within the policy's `scale.bounds`. Three tolerate the loss of one, and five of
+    /// two. An even number, or more than seven, gets a warning. Use `kubectl scale` afterwards. Applying a rendered
+    /// manifest again resets the replica count to this value.
+    #[schemars(range(min = 1, max = 1000))]
+    pub(super) members: u32,
+    /// The etcd version: {versions}. 3.4 is accepted only so that it can be upgraded. Default: `{version}`.
+    pub(super) version: Option<String>,
+    /// The etcd image: the official one, or any with `etcd` and `etcdutl` in `PATH`. It needs no shell. Default:
+    /// `{image}:vVERSION`.
+    pub(super) image: Option<String>,
+    /// The image pull policy: `Always`, `IfNotPresent` or `Never`. Default: the Kubernetes default.
+    pub(super) image_pull_policy: Option<String>,
+    /// The names of image pull Secrets.
+    pub(super) image_pull_secrets: Option<Vec<String>>,
+    /// The pilot sidecar.
+    pub(super) pilot: Pilot,
+    /// Each member's PVC, for data, {contents}. Only its size can change (docs/tasks/expand-volumes.md).
+    pub(super) storage: Storage,
+    /// The etcd container's resources. `limits.memory` is required.
+    pub(super) resources: Resources,
+    /// Your own etcd flags without their leading dashes, such as `quota-backend-bytes: 8589934592`. A change starts a
+    /// rolling restart. Flags that the pilot manages (names, URLs, directories, certificates) are rejected.
+    pub(super) settings: Option<Map>,
+    /// Password authentication. Without it, any client that can connect has full access.
+    pub(super) authentication: Option<Authentication>,
+    /// Client and peer TLS. Without it, all etcd traffic is unencrypted.
+    pub(super) tls: Option<Tls>,
+    /// The pods' termination grace period, in which a member hands over its leadership, and leaves the cluster if it is
+    /// scaled in. 60 s to 24 h, in whole seconds. Default: `60s`.
+    pub(super) grace: Option<Seconds>,
+    /// How members are spread over nodes and zones.
+    pub(super) spread: Option<Spread>,
+    /// What the pilots may do automatically: the `spec` of a policy (docs/reference/policy.md). Default: the `balanced`
+    /// preset.
+    pub(super) policy: Option<Map>,
+    /// The mesh keys.
+    pub(super) keys: Option<Keys>,
+    /// Which clients the NetworkPolicy admits. Default: all pods in the namespace.
+    pub(super) network: Option<Network>,
+    /// Scheduling of the members' pods, and additions to them.
+    pub(super) pod: Option<Pod>,
+    /// The optional fields that every database has.
+    #[schemars(flatten)]
+    pub(super) features: Features,
+}
+
+/// How members are spread.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, JsonSchema)]
+pub(super) struct Spread {
+    /// Spreading over nodes. Default: `preferred`.
+    pub(super) nodes: Option<Apart>,
+    /// Spreading over zones. With `required`, a pod whose volume is bound to one zone stays Pending while another zone
+    /// has too few members. Default: `preferred`.
+    pub(super) zones: Option<Apart>,
+}
+
+/// The users that the pilots create.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+pub(super) struct Authentication {
+    /// The Secret with the `username` and `password` of the pilots' own user. You create this Secret.
+    pub(super) secret: String,
+    /// The Secret with the `username` and `password` of your administrator. The user `root` gets the same password. You
+    /// create this Secret.
+    pub(super) superuser: String,
+}
+
+/// TLS settings.
+#[derive(Debug, Clone, Default, PartialEq, JsonSchema)]
+pub(super) struct Tls {
+    /// TLS for clients, including the pilots. Clients need a certificate only if `settings` has `client-cert-auth: true`,
+    /// which cannot be combined with `authentication`.
+    pub(super) client: Option<Certificate>,
+    /// Mutual TLS between members. Choose it at creation. The certificate must be valid for both server and client
+    /// authentication, and for `*.NAME-members.NAMESPACE.svc` with and without the cluster's DNS domain.
+    pub(super) internode: Option<Certificate>,
+}
+
+/// A certificate.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+pub(super) struct Certificate {
+    /// The Secret with `tls.crt`, `tls.key` and `ca.crt` in PEM format, as cert-manager writes them. You create this
+    /// Secret.
+    pub(super) secret: String,
+}

@@ -1,0 +1,17 @@
+# Helm values for an etcd cluster with passwords, TLS and backups. You create the five Secrets.
+database: etcd
+members: 3
+pilot:
+  image: registry.example/pilot:0.2.0
+storage: { size: 20Gi }
+resources:
+  requests: { cpu: 500m, memory: 2Gi }
+  limits: { memory: 2Gi }
+authentication: { secret: orders-pilot-user, superuser: orders-admin }
+tls:
+  internode: { secret: orders-tls }
+  client: { secret: orders-tls }
+backup:
+  destination: s3://backups/shop
+  credentialsSecret: orders-s3
+binding: { credentialsSecret: orders-application }

@@ -1,0 +1,21 @@
+# A three-member etcd cluster without security. docs/reference/etcdcluster.md and shared-fields.md list every field.
+apiVersion: pilotmesh.io/v1alpha1
+kind: EtcdCluster
+metadata:
+  name: orders
+  # The namespace is part of the members' URLs.
+  namespace: shop
+spec:
+  members: 3
+  version: "3.6.16"
+  pilot:
+    image: registry.example/pilot:0.2.0
+  storage:
+    size: 20Gi
+  resources:
+    requests: { cpu: 500m, memory: 2Gi }
+    limits: { memory: 2Gi }
+  settings:
+    quota-backend-bytes: 4294967296
+  policy:
+    scale: { bounds: { min: 3, max: 7 } }
