@@ -24,6 +24,8 @@ mod backup;
 mod checks;
 #[path = "chart/customize.rs"]
 mod customize;
+#[path = "chart/etcd.rs"]
+mod etcd;
 #[path = "chart/pools.rs"]
 mod pools;
 #[path = "chart/requests.rs"]

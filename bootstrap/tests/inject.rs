@@ -8,6 +8,8 @@ use bootstrap::manifest::{Value, print, read};
 use bootstrap::pod::Sidecar;
 use proptest::prelude::*;
 
+#[path = "inject/etcd.rs"]
+mod etcd;
 mod support;
 use support::golden;
 

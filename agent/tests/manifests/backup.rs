@@ -9,7 +9,7 @@ fn backup_flags_configure_the_pilot_and_roll_the_pods() {
         let flags = "--backup-destination file:///backups --backup-claim shared --restore-from old/nightly";
         let output = inject(&[stateful_set(profile, "", "")], flags).unwrap();
         assert_eq!(item(&output.pilot()["env"], "PILOT_RESTORE_FROM")["value"], "old/nightly");
-        let writer = if *profile == CASSANDRA { output.pilot() } else { output.database() };
+        let writer = if profile.backs_up_itself { output.database() } else { output.pilot() };
         assert_eq!(item(&writer["volumeMounts"], "pilot-backup")["mountPath"], "/backups");
         assert!(output.set()["spec"]["template"]["metadata"]["annotations"]["pilotmesh.io/backup"].is_string());
 

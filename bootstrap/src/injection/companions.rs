@@ -35,7 +35,7 @@ pub(crate) fn is_generated_for(object: &Map, set: &str) -> bool {
 }
 
 /// Whether the pilots can find each other through this Service before any pod is ready.
-pub(super) fn can_discover(service: &Map, set: &Value) -> bool {
+pub(crate) fn can_discover(service: &Map, set: &Value) -> bool {
     let spec = service.get("spec").unwrap_or(&Value::Nothing);
     spec.text_at(&["clusterIP"]) == Some("None")
         && spec.at(&["publishNotReadyAddresses"]) == Some(&Value::Flag(true))

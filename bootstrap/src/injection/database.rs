@@ -238,9 +238,14 @@ impl Judge<'_> {
         };
         let at = in_container(container, &["securityContext", "runAsUser"]);
         let remedy = format!("set it to the image's user, which is {} in the official image", self.profile.user);
+        let stays_root = options.adopt && self.injection.adopts_as_root();
         match user.map(Value::whole) {
-            Some(Some(0)) => {
-                let rule = format!("not be root, because {} refuses to run as root", self.profile.title);
+            Some(Some(0)) if !stays_root => {
+                let rule = if self.injection.adopts_as_root() {
+                    "not be root in a new cluster".to_owned()
+                } else {
+                    format!("not be root, because {} refuses to run as root", self.profile.title)
+                };
                 self.conflict(&at, "0", &rule, &remedy);
                 None
             }
@@ -255,7 +260,8 @@ impl Judge<'_> {
                 None
             }
             None => {
-                let (user, image_group) = (Value::from(self.profile.user), Value::from(self.profile.group));
+                let (user, image_group) = if stays_root { (0, 0) } else { (self.profile.user, self.profile.group) };
+                let (user, image_group) = (Value::from(user), Value::from(image_group));
                 let volumes = for_volumes(Some(group.unwrap_or(&user)));
                 let group = group.unwrap_or(&image_group);
                 let own = own.with("runAsUser", Some(user.clone())).with("runAsGroup", Some(group.clone()));

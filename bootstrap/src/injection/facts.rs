@@ -3,6 +3,7 @@
 use super::companions::{can_discover, identity, selector};
 use super::database::Data;
 use super::edit::{Step, find, keys, written};
+use super::translation::Translation;
 use super::{Companions, Extras, INJECTED, Injection, Options};
 use crate::manifest::tree::{Map, Value};
 use crate::names;
@@ -34,6 +35,8 @@ pub(crate) struct Facts {
     pub(crate) account: Option<String>,
     /// The group that its volumes get, where its pod names none: the Secret with the keys is readable by it only.
     pub(crate) volume_group: Option<Value>,
+    /// The driver's settings, if they are derived from the container.
+    pub(crate) translation: Option<Translation>,
 }
 
 /// Collects reasons.
@@ -148,6 +151,7 @@ impl Judge<'_> {
         let container = self.container(options);
         let data = container.as_deref().and_then(|container| self.data(container, options));
         let run_as = container.as_deref().and_then(|container| self.run_as(container, options));
+        let mut translation = None;
         if let Some(container) = &container {
             self.shapes(&[
                 (in_container(container, &["securityContext"]), Shape::Mapping),
@@ -158,9 +162,12 @@ impl Judge<'_> {
             self.check_pool(container, options);
             let injection = self.injection;
             injection.check_container(self, container, data.as_ref().map(|data| data.path.as_str()), options);
+            if let Some(data) = &data {
+                translation = injection.translate(self, container, &data.path, options);
+            }
             if options.adopt {
                 self.whole_cluster(container);
-            } else {
+            } else if !injection.translates_configuration() {
                 self.requests(container, options);
             }
         }
@@ -178,6 +185,7 @@ impl Judge<'_> {
             grace: grace.and_then(|grace| u64::try_from(grace).ok()),
             account: account.filter(|account| !account.is_empty() && *account != "default").map(str::to_owned),
             volume_group: run_as?.1,
+            translation,
         };
         self.faults.is_empty().then_some(facts)
     }

@@ -14,6 +14,7 @@ pub(crate) mod facts;
 pub(crate) mod pools;
 mod requests;
 mod traits;
+pub(crate) mod translation;
 pub(crate) mod warnings;
 
 pub use companions::Companions;
@@ -183,7 +184,9 @@ pub(crate) fn inject_with(
         return Ok((Injected { object, notes }, pools::binding(&judge, &facts)));
     }
     let mut companions = companions::objects(&judge, &facts, &object, options);
-    companions.extend(companions::driver_settings(&judge, &parts, &object, &mut notes));
+    if facts.translation.is_none() {
+        companions.extend(companions::driver_settings(&judge, &parts, &object, &mut notes));
+    }
     Ok((Injected { object, notes }, companions))
 }
 
@@ -296,6 +299,10 @@ impl Work {
     fn bring(&mut self, facts: &Facts, options: &Options, extras: &Extras, had_pilots: bool) -> PilotParts {
         let (profile, mut parts) = (self.profile, self.parts(facts, options, extras));
         self.injection.configure(&mut parts);
+        if let Some(translation) = &facts.translation {
+            translation.configure(&mut parts);
+            self.annotate_with_driver_settings(translation, &parts);
+        }
         // In an adopted cluster, the image's entry point still reads these variables.
         let database = find(self.editor.root(), &in_container(&facts.container, &[])).filter(|_| !options.adopt);
         let names = Names::of(database.unwrap_or(&Value::Nothing), profile.name_variables);
@@ -343,7 +350,8 @@ impl Work {
         }
         self.bring_container(list, agent);
         for volume in parts.volumes_for(profile) {
-            self.bring_volume(volume);
+            let translated = facts.translation.as_ref().and_then(|translation| translation.volume(&volume));
+            self.bring_volume(translated.unwrap_or(volume));
         }
         parts
     }

@@ -97,7 +97,8 @@ impl Judge<'_> {
             ("--superuser-secret", pod::SUPERUSER, &self.extras.superuser),
             ("--tls-secret", pod::CLIENT_TLS, &options.tls),
         ] {
-            if !had(volume) || secret.is_some() {
+            let is_translated = volume == pod::CLIENT_TLS && self.injection.translates_configuration();
+            if !had(volume) || secret.is_some() || is_translated {
                 continue;
             }
             if self.injection.security_is_fixed() {

@@ -3,6 +3,7 @@
 use super::database::Data;
 use super::edit::Step;
 use super::facts::Judge;
+use super::translation::Translation;
 use super::{Options, Work};
 use crate::manifest::Map;
 use crate::pod::PilotParts;
@@ -23,6 +24,22 @@ pub(crate) trait Injection: Sync {
 
     /// Rejects what would keep the pilot from starting or reaching the database. `data` is the data volume's mount path.
     fn check_container(&self, judge: &mut Judge<'_>, container: &str, data: Option<&str>, options: &Options);
+
+    /// Whether [`Self::translate`] replaces the shared checks of requests for passwords and TLS.
+    fn translates_configuration(&self) -> bool {
+        false
+    }
+
+    /// Derives `driver.yaml` from the container, and rejects what it cannot express. `data` is the data volume's mount path.
+    fn translate(
+        &self,
+        _judge: &mut Judge<'_>,
+        _container: &str,
+        _data: &str,
+        _options: &Options,
+    ) -> Option<Translation> {
+        None
+    }
 
     /// Rejects a configuration that cannot work under a pilot, and returns notes about the rest.
     fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, options: &Options) -> Vec<String>;
@@ -62,6 +79,11 @@ pub(crate) trait Injection: Sync {
 
     /// Whether passwords and TLS, also between members, are turned on together and only in a new cluster.
     fn security_is_fixed(&self) -> bool {
+        false
+    }
+
+    /// Whether the official image runs the server as root, which an adopted member must then stay.
+    fn adopts_as_root(&self) -> bool {
         false
     }
 

@@ -38,7 +38,7 @@ fn claim_is_mounted_in_the_container_that_writes_backups() {
         let fields = "backup: {destination: 'file:///backups/', claim: shared}\npilot: {image: p, sidecar: plain}";
         let containers = &pod_template(profile, fields)["spec"]["containers"];
         let mounts = |name| item(&item(containers, name)["volumeMounts"], "pilot-backup")["mountPath"] == "/backups";
-        assert_eq!((mounts("pilot"), mounts("database")), (*profile == CASSANDRA, *profile != CASSANDRA));
+        assert_eq!((mounts("pilot"), mounts("database")), (!profile.backs_up_itself, profile.backs_up_itself));
     }
 }
 

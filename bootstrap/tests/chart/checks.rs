@@ -3,7 +3,9 @@
 use super::spec::{accepted, refused, resource};
 use bootstrap::cluster::Cluster;
 use bootstrap::database::search::{ELASTICSEARCH, OPENSEARCH};
-use bootstrap::database::{ALL, DEFAULT as CASSANDRA};
+use bootstrap::database::{DEFAULT as CASSANDRA, Profile, cassandra};
+
+static JAVA_DATABASES: [&Profile; 3] = [&cassandra::PROFILE, &OPENSEARCH, &ELASTICSEARCH];
 
 #[test]
 fn kubernetes_and_java_spellings_render_like_our_own() {
@@ -11,7 +13,7 @@ fn kubernetes_and_java_spellings_render_like_our_own() {
                   imagePullSecrets: [{name: mirror}]\npod: {priorityClassName: high}";
     let ours = "storage: {size: '21474836480', class: ssd}\nheap: 1536M\ngrace: 15m\n\
                 imagePullSecrets: [mirror]\npod: {priorityClass: high}";
-    for profile in ALL {
+    for profile in JAVA_DATABASES {
         assert_eq!(accepted(profile, theirs), accepted(profile, ours));
     }
     assert_eq!(accepted(CASSANDRA, "version: 4.1\nheap: 1Gi"), accepted(CASSANDRA, "version: '4.1'\nheap: 1G"));
@@ -83,8 +85,8 @@ fn old_names_plugin_settings_and_unchecked_settings_pass() {
 }
 
 #[test]
-fn specs_that_cannot_start_are_refused_for_every_database() {
-    for profile in ALL {
+fn specs_that_cannot_start_are_refused_for_every_java_database() {
+    for profile in JAVA_DATABASES {
         for (fields, expected) in [
             ("jvmOptions: [-Xms8g, -Xmx8g]", "set `heap`"),
             ("jvmOptions: [-Xmx1g]", "set `heap`"),

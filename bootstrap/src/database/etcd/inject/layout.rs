@@ -1,0 +1,138 @@
+//! Where a member keeps its data, and at which addresses it is reached.
+
+use super::launch::{Launch, POD, is_known};
+use crate::database::etcd::{CLIENT_PORT, METRICS_PORT, PEER_PORT};
+use crate::injection::Options;
+use crate::injection::companions::can_discover;
+use crate::injection::edit::keys;
+use crate::injection::facts::Judge;
+use crate::manifest::Value;
+use crate::names;
+use crate::profile::rules::matches;
+use policies::fault::quiet;
+
+/// Where Bitnami's image expects its volume. Its scripts always use `data` in it.
+pub(super) const BITNAMI_VOLUME: &str = "/bitnami/etcd";
+/// The remedy for a running cluster that cannot be expressed.
+pub(super) const MIGRATE: &str = "leave this cluster as it is, and restore a snapshot of it into a new one";
+/// The names in the volume that the pilot uses.
+const TAKEN: [&str; 5] = [".", "..", "launcher", "pilot", "retired"];
+
+/// The name of the data directory within the volume, unless the driver's default applies.
+pub(super) fn data_directory(
+    judge: &mut Judge<'_>,
+    launch: &Launch,
+    volume: &str,
+    options: &Options,
+) -> Option<String> {
+    if options.adopt && launch.get("wal-dir").is_some() {
+        launch.refuse(judge, "wal-dir", "keep the write-ahead log in the data directory", MIGRATE);
+    }
+    let directory = match launch.get("data-dir") {
+        Some(directory) => directory.trim_end_matches('/'),
+        None if volume == BITNAMI_VOLUME => return None,
+        None => "",
+    };
+    if directory == volume {
+        return Some(String::new());
+    }
+    let name = directory.strip_prefix(volume).and_then(|rest| rest.strip_prefix('/'));
+    if let Some(name) = name.filter(|name| matches(r"[-.\w]+", name) && !TAKEN.contains(name)) {
+        return Some(name.to_owned());
+    }
+    if options.adopt {
+        let rule = format!("set data-dir to the PVC's mount path, {volume}, or to a fixed directory directly in it");
+        let remedy = format!(
+            "if the data is deeper in the PVC, mount its directory with subPath. If it is outside the PVC, any restart loses \
+             it: {MIGRATE}"
+        );
+        launch.refuse(judge, "data-dir", &rule, &remedy);
+    } else {
+        judge.notes.push(format!("etcd's data directory becomes {volume}/data"));
+    }
+    None
+}
+
+/// The DNS name below which the members have their URLs.
+pub(super) fn domain(judge: &mut Judge<'_>, launch: &Launch, options: &Options) -> Option<String> {
+    let (set, at) = (judge.set, keys(&["spec", "serviceName"]));
+    let Some(service) = set.text_at(&["spec", "serviceName"]).filter(|name| !name.is_empty()) else {
+        judge.missing(
+            &at,
+            "name a headless Service, which gives the members their DNS names",
+            "create one, and name it",
+        );
+        return None;
+    };
+    let rule = "select the pods and have clusterIP: None and publishNotReadyAddresses: true, because members must resolve \
+                each other before they are ready";
+    match judge.other("Service", service) {
+        Some(object) if can_discover(object, set) => {}
+        Some(_) => judge.conflict(&at, &format!("Service {}", quiet(service)), rule, "set these in the Service"),
+        None => {
+            judge.notes.push(format!("check Service {}, which is not in the input: it must {rule}", quiet(service)))
+        }
+    }
+    let url = with_pod_name(judge, launch.get("initial-advertise-peer-urls").unwrap_or_default());
+    if let Some(domain) = domain_in(&url).filter(|domain| domain.split('.').next() == Some(service)) {
+        return Some(domain.to_owned());
+    }
+    if !options.adopt {
+        return Some(names::service_host(service, set.text_at(&["metadata", "namespace"])));
+    }
+    let rule =
+        format!("have one peer URL with the host POD.{}, or a longer form of it, and port {PEER_PORT}", quiet(service));
+    let remedy = if is_known(&url) {
+        "change each member's URL with `etcdctl member update`, set the flag to match, and roll that out first"
+    } else {
+        "write it out as `etcdctl member list` shows it, with a variable only for the pod's name, or set metadata.namespace"
+    };
+    launch.refuse(judge, "initial-advertise-peer-urls", &rule, remedy);
+    None
+}
+
+fn domain_in(url: &str) -> Option<&str> {
+    let address = url.strip_prefix("http://").or(url.strip_prefix("https://"))?;
+    let host = address.strip_suffix(&format!(":{PEER_PORT}"))?;
+    host.strip_prefix(POD)?.strip_prefix('.').filter(|domain| names::is_subdomain(domain))
+}
+
+/// The manifest of a single member may spell its pod's name out.
+pub(super) fn with_pod_name(judge: &Judge<'_>, value: &str) -> String {
+    let replicas = judge.set.at(&["spec", "replicas"]).and_then(Value::whole).unwrap_or(1);
+    if replicas > 1 {
+        return value.to_owned();
+    }
+    value.replacen(&format!("{}-0", judge.own_name()), POD, 1)
+}
+
+/// Services and clients must still find etcd where they do now, and no further clients may.
+pub(super) fn check_ports(judge: &mut Judge<'_>, launch: &Launch) {
+    for (flag, port) in [("listen-client-urls", CLIENT_PORT), ("listen-peer-urls", PEER_PORT)] {
+        let Some(urls) = launch.get(flag) else { continue };
+        if !all_match(urls, &format!("https?://.*:{port}/?")) {
+            let rule = format!("have only http or https URLs with port {port}, on which the pilot lets etcd listen");
+            launch.refuse(
+                judge,
+                flag,
+                &rule,
+                "change it together with the Services and clients, and roll that out first",
+            );
+        }
+    }
+    if launch.get("listen-client-urls").is_some_and(|urls| all_match(urls, r".*//(localhost|127\.0\.0\.1|\[::1\]):.*"))
+    {
+        let rule = "listen on the pod's address, as etcd does under a pilot";
+        let remedy = "add that address if other pods may connect; otherwise leave this StatefulSet as it is";
+        launch.refuse(judge, "listen-client-urls", rule, remedy);
+    }
+    if launch.get("listen-metrics-urls").is_some_and(|urls| !all_match(urls, &format!("http://.*:{METRICS_PORT}"))) {
+        judge
+            .notes
+            .push(format!("etcd's metrics move to port {METRICS_PORT}, over plain HTTP: update what scrapes them"));
+    }
+}
+
+fn all_match(urls: &str, pattern: &str) -> bool {
+    urls.split(',').all(|url| matches(pattern, url.trim()))
+}

@@ -1,0 +1,140 @@
+//! The steps of `pilot inject` that are specific to etcd.
+//!
+//! The launcher runs `etcd` itself, never the container's command. So everything that the command says is translated into
+//! `driver.yaml` or refused, also in an adopted cluster.
+
+mod adoption;
+mod launch;
+mod layout;
+mod overrides;
+mod security;
+mod shell;
+
+use super::{Etcd, PROFILE, check, render};
+use crate::injection::adoption::hosts;
+use crate::injection::edit::keys;
+use crate::injection::facts::{Judge, in_container};
+use crate::injection::translation::Translation;
+use crate::injection::{Injection, Options};
+use crate::manifest::{Map, Value};
+use crate::pod::{self, PilotParts};
+use crate::profile::image::Image;
+use launch::Launch;
+use policies::fault::quiet;
+
+impl Injection for Etcd {
+    fn recognizes(&self, image: &Image<'_>) -> bool {
+        image.name() == PROFILE.name
+    }
+
+    fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, options: &Options) {
+        check_not_control_plane(judge);
+        for source in judge.environment(container).unseen {
+            let found = format!("taking variables from {source}, which is not in the input,");
+            let rule = "show all of them, because they may set URLs, passwords or TLS";
+            judge.object(&in_container(container, &["envFrom"]), &found, rule, "add that object to the input");
+        }
+        if let Some(name) = &options.settings {
+            if judge.other("ConfigMap", name).is_some() {
+                let rule = "be absent, because etcd's driver.yaml is derived from the container";
+                let remedy = "remove it from the input, and set its flags in the container";
+                judge.conflict(&keys(&["--settings-configmap"]), "a ConfigMap of the input", rule, remedy);
+            }
+            let note = format!("ConfigMap {} is not used: driver.yaml is derived from the container", quiet(name));
+            judge.notes.push(note);
+        }
+    }
+
+    fn translates_configuration(&self) -> bool {
+        true
+    }
+
+    fn translate(&self, judge: &mut Judge<'_>, container: &str, data: &str, options: &Options) -> Option<Translation> {
+        let launch = Launch::read(judge, container);
+        for problem in &launch.problems {
+            let rule = "show how etcd is started, because the launcher starts it in place of this command";
+            let remedy = "run etcd directly, with its flags in args or in ETCD_* variables. In a running cluster, keep their \
+                          values and roll that out first";
+            judge.conflict(&in_container(container, &["command"]), problem, rule, remedy);
+        }
+        if !launch.problems.is_empty() {
+            return None;
+        }
+        if options.adopt {
+            adoption::check(judge, &launch);
+        }
+        layout::check_ports(judge, &launch);
+        security::check_passwords(judge, &launch, options);
+        let client_tls = security::client_volume(judge, &launch, options);
+        let internode_tls = security::peer_volume(judge, &launch, options);
+        let overrides = overrides::of(judge, &launch, options);
+        let settings = Map::default()
+            .with("data", layout::data_directory(judge, &launch, data, options))
+            .with("domain", layout::domain(judge, &launch, options))
+            .with("overrides", (!overrides.is_empty()).then(|| serde_json::json!(overrides).to_string()));
+        Some(Translation { settings, client_tls, internode_tls })
+    }
+
+    fn review_configuration(&self, judge: &mut Judge<'_>, _: &str, options: &Options) -> Vec<String> {
+        let replicas = judge.set.at(&["spec", "replicas"]).and_then(Value::whole);
+        let replicas = replicas.and_then(|replicas| u32::try_from(replicas).ok());
+        let mut notes = Vec::from_iter(replicas.and_then(|replicas| check::size_warning("spec.replicas", replicas)));
+        if !options.adopt && !judge.had_pilots {
+            notes.push(
+                "the pilots initialize a new etcd cluster and start no member on existing data: if the PVCs hold data, use \
+                 --adopt"
+                    .to_owned(),
+            );
+        }
+        notes
+    }
+
+    fn membership(&self, judge: &Judge<'_>, container: &str) -> (Option<String>, Vec<String>) {
+        let launch = Launch::read(judge, container);
+        let members = launch.get("initial-cluster").unwrap_or_default().split(',');
+        let addresses: Vec<&str> = members.filter_map(|member| Some(member.split_once("://")?.1)).collect();
+        (launch.get("initial-cluster-token").map(str::to_owned), hosts(&addresses.join(",")))
+    }
+
+    fn driver_settings(&self, parts: &PilotParts) -> Map {
+        render::directories(&parts.data)
+            .with("credentials", parts.credentials.as_ref().map(|_| pod::CREDENTIALS_AT))
+            .with("superuser", parts.superuser.as_ref().map(|_| pod::SUPERUSER_AT))
+            .with("tls", render::certificates(parts.client_tls.is_some(), parts.internode_tls.is_some()))
+    }
+
+    fn instead_of_command(&self) -> &'static str {
+        "the launcher starts etcd itself, with the flags that it finds there and does not manage"
+    }
+
+    fn removal_note(&self) -> &'static str {
+        "before you apply this, make sure that the container starts etcd with the names and peer URLs that `etcdctl member \
+         list` shows, with the data directory in the annotation pilotmesh.io/driver, and with the same certificates. On another \
+         data directory, etcd starts empty"
+    }
+
+    fn adopted_removal_note(&self) -> Option<&'static str> {
+        Some(
+            "apply this only while no operation is in progress (`pilot status`). If you changed the image, change it back \
+             too, at the same minor version: the container's own command and probes may need its scripts. If you scaled the \
+             cluster, update its initial-cluster first",
+        )
+    }
+
+    fn adopts_as_root(&self) -> bool {
+        true
+    }
+}
+
+/// The coordinator's Lease is stored in Kubernetes, so the pilots could not repair the etcd behind it.
+fn check_not_control_plane(judge: &mut Judge<'_>) {
+    let set = judge.set;
+    let is_labelled = set.text_at(&["metadata", "namespace"]) == Some("kube-system")
+        && set.text_at(&["spec", "template", "metadata", "labels", "tier"]) == Some("control-plane");
+    let is_node_pki =
+        |volume: &Value| volume.text_at(&["hostPath", "path"]).is_some_and(|path| path.starts_with("/etc/kubernetes"));
+    if is_labelled || set.list_at(&["spec", "template", "spec", "volumes"]).iter().any(is_node_pki) {
+        let rule = "be another etcd, because the pilots need the Kubernetes API to repair it";
+        judge.conflict(&keys(&["spec", "template"]), "a part of the control plane", rule, "leave it as it is");
+    }
+}

@@ -1,0 +1,57 @@
+//! A `driver.yaml` that is derived from the manifest.
+//!
+//! It travels in an annotation of the pod template, which the pilot reads as a file. So it needs no other object, it goes away with
+//! the pilots, and a change to it replaces the pods.
+
+use super::Work;
+use super::edit::keys;
+use crate::manifest::tree::{Map, Value, list, map};
+use crate::pod::{self, PilotParts};
+
+/// The annotation with the content of `driver.yaml`.
+const DRIVER: &str = "pilotmesh.io/driver";
+
+/// What the database container's own configuration becomes.
+pub(crate) struct Translation {
+    /// What `driver.yaml` has besides [`super::Injection::driver_settings`].
+    pub(crate) settings: Map,
+    /// The volume [`pod::CLIENT_TLS`], if clients use TLS.
+    pub(crate) client_tls: Option<Map>,
+    /// The volume [`pod::INTERNODE_TLS`], if members use TLS.
+    pub(crate) internode_tls: Option<Map>,
+}
+
+impl Translation {
+    /// Makes the parts mount these volumes. The names do not matter, because [`Self::volume`] replaces the volumes' sources.
+    pub(super) fn configure(&self, parts: &mut PilotParts) {
+        parts.settings = Some(pod::SETTINGS.to_owned());
+        parts.client_tls = self.client_tls.is_some().then(|| pod::CLIENT_TLS.to_owned());
+        parts.internode_tls = self.internode_tls.is_some().then(|| pod::INTERNODE_TLS.to_owned());
+    }
+
+    /// The volume that takes the place of this one of the pilot's.
+    pub(super) fn volume(&self, usual: &Map) -> Option<Map> {
+        match usual.get("name").and_then(Value::text)? {
+            pod::SETTINGS => {
+                let field = map! { "fieldPath": format!("metadata.annotations['{DRIVER}']") };
+                let file = map! { "path": "driver.yaml", "fieldRef": field };
+                Some(map! { "name": pod::SETTINGS, "downwardAPI": map! { "items": list![file] } })
+            }
+            pod::CLIENT_TLS => self.client_tls.clone(),
+            pod::INTERNODE_TLS => self.internode_tls.clone(),
+            _ => None,
+        }
+    }
+}
+
+impl Work {
+    pub(super) fn annotate_with_driver_settings(&mut self, translation: &Translation, parts: &PilotParts) {
+        let mut settings = self.injection.driver_settings(parts);
+        for entry in translation.settings.entries() {
+            settings.set(&entry.key, entry.value.clone());
+        }
+        let at = keys(&["spec", "template", "metadata", "annotations", DRIVER]);
+        // JSON is YAML as well.
+        self.editor.set(&at, format!("{}\n", serde_json::json!(settings)));
+    }
+}
