@@ -35,7 +35,8 @@ pub(super) fn check(judge: &mut Judge<'_>, launch: &Launch) {
 
 fn check_names(judge: &mut Judge<'_>, launch: &Launch) {
     if with_pod_name(judge, launch.get("name").unwrap_or_default()) != POD {
-        let remedy = "take it from metadata.name, use the same names in initial-cluster, and roll that out first";
+        let remedy = "set data-dir to the current directory, whose default depends on the name. Then take the name from \
+                      metadata.name, use the same names in initial-cluster, and roll that out first";
         launch.refuse(judge, "name", "name each member after its pod", remedy);
     }
     let prefix = format!("{}-", judge.own_name());

@@ -43,8 +43,8 @@ pub(super) fn data_directory(
     if options.adopt {
         let rule = format!("set data-dir to the PVC's mount path, {volume}, or to a fixed directory directly in it");
         let remedy = format!(
-            "if the data is deeper in the PVC, mount its directory with subPath. If it is outside the PVC, any restart loses \
-             it: {MIGRATE}"
+            "name the directory that etcd's log shows, and mount it with subPath if it is deeper in the PVC. If the data is \
+             outside the PVC, any restart loses it: {MIGRATE}"
         );
         launch.refuse(judge, "data-dir", &rule, &remedy);
     } else {
