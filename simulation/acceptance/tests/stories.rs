@@ -2,9 +2,11 @@
 //!
 //! | variable | meaning |
 //! | --- | --- |
-//! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default: `model`, `model-primary` and the smoke lines |
+//! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default: `model`, `model-primary`, `etcd` and the smoke lines |
 //! | `PILOT_STORIES_BINARY` | another build of `pilot` to run, for example to see a test fail before its fix |
 //! | `PILOT_RESTORE_SEEDS` | the seeds of `cassandra-random-restores`, as `FIRST..END` |
+//! | `PILOT_E2E_ETCD`, `PILOT_E2E_ETCD_BEFORE` | directories with etcd 3.5 and 3.4, instead of Debian's packages |
+//! | `PILOT_E2E_KUBE_APISERVER` | the `kube-apiserver` of `etcd-apiserver` |
 //! | `PILOT_E2E_KEEP` | keep the logs and data of a line that passed |
 //! | `PILOT_STOCK_TIMING` | use Cassandra's default delays |
 //!
@@ -12,10 +14,13 @@
 
 #[path = "stories/backup/mod.rs"]
 mod backup;
+#[path = "stories/etcd.rs"]
+mod etcd;
 #[path = "stories/search.rs"]
 mod search;
 
-use simulation::sandbox::distribution::{Progress, ensure_cassandra, ensure_cassandra_before};
+use simulation::database::Server;
+use simulation::sandbox::distribution::{FetchError, Progress, ensure_cassandra, ensure_cassandra_before};
 use simulation::sandbox::engine::{Database, Options, Sandbox};
 use simulation::sandbox::layout::Layout;
 use simulation::scenario::ScenarioError;
@@ -27,9 +32,11 @@ use simulation::scenario::sandbox::{
 };
 use std::error::Error;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Instant;
 
 type Story = Scenario<Stage, Result<(), ScenarioError>>;
+type FindServer = fn() -> Result<Arc<dyn Server>, FetchError>;
 
 /// Scenarios that share a cluster, and how that cluster is set up.
 struct Line {
@@ -39,6 +46,8 @@ struct Line {
     database: fn() -> Result<Database, Box<dyn Error>>,
     /// The name of a registered database to run instead.
     server: Option<&'static str>,
+    /// A server with the line's own configuration to run instead.
+    configured_server: Option<FindServer>,
     /// Whether the cluster is later upgraded to the current Cassandra.
     upgrades: bool,
     /// The second octet of the pods' addresses, which differs so that lines can run side by side.
@@ -56,6 +65,7 @@ const SMOKE_LINE: Line = Line {
     stories: SMOKE,
     database: || Ok(Database::Cassandra(ensure_cassandra(Progress::Shown)?)),
     server: None,
+    configured_server: None,
     upgrades: false,
     octet: 55,
     grace: AMPLE,
@@ -92,7 +102,7 @@ const LINES: &[Line] = &[
 ];
 
 /// The lines that run if `PILOT_STORIES` is not set.
-const DEFAULT: &str = "model,model-primary,smoke,opensearch-smoke,elasticsearch-smoke";
+const DEFAULT: &str = "model,model-primary,smoke,opensearch-smoke,elasticsearch-smoke,etcd";
 
 /// The policy of the gate: quick to drain, short pauses, everything else balanced.
 const POLICY: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: gate }\nspec:\n  restart: { timeToDrain: 10s, stopTimeout: 30s }\n  scale: { settle: 1s }\n  rollout: { settle: 2s }\n";
@@ -318,6 +328,9 @@ async fn run() -> ExitCode {
                 "minio is not in PATH: set PILOT_E2E_MINIO=$(.ci/minio)",
             );
             summary.skipped += stories.len();
+        } else if let Some(why) = etcd::obstacle(name) {
+            summary::skipped(stories.len(), &format!("sandbox scenarios, {name}"), &why);
+            summary.skipped += stories.len();
         } else if let Err(error) = line.run(&stories, &mut summary).await {
             summary.failed.push(format!("{name}: cannot start the sandbox: {error}"));
             summary.blocked += stories.len();
@@ -327,7 +340,7 @@ async fn run() -> ExitCode {
 }
 
 fn all_lines() -> impl Iterator<Item = &'static Line> {
-    LINES.iter().chain(search::LINES).chain(backup::LINES)
+    LINES.iter().chain(search::LINES).chain(backup::LINES).chain(etcd::LINES)
 }
 
 impl Line {
@@ -356,9 +369,10 @@ impl Line {
             octet: self.octet,
             streaming: self.streaming,
         };
-        let sandbox = match self.server.and_then(simulation::database::named) {
-            Some(entry) => Sandbox::start_with_server(options, entry.fetch(Progress::Shown).await?).await?,
-            None => Sandbox::start_with_settings(options, self.settings).await?,
+        let sandbox = match (self.configured_server, self.server.and_then(simulation::database::named)) {
+            (Some(find), _) => Sandbox::start_with_server(options, find()?).await?,
+            (None, Some(entry)) => Sandbox::start_with_server(options, entry.fetch(Progress::Shown).await?).await?,
+            (None, None) => Sandbox::start_with_settings(options, self.settings).await?,
         };
         let mut stage = Stage::new(sandbox);
         let passed = runner::run(self.name, &mut stage, stories, summary).await;

@@ -36,8 +36,8 @@ macro_rules! kubernetes {
     };
 }
 
-/// A line of the sandbox scenarios for OpenSearch or Elasticsearch.
-macro_rules! search {
+/// A line of the sandbox scenarios.
+macro_rules! stories {
     ($line:literal, $about:literal) => {
         Suite {
             name: $line,
@@ -238,28 +238,37 @@ pub(crate) const SUITES: &[Suite] = &[
         inputs: OTHERS,
         command: "cargo test --workspace --test backup_destinations -- --ignored",
     },
-    search!("opensearch-backup", "real OpenSearch: snapshots, retention, restores in place and into a new cluster"),
-    search!(
+    stories!("opensearch-backup", "real OpenSearch: snapshots, retention, restores in place and into a new cluster"),
+    stories!(
         "elasticsearch-backup",
         "real Elasticsearch: snapshots, retention, restores in place and into a new cluster"
     ),
-    search!("opensearch-operations", "real OpenSearch: scaling, interrupted drains, a broken setting, lost volumes"),
-    search!("opensearch-upgrade", "real OpenSearch: minor and major upgrades, refused versions"),
-    search!("opensearch-pools", "real OpenSearch: scaling and rolling pools of managers and data nodes"),
-    search!(
+    stories!("opensearch-operations", "real OpenSearch: scaling, interrupted drains, a broken setting, lost volumes"),
+    stories!("opensearch-upgrade", "real OpenSearch: minor and major upgrades, refused versions"),
+    stories!("opensearch-pools", "real OpenSearch: scaling and rolling pools of managers and data nodes"),
+    stories!(
         "opensearch-logging",
         "real OpenSearch: streams, aliases and zones through a scale-in, upgrade and restore"
     ),
-    search!("opensearch-security", "real OpenSearch: users, TLS, certificate reload, keystore"),
-    search!(
+    stories!("opensearch-security", "real OpenSearch: users, TLS, certificate reload, keystore"),
+    stories!(
         "elasticsearch-operations",
         "real Elasticsearch: scaling, interrupted drains, a broken setting, lost volumes"
     ),
-    search!("elasticsearch-upgrade", "real Elasticsearch: minor and major upgrades, refused versions"),
-    search!("elasticsearch-pools", "real Elasticsearch: scaling and rolling pools of managers and data nodes"),
-    search!("elasticsearch-security", "real Elasticsearch: users, TLS, certificate reload, keystore"),
+    stories!("elasticsearch-upgrade", "real Elasticsearch: minor and major upgrades, refused versions"),
+    stories!("elasticsearch-pools", "real Elasticsearch: scaling and rolling pools of managers and data nodes"),
+    stories!("elasticsearch-security", "real Elasticsearch: users, TLS, certificate reload, keystore"),
+    stories!("etcd-operations", "real etcd: switchovers, scaling to one member and back, plans, outages"),
+    stories!("etcd-recovery", "real etcd: a majority loses its data, and the best survivor reseeds the cluster"),
+    stories!("etcd-maintenance", "real etcd: defragmentation, a full quota, a member with altered data"),
+    stories!("etcd-upgrade", "real etcd from 3.4 to 3.5: the pause, a rollback, a refused downgrade"),
+    stories!("etcd-security", "real etcd: passwords, TLS, certificate renewal, and restores with them"),
+    stories!("etcd-backup", "real etcd: backups, and refused, interrupted and complete restores"),
+    stories!("etcd-adopt", "real etcd: adopting members that ran without pilots"),
+    stories!("etcd-apiserver", "a real kube-apiserver on real etcd loses no object; needs PILOT_E2E_KUBE_APISERVER"),
     chaos!("cassandra", "real Cassandra under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("opensearch", "real OpenSearch under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
+    chaos!("etcd", "real etcd under 20 minutes of faults: no lost write, and linearizable reads and compare-and-set"),
     Suite {
         name: "chaos-guard",
         tier: Tier::E2e,
@@ -349,7 +358,8 @@ pub(crate) const SUITES: &[Suite] = &[
         about: "the README's tour on each database, with the README's command",
         inputs: REAL,
         command: "cargo run --release --bin sandbox && cargo run --release --bin sandbox -- --database opensearch && \
-                  cargo run --release --bin sandbox -- --database elasticsearch",
+                  cargo run --release --bin sandbox -- --database elasticsearch && \
+                  cargo run --release --bin sandbox -- --database etcd",
     },
     Suite {
         name: "pages",

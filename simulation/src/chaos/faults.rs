@@ -161,7 +161,7 @@ impl<'a> Injector<'a> {
         let (pod, pid) = self.database(fault.member).await?;
         let description = format!("isolate the database of {} for {} s", pod.name, fault.lasts.as_secs());
         let entry = self.begin(fault.kind, description);
-        firewall.isolate(pod.address, pid)?;
+        firewall.isolate(self.cluster.workload.peer_address(&pod.name, pod.address), pid)?;
         sleep(fault.lasts).await;
         firewall.heal()?;
         self.end(entry);

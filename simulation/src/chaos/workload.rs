@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use std::fmt::Display;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 /// A call that takes longer is abandoned, and its outcome is unknown.
@@ -82,6 +82,11 @@ pub trait Workload: Send + Sync {
 
     /// The TCP port that only the members use among themselves. Without one, there are no partitions.
     fn peer_port(&self) -> Option<u16>;
+
+    /// The address on which the member in this pod has that port. It must be one of the sandbox's own.
+    fn peer_address(&self, _pod: &str, pod_address: IpAddr) -> IpAddr {
+        pod_address
+    }
 
     /// Server settings for the new cluster.
     fn server_settings(&self) -> Option<&'static str> {

@@ -4,6 +4,7 @@
 //! these folders uses those three, and never asks which database it has.
 
 pub(crate) mod cassandra;
+pub mod etcd;
 pub(crate) mod model;
 pub(crate) mod search;
 
@@ -26,6 +27,7 @@ pub static ALL: &[&Entry] = &[
     &model::WITH_PRIMARY,
     &search::OPENSEARCH,
     &search::ELASTICSEARCH,
+    &etcd::ENTRY,
 ];
 
 /// What `sandbox` runs without `--database`.

@@ -21,6 +21,8 @@ use std::sync::Arc;
 pub struct Pod<'a> {
     /// What the sandbox was started with.
     pub options: &'a Options,
+    /// The pod's name, which stays when the pod is recreated.
+    pub name: &'a str,
     /// The pod's own loopback address. All pods share the machine's network, so the server must listen on no other.
     pub address: IpAddr,
     /// The image of its database container, `NAME:VERSION`.

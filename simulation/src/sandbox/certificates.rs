@@ -54,6 +54,16 @@ impl Authority {
         let certificate = params.signed_by(key, &self.0)?.pem();
         Ok(Secret { authority: self.0.as_ref().pem(), certificate, key: key.serialize_pem() })
     }
+
+    /// A certificate for these DNS names and IP addresses. It has no Common Name, which a server could take for a user.
+    pub(crate) fn issue_for_hosts(&self, hosts: Vec<String>) -> Result<Secret, Error> {
+        let key = KeyPair::generate()?;
+        let mut params = CertificateParams::new(hosts)?;
+        params.distinguished_name = rcgen::DistinguishedName::new();
+        params.distinguished_name.push(DnType::OrganizationName, "sandbox");
+        let certificate = params.signed_by(&key, &self.0)?.pem();
+        Ok(Secret { authority: self.0.as_ref().pem(), certificate, key: key.serialize_pem() })
+    }
 }
 
 impl Secret {

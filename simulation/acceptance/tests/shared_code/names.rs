@@ -9,7 +9,7 @@ pub(crate) const FAMILIES: &[&str] =
 const NAMES: &[&str] = &[
     "cassandra", "nodetool", "cql", "sstable", "keyspace", "scylla", "medusa",
     "opensearch", "elasticsearch", "search", "shard", "_cat/", "_cluster/",
-    "etcd",
+    "etcd", "hashkv", "bbolt",
     "mongo", "oplog",
     "mysql", "binlog", "innodb",
     "postgres", "psql", "pg_",
@@ -73,6 +73,7 @@ fn names_are_found_in_identifiers_and_text() {
     assert_eq!(find("", "JobKind::UpgradeSstables => is_cassandra(),"), ["sstable", "cassandra"]);
     assert_eq!(find("", "OpenSearch, SearchReport, MongoDB, MySQL"), ["opensearch", "search", "mongo", "mysql"]);
     assert_eq!(find("", r#""run\netcdctl, GET _cat/nodes on :9200""#), ["etcd", "_cat/", "9200"]);
+    assert_eq!(find("", "etcdutl, endpoint hashkv"), ["etcd", "hashkv"]);
 }
 
 #[test]

@@ -178,6 +178,7 @@ fn launch(
     let database_container = &pod["spec"]["containers"][0];
     let member = Pod {
         options,
+        name,
         address,
         image: database_container["image"].as_str().unwrap_or_default(),
         overrides: variable(database_container, DATABASE_SETTINGS),

@@ -1,0 +1,102 @@
+//! Finds etcd on this machine, or unpacks Debian's packages into the cache.
+
+use crate::sandbox::distribution::{FetchError, Missing, Progress, cache_root, failed};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+/// `.ci/etcd` runs the same script.
+const FETCH: &str = include_str!("../../../assets/etcd/fetch.sh");
+
+/// A version that the sandbox can fetch.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Release {
+    version: &'static str,
+    /// The Debian suite that has it.
+    suite: &'static str,
+    /// Names a directory to use instead.
+    variable: &'static str,
+    remedy: &'static str,
+}
+
+pub(super) const CURRENT: Release = Release {
+    version: "3.5.16",
+    suite: "trixie",
+    variable: "PILOT_E2E_ETCD",
+    remedy: "set PILOT_E2E_ETCD to a directory with etcd, etcdctl and etcdutl 3.5.10 or later, such as /usr/bin after \
+             `apt install etcd-server etcd-client` on Debian 13",
+};
+
+pub(super) const BEFORE: Release = Release {
+    version: "3.4.23",
+    suite: "bookworm",
+    variable: "PILOT_E2E_ETCD_BEFORE",
+    remedy: "set PILOT_E2E_ETCD_BEFORE to a directory with etcd and etcdctl 3.4, such as /usr/bin after \
+             `apt install etcd-server etcd-client` on Debian 12",
+};
+
+/// etcd and its tools on this machine.
+#[derive(Debug, Clone)]
+pub(super) struct Installation {
+    pub(super) bin: PathBuf,
+    /// As `etcd --version` prints it.
+    pub(super) version: String,
+}
+
+impl Release {
+    /// Looks at the release's variable, then in the cache, and then downloads it. Blocks.
+    pub(super) fn find(self, progress: Progress) -> Result<Installation, FetchError> {
+        let bin = match std::env::var_os(self.variable).filter(|value| !value.is_empty()).map(PathBuf::from) {
+            Some(given) => std::path::absolute(&given).map_err(|error| failed("resolve", &given, error))?,
+            None => self.cached(progress)?,
+        };
+        let program = bin.join("etcd");
+        let printed = run(Command::new(&program).arg("--version"))
+            .map_err(|why| self.missing(format!("cannot run {} ({why})", program.display())))?;
+        let Some(version) = printed.lines().find_map(|line| line.strip_prefix("etcd Version: ")) else {
+            return Err(self.missing(format!("{} does not print a version of etcd", program.display())));
+        };
+        Ok(Installation { bin, version: version.to_owned() })
+    }
+
+    fn cached(self, progress: Progress) -> Result<PathBuf, FetchError> {
+        let Self { version, suite, .. } = self;
+        let directory = cache_root()?.join(format!("etcd-{version}"));
+        let bin = directory.join("usr/bin");
+        if bin.join("etcd").is_file() {
+            return Ok(bin);
+        }
+        if progress == Progress::Shown {
+            eprintln!("etcd {version}: two packages from Debian {suite}, once");
+        }
+        run(Command::new("bash").args(["-c", FETCH, "fetch.sh", suite, version]).arg(&directory))
+            .map_err(|why| self.missing(format!("cannot fetch etcd {version} ({why})")))?;
+        Ok(bin)
+    }
+
+    fn missing(self, what: String) -> FetchError {
+        FetchError::Missing { missing: vec![Missing { what, remedy: self.remedy }] }
+    }
+}
+
+/// The command's output, or the last line of its errors.
+fn run(command: &mut Command) -> Result<String, String> {
+    let output = command.stdin(Stdio::null()).output().map_err(|error| error.to_string())?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+    let errors = String::from_utf8_lossy(&output.stderr);
+    Err(errors.lines().last().map_or_else(|| output.status.to_string(), str::to_owned))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ci_script_fetches_the_same_releases() {
+        let script = include_str!("../../../../.ci/etcd");
+        for Release { version, suite, variable, .. } in [CURRENT, BEFORE] {
+            assert!(script.contains(&format!("${{{variable}:-}} suite={suite} version={version} ")), "{version}");
+        }
+    }
+}

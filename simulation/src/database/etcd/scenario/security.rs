@@ -1,0 +1,92 @@
+//! Passwords and TLS.
+
+use super::{admin, await_clean, contacts, eventually, items};
+use crate::database::etcd::etcdctl::etcdctl;
+use crate::database::etcd::gateway::{Gateway, GatewayError, PATIENT, RANGE, everything};
+use crate::database::etcd::secrets::{RENEWED_TLS, TLS, certificate};
+use crate::sandbox::client::{Rest, WriterSettings};
+use crate::sandbox::secrets::secret;
+use crate::scenario::sandbox::{Stage, StoryError, failed, must};
+use crate::scenario::steps as shared;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+const PROBE_EVERY: Duration = Duration::from_millis(50);
+
+/// A client without a user tries to read all the time while the cluster forms.
+pub(super) async fn form_closed(stage: &mut Stage) -> Result<(), StoryError> {
+    let refusals = Cell::new(0);
+    let change = tokio::select! {
+        formed = shared::form(&*stage, 3) => formed?,
+        error = read_anonymously(stage, &refusals) => return Err(error),
+    };
+    must(refusals.get() > 0, "the anonymous client never reached a member")?;
+    let seen = format!("all {} anonymous reads were refused", refusals.get());
+    stage.evidence.step("form 3 members", change.took, Some(change.in_database), seen);
+    await_clean(stage).await.map(drop)
+}
+
+/// Returns only if a read succeeds.
+async fn read_anonymously(stage: &Stage, refusals: &Cell<u32>) -> StoryError {
+    loop {
+        tokio::time::sleep(PROBE_EVERY).await;
+        // The certificates are created with the first pod.
+        let Ok(admin) = admin(stage) else { continue };
+        let anonymous = WriterSettings { role: None, ..admin };
+        for member in contacts(stage) {
+            match Gateway::new(&[member], &anonymous).ask_once(RANGE, &everything(), 10 * PROBE_EVERY).await {
+                Ok(_) => return failed(format!("{member} answered a client without a user")),
+                Err(GatewayError::Refused { .. }) => refusals.set(refusals.get() + 1),
+                Err(GatewayError::Timeout | GatewayError::Transport(_)) => {}
+            }
+        }
+    }
+}
+
+/// Every member lets in the administrator and `root`, and nobody without a password or without TLS.
+pub(super) async fn access_is_restricted(stage: &mut Stage) -> Result<(), StoryError> {
+    await_clean(stage).await?;
+    let admin = admin(stage)?;
+    let (name, password) = admin.role.clone().unwrap_or_default();
+    let with = |role: Option<(String, String)>| WriterSettings { role, ..admin.clone() };
+    let clients = [
+        ("the administrator", admin.clone(), true),
+        ("root", with(Some(("root".to_owned(), password))), true),
+        ("a client without a user", with(None), false),
+        ("a client with a wrong password", with(Some((name, "wrong".to_owned()))), false),
+        ("a client without TLS", WriterSettings { tls: None, ..admin.clone() }, false),
+    ];
+    for member in contacts(stage) {
+        for (who, settings, is_allowed) in &clients {
+            let result = Gateway::new(&[member], settings).ask_once(RANGE, &everything(), PATIENT).await.map(drop);
+            must(result.is_ok() == *is_allowed, format!("{member} answered {who} with {result:?}"))?;
+        }
+    }
+    let list = etcdctl(&stage.sandbox, "member list").await?;
+    let mut urls = items(&list["members"]).iter().flat_map(|member| items(&member["peerURLs"]));
+    let are_encrypted = urls.all(|url| url.as_str().is_some_and(|url| url.starts_with("https://")));
+    must(are_encrypted, format!("a peer URL has no TLS: {list}"))?;
+    stage.evidence.fact("access", "only with TLS and a password; all peer URLs have TLS", true);
+    Ok(())
+}
+
+pub(super) async fn certificate_is_reloaded(stage: &mut Stage) -> Result<(), StoryError> {
+    let (before, begun) = (await_clean(stage).await?, Instant::now());
+    let layout = &stage.sandbox.options().layout;
+    let renewed = certificate(layout, RENEWED_TLS).map_err(failed)?;
+    renewed.mount(&secret(layout, TLS)).map_err(failed)?;
+    let renewed = CertificateDer::from_pem_slice(renewed.certificate.as_bytes()).map_err(failed)?;
+    let settings = admin(stage)?;
+    for member in contacts(stage) {
+        eventually(async || {
+            let served = Rest::new(&[member], &settings).server_certificate().await?;
+            must(served == *renewed, format!("{member} serves the old certificate"))
+        })
+        .await?;
+    }
+    await_clean(stage).await?.must_run(&before.pids_but(""), "by the new certificate")?;
+    stage.evidence.step("certificate renewed", begun.elapsed(), None, "served by every member, without a restart");
+    Ok(())
+}
