@@ -5,12 +5,11 @@ use super::{
     WITHIN, admin, ask, await_clean, await_condition, await_no_condition, condition, contacts, eventually, items, keys,
     leader, operations, revision, statuses,
 };
-use crate::database::etcd::etcdctl::etcdctl;
+use crate::database::etcd::etcdctl::{command, etcdctl, run};
 use crate::database::etcd::gateway::{DELETE, Gateway, GatewayError, PATIENT, PUT, below, pair};
 use crate::database::etcd::servers::{DATA, SMALL_QUOTA};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use policies::database::etcd::{DATA_INCONSISTENT, QUOTA_EXCEEDED};
-use serde_json::json;
 use std::time::{Duration, Instant};
 
 /// The directory of the large keys.
@@ -29,7 +28,8 @@ pub(super) async fn defragmentation(stage: &mut Stage) -> Result<(), StoryError>
     let grown = await_file_sizes(stage, |size| size > quarter).await?;
     ask(stage, DELETE, below(LARGE)).await?;
     let begun = Instant::now();
-    ask(stage, "/v3/kv/compaction", json!({ "revision": revision(stage).await?.to_string() })).await?;
+    let latest = revision(stage).await?.to_string();
+    run(command(&stage.sandbox, &contacts(stage))?.arg("compaction").arg(latest)).await?;
     let shrunk = await_file_sizes(stage, |size| size < quarter).await?;
     await_clean(stage).await?.must_run(&before.pids_but(""), "by the defragmentation")?;
     stage.evidence.step("defragmentation", begun.elapsed(), None, format!("from {grown:?} to {shrunk:?} bytes"));
