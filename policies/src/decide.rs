@@ -9,12 +9,12 @@ pub use crate::policy::{Limits, Roll};
 use crate::assess::racks;
 use crate::operation::join::{self, Joining, failures};
 use crate::operation::leave::{self, Leaving};
-use crate::operation::{admin, form, replace, restart, switchover, termination};
+use crate::operation::{admin, form, replace, reseed, restart, switchover, termination};
 use crate::plan::condition::PAUSED;
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
     absence, conditions, document, drift, expansion, marks, members, pilots, pods, replicas, routing, sets, sidecar,
-    stop, storage_mode, versions, volumes,
+    stop, storage_mode, upgrade_pause, versions, volumes,
 };
 use crate::world::{Context, DatabaseFacts, Observed, Outranked, RecordFacts, World};
 use crate::{automation, database, job};
@@ -35,11 +35,13 @@ const ALWAYS: &[Step] = &[
     |cx, plan| sets::follow(plan, cx.world),
     |cx, plan| Ok(wait_for_missing_stateful_set(cx, plan)),
     versions::tell,
+    |cx, plan| upgrade_pause::follow(cx, plan),
     |cx, plan| failures::report(cx, plan),
     |cx, plan| sidecar::upgrade(plan, cx.world),
     replicas::refuse,
     replicas::give,
     |cx, plan| volumes::note(cx, plan),
+    |cx, plan| reseed::recover(cx, plan),
 ];
 
 /// Run before the open operation is advanced.

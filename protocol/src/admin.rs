@@ -6,7 +6,8 @@
 use crate::report::DatabaseReport;
 use crate::search::SearchReport;
 
-use crate::id::PilotName;
+use crate::id::{OperationId, PilotName};
+use crate::named_call::Maintenance;
 use crate::primary::HandOverStatus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,21 @@ pub struct AdminReport {
     /// The hand-over that this member was last commanded to make. Its pilot fills this in, not its driver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hand_over: Option<HandOverStatus>,
+    /// The maintenance that this pilot would do if the coordinator commanded it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub maintenance: Vec<Maintenance>,
+    /// True while the pilot does maintenance, removes a member or stages a recovery. Its pilot fills this in, not its driver.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub busy: bool,
+    /// The number of log entries that the member has applied. Present only while it has no primary, to compare survivors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub position: Option<u64>,
+    /// The recovery for which the member has staged its data.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub staged: Option<OperationId>,
+    /// The conditions that the member raises, by type, with their messages.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub conditions: BTreeMap<String, String>,
 }
 
 impl AdminReport {

@@ -21,6 +21,7 @@ use protocol::admin::AdminReport;
 use protocol::id::PilotName;
 use protocol::launcher::{Ask, Care};
 use protocol::message::Message;
+use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::report::Report;
 use protocol::time::Millis;
@@ -87,6 +88,7 @@ impl<M: Machine> Executor<M> {
                     self.call_api(id, call, within, move |request| set_role_label(request, label));
                 }
                 Output::HandOver { id, successor } => self.hand_over(id, successor),
+                Output::NamedCall { id, call } => self.call_named(id, call),
                 other => tracing::error!(?other, "the runtime cannot perform this output: please report this bug"),
             }
         }
@@ -222,6 +224,15 @@ impl<M: Machine> Executor<M> {
         let address = self.place.address;
         self.driver_runtime.spawn(async move {
             let result = super::hand_over::run(driver.as_ref(), address, &successor).await;
+            let _ = events.send(Event::Local { id, result }).await;
+        });
+    }
+
+    fn call_named(&self, id: u64, call: NamedCall) {
+        let (driver, events) = (self.driver.clone(), self.events.clone());
+        let (address, tools) = (self.place.address, member::ThroughLauncher(self.launcher.clone()));
+        self.driver_runtime.spawn(async move {
+            let result = super::named_call::run(driver.as_ref(), address, tools, &call).await;
             let _ = events.send(Event::Local { id, result }).await;
         });
     }

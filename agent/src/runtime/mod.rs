@@ -14,6 +14,7 @@ mod jobs;
 mod log_text;
 pub mod member;
 pub mod mesh_view;
+mod named_call;
 mod policy_file;
 mod rights;
 mod seeds;

@@ -7,6 +7,7 @@ use crate::event::{CallId, Event};
 use crate::kubernetes::call::Call;
 use protocol::admin::{AdminReport, AdminReports};
 use protocol::database::DatabaseState;
+use protocol::named_call::NamedCall;
 use protocol::primary::{RoleLabel, Successor};
 use protocol::report::Report;
 use protocol::time::Millis;
@@ -51,5 +52,12 @@ pub enum Output {
         id: u64,
         /// The member.
         successor: Successor,
+    },
+    /// Make an admin call that has no goal.
+    NamedCall {
+        /// The ID under which the result comes back as [`Event::Local`].
+        id: u64,
+        /// The call.
+        call: NamedCall,
     },
 }

@@ -4,7 +4,7 @@ use super::loss::Lost;
 use crate::world::Observed;
 use crate::world::traits::Quorum;
 use protocol::database::RingStatus;
-use protocol::id::PilotName;
+use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::record::ClusterRecord;
 
 fn applies(world: &Observed<'_>) -> bool {
@@ -24,6 +24,15 @@ pub(crate) fn majority_is_lost(world: &Observed<'_>, lost: &[Lost<'_>]) -> bool 
 
 /// Why an empty member must not start: the database still lists a retired one, whose vote the new member could get.
 pub(crate) fn retired_member_is_listed(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+    let (name, identity) = listed_retired_member(world, record)?;
+    Some(format!("waiting until {name} no longer lists the retired member {identity}"))
+}
+
+/// A member whose database still lists a retired one, and that one's identity.
+pub(crate) fn listed_retired_member<'a>(
+    world: &'a Observed<'_>,
+    record: &'a ClusterRecord,
+) -> Option<(&'a PilotName, &'a DatabaseIdentity)> {
     if !applies(world) {
         return None;
     }
@@ -31,7 +40,7 @@ pub(crate) fn retired_member_is_listed(world: &Observed<'_>, record: &ClusterRec
         let ring = world.live_report(name).and_then(|report| report.ring.as_deref()).unwrap_or_default();
         for line in ring {
             if line.status != RingStatus::Left && record.retired.contains_key(&line.identity) {
-                return Some(format!("waiting until {name} no longer lists the retired member {}", line.identity));
+                return Some((name, &line.identity));
             }
         }
     }
@@ -52,6 +61,9 @@ pub(crate) fn why_not_counted(world: &Observed<'_>, voter: &PilotName, restarted
     let lags = |name| world.admin(name).and_then(|report| report.lag).is_some_and(|lag| !lag.caught_up);
     if !world.admin(voter).is_some_and(|report| report.voter) {
         return Some(format!("it is unknown whether {voter} votes"));
+    }
+    if world.admin(voter).is_some_and(|report| report.busy) {
+        return Some(format!("{voter} is busy with maintenance"));
     }
     // A member that lags acknowledges no write in time, so its own restart takes nothing away, and may be what it needs.
     if lags(voter) && !lags(restarted) {

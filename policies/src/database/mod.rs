@@ -4,6 +4,7 @@
 //! [`AdminReport`](protocol::admin::AdminReport), and never ask which database it is.
 
 mod cassandra;
+pub mod etcd;
 pub(crate) mod implied;
 pub(crate) mod search;
 

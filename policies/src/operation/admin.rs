@@ -3,6 +3,7 @@
 //! A pilot reports the goals for which a call is due, and makes one call per command. Nothing here is recorded. A call that lands
 //! late, such as the exclusion of a member whose drain was cancelled, shows in the next report and is undone like any other.
 
+use super::named_calls;
 use crate::assess::availability::{is_away_for_long, not_all_serving, returning};
 use crate::assess::peers::all_see;
 use crate::assess::stranger::strangers;
@@ -16,7 +17,7 @@ use protocol::order::OrderKind;
 use protocol::record::{ClusterRecord, IntentKind};
 
 /// If the plan has no action: commands what no stage of an operation waits for. That is admitting nodes, undoing what is no longer
-/// wanted, and applying settings.
+/// wanted, applying settings, and maintenance.
 pub(crate) fn maintain(cx: &Context<'_>, plan: Plan) -> Plan {
     if plan.act.is_some() || !cx.world.traits().takes_admin_calls {
         return plan;
@@ -25,7 +26,7 @@ pub(crate) fn maintain(cx: &Context<'_>, plan: Plan) -> Plan {
         let (goal, rule, fact) = wanted_for(cx, name)?;
         command(cx, &plan, name, goal, rule, fact)
     });
-    for_member.or_else(|| for_cluster(cx, &plan)).unwrap_or(plan)
+    for_member.or_else(|| for_cluster(cx, &plan)).or_else(|| named_calls::next(cx, &plan)).unwrap_or(plan)
 }
 
 /// Whether a goal for the whole cluster is wanted now.
@@ -68,7 +69,8 @@ fn no_member_restarts(world: &Observed<'_>, record: &ClusterRecord) -> bool {
 
 /// Whether the member has to be drained before its decommission is granted.
 pub(super) fn needs_drain(world: &Observed<'_>, name: &PilotName) -> bool {
-    world.traits().takes_admin_calls && world.admin(name).is_none_or(|report| report.drain != Drain::Done)
+    let traits = world.traits();
+    traits.takes_admin_calls && traits.drains && world.admin(name).is_none_or(|report| report.drain != Drain::Done)
 }
 
 /// Starts the drain, or says how far it is.

@@ -1,6 +1,6 @@
-//! Starts the first member of a new cluster. The `bootstrap` crate decides when this operation is opened.
+//! Starts the first member of a new cluster. The `bootstrap` crate decides when this operation is opened, unless it is a reseed.
 
-use super::has_obeyed;
+use super::{has_obeyed, reseed};
 use crate::assess::peers::phase_word;
 use crate::plan::record::close_with_member;
 use crate::plan::{Decision, Plan, Rule};
@@ -10,10 +10,14 @@ use protocol::database::DatabasePhase;
 use protocol::id::{PilotName, Voter};
 use protocol::order::{OrderKind, OrderName};
 use protocol::record::{ClusterRecord, Intent, MemberRecord};
+use protocol::reseed::Reseed;
 
 /// Plans the next step, until the first member serves.
 pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Voter) -> Decision {
     let name = &first.name;
+    if let Some(plan) = reseed::stop_retired_members(cx, &plan, intent) {
+        return Ok(plan);
+    }
     let Some(report) = cx.world.live_report(name) else {
         let why = "the first member's pilot has not reported, and no other member may initialize the cluster";
         return Ok(plan.wait(name, Rule::FoundOnce, why));
@@ -24,7 +28,9 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Vot
         return Ok(plan.wait(name, Rule::FoundOnce, why));
     }
     let needed = cx.world.database_rules().second_member();
-    if let (DatabasePhase::Serving, Some(identity)) = (report.database.phase, &report.database.identity) {
+    if let (DatabasePhase::Serving, Some(identity)) = (report.database.phase, &report.database.identity)
+        && !cx.record.retired.contains_key(identity)
+    {
         let fact = format!("{name} is serving with host ID {identity}: the cluster is initialized");
         let started = started_second(cx, intent);
         let second = started.and_then(|name| Some((name.clone(), serving_member(cx, name)?)));
@@ -50,7 +56,10 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Vot
     }
     // An accepted command does not prove a successful start, so it is repeated for as long as the pilot requests one.
     let kind = OrderKind::Found { cluster: cx.record.cluster.clone() };
-    let fact = "every volume is empty: starting the first member of a new cluster";
+    let fact = match Reseed::of(&intent.operation) {
+        Some(_) => "all members have stopped: moving its data aside, and starting it on the staged data",
+        None => "every volume is empty: starting the first member of a new cluster",
+    };
     Ok(plan.order((name, report), &intent.operation, kind, Rule::FoundOnce, fact))
 }
 

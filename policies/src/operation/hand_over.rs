@@ -12,6 +12,7 @@ use protocol::primary::{HandOver, RoleLabel};
 /// The causes of a hand-over, which are part of its command's name.
 pub(super) const RESTART: &str = "restart";
 pub(super) const REMOVAL: &str = "removal";
+pub(super) const MAINTENANCE: &str = "maintenance";
 pub(super) const TERMINATION: &str = "termination";
 
 /// Where a member stands that is to stop while it is the primary.

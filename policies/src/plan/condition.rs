@@ -25,6 +25,9 @@ pub const REPAIR_DELEGATED: ConditionType =
 /// All members run a new major version, but not yet in its storage mode.
 pub const UPGRADE_UNFINISHED: ConditionType =
     ConditionType { name: "UpgradeUnfinished", rule: Rule::UpgradeInSteps, warns: false };
+/// An upgrade waits for an approval before its last member.
+pub const UPGRADE_PAUSED: ConditionType =
+    ConditionType { name: "UpgradePaused", rule: Rule::UpgradeInSteps, warns: false };
 /// Kubernetes has refused to expand a PVC.
 pub const EXPANSION_REFUSED: ConditionType =
     ConditionType { name: "VolumeExpansionRefused", rule: Rule::VolumesGrow, warns: true };

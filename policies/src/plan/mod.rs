@@ -2,6 +2,7 @@
 
 pub mod condition;
 pub(crate) mod record;
+pub(crate) mod reseed;
 
 pub use crate::rule::Rule;
 

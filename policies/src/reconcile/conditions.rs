@@ -1,6 +1,6 @@
 //! Keeps the conditions of the database's family up to date in the cluster state.
 
-use crate::plan::{Decision, Plan};
+use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
 use crate::world::rules::ConditionCheck;
 use protocol::record::Condition;
@@ -11,8 +11,11 @@ pub(crate) fn report<L>(cx: &Context<'_, L>, plan: Plan) -> Decision {
     if plan.act.is_some() {
         return Ok(plan);
     }
-    for &ConditionCheck { kind, rule, check } in world.database_rules().conditions() {
-        let message = check(world, record);
+    let rules = world.database_rules();
+    let reported = rules.reported_conditions().iter().map(|kind| (*kind, Rule::ClusterHealth, raised(cx, kind)));
+    let checked =
+        rules.conditions().iter().map(|&ConditionCheck { kind, rule, check }| (kind, rule, check(world, record)));
+    for (kind, rule, message) in reported.chain(checked) {
         if message.as_ref() == record.condition(kind).map(|condition| &condition.message) {
             continue;
         }
@@ -25,4 +28,15 @@ pub(crate) fn report<L>(cx: &Context<'_, L>, plan: Plan) -> Decision {
         return Ok(cx.write(plan, |record| record.say(condition), rule, message)?.into_warning());
     }
     Ok(plan)
+}
+
+/// The message with which a member raises this condition. A condition stays as it is while no member can tell.
+fn raised<L>(cx: &Context<'_, L>, kind: &str) -> Option<String> {
+    let Context { world, record, .. } = *cx;
+    let mut reports = record.members.keys().filter_map(|name| world.admin(name));
+    match reports.find_map(|report| report.conditions.get(kind)) {
+        Some(message) => Some(message.clone()),
+        None if world.available().is_some() => None,
+        None => record.condition(kind).map(|condition| condition.message.clone()),
+    }
 }

@@ -15,5 +15,6 @@ pub(crate) mod sets;
 pub(crate) mod sidecar;
 pub(crate) mod stop;
 pub(crate) mod storage_mode;
+pub(crate) mod upgrade_pause;
 pub(crate) mod versions;
 pub(crate) mod volumes;

@@ -116,6 +116,11 @@ pub(crate) trait DatabaseRules: Sync {
         &[]
     }
 
+    /// The types of the conditions that members raise in [`AdminReport::conditions`], in order of priority.
+    fn reported_conditions(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     /// The cluster resource's condition for the database's own health.
     fn health_condition(&self, _world: &World) -> Option<HealthCondition> {
         None

@@ -27,6 +27,13 @@ pub struct DatabaseTraits {
     pub has_roles: bool,
     /// Writes go through one member.
     pub has_primary: bool,
+    /// A member must reach `Goal::Drain` before it is removed. Only applies with admin calls.
+    pub drains: bool,
+    /// A restore and the recovery of a lost majority start the cluster again from one member's staged data. See
+    /// [`protocol::reseed`].
+    pub reseeds: bool,
+    /// No member can go back once all run a new release line, so an upgrade waits for an approval before the last.
+    pub last_restart_finalizes: bool,
     /// The family's words in messages.
     pub terms: Terms,
     /// The rules that only this family has. Families with such rules live in this crate, so the trait is free to change.
@@ -46,6 +53,9 @@ impl DatabaseTraits {
             backup: BackupBy::OneMember,
             has_roles: false,
             has_primary: false,
+            drains: true,
+            reseeds: false,
+            last_restart_finalizes: false,
             terms: Terms::NEUTRAL,
             rules: &NeutralRules,
         }

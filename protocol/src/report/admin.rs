@@ -49,6 +49,8 @@ fn shorten(report: &mut AdminReport) -> bool {
     if let Some(health) = &mut report.health {
         texts.extend([&mut health.summary, &mut health.problem, &mut health.remedy]);
     }
+    texts.extend(report.maintenance.iter_mut().map(|maintenance| &mut maintenance.reason));
+    texts.extend(report.conditions.values_mut());
     let longest = texts.into_iter().max_by_key(|text| text.len());
     let all_are_short = longest.as_ref().is_none_or(|text| text.len() <= SHORT_TEXT);
     if all_are_short && (report.notes.pop().is_some() || report.columns.pop().is_some()) {

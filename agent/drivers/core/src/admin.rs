@@ -1,8 +1,10 @@
 //! The part of a driver that changes the cluster through the database's own API.
 
-use crate::BoxFuture;
+use crate::{BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
+use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
+use protocol::reseed::Reseed;
 use std::error::Error;
 use std::net::IpAddr;
 
@@ -33,6 +35,29 @@ pub trait AdminDriver: Send + Sync {
     fn hand_over<'a>(&'a self, _successor: &'a Successor, _address: IpAddr) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async { Err(AdminError::NoHandOver) })
     }
+
+    /// Makes a call that has no goal. It must read the cluster's current state first, and end even if the database hangs.
+    ///
+    /// # Errors
+    /// If the call failed or its outcome is unknown.
+    fn call_named<'a>(
+        &'a self,
+        call: &'a NamedCall,
+        _context: JobContext<'a>,
+    ) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move { Err(AdminError::NoSuchCall(call.to_string())) })
+    }
+
+    /// Makes the staged data this member's data, after the old data was moved aside. A family that reseeds must implement this.
+    ///
+    /// It runs before every start of the first member, which is then a [`StartKind::Return`](crate::StartKind::Return). So it must
+    /// be safe to repeat. May block.
+    ///
+    /// # Errors
+    /// If nothing is staged, or the volume holds other data.
+    fn install_staged(&self, _reseed: Reseed) -> Result<(), AdminError> {
+        Err(AdminError::NoSuchCall("reseed".to_owned()))
+    }
 }
 
 /// Why an admin call did not succeed. Users see the message in `pilot status`.
@@ -50,6 +75,9 @@ pub enum AdminError {
     /// The driver does not implement [`AdminDriver::hand_over`].
     #[error("the driver cannot hand over the primary role")]
     NoHandOver,
+    /// The driver does not know this call.
+    #[error("the driver does not support `{0}`")]
+    NoSuchCall(String),
     /// The cluster's state could not be read, or the database did not answer in time. A call may have taken effect.
     #[error(transparent)]
     Unavailable(Box<dyn Error + Send + Sync>),

@@ -9,6 +9,7 @@ use crate::launch_client::LauncherClient;
 use crate::machine::Machine;
 use protocol::launcher::{Ask, DatabaseProgram, Reply, StartPermission};
 use protocol::maintenance::StorageMode;
+use protocol::reseed::Reseed;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +33,12 @@ pub async fn act(
 ) -> Result<(), String> {
     match act {
         LocalAct::Start { role, identity, begun_under, cluster, replaces, storage_mode } => {
-            let kind = start_kind(role);
+            let mut kind = start_kind(role);
+            if let Some(reseed) = begun_under.as_ref().and_then(Reseed::of) {
+                install_staged(machine, driver.clone(), reseed).await?;
+                // The start must fail rather than initialize an empty cluster.
+                kind = StartKind::Return;
+            }
             if cluster.is_none() && kind != StartKind::Adopt {
                 return Err("cannot start the database yet: this member's cluster ID is not known".to_owned());
             }
@@ -67,6 +73,14 @@ fn start_kind(role: StartAs) -> StartKind {
         StartAs::Returner => StartKind::Return,
         StartAs::Adoptee => StartKind::Adopt,
     }
+}
+
+async fn install_staged(machine: &impl Machine, driver: Arc<dyn Driver>, reseed: Reseed) -> Result<(), String> {
+    let install = move || match driver.admin() {
+        Some(admin) => admin.install_staged(reseed).map_err(|error| error.to_string()),
+        None => Err(format!("the {} driver cannot start from staged data", driver.name())),
+    };
+    machine.beside(install).await?
 }
 
 async fn prepare_program(

@@ -2,4 +2,5 @@
 //! functions.
 
 pub(crate) mod embedded;
+pub mod etcd;
 pub mod search;

@@ -42,7 +42,9 @@ impl Pilot {
         let mut report = of_driver.clone();
         if !self.local.pauses.over(Chore::Administer, now) {
             report.due.clear();
+            report.maintenance.clear();
         }
+        report.busy = self.named_call.is_some();
         report.hand_over = self.hand_over_status();
         Some(report)
     }

@@ -132,6 +132,8 @@ pub struct Pilot {
     learning: member::learning::Learning,
     local: member::local::Local,
     hand_over_attempt: Option<member::hand_over::Attempt>,
+    /// The named call that the driver is making, as the local action with this ID.
+    named_call: Option<(u64, protocol::named_call::NamedCall)>,
     jobs: member::jobs::Jobs,
     backups: Option<member::backups::Backups>,
 
@@ -166,6 +168,7 @@ impl Pilot {
             learning: member::learning::Learning::default(),
             local: member::local::Local::default(),
             hand_over_attempt: None,
+            named_call: None,
             jobs: member::jobs::Jobs::default(),
             backups: None,
             leaving: false,

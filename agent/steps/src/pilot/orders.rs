@@ -10,6 +10,7 @@ use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName,
 use protocol::message::Message;
 use protocol::order::{OldData, Order, OrderKind, OrderName, Outcome};
 use protocol::promise::{Promise, may_promise};
+use protocol::reseed::Reseed;
 use protocol::time::{Millis, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -218,9 +219,8 @@ impl Pilot {
         match order.kind {
             OrderKind::Found { cluster } => {
                 self.durable.cluster = Some(cluster);
-                self.durable.begun_under = Some(order.operation);
                 self.durable.replaces = None;
-                effects.extend(self.start_effect(StartAs::Founder));
+                effects.extend(self.found(order.operation));
             }
             OrderKind::Join { cluster, move_aside } => {
                 effects.extend(self.join(cluster, order.operation, move_aside, None));
@@ -246,6 +246,20 @@ impl Pilot {
         }
         self.local.forget_looks();
         self.keep_then(effects);
+    }
+
+    /// Starts as the first member. In a reseed, the retired member's data is moved aside first.
+    fn found(&mut self, operation: OperationId) -> Vec<Effect> {
+        let is_old = |identity: &&DatabaseIdentity| self.durable.left || self.is_retired(identity);
+        let on_volume =
+            if let Some(VolumeState::Holds(identity)) = &self.member.volume { Some(identity) } else { None };
+        let old = self.durable.identity.as_ref().or(on_volume).filter(is_old).cloned();
+        if let (Some(identity), Some(_)) = (old, Reseed::of(&operation)) {
+            self.local.then_join = Some(operation.clone());
+            return vec![self.local_effect(LocalAct::MoveAside { data: OldData::Of(identity), operation })];
+        }
+        self.durable.begun_under = Some(operation);
+        self.start_effect(StartAs::Founder)
     }
 
     /// Starts as a new member, after what lies here has been moved aside.
@@ -298,6 +312,7 @@ impl Pilot {
         let begun = self.durable.begun_under.as_ref() == Some(&order.operation);
         let held = self.is_held();
         let unfit = self.version_refused();
+        let reseeds = Reseed::of(&order.operation).is_some();
         match &order.kind {
             OrderKind::Found { cluster } => {
                 if let Some(why) = unfit {
@@ -308,6 +323,7 @@ impl Pilot {
                 }
                 match &self.member.volume {
                     Some(VolumeState::Empty) if held => Ok(()),
+                    Some(VolumeState::Holds(_) | VolumeState::HoldsUnknown) if held && reseeds => Ok(()),
                     Some(VolumeState::Empty | VolumeState::Holds(_) | VolumeState::HoldsUnknown) if begun => Ok(()),
                     Some(_) if !held => Err("the database is already running".to_owned()),
                     Some(_) | None => Err("the volume is not known to be empty".to_owned()),
@@ -348,6 +364,9 @@ impl Pilot {
             // An order that was under way while its database ended: the leave may have been withdrawn since.
             OrderKind::Leave { .. } if held => Err("the database is not running".to_owned()),
             OrderKind::Leave { .. } => Ok(()),
+            // A late command must not stop the member that this reseed has started.
+            OrderKind::EndAfterLeave if reseeds && begun => Err("the member is not retired".to_owned()),
+            OrderKind::EndAfterLeave if reseeds => Ok(()),
             // Who has left runs and says so, or does not run. One that was killed while it announced that it had left comes up
             // as a member: that it is a full one again is for its peers to hear, and then it leaves anew.
             OrderKind::EndAfterLeave if self.runs() && !self.durable.left => match self.member.database.phase {

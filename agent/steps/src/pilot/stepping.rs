@@ -31,6 +31,11 @@ impl Pilot {
         {
             return Output::HandOver { id, successor: successor.clone() };
         }
+        if let (Effect::Local(id, _), Some((action, call))) = (&effect, &self.named_call)
+            && id == action
+        {
+            return Output::NamedCall { id: *id, call: call.clone() };
+        }
         if let Effect::Api { id, call, within } = &effect
             && let Some(leadership) = &mut self.leadership
             && let Some(change) = leadership.routing.take_for(call)

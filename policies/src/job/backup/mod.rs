@@ -8,6 +8,7 @@ mod intake;
 mod outcome;
 mod progress;
 pub mod request;
+mod reseed;
 mod schedule;
 mod task;
 

@@ -1,6 +1,7 @@
 //! The tasks that the pilots start by themselves: `restoreFrom`, the schedules and retention.
 
 use super::{Backups, Origin, reports};
+use crate::assess::upgrade_pause;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::Schedule;
 use protocol::backup::{Action, LATEST, Summary, Work};
@@ -24,6 +25,10 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
         return Ok(plan);
     }
     let work = |action, backup: &str| Work { action, backup: backup.to_owned(), ..Work::default() };
+    if upgrade_pause::awaits_backup(cx.record, state) {
+        let origin = Origin::Automatic("before the last restart of an upgrade");
+        return backups.open(plan, backups.next(), work(Action::Create, ""), origin);
+    }
     let is_due = |schedule: Option<Schedule>, last: u64| {
         let next = schedule.and_then(|schedule| schedule.next_after(last));
         next.is_some_and(|next| next <= now || last > now.saturating_add(CLOCK_SKEW))

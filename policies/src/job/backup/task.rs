@@ -1,12 +1,12 @@
 //! Takes the open task through its steps.
 
-use super::{Backups, Next, describe, outcome, progress, report, request, rule};
+use super::{Backups, Next, describe, outcome, progress, report, request, reseed, rule};
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::restore::missing_members;
 use crate::assess::upgrade;
 use crate::database::BackupBy;
-use crate::plan::{Decision, Plan};
+use crate::plan::{self, Decision, Plan};
 use crate::policy::schedule::rfc3339;
 use crate::world::{ClaimFacts, Context, Observed, World};
 use humantime::format_duration;
@@ -14,6 +14,7 @@ use protocol::backup::{Action, Failure, Step, Summary, Task};
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::record::ClusterRecord;
+use protocol::reseed::Reseed;
 use protocol::restore::{self, BackupDetails, Restore, RestoreStep, Source};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,6 +36,8 @@ pub(super) enum Stage {
     Failed(Failure),
     /// The task can leave the queue, with these members.
     Ready(Members),
+    /// The cluster has started on the restored data, with these members.
+    Reseeded(Members),
     /// The step is done, with each member's result.
     StepDone(Vec<Summary>),
     /// The task waits for this.
@@ -96,6 +99,10 @@ pub(super) fn advance(backups: &Backups<'_>, plan: Plan, current: Current<'_>) -
             let task = &Task { members, started: backups.now, ..task.clone() };
             next_step(backups, plan, Current { task, ..current }, &[])
         }
+        Stage::Reseeded(members) => {
+            let task = &Task { members, ..task.clone() };
+            next_step(backups, plan, Current { task, ..current }, &[])
+        }
         Stage::StepDone(results) => next_step(backups, plan, current, &results),
         Stage::Blocked(why) => {
             record_progress(backups, plan.wait(subject, rule(task.work.action), format!("{what}: {why}")), task, why)
@@ -116,6 +123,9 @@ fn stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
     if current.is_from_another_release() {
         return Stage::Failed(Failure::transient("a pilot of another release started it, so it must start over"));
     }
+    if let Some(stage) = reseed::stage(backups.cx, current) {
+        return stage;
+    }
     // Data must not be dropped after the cancellation has been reported.
     let is_dropping = current.restore_step() == Some(RestoreStep::Prepare);
     let may_cancel = !is_dropping || progress::failing_member(world, current).is_some();
@@ -131,7 +141,7 @@ fn stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
     } else if task.step == Step::Approval {
         approval(world, record, task)
     } else {
-        progress::reported_stage(backups, current)
+        reseed::check_before_switch(backups.cx, current, progress::reported_stage(backups, current))
     };
     // Staging may take any time, but it must not hold up the cluster for a member that does not return.
     let limit = world.policy.backup.deadline;
@@ -221,8 +231,16 @@ fn next_step(backups: &Backups<'_>, plan: Plan, current: Current<'_>, results: &
     let action = task.work.action;
     let fact = format!("{}: {doing}", describe(&task.work));
     let now = backups.now;
+    let restore_step = next.details.restore_of(&task.id).and_then(|restore| restore.step);
+    let reseed_from = reseed::first_member(backups.cx, &task, restore_step);
     next.state.task = Some(Task { step, step_started: now, progress: String::new(), progress_at: now, ..task });
-    backups.write(plan, next, action, fact)
+    let change = |record: &mut ClusterRecord| {
+        next.store(record);
+        if let Some(first) = reseed_from {
+            plan::reseed::open(record, backups.cx.world, Reseed::Restore, first);
+        }
+    };
+    backups.cx.write(plan, change, rule(action), fact)
 }
 
 /// Records the results of a step. Returns the next step and its description, unless that was the last.

@@ -4,6 +4,7 @@ use crate::assess::approval::{self, APPROVE, Repairs, may_be_given_up, operation
 use crate::assess::availability::not_all_serving;
 use crate::assess::loss::{self, Lost};
 use crate::assess::peers::is_asked_to_leave;
+use crate::assess::survivors::{self, NoRecovery, Recovery};
 use crate::assess::{cleanup, takeover};
 use crate::database::Replacement;
 use crate::plan::record::DATA_LOST;
@@ -96,10 +97,18 @@ fn report_before_removal<L>(cx: &Context<'_, L>, mut plan: Plan, first: &Lost<'_
             plan.note(Verdict::Wait, first.name, Rule::UnknownHolds, why);
             return Ok(plan);
         }
-        let message = format!(
-            "the data of {all} is lost, and with it the majority of the {voters}, so no member can be replaced. Restore \
-             the volumes, or restore a {backup} into a new cluster. The pilots never force a new cluster from a minority"
-        );
+        let problem = format!("the data of {all} is lost, and with it the majority of the {voters}");
+        let message = match survivors::best(world, record, lost) {
+            Ok(recovery) => return propose_recovery(cx, plan, &problem, recovery),
+            Err(NoRecovery::Waiting(why)) => format!(
+                "{problem}. Restore the volumes, or wait for a recovery from the best survivor to be proposed. The \
+                 survivors cannot be compared yet: {why}"
+            ),
+            Err(NoRecovery::Impossible) => format!(
+                "{problem}, so no member can be replaced. Restore the volumes, or restore a {backup} into a new \
+                 cluster. The pilots never force a new cluster from a minority"
+            ),
+        };
         return set(cx, plan, first.name, message, None);
     };
     if approval::is_not_needed(world, record, lost) {
@@ -122,6 +131,18 @@ fn report_before_removal<L>(cx: &Context<'_, L>, mut plan: Plan, first: &Lost<'_
          {APPROVE}={operation} yourself."
     );
     set(cx, plan, first.name, message, Some(Approval { operation, claim: claim.clone() }))
+}
+
+fn propose_recovery<L>(cx: &Context<'_, L>, plan: Plan, problem: &str, recovery: Recovery<'_>) -> Decision {
+    let Recovery { survivor, claim, operation, comparison } = recovery;
+    let claim = claim.object.name.clone();
+    let message = format!(
+        "{problem}. Restoring those volumes loses nothing. Otherwise the cluster can start again from {survivor}, which \
+         loses every write that it has not applied, even if that was acknowledged ({comparison}). Make sure that the old \
+         processes can never run again, then run `pilot approve {operation}`, or annotate PVC {claim} with \
+         {APPROVE}={operation} yourself."
+    );
+    set(cx, plan, survivor, message, Some(Approval { operation, claim }))
 }
 
 fn capitalized(sentence: &str) -> String {

@@ -3,7 +3,7 @@
 use super::order::{self, Outdated};
 use super::{eviction_not_refused, stops_rollout};
 use crate::assess::availability::broken_on_the_present_template;
-use crate::assess::{upgrade, window};
+use crate::assess::{upgrade, upgrade_pause, window};
 use crate::guard::{self, Blocked, Check, budget};
 use crate::operation::{admin, hand_over};
 use crate::plan::{Decision, Plan, Rule};
@@ -18,6 +18,7 @@ type RestartGuard = fn(&Context<'_>, &Outdated<'_>) -> Check;
 const GUARDS: &[RestartGuard] = &[
     |cx, next| eviction_not_refused(cx, next.pod),
     |cx, _| rollout_not_stopped(cx),
+    |cx, next| guard::defer_if(Rule::UpgradeInSteps, upgrade_pause::holds(cx.world, cx.record, next.name)),
     in_maintenance_window,
     order_is_known,
     |cx, _| guard::settled(cx, cx.limits.rollout.settle),

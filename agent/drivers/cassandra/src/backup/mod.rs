@@ -15,8 +15,8 @@ use driver_core::backup::download::Reader;
 use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace};
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
-use protocol::backup::{Failure, LATEST, Step, Summary};
-use protocol::restore::{RestoreStep, Source, with_notes};
+use protocol::backup::{Failure, Step, Summary};
+use protocol::restore::{RestoreStep, with_notes};
 use session::Server;
 use steps::backup::StepRun;
 
@@ -117,18 +117,9 @@ impl Task<'_> {
         Repository::open(&self.settings.storage)
     }
 
-    /// The task's backup, if its key is configured. A name may be that of an earlier cluster with this cluster's name.
+    /// The task's backup, if its key is configured.
     async fn backup(&self, repository: &Repository) -> Result<Backup> {
-        let work = &self.run.task.work;
-        let source = Source::of(work);
-        let cluster = source.cluster.unwrap_or(&self.settings.cluster);
-        let homes = match source.id {
-            Some(id) => vec![format!("{cluster}/{id}")],
-            None if source.cluster.is_none() && work.backup == LATEST => vec![self.home.clone()],
-            None => repository.homes(cluster).await?,
-        };
-        let backup = repository.find(&homes, &work.backup).await?;
-        repository.check_key(&backup).map(|()| backup)
+        repository.find_for(&self.settings.cluster, &self.run.task).await
     }
 
     /// This member's place in the sorted ring, if it sees the members that the coordinator does.

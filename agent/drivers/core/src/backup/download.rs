@@ -117,11 +117,11 @@ impl Reader<'_> {
 }
 
 impl Repository {
-    /// Writes a backup as plain files: `backup.json`, `schema.cql`, `roles.json` and a data directory per member.
+    /// Prepares `folder` for the export of a backup, and writes `backup.json` into it.
     ///
     /// # Errors
-    /// If the backup is damaged, or `folder` is too small or holds anything but an earlier export of it.
-    pub async fn export(&self, backup: &Backup, folder: &Path, meter: &Meter) -> Result<()> {
+    /// If the backup's key is missing, or `folder` is too small or holds anything but an earlier export of it.
+    pub fn begin_export(&self, backup: &Backup, folder: &Path, meter: &Meter) -> Result<()> {
         self.check_key(backup)?;
         let failed = &io_failure("write to", folder);
         fs::create_dir_all(folder).map_err(failed)?;
@@ -134,6 +134,16 @@ impl Repository {
             return Err(Failure::permanent(format!("{} is not empty: export into a new directory", folder.display())));
         }
         meter.set(0, bytes);
+        Ok(())
+    }
+
+    /// Writes a backup as plain files: `backup.json`, `schema.cql`, `roles.json` and a data directory per member.
+    ///
+    /// # Errors
+    /// If the backup is damaged, or `folder` is too small or holds anything but an earlier export of it.
+    pub async fn export(&self, backup: &Backup, folder: &Path, meter: &Meter) -> Result<()> {
+        self.begin_export(backup, folder, meter)?;
+        let failed = &io_failure("write to", folder);
         let catalog = self.catalog(backup).await?;
         let schema: Vec<String> = catalog.schema.objects.iter().map(SchemaObject::runnable_cql).collect();
         fs::write(folder.join("schema.cql"), schema.join("\n\n") + "\n").map_err(failed)?;

@@ -5,7 +5,8 @@ use super::keys::{Cipher, Keys};
 use super::store::Store;
 use super::{Result, StorageArgs};
 use policies::job::backup::request::check_name;
-use protocol::backup::{Failure, LATEST};
+use protocol::backup::{Assignment, Failure, LATEST};
+use protocol::restore::Source;
 use std::collections::BTreeMap;
 use std::io::{BufReader, BufWriter, Read, Write};
 
@@ -102,6 +103,23 @@ impl Repository {
                 "{destination} has no complete backup `{name}` of that cluster: check both names with `pilot backup list`"
             ))
         })
+    }
+
+    /// The backup that a task of the cluster with this name is about. A name may be that of an earlier cluster's backup.
+    ///
+    /// # Errors
+    /// As [`Self::find`], or if its key is not configured.
+    pub async fn find_for(&self, own_cluster: &str, task: &Assignment) -> Result<Backup> {
+        let work = &task.work;
+        let source = Source::of(work);
+        let cluster = source.cluster.unwrap_or(own_cluster);
+        let homes = match source.id {
+            Some(id) => vec![format!("{cluster}/{id}")],
+            None if source.cluster.is_none() && work.backup == LATEST => vec![format!("{cluster}/{}", task.cluster)],
+            None => self.homes(cluster).await?,
+        };
+        let backup = self.find(&homes, &work.backup).await?;
+        self.check_key(&backup).map(|()| backup)
     }
 
     /// A backup's schema and roles, without its files. The roles are those of the first member that could read them.

@@ -8,6 +8,7 @@ use crate::pilot::Pilot;
 use crate::pilot::pause::Chore;
 use protocol::admin::Goal;
 use protocol::id::OperationId;
+use protocol::named_call::NamedCall;
 use protocol::primary::HandOver;
 use protocol::promise::Promise;
 use protocol::time::Timestamp;
@@ -23,10 +24,15 @@ impl Pilot {
         answer: Effect,
     ) {
         let mut effects = vec![answer];
-        if goal == HandOver::GOAL {
+        let named = if goal == NamedCall::GOAL { NamedCall::parse(operation) } else { None };
+        if goal == HandOver::GOAL && named.is_none() {
             effects.extend(self.begin_hand_over(now, operation));
         } else if self.runs() && self.local.is_idle() && self.local.pauses.over(Chore::Administer, now) {
-            effects.push(self.local_effect(LocalAct::Administer(goal)));
+            let effect = self.local_effect(LocalAct::Administer(goal));
+            if let (Effect::Local(id, _), Some(call)) = (&effect, named) {
+                self.named_call = Some((*id, call));
+            }
+            effects.push(effect);
         }
         if self.disk.saved.promise.as_ref() == Some(&vote) {
             self.out.extend(effects);

@@ -13,6 +13,7 @@ use protocol::id::{DatabaseIdentity, OperationId};
 use protocol::launcher::ProcessState;
 use protocol::message::Message;
 use protocol::order::OrderName;
+use protocol::reseed::Reseed;
 use protocol::time::{Millis, Timestamp};
 use std::time::Duration;
 
@@ -392,7 +393,8 @@ impl Pilot {
         let role = self.comes_back_as();
         let gathers = self.gathers(role, since, now);
         let unheard = || if gathers { None } else { self.may_leave_one_behind() };
-        let refused = self.version_refused().or_else(unheard);
+        let paused = || if gathers { None } else { self.awaits_upgrade_approval() };
+        let refused = self.version_refused().or_else(unheard).or_else(paused);
         if self.told_of_version(now, refused) || gathers {
             return;
         }
@@ -691,6 +693,7 @@ impl Pilot {
             return;
         };
         let (_, act) = self.local.acts.remove(at);
+        self.named_call.take_if(|(action, _)| *action == id);
         if self.successor_of_action(id).is_some() {
             return self.hand_over_ended(now, result);
         }
@@ -731,8 +734,9 @@ impl Pilot {
                 self.durable.identity = None;
                 self.durable.left = false;
                 if let Some(operation) = self.local.then_join.take() {
+                    let role = if Reseed::of(&operation).is_some() { StartAs::Founder } else { StartAs::Joiner };
                     self.durable.begun_under = Some(operation);
-                    let effects = self.start_effect(StartAs::Joiner);
+                    let effects = self.start_effect(role);
                     self.keep_then(effects);
                 }
             }

@@ -13,3 +13,4 @@ pub mod mute;
 pub(super) mod observed;
 pub(super) mod returning;
 mod stop;
+mod upgrade_pause;

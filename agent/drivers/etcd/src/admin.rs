@@ -1,0 +1,142 @@
+//! The admin calls that the coordinator commands.
+
+use crate::http::{ApiError, within};
+use crate::launch::WithoutLog;
+use crate::members::{Voter, wire_id};
+use crate::probe::Probe;
+use crate::{Etcd, alarms, join, tool, users};
+use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
+use protocol::admin::{AdminReport, Goal};
+use protocol::id::OperationId;
+use protocol::named_call::NamedCall;
+use protocol::primary::Successor;
+use protocol::reseed::Reseed;
+use serde_json::json;
+use std::error::Error;
+use std::net::IpAddr;
+use std::time::Duration;
+use steps::database::etcd::maintenance::{COMPACT, DEFRAGMENT, DISARM, ENABLE_AUTHENTICATION, REMOVE_LEARNER};
+use tokio::time::Instant;
+
+/// The limit for a call that only goes through the log.
+const CALL_WITHIN: Duration = Duration::from_secs(20);
+/// The limit for a call that reads or rewrites the whole database.
+const REWRITE_WITHIN: Duration = Duration::from_secs(600);
+
+fn failed(call: impl ToString, source: impl Into<Box<dyn Error + Send + Sync>>) -> AdminError {
+    AdminError::Failed { call: call.to_string(), source: source.into() }
+}
+
+impl AdminDriver for Etcd {
+    fn report(&self) -> Option<AdminReport> {
+        Some(self.shared().report.clone())
+    }
+
+    fn call(&self, goal: Goal, address: IpAddr) -> BoxFuture<'_, Result<(), AdminError>> {
+        Box::pin(async move {
+            if goal != Goal::Admit {
+                return Err(AdminError::Unsupported { driver: crate::NAME, goal });
+            }
+            let Probe { seen, entries, .. } = self.probe_now(address).await?;
+            let result = join::promote(&entries, &seen.id, &self.access).await;
+            self.called.notify_one();
+            result.map_err(|error| failed("promote this learner", error))
+        })
+    }
+
+    fn hand_over<'a>(&'a self, successor: &'a Successor, address: IpAddr) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move {
+            let transfer = async {
+                let body = json!({ "targetID": wire_id(&successor.identity)? });
+                self.gateway(address).command("maintenance/transfer-leadership", body).await
+            };
+            let result = within(CALL_WITHIN, transfer).await;
+            self.called.notify_one();
+            match result {
+                Err(error) if !error.says("not leader") => {
+                    Err(failed(format!("make {} the leader", successor.name), error))
+                }
+                Ok(()) | Err(_) => Ok(()),
+            }
+        })
+    }
+
+    fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move {
+            let result = match call {
+                NamedCall::RemoveMember(id) => {
+                    let mut voter = Voter::new(self.gateway(context.address));
+                    within(CALL_WITHIN, voter.remove(id)).await.map_err(|error| failed(format!("remove {id}"), error))
+                }
+                NamedCall::Maintain(name) => self.maintain(name, context.address).await,
+                NamedCall::StageRecovery(recovery) => self.stage_recovery(recovery, context).await,
+                other => Err(AdminError::NoSuchCall(other.to_string())),
+            };
+            self.called.notify_one();
+            result
+        })
+    }
+
+    fn install_staged(&self, reseed: Reseed) -> Result<(), AdminError> {
+        self.files.install(reseed.word()).map_err(|error| failed("install the staged data", error))
+    }
+}
+
+impl Etcd {
+    /// A probe on connections of its own.
+    pub(crate) async fn probe_now(&self, address: IpAddr) -> Result<Probe, AdminError> {
+        let mut probe = self.prober(address).probe().await.map_err(|error| AdminError::Unavailable(error.into()))?;
+        self.add_limits(&mut probe.seen.storage);
+        Ok(probe)
+    }
+
+    async fn maintain(&self, name: &str, address: IpAddr) -> Result<(), AdminError> {
+        let probe = self.probe_now(address).await?;
+        if !probe.seen.report().maintenance.iter().any(|due| due.name == name) {
+            return Ok(());
+        }
+        let result = within(REWRITE_WITHIN, self.do_maintenance(name, &probe, address)).await;
+        result.map_err(|error| failed(name.replace('-', " "), error))
+    }
+
+    async fn do_maintenance(&self, name: &str, probe: &Probe, address: IpAddr) -> Result<(), ApiError> {
+        let mut gateway = self.gateway(address);
+        let storage = probe.seen.storage;
+        match (name, probe.seen.abandoned_learner(), &self.access.credentials) {
+            (COMPACT, _, _) => {
+                let body = json!({ "revision": storage.revision.to_string(), "physical": true });
+                match gateway.command("kv/compaction", body).await {
+                    Err(error) if error.says("has been compacted") => Ok(()),
+                    result => result,
+                }
+            }
+            (DEFRAGMENT, _, _) => {
+                // A failed attempt blocks the member too, so it also starts the pause.
+                let result = gateway.command("maintenance/defragment", json!({})).await;
+                let mut shared = self.shared();
+                shared.defragmented = Some(Instant::now());
+                shared.defragmented_at = result.is_ok().then_some(storage.compacted);
+                result
+            }
+            (DISARM, _, _) => alarms::disarm(&mut gateway, &[alarms::NO_SPACE]).await,
+            (REMOVE_LEARNER, Some(learner), _) => Voter::new(gateway).remove(&learner.id).await,
+            (ENABLE_AUTHENTICATION, _, Some(pilot)) => {
+                users::set_up(&mut gateway, pilot, self.settings.superuser.as_deref()).await
+            }
+            _ => Err(ApiError::Unsafe("the driver has no such maintenance".to_owned())),
+        }
+    }
+
+    async fn stage_recovery(&self, recovery: &OperationId, context: JobContext<'_>) -> Result<(), AdminError> {
+        const CALL: &str = "stage the recovery";
+        self.shared().staged = None;
+        let Some(position) = self.probe_now(context.address).await?.seen.report().position else {
+            return Err(failed(CALL, "the member has a leader, or is still reading its log"));
+        };
+        let launch = self.launch(context.address, WithoutLog::Fail).map_err(|error| failed(CALL, error))?;
+        let program = self.command(&["stage-recovery"], &launch).map_err(|error| failed(CALL, error))?;
+        tool::run(context.tools, &program).await.map_err(|error| failed(CALL, error))?;
+        self.shared().staged = Some((recovery.clone(), position));
+        Ok(())
+    }
+}

@@ -1,0 +1,127 @@
+//! Builds the data directory of a new cluster beside the live one, and proves it in a private server.
+
+use super::private::{PrivateServer, cluster_flags};
+use super::{TaskError, failed, installed_version, is_at_least, program};
+use crate::http::{ApiError, within};
+use crate::launch::Launch;
+use crate::volume::Staged;
+use crate::{BUMP, BUMP_SINCE, SNAPSHOT_FILE, alarms, users};
+use driver_core::volume::ORDINARY;
+use protocol::reseed::Reseed;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// The limit for setting up and counting the staged data.
+const PROOF_WITHIN: Duration = Duration::from_secs(300);
+/// etcd writes what it has applied to its database file every 100 ms.
+const FLUSHED_WITHIN: Duration = Duration::from_millis(500);
+
+/// Creates an empty cluster with its users, and makes it this member's data. No client ever finds it without passwords.
+pub(super) async fn form(launch: &Launch) -> Result<(), TaskError> {
+    let staging = Staging::begin(launch, "form")?;
+    staging.prove().await?;
+    launch.files.install("form").map_err(failed("install", &staging.directory))?;
+    fs::remove_dir_all(&staging.directory).map_err(failed("remove", &staging.directory))
+}
+
+/// Stages the snapshot that the agent has downloaded.
+pub(super) async fn restore(launch: &Launch, bump: u64) -> Result<(), TaskError> {
+    let staging = Staging::begin(launch, Reseed::Restore.word())?;
+    staging.unpack(&[format!("--bump-revision={bump}"), "--mark-compacted".to_owned()])?;
+    staging.prove().await
+}
+
+/// Stages everything that this member has applied. Its server keeps running, and must be idle for want of a majority.
+pub(super) async fn recovery(launch: &Launch) -> Result<(), TaskError> {
+    let staging = Staging::begin(launch, Reseed::Recover.word())?;
+    let (database, snapshot) = (launch.files.database_file(), staging.directory.join(SNAPSHOT_FILE));
+    let stamp = || fs::metadata(&database).and_then(|file| Ok((file.modified()?, file.len())));
+    let before = stamp().map_err(failed("inspect", &database))?;
+    tokio::time::sleep(FLUSHED_WITHIN).await;
+    fs::copy(&database, &snapshot).map_err(failed("copy the database to", &snapshot))?;
+    if stamp().map_err(failed("inspect", &database))? != before {
+        return Err(TaskError::Refused("the database changed while it was copied".to_owned()));
+    }
+    // Only a streamed snapshot ends with a hash.
+    let mut flags = vec!["--skip-hash-check".to_owned()];
+    if is_at_least(&installed_version(launch)?, BUMP_SINCE) {
+        flags.extend([format!("--bump-revision={BUMP}"), "--mark-compacted".to_owned()]);
+    }
+    staging.unpack(&flags)?;
+    fs::remove_file(&snapshot).map_err(failed("remove", &snapshot))?;
+    staging.prove().await
+}
+
+struct Staging<'a> {
+    launch: &'a Launch,
+    directory: PathBuf,
+    /// A task outlives an agent that is killed, and the next agent starts another.
+    _lock: File,
+}
+
+impl<'a> Staging<'a> {
+    /// Removes what an earlier attempt has built.
+    fn begin(launch: &'a Launch, kind: &str) -> Result<Self, TaskError> {
+        let directory = launch.files.staging_dir(kind);
+        let prepare = || {
+            fs::create_dir_all(&directory)?;
+            let lock = File::create(directory.with_extension("lock"))?;
+            lock.lock()?;
+            launch.files.volume().remove_file(&directory.join("ready"))?;
+            launch.files.volume().remove_all(&directory.join("data"))?;
+            Ok(lock)
+        };
+        let lock = prepare().map_err(failed("prepare", &directory))?;
+        Ok(Self { launch, directory, _lock: lock })
+    }
+
+    /// Turns the snapshot into a data directory.
+    fn unpack(&self, flags: &[String]) -> Result<(), TaskError> {
+        let tool = if is_at_least(&installed_version(self.launch)?, "3.5") { "etcdutl" } else { "etcdctl" };
+        let mut command = program(self.launch, tool);
+        command.args(["snapshot", "restore"]).arg(self.directory.join(SNAPSHOT_FILE));
+        command.args(cluster_flags(self.launch, &self.directory)).args(flags);
+        let output = command.output().map_err(failed("run", Path::new(tool)))?;
+        if output.status.success() {
+            return Ok(());
+        }
+        let log = self.directory.join("log");
+        fs::write(&log, output.stderr).map_err(failed("write", &log))?;
+        Err(TaskError::Refused(format!(
+            "{tool} cannot restore the data and ended with {}: see {}",
+            output.status,
+            log.display()
+        )))
+    }
+
+    /// Serves the data, gives it this cluster's passwords, and marks it as ready.
+    async fn prove(&self) -> Result<(), TaskError> {
+        let version = installed_version(self.launch)?.to_string();
+        let server = PrivateServer::start(self.launch, &self.directory).await?;
+        let staged = within(PROOF_WITHIN, self.set_up(&server, version)).await?;
+        server.stop().await?;
+        let (volume, ready) = (self.launch.files.volume(), self.directory.join("ready"));
+        let mark = || {
+            volume.sync_file_system(&self.directory)?;
+            volume.replace(&ready, &serde_json::to_vec(&staged)?, ORDINARY)
+        };
+        mark().map_err(failed("write", &ready))
+    }
+
+    async fn set_up(&self, server: &PrivateServer, version: String) -> Result<Staged, ApiError> {
+        let mut root = server.as_root();
+        // They name members of the old cluster, and would stop all writes in the new one.
+        alarms::disarm(&mut root, &[alarms::NO_SPACE, alarms::CORRUPT]).await?;
+        if let Some(pilot) = &self.launch.access.credentials {
+            users::set_up(&mut root, pilot, self.launch.superuser.as_deref()).await?;
+        }
+        let all = server.as_pilot(self.launch).count_keys(0).await.map_err(|error| match error {
+            ApiError::Denied(_) if self.launch.access.credentials.is_none() => ApiError::Denied(
+                "the data has authentication enabled: restore it into a cluster that sets `authentication`".to_owned(),
+            ),
+            other => other,
+        })?;
+        Ok(Staged { member: all.header.member_id, revision: all.header.revision, keys: all.count, version })
+    }
+}

@@ -1,0 +1,148 @@
+//! HTTP/1 to one port of a member.
+
+use driver_core::tls::connect::{Connected, connect};
+use driver_core::tls::mounted::Mounted;
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::{Bytes, Incoming};
+use hyper::client::conn::http1::{Builder, SendRequest};
+use hyper::{Method, Request, Response, StatusCode, header};
+use hyper_util::rt::TokioIo;
+use std::fmt::Display;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+
+/// The longest response that is read whole, in bytes. The metrics have about 200 kB.
+const LONGEST: usize = 8 << 20;
+/// The limit of a connection's buffer, which would otherwise grow to 400 kB and stay that large.
+const READ_BUFFER: usize = 64 << 10;
+
+/// Why a request has no usable answer.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ApiError {
+    #[error("cannot reach etcd: {0}")]
+    Unreachable(String),
+    #[error("etcd did not answer in time")]
+    TimedOut,
+    /// The pilot's Secrets are unusable, or etcd does not accept them.
+    #[error("{0}")]
+    Denied(String),
+    #[error("etcd answered: {0}")]
+    Refused(String),
+    #[error("cannot parse etcd's answer to {0}")]
+    Unreadable(&'static str),
+    /// A procedure allows no call.
+    #[error("{0}")]
+    Unsafe(String),
+}
+
+impl ApiError {
+    /// Whether etcd refused with a message that contains these words.
+    pub(crate) fn says(&self, words: &str) -> bool {
+        matches!(self, Self::Refused(message) if message.contains(words))
+    }
+}
+
+pub(crate) fn unreachable(error: impl Display) -> ApiError {
+    ApiError::Unreachable(error.to_string())
+}
+
+/// Runs requests with a time limit.
+pub(crate) async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, ApiError>>) -> Result<T, ApiError> {
+    tokio::time::timeout(limit, work).await.unwrap_or(Err(ApiError::TimedOut))
+}
+
+/// Keeps its connection between requests. It has no timeouts: callers use [`within`].
+pub(crate) struct Connection {
+    address: SocketAddr,
+    /// The mounted Secret with the port's certificate.
+    tls: Option<PathBuf>,
+    /// Taken for the duration of a request, so that an abandoned request closes the connection.
+    sender: Option<SendRequest<Full<Bytes>>>,
+}
+
+impl Connection {
+    pub(crate) fn new(address: SocketAddr, tls: Option<PathBuf>) -> Self {
+        Self { address, tls, sender: None }
+    }
+
+    pub(crate) fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// The body of a successful GET.
+    pub(crate) async fn get(&mut self, path: &'static str) -> Result<Bytes, ApiError> {
+        let (status, body) = self.exchange(Method::GET, path, None, String::new()).await?;
+        if status.is_success() { Ok(body) } else { Err(ApiError::Refused(format!("{status} for {path}"))) }
+    }
+
+    /// Sends one request, exactly once, and reads the whole response.
+    pub(crate) async fn exchange(
+        &mut self,
+        method: Method,
+        path: &str,
+        token: Option<&str>,
+        body: String,
+    ) -> Result<(StatusCode, Bytes), ApiError> {
+        let (sender, response) = self.send(method, path, token, body).await?;
+        let status = response.status();
+        let body = Limited::new(response.into_body(), LONGEST).collect().await.map_err(unreachable)?;
+        self.sender = Some(sender);
+        Ok((status, body.to_bytes()))
+    }
+
+    /// Sends a POST whose response is a stream. The connection ends with that.
+    pub(crate) async fn stream(&mut self, path: &str, token: Option<&str>) -> Result<Incoming, ApiError> {
+        let (_, response) = self.send(Method::POST, path, token, "{}".to_owned()).await?;
+        Ok(response.into_body())
+    }
+
+    async fn send(
+        &mut self,
+        method: Method,
+        path: &str,
+        token: Option<&str>,
+        body: String,
+    ) -> Result<(SendRequest<Full<Bytes>>, Response<Incoming>), ApiError> {
+        let mut request = Request::builder().method(method).uri(path).header(header::HOST, self.address.to_string());
+        if let Some(token) = token {
+            request = request.header(header::AUTHORIZATION, token);
+        }
+        let request = request.body(Full::from(body)).map_err(unreachable)?;
+        let mut sender = match self.sender.take().filter(|sender| !sender.is_closed()) {
+            Some(sender) => sender,
+            None => self.connect().await?,
+        };
+        sender.ready().await.map_err(unreachable)?;
+        let response = sender.send_request(request).await.map_err(unreachable)?;
+        Ok((sender, response))
+    }
+
+    async fn connect(&self) -> Result<SendRequest<Full<Bytes>>, ApiError> {
+        let Some(secret) = &self.tls else {
+            let stream = TcpStream::connect(self.address).await.map_err(unreachable)?;
+            stream.set_nodelay(true).map_err(unreachable)?;
+            return speak_http(stream).await;
+        };
+        let secret = Mounted::read(secret).map_err(|error| ApiError::Denied(error.to_string()))?;
+        match connect(self.address, &secret).await.map_err(unreachable)? {
+            Connected::Encrypted(stream) => {
+                stream.get_ref().0.set_nodelay(true).map_err(unreachable)?;
+                speak_http(stream).await
+            }
+            Connected::NotTls => Err(unreachable(format!("{} does not use TLS", self.address))),
+        }
+    }
+}
+
+async fn speak_http(
+    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+) -> Result<SendRequest<Full<Bytes>>, ApiError> {
+    let handshake = Builder::new().max_buf_size(READ_BUFFER).handshake(TokioIo::new(stream));
+    let (sender, connection) = handshake.await.map_err(unreachable)?;
+    // It ends when the sender is dropped and the last response is read. Its errors reach the sender.
+    tokio::spawn(connection);
+    Ok(sender)
+}

@@ -1,0 +1,223 @@
+//! etcd.
+//!
+//! The driver probes the local member over HTTP, and makes the calls that [`steps::database::etcd`] derives from that. The launcher
+//! starts the server through `pilot etcd`, which also builds every new data directory beside the live one.
+
+mod admin;
+mod alarms;
+mod backup;
+mod container;
+mod entry;
+mod gateway;
+mod hashes;
+mod http;
+mod join;
+mod launch;
+mod members;
+mod metrics;
+mod prepare;
+mod probe;
+mod settings;
+mod tool;
+mod upgrade;
+mod users;
+mod volume;
+mod wal;
+mod watch;
+
+pub use entry::ETCD;
+pub use settings::{Certificate, Settings, Tls};
+
+use bootstrap::database::etcd::{CLIENT_PORT, METRICS_PORT};
+use driver_core::layout::Layout;
+use driver_core::{
+    AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
+    StartKind, UpgradeDriver, VolumeError,
+};
+use gateway::{Access, Gateway};
+use http::Connection;
+use launch::WithoutLog;
+use policies::database::DatabaseTraits;
+use policies::database::etcd::{CAPABILITIES, TRAITS};
+use policies::version::Version;
+use policies::world::Capabilities;
+use probe::Prober;
+use protocol::admin::AdminReport;
+use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
+use protocol::id::{DatabaseIdentity, OperationId};
+use protocol::launcher::{DatabaseProgram, Program};
+use settings::{Flags, Parsed};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
+use volume::Files;
+
+const NAME: &str = "etcd";
+/// The number of revisions that a restore or recovery skips, so that no client takes the new history for the one that it knows.
+const BUMP: u64 = 1_000_000_000;
+/// The first release whose tools can do that.
+const BUMP_SINCE: &str = "3.5.10";
+/// The name of the snapshot in a backup and in a staging directory.
+const SNAPSHOT_FILE: &str = "snapshot.db";
+/// Between two probes during an operation, whose steps wait until every member has seen the last one.
+const OPERATION_PROBE_EVERY: Duration = Duration::from_millis(200);
+
+/// The driver of one member.
+struct Etcd {
+    /// The pod's name, which is also the member's.
+    name: String,
+    adopted: bool,
+    settings: Settings,
+    overrides: Flags,
+    compare_every: Duration,
+    access: Access,
+    files: Files,
+    layout: Layout,
+    backups: Option<Box<backup::Backups>>,
+    watched: tokio::sync::Mutex<Option<watch::Watched>>,
+    shared: Arc<Mutex<Shared>>,
+    /// Wakes the probe after an admin call.
+    called: Notify,
+}
+
+/// What probes, admin calls and starts share.
+#[derive(Default)]
+struct Shared {
+    report: AdminReport,
+    figures: Vec<Figure>,
+    early_probe: Option<Instant>,
+    /// The version in the image.
+    installed: Option<Version>,
+    /// The `--initial-cluster` of a member that was just added.
+    initial_cluster: Option<String>,
+    /// When the last defragmentation ended.
+    defragmented: Option<Instant>,
+    /// The compacted revision at the last successful one.
+    defragmented_at: Option<u64>,
+    /// The recovery that this member has staged its data for, and the position of that data.
+    staged: Option<(OperationId, u64)>,
+    hashes: watch::HashCheck,
+}
+
+fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Etcd {
+    fn new(args: &DriverArgs, settings: &Settings, parsed: &Parsed) -> Self {
+        Self {
+            name: args.pod.clone(),
+            adopted: args.adopt,
+            overrides: parsed.flags.clone(),
+            compare_every: parsed.compare_every,
+            access: Access { tls: settings.client_tls(), credentials: settings.credentials.clone() },
+            files: Files { root: settings.volume.clone(), data_dir: settings.data_dir() },
+            layout: volume::layout(&settings.data),
+            settings: settings.clone(),
+            backups: None,
+            watched: tokio::sync::Mutex::default(),
+            shared: Arc::default(),
+            called: Notify::new(),
+        }
+    }
+
+    fn shared(&self) -> MutexGuard<'_, Shared> {
+        lock(&self.shared)
+    }
+
+    fn gateway(&self, address: IpAddr) -> Gateway {
+        Gateway::new(SocketAddr::new(address, CLIENT_PORT), &self.access)
+    }
+
+    fn prober(&self, address: IpAddr) -> Prober {
+        let metrics = Connection::new(SocketAddr::new(address, METRICS_PORT), None);
+        Prober::new(metrics, Connection::new(self.peer_port(address), self.peer_tls()), self.gateway(address))
+    }
+}
+
+impl Driver for Etcd {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        CAPABILITIES
+    }
+
+    fn traits(&self) -> &'static DatabaseTraits {
+        &TRAITS
+    }
+
+    fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
+        let without_log = match context.kind {
+            StartKind::Found => WithoutLog::Form,
+            StartKind::Join => self.shared().initial_cluster.clone().map_or(WithoutLog::Fail, WithoutLog::Join),
+            StartKind::Return | StartKind::Adopt => WithoutLog::Fail,
+        };
+        let launch = self.launch(context.address, without_log)?;
+        Ok(DatabaseProgram {
+            files: BTreeMap::new(),
+            run: self.command(&["start"], &launch)?,
+            // On SIGTERM the server finishes its requests and, if it is the leader, hands over.
+            drain: Program { argv: Vec::new(), env: BTreeMap::new() },
+            leave: self.command(&["leave"], &launch)?,
+        })
+    }
+
+    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
+        Box::pin(async move {
+            self.get_ready(&context).await.map_err(|error| error.to_string())?;
+            Ok(context)
+        })
+    }
+
+    fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {
+        self.files.state(&self.layout, known)
+    }
+
+    fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError> {
+        self.layout.move_aside(&self.files.root, label)
+    }
+
+    fn probe<'a>(&'a self, look: Look<'a>) -> BoxFuture<'a, DatabaseState> {
+        Box::pin(self.look(look))
+    }
+
+    fn probe_due(&self) -> BoxFuture<'_, ()> {
+        let early = self.shared().early_probe;
+        Box::pin(async move {
+            match early {
+                Some(at) => drop(timeout_at(at, self.called.notified()).await),
+                None => self.called.notified().await,
+            }
+        })
+    }
+
+    fn fastest_probe_interval(&self) -> Option<Duration> {
+        Some(OPERATION_PROBE_EVERY)
+    }
+
+    fn stopped(&self) -> DatabaseState {
+        self.forget_probe();
+        DatabaseState::bare(DatabasePhase::Stopped)
+    }
+
+    fn figures(&self) -> Vec<Figure> {
+        self.shared().figures.clone()
+    }
+
+    fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
+    fn upgrades(&self) -> Option<&dyn UpgradeDriver> {
+        Some(self)
+    }
+
+    fn backups(&self) -> Option<&dyn BackupDriver> {
+        Some(self.backups.as_deref()?)
+    }
+}

@@ -1,0 +1,214 @@
+//! The driver's settings, and the user's flags within them.
+
+use bootstrap::database::etcd::{is_flag_name, is_owned};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// Flags of etcd without their dashes, and their values.
+pub(crate) type Flags = BTreeMap<String, String>;
+
+/// The content of `driver.yaml`. Start from `default()`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The mount path of the data volume, which is the same in both containers.
+    pub volume: PathBuf,
+    /// The name of etcd's data directory within the volume. Empty if that is the volume itself. Default: `data`.
+    pub data: String,
+    /// A writable directory at the same path in both containers.
+    pub config: PathBuf,
+    /// The directory with `etcd`, `etcdutl` and `etcdctl`. Default: they are found in `PATH`.
+    pub bin: Option<PathBuf>,
+    /// The command that runs `pilot` in the database's container. Default: `/pilot-bin/pilot`.
+    pub pilot: Vec<String>,
+    /// The DNS name of the headless Service. A member's URLs have the host `POD.DOMAIN`.
+    pub domain: Option<String>,
+    /// Instead of `domain`, for pods that share one network: an address for peer traffic that this member keeps in every pod.
+    /// etcd then listens for clients only on the pod's address.
+    pub peer_address: Option<IpAddr>,
+    /// The user's flags as a YAML mapping, without their dashes.
+    pub overrides: Option<String>,
+    /// A mounted Secret with the `username` and `password` of the pilot's own user.
+    pub credentials: Option<PathBuf>,
+    /// A mounted Secret with the `username` and `password` of the administrator. The password is also that of `root`.
+    pub superuser: Option<PathBuf>,
+    /// The certificates.
+    pub tls: Tls,
+    /// The interval between comparisons of the members' hashes. Default: `10m`.
+    pub compare_every: String,
+    /// A member is defragmented once this many MiB, and a third of its file, are unused. Default: 64.
+    pub defragment_above_mib: u32,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            volume: PathBuf::new(),
+            data: "data".to_owned(),
+            config: PathBuf::new(),
+            bin: None,
+            pilot: Vec::new(),
+            domain: None,
+            peer_address: None,
+            overrides: None,
+            credentials: None,
+            superuser: None,
+            tls: Tls::default(),
+            compare_every: "10m".to_owned(),
+            defragment_above_mib: 64,
+        }
+    }
+}
+
+/// Which connections are encrypted. Start from `default()`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct Tls {
+    /// The client port.
+    pub client: Option<Certificate>,
+    /// The peer port.
+    pub internode: Option<Certificate>,
+}
+
+/// A certificate with its key and authority.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Certificate {
+    /// A mounted Secret with `tls.crt`, `tls.key` and `ca.crt`.
+    pub secret: PathBuf,
+}
+
+impl Certificate {
+    /// The certificate in this mounted Secret.
+    pub fn new(secret: PathBuf) -> Self {
+        Self { secret }
+    }
+}
+
+/// What [`Settings::validate`] has parsed.
+pub(crate) struct Parsed {
+    pub(crate) flags: Flags,
+    pub(crate) compare_every: Duration,
+}
+
+impl Default for Parsed {
+    fn default() -> Self {
+        Self { flags: Flags::new(), compare_every: Duration::from_secs(600) }
+    }
+}
+
+impl Settings {
+    /// Checks the settings. The error has every problem, one per line.
+    pub(crate) fn validate(&self) -> Result<Parsed, String> {
+        let mut errors = Vec::new();
+        for (name, path) in [("volume", &self.volume), ("config", &self.config)] {
+            if !path.is_absolute() {
+                errors.push(format!("`{name}` is `{}`, but must be an absolute path", path.display()));
+            }
+        }
+        if self.data.contains('/')
+            || [".", "..", "pilot", "launcher", "retired", "staged"].contains(&self.data.as_str())
+        {
+            errors.push(format!("`data` is `{}`, but must be empty or the name of a directory of its own", self.data));
+        }
+        if self.domain.is_some() == self.peer_address.is_some() {
+            errors
+                .push("set `domain` to the DNS name of the headless Service, and leave out `peer_address`".to_owned());
+        }
+        if self.superuser.is_some() && self.credentials.is_none() {
+            errors.push("`superuser` needs `credentials`, the pilot's own user".to_owned());
+        }
+        let compare_every = humantime::parse_duration(&self.compare_every).unwrap_or_default();
+        if compare_every < Duration::from_secs(1) {
+            errors.push(format!("`compare_every` is `{}`, but must be a duration such as `10m`", self.compare_every));
+        }
+        let flags = self.flags(&mut errors);
+        if errors.is_empty() { Ok(Parsed { flags, compare_every }) } else { Err(errors.join("\n")) }
+    }
+
+    fn flags(&self, errors: &mut Vec<String>) -> Flags {
+        let mut flags = Flags::new();
+        let text = self.overrides.as_deref().unwrap_or_default();
+        if text.trim().is_empty() {
+            return flags;
+        }
+        let given: BTreeMap<String, Value> = match serde_saphyr::from_str(text) {
+            Ok(given) => given,
+            Err(error) => {
+                errors.push(format!("`overrides` must be a YAML mapping of flags to values: {error}"));
+                return flags;
+            }
+        };
+        for (name, value) in given {
+            if !is_flag_name(&name) {
+                errors.push(format!(
+                    "`{}` is not a flag of etcd: write its name without dashes in front",
+                    name.escape_debug()
+                ));
+            } else if is_owned(&name) {
+                errors.push(format!("the pilot sets `{name}` itself: remove it"));
+            } else if let Some(value) = flag_value(&value) {
+                flags.insert(name, value);
+            } else {
+                errors.push(format!("`{name}` must be a text, a number, a boolean or a list of them"));
+            }
+        }
+        flags
+    }
+
+    /// etcd's `--data-dir`.
+    pub(crate) fn data_dir(&self) -> PathBuf {
+        if self.data.is_empty() { self.volume.clone() } else { self.volume.join(&self.data) }
+    }
+
+    /// The mounted Secret for the client port.
+    pub(crate) fn client_tls(&self) -> Option<PathBuf> {
+        self.tls.client.as_ref().map(|certificate| certificate.secret.clone())
+    }
+}
+
+fn flag_value(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
+        Value::Array(items) => Some(items.iter().map(flag_value).collect::<Option<Vec<String>>>()?.join(",")),
+        Value::Null | Value::Object(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_overrides(overrides: &str) -> Settings {
+        Settings {
+            volume: "/v".into(),
+            config: "/c".into(),
+            domain: Some("kv-members.shop.svc".into()),
+            overrides: Some(overrides.into()),
+            ..Settings::default()
+        }
+    }
+
+    #[test]
+    fn flags_keep_large_numbers_and_join_lists() {
+        let parsed = with_overrides("quota-backend-bytes: 8589934592\ncipher-suites: [a, b]").validate().unwrap();
+        assert_eq!(parsed.flags["quota-backend-bytes"], "8589934592");
+        assert_eq!(parsed.flags["cipher-suites"], "a,b");
+    }
+
+    #[test]
+    fn every_error_is_named_at_once() {
+        let settings = Settings { data: "a/b".into(), ..with_overrides("force-new-cluster: true\n--name: x") };
+        let errors = settings.validate().err().unwrap();
+        assert_eq!(errors.lines().count(), 3, "{errors}");
+        assert!(errors.contains("the pilot sets `force-new-cluster` itself"));
+    }
+}

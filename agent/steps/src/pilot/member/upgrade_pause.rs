@@ -1,0 +1,33 @@
+//! Holds the last member of an upgrade until that is approved, also if a user or a node drain has recreated its pod.
+
+use crate::pilot::Pilot;
+use protocol::upgrade_pause::UpgradePause;
+
+impl Pilot {
+    /// Why the database must not start its new release line yet.
+    pub(crate) fn awaits_upgrade_approval(&self) -> Option<String> {
+        let rules = self.setup.versions.filter(|_| self.traits.last_restart_finalizes)?;
+        let line_of = |version: Option<&str>| rules.line_of(version?);
+        let line = line_of(self.member.versions.program.as_deref())?;
+        if line <= line_of(self.member.versions.last.as_deref())? {
+            return None;
+        }
+        let record = self.learning.record.as_ref().and_then(|facts| Some(&facts.as_ref()?.record));
+        if record.is_some_and(|record| UpgradePause::approves(record, &line.to_string())) {
+            return None;
+        }
+        let another_stays_behind = self.others_of_the_roster().any(|name| {
+            // Holding this member beside one that may be down could cost the majority.
+            let Some(report) = self.view.live_report(name) else { return true };
+            let database = &report.database;
+            let is_behind = line_of(database.runs_or_ran()).is_some_and(|ran| ran < line);
+            let has_new_image = line_of(database.versions.program.as_deref()).is_some_and(|program| program >= line);
+            // Of several members that are about to start it, the one with the lowest name waits.
+            is_behind && (!has_new_image || name < self.own())
+        });
+        if another_stays_behind {
+            return None;
+        }
+        Some(format!("it is the last member to start {line}, which cannot be undone: run `pilot approve` for details"))
+    }
+}

@@ -1,0 +1,72 @@
+//! etcd.
+
+use crate::rule::Rule;
+use crate::world::rules::{ConditionCheck, DatabaseRules};
+use crate::world::traits::{DatabaseTraits, Terms};
+use crate::world::version::VersionRules;
+use crate::world::wording::Wording;
+use crate::world::{Capabilities, World};
+use protocol::record::ClusterRecord;
+
+/// The condition of a cluster that refuses writes because its data has reached the quota.
+pub const QUOTA_EXCEEDED: &str = "QuotaExceeded";
+/// The condition of a cluster whose members have different data at the same revision.
+pub const DATA_INCONSISTENT: &str = "DataInconsistent";
+/// The condition of a cluster that is asked for an even number of members.
+pub const EVEN_SIZE: &str = "EvenSize";
+
+/// The family's traits.
+pub static TRAITS: DatabaseTraits = DatabaseTraits {
+    has_primary: true,
+    drains: false,
+    reseeds: true,
+    last_restart_finalizes: true,
+    terms: Terms {
+        leader: "leader",
+        list_members: "etcdctl member list",
+        drop_dead_member: "remove it with `etcdctl member remove`",
+        unavailable: "the cluster has no leader",
+        ..Terms::NEUTRAL
+    },
+    rules: &EtcdRules,
+    ..DatabaseTraits::neutral("etcd")
+};
+
+/// Every member has all data and catches up by itself, so no cleanup or repair is ever needed.
+pub const CAPABILITIES: Capabilities =
+    Capabilities { rebalances_itself: true, needs_schema_agreement: false, ..Capabilities::RING };
+
+/// An upgrade goes through every minor version.
+pub const VERSION_RULES: VersionRules = VersionRules { line: 2, step: 1 };
+
+static WORDING: Wording = Wording {
+    admit: "it has started as a learner: promoting it once it has caught up",
+    unhealthy: "the cluster has no leader",
+    remove_member: "`etcdctl member remove`",
+    remove_this_member: |identity| format!("run `etcdctl member remove {identity}`"),
+    ..Wording::NEUTRAL
+};
+
+struct EtcdRules;
+
+impl DatabaseRules for EtcdRules {
+    fn wording(&self) -> &'static Wording {
+        &WORDING
+    }
+
+    fn conditions(&self) -> &'static [ConditionCheck] {
+        &[ConditionCheck { kind: EVEN_SIZE, rule: Rule::Bounds, check: even_size }]
+    }
+
+    fn reported_conditions(&self) -> &'static [&'static str] {
+        &[DATA_INCONSISTENT, QUOTA_EXCEEDED]
+    }
+}
+
+fn even_size(world: &World, _: &ClusterRecord) -> Option<String> {
+    let size = world.requested_size().unwrap_or_else(|| world.wanted());
+    if size == 0 || size % 2 == 1 {
+        return None;
+    }
+    Some(format!("{size} members tolerate no more failures than {}: scale to an odd number", size - 1))
+}
