@@ -17,6 +17,7 @@ use protocol::launcher::{Ask, DatabaseProgram, Program, StartPermission};
 use protocol::message::Message;
 use protocol::promise::Promise;
 use protocol::report::Report;
+use protocol::reseed::Reseed;
 use protocol::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use steps::effect::{Effect, JoinCleanup, LocalAct, StartAs};
@@ -260,6 +261,13 @@ impl World {
                 self.model.hand_over(self, &pod, life, id, &successor);
                 self.step(life, Step::MemberAsked);
             }
+            Output::NamedCall { id, call } => {
+                let Some(agent) = self.agents.get(&life) else { return };
+                let pod = agent.place.clone();
+                self.tell(format!("{pod} makes the call {call}"));
+                self.model.call_named(self, &pod, life, id, &call);
+                self.step(life, Step::MemberAsked);
+            }
             unknown => self.oracle.broken(Rule::Local, format!("the simulator cannot perform {unknown:?}")),
         }
     }
@@ -364,6 +372,7 @@ impl World {
     fn local_act(&mut self, life: Life, number: u64, act: LocalAct) {
         let Some(agent) = self.agents.get(&life) else { return };
         let (id, place, pod) = (agent.id.clone(), agent.place.clone(), agent.pod.clone());
+        let claim = agent.claim.clone();
         let gossip = &agent.gossip;
         let (all, serving) = (self.addresses(gossip, false), self.addresses(gossip, true));
         let address = self.pods.get(&place).map_or_else(|| pod.clone(), |own| own.address.clone());
@@ -376,7 +385,14 @@ impl World {
                     return self.after(5, Happening::Hear(life, Box::new(Event::Local { id: number, result })));
                 }
                 self.permitted.insert(pod.clone());
-                let role = planted::role(self.options.planted, role);
+                let mut role = planted::role(self.options.planted, role);
+                if begun_under.as_ref().and_then(Reseed::of).is_some() {
+                    let result = self.model.install_staged(self, &place, &claim);
+                    if result.is_err() {
+                        return self.after(5, Happening::Hear(life, Box::new(Event::Local { id: number, result })));
+                    }
+                    role = StartAs::Returner;
+                }
                 if role == StartAs::Joiner && self.model.features().added_before_start {
                     return self.begin_errand(consensus::Errand::Join { life, local: number });
                 }

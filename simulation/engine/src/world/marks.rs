@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 /// Paths that runs of the swarm never take, each with the reason.
 pub const NEVER: [(&str, &str); 3] = [
     ("rule Bounds", "the policy's bounds are wider than any size that is drawn: the decision tests hold it"),
-    ("rule RetiredStaysOut", "it is told by the driver's refusal alone: the decision tests hold it"),
+    ("rule RetiredStaysOut", "few runs have a retired member to remove: the decision tests hold it"),
     ("rule SettingsApplied", "the model has no dynamic settings: the decision tests hold it"),
 ];
 

@@ -12,6 +12,7 @@ use policies::replace::{APPROVE, DATA_LOST, with_repairs_done};
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
 use protocol::record::{Approval, ClusterRecord, IntentKind};
+use protocol::reseed::Reseed;
 use std::collections::VecDeque;
 use steps::effect::JoinCleanup;
 use steps::event::Event;
@@ -228,9 +229,11 @@ impl World {
     fn has_its_word(&self, record: &ClusterRecord) -> bool {
         let lost = record.members.values().filter(|m| self.volumes.get(&m.claim).is_some_and(|v| v.lost)).count();
         let given = |approval: &Approval| self.oracle.approved.contains(approval.operation.as_str());
-        self.model.features().replacement == Replacement::WithMajority
-            && lost * 2 < record.members.len()
-            && record.awaited().any(|(_, approval)| given(approval))
+        let can_replace =
+            self.model.features().replacement == Replacement::WithMajority && lost * 2 < record.members.len();
+        // An approved reseed must finish however many are lost.
+        let suffices = |approval: &Approval| can_replace || Reseed::of(&approval.operation).is_some();
+        record.awaited().any(|(_, approval)| given(approval) && suffices(approval))
     }
 
     /// Who forgot, while it founded or joined, whose data it holds, in a pod that cannot start it any more: nobody can

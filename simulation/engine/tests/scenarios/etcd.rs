@@ -35,6 +35,11 @@ fn ids(world: &World) -> BTreeMap<String, String> {
     world.members_of_etcd().into_iter().map(|(pod, identity, _)| (pod, identity)).collect()
 }
 
+/// The next call of this kind takes effect, and its answer is lost.
+fn lost_answer(kind: MemberCallKind) -> Action {
+    Action::CutMemberCall(CutCall { kind, moment: Moment::Applied, what: What::Answer })
+}
+
 #[test]
 fn a_cluster_of_etcd_forms_grows_and_shrinks_and_takes_a_kept_claim_again_under_a_new_id() {
     let mut world = world(etcd(Options::calm(1, 3)));
@@ -136,13 +141,195 @@ fn f39_of_three_voters_two_lose_their_volumes_and_nothing_is_done_that_discards_
 }
 
 #[test]
-fn a_voter_whose_volume_is_lost_while_the_others_are_a_quorum_waits_for_a_person() {
+fn lost_voter_is_replaced_without_approval_while_a_majority_remains() {
     let mut world = of(503, 3);
-    let members = ids(&world);
+    let mut members = ids(&world);
     world.act(&Action::LoseVolume(1));
-    pass(&mut world, 900_000);
-    assert!(world.waits_for_a_person().is_some_and(|why| why.contains("db-1")));
+    at_rest(&mut world, 900_000);
+    all_vote(&world, 3);
+    let mut now = ids(&world);
+    assert_ne!(now.remove("db-1"), members.remove("db-1"));
+    assert_eq!(now, members);
+}
+
+#[test]
+fn replacement_survives_a_lost_answer_to_each_of_its_calls() {
+    for kind in MemberCallKind::OF_ETCD {
+        let mut world = of(506, 3);
+        world.act(&lost_answer(kind));
+        world.act(&Action::LoseVolume(1));
+        at_rest(&mut world, 900_000);
+        all_vote(&world, 3);
+        assert_eq!(world.marks.count(&format!("{kind:?} is cut, Applied")), 1, "{kind:?}");
+        assert_eq!(ids(&world)["db-1"], "m1-db-1", "{kind:?}: only one member was added");
+    }
+}
+
+#[test]
+fn removed_member_exits_and_is_not_restarted() {
+    let mut world = of(507, 5);
+    // The member exits while its leave program still waits for the answer.
+    world.act(&lost_answer(MemberCallKind::Remove));
+    world.act(&Action::Scale(4));
+    at_rest(&mut world, 900_000);
+    all_vote(&world, 4);
+    assert_eq!(world.marks.count("a removed member exits"), 1);
+    assert_eq!(world.marks.count("a removed member is started again"), 0);
+}
+
+#[test]
+fn learner_of_an_abandoned_join_is_removed() {
+    let mut world = of(508, 3);
+    let members = ids(&world);
+    world.act(&lost_answer(MemberCallKind::Add));
+    world.act(&Action::Scale(4));
+    until(&mut world, 300_000, "the learner is added", |w| w.members_of_etcd().len() == 4);
+    world.act(&Action::Scale(3));
+    at_rest(&mut world, 900_000);
     assert_eq!(ids(&world), members);
+    assert!(world.marks.count("maintenance remove-learner") > 0);
+}
+
+#[test]
+fn rollout_restarts_the_leader_last_after_a_hand_over() {
+    let mut world = of(509, 3);
+    let leader = world.leader_of_etcd().expect("a leader");
+    let starts = world.database_starts();
+    world.act(&Action::Template(1));
+    until(&mut world, 900_000, "the leader changes", |w| w.leader_of_etcd().as_ref() != Some(&leader));
+    assert_eq!(world.marks.count("the leader hands over"), 1);
+    for (pod, now) in world.database_starts() {
+        assert_eq!(now > starts[&pod], pod != leader, "{pod}");
+    }
+    at_rest(&mut world, 900_000);
+    assert_eq!((world.marks.count("the leader hands over"), world.marks.count("the leader is evicted")), (1, 0));
+}
+
+#[test]
+fn members_defragment_one_at_a_time_and_the_leader_last() {
+    let mut world = of(510, 3);
+    let done = |w: &World| w.marks.count("maintenance defragment");
+    world.fragment_etcd();
+    until(&mut world, 300_000, "the leader hands over", |w| w.marks.count("the leader hands over") == 1);
+    assert_eq!(done(&world), 2);
+    until(&mut world, 300_000, "the former leader defragments", |w| done(w) == 3);
+    pass(&mut world, 60_000);
+    at_rest(&mut world, 300_000);
+    assert_eq!((done(&world), world.marks.count("the leader hands over")), (3, 1));
+}
+
+/// A cluster at rest whose user approves what it proposes.
+fn with_user(seed: u64, members: u32) -> World {
+    let mut world = world(etcd(Options { approves: true, ..Options::large(seed, members) }));
+    at_rest(&mut world, 600_000);
+    world
+}
+
+/// Waits until one recovery from this survivor has given every member a new ID.
+#[track_caller]
+fn recovers_from(world: &mut World, survivor: &str, before: &BTreeMap<String, String>) {
+    at_rest(world, 1_800_000);
+    all_vote(world, before.len());
+    assert_eq!(world.marks.count(&format!("a recovery starts from {survivor}")), 1);
+    assert_eq!(world.marks.count("the copy is installed"), 1);
+    assert!(ids(world).values().all(|id| before.values().all(|old| old != id)), "{:?}", ids(world));
+}
+
+#[test]
+fn two_wiped_members_wait_for_the_third_and_recover_from_it() {
+    let mut world = with_user(511, 3);
+    let members = ids(&world);
+    world.act(&Action::LoseNode(2, 300_000));
+    world.act(&Action::LoseVolume(0));
+    world.act(&Action::LoseVolume(1));
+    let acknowledged = world.rows();
+    pass(&mut world, 280_000);
+    let starts = world.database_starts();
+    assert_eq!((starts.get("db-0"), starts.get("db-1")), (Some(&0), Some(&0)), "no member starts empty");
+    assert_eq!(world.rows(), acknowledged);
+    assert_eq!(world.kubernetes().record().map(|record| record.awaited().count()), Some(0));
+    recovers_from(&mut world, "db-2", &members);
+}
+
+#[test]
+fn recovery_starts_from_the_survivor_that_lags_least() {
+    for (lagging, best) in [(3, "db-4"), (4, "db-3")] {
+        let mut world = with_user(512, 5);
+        let members = ids(&world);
+        world.act(&Action::Cut(vec![lagging], 20_000));
+        pass(&mut world, 15_000);
+        for lost in 0..3 {
+            world.act(&Action::LoseVolume(lost));
+        }
+        recovers_from(&mut world, best, &members);
+        // A follower is at most one write behind the leader.
+        assert!(world.marks.count("a recovery loses a write") <= 1);
+    }
+}
+
+#[test]
+fn recovery_loses_only_the_writes_that_its_survivor_missed() {
+    let mut world = with_user(513, 3);
+    let (members, before_cut) = (ids(&world), world.rows());
+    world.act(&Action::Cut(vec![2], 20_000));
+    pass(&mut world, 15_000);
+    world.act(&Action::LoseVolume(0));
+    world.act(&Action::LoseVolume(1));
+    let missed = (world.rows() - before_cut) as u64;
+    assert!(missed > 5, "{missed} writes were acknowledged without the survivor");
+    recovers_from(&mut world, "db-2", &members);
+    let lost = world.marks.count("a recovery loses a write");
+    assert!((missed..=missed + 1).contains(&lost), "{lost} writes are lost, and {missed} were missed");
+}
+
+#[test]
+fn recovery_finishes_although_the_mesh_lost_its_majority_too() {
+    let mut world = with_user(514, 3);
+    let members = ids(&world);
+    world.act(&Action::LoseClaim(0));
+    world.act(&Action::LoseClaim(1));
+    recovers_from(&mut world, "db-2", &members);
+}
+
+/// Recovers from db-2 once for each step, with this fault right after that step.
+fn recovery_with_fault_at_each_step(fault: &Action) {
+    type Reached = fn(&World) -> bool;
+    let steps: [(&str, Reached); 8] = [
+        ("it is proposed", |w| w.kubernetes().record().is_some_and(|record| record.awaited().count() > 0)),
+        ("it is approved", |w| w.marks.count("a person approves a replacement") > 0),
+        ("the survivor copies its data", |w| w.marks.count("a survivor copies its data") > 0),
+        ("all members are retired", |w| w.marks.count("a recovery starts from db-2") > 0),
+        ("the survivor has stopped", |w| !w.database_runs("db-2")),
+        ("its data is moved aside", |w| w.marks.count("old data is moved aside") > 0),
+        ("it serves the copy", |w| w.leader_of_etcd().is_some()),
+        ("it is recorded", |w| size(w) == 1),
+    ];
+    let mut world = with_user(515, 3);
+    let members = ids(&world);
+    world.act(&Action::LoseVolume(0));
+    world.act(&Action::LoseVolume(1));
+    for (step, reached) in steps {
+        until(&mut world, 300_000, step, reached);
+        println!("{fault} after {step}");
+        let mut interrupted = world.clone();
+        interrupted.act(fault);
+        recovers_from(&mut interrupted, "db-2", &members);
+    }
+}
+
+#[test]
+fn recovery_survives_a_killed_coordinator_at_each_step() {
+    recovery_with_fault_at_each_step(&Action::KillAgent(Whom::Coordinator));
+}
+
+#[test]
+fn recovery_survives_the_survivors_killed_pilot_at_each_step() {
+    recovery_with_fault_at_each_step(&Action::KillAgent(Whom::Ordinal(2)));
+}
+
+#[test]
+fn recovery_survives_the_survivors_deleted_pod_at_each_step() {
+    recovery_with_fault_at_each_step(&Action::DeletePod(2));
 }
 
 #[test]

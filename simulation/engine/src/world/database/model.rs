@@ -19,6 +19,7 @@ use protocol::admin::{AdminReport, Goal};
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use protocol::job::{Job, JobKind};
+use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::record::ClusterRecord;
 use std::panic::RefUnwindSafe;
@@ -44,6 +45,8 @@ pub(crate) struct Features {
     pub(crate) has_schemas: bool,
     /// The plans include resizing through a cluster resource.
     pub(crate) has_documents: bool,
+    /// No pilot from before admin reports has its driver, so none is simulated.
+    pub(crate) needs_admin_reports: bool,
 }
 
 impl Features {
@@ -58,6 +61,7 @@ impl Features {
         outlives_forced_deletion: false,
         has_schemas: false,
         has_documents: false,
+        needs_admin_reports: false,
     };
 }
 
@@ -140,6 +144,16 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
     /// Hands the primary role from this pod's member to another. It ends like [`Self::administer`].
     fn hand_over(&self, world: &mut World, _pod: &PilotName, life: Life, local: u64, _successor: &Successor) {
         world.end_admin_call(life, local, Err("the model has no primary".to_owned()));
+    }
+
+    /// Makes a call that has no goal. It ends like [`Self::administer`].
+    fn call_named(&self, world: &mut World, _pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
+        world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")));
+    }
+
+    /// Makes the staged data this volume's data, before every start of the first member of a reseed.
+    fn install_staged(&self, _world: &mut World, _pod: &PilotName, _claim: &Uid) -> Result<(), String> {
+        Err("the model cannot start from staged data".to_owned())
     }
 
     /// One step of adding a joiner, with [`Features::added_before_start`].

@@ -2,9 +2,9 @@
 //! was cut off is taken up where it stands.
 
 use super::log::Peer;
-use super::{Configuration, Failed, Request};
+use super::{Failed, Request};
 use crate::world::agents::Life;
-use crate::world::database::{DOWN_AFTER, Seed, Stage};
+use crate::world::database::{Seed, Stage};
 use crate::world::{Happening, World};
 use protocol::admin::Goal;
 use protocol::id::{DatabaseIdentity, PilotName};
@@ -116,14 +116,6 @@ impl World {
         let peers = self.peers();
         let Some(leader) = self.leader(&peers) else { return false };
         peers.iter().any(|peer| peer.identity == *identity && self.is_led(peer, &leader))
-    }
-
-    /// Voters that have been heard a moment ago, as a driver counts them.
-    pub(crate) fn healthy(&self, configuration: &Configuration) -> usize {
-        let healthy = |identity: &&DatabaseIdentity| {
-            self.consensus.away.get(*identity).is_none_or(|since| self.now < since + DOWN_AFTER)
-        };
-        configuration.voters().filter(healthy).count()
     }
 
     /// The leave program gives up for now: the member serves as before.

@@ -5,6 +5,7 @@ use crate::world::World;
 use crate::world::database::Stage;
 use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::reseed::Reseed;
 
 /// A process that takes part.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,7 +46,8 @@ impl World {
     /// nobody whose log is shorter than theirs.
     pub(crate) fn leader(&self, peers: &[Peer]) -> Option<Peer> {
         let mut candidates: Vec<&Peer> = peers.iter().collect();
-        candidates.sort_by(|a, b| b.entries.cmp(&a.entries).then(a.pod.cmp(&b.pod)));
+        let is_incumbent = |peer: &Peer| self.consensus.incumbent.as_ref() == Some(&peer.identity);
+        candidates.sort_by(|a, b| (b.entries, is_incumbent(b), &a.pod).cmp(&(a.entries, is_incumbent(a), &b.pod)));
         candidates.into_iter().find(|candidate| self.is_elected(candidate, peers)).cloned()
     }
 
@@ -176,6 +178,9 @@ impl World {
     pub(crate) fn cluster_is_lost_with(&self, claim: &Uid) -> bool {
         let lies_there = self.volumes.get(claim).and_then(|v| v.data.as_ref());
         lies_there.is_some_and(|data| self.consensus.is_voter(&data.identity))
-            && self.cluster.record().is_none_or(|record| record.members.is_empty())
+            && self
+                .cluster
+                .record()
+                .is_none_or(|record| record.members.is_empty() && Reseed::open_in(&record).is_none())
     }
 }

@@ -134,6 +134,8 @@ pub(crate) struct Consensus {
     pub(crate) committed: u64,
     /// The configurations, each with the entry it came with.
     history: Vec<(u64, Configuration)>,
+    /// The member that wins among candidates with equal logs. Without one, the first pod does.
+    pub(crate) incumbent: Option<DatabaseIdentity>,
     /// The pods whose members hear a leader.
     pub(crate) led: BTreeSet<PilotName>,
     /// Voters that hear none, and since when.
@@ -154,6 +156,7 @@ impl Consensus {
             clusters: 0,
             committed: 0,
             history: Vec::new(),
+            incumbent: None,
             led: BTreeSet::new(),
             away: BTreeMap::new(),
             calling: BTreeSet::new(),
@@ -163,11 +166,17 @@ impl Consensus {
 
     /// A cluster begins, with these members.
     pub(crate) fn begin(&mut self, configuration: Configuration) -> Directory {
+        self.begin_after(0, configuration)
+    }
+
+    /// Starts a new cluster on the data of this many entries of an earlier one.
+    pub(crate) fn begin_after(&mut self, kept: u64, configuration: Configuration) -> Directory {
+        let entries = kept + 1;
         self.clusters += 1;
         self.cluster = Some(self.clusters);
-        self.committed = 1;
-        self.history = vec![(1, configuration)];
-        Directory { cluster: self.clusters, entries: 1 }
+        self.committed = entries;
+        self.history = vec![(entries, configuration)];
+        Directory { cluster: self.clusters, entries }
     }
 
     /// All of it is lost before anybody else was a member, or its set was deleted: what begins next is another cluster.

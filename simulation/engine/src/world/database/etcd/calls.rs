@@ -5,6 +5,7 @@ use crate::world::database::consensus::{self, Failed, MemberCallKind, Peer};
 use crate::world::fault::planted::Planted;
 use protocol::id::{DatabaseIdentity, PilotName};
 use std::fmt;
+use steps::database::etcd::membership;
 
 /// A change of the members.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,6 +16,20 @@ pub(crate) enum Call {
     Promote(DatabaseIdentity),
     /// A member is removed.
     Remove(DatabaseIdentity),
+}
+
+impl Call {
+    /// The call that a procedure asks for. In the model, a member's peer URL is the name of its pod.
+    pub(super) fn of(call: membership::Call) -> Result<Self, String> {
+        match call {
+            membership::Call::AddLearner(url) => {
+                PilotName::parse(&url).map(Self::Add).map_err(|_| format!("{url} is not the name of a pod"))
+            }
+            membership::Call::Promote(identity) => Ok(Self::Promote(identity)),
+            membership::Call::Remove(identity) => Ok(Self::Remove(identity)),
+            unknown => Err(format!("the model cannot {unknown}")),
+        }
+    }
 }
 
 impl fmt::Display for Call {

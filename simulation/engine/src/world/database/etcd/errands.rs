@@ -1,175 +1,137 @@
-//! What has to be done around a member so that it can join and leave: by the driver of the pilot that joins, and by the
-//! leave program.
+//! The driver's and the leave program's changes of the member list. `steps::database::etcd::membership` decides each call.
 
 use super::Call;
 use crate::world::agents::{Life, database_program};
-use crate::world::database::consensus::{Configuration, Errand, quorum};
-use crate::world::database::{Stage, seed};
+use crate::world::database::consensus::Errand;
+use crate::world::database::{Seed, seed};
 use crate::world::fault::planted::Planted;
 use crate::world::{Happening, World};
+use protocol::admin::Goal;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use protocol::launcher::{Ask, StartPermission};
-use std::collections::BTreeSet;
+use protocol::named_call::NamedCall;
+use steps::database::etcd::membership::{self, Member, Next};
 
-/// What a joiner's driver does next.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Next {
-    /// It starts as this member.
-    Start(DatabaseIdentity),
-    /// It calls for this.
-    Call(Call),
-    /// It can do nothing.
-    Refuse(String),
-}
+const NO_MAJORITY: &str = "no member with a leader is reachable";
 
-/// What the driver of the joiner in `pod` knows.
-#[derive(Debug)]
-pub(super) struct Seen<'a> {
-    pub(super) pod: &'a PilotName,
-    /// The members, as a quorum tells them; none where no quorum is reached.
-    pub(super) list: Option<&'a Configuration>,
-    /// Those that have been started.
-    pub(super) started: &'a BTreeSet<DatabaseIdentity>,
-    /// The member whose directory lies here.
-    pub(super) holds: Option<&'a DatabaseIdentity>,
-    /// The learner there is can be reached.
-    pub(super) learner_is_heard: bool,
-    /// Voters that are well.
-    pub(super) healthy: usize,
-}
-
-/// Decides that. Pure.
-pub(super) fn next(seen: &Seen<'_>) -> Next {
-    if let Some(own) = seen.holds {
-        return match seen.list {
-            Some(list) if !list.has(own) => {
-                Next::Refuse(format!("the directory here is of {own}, which is no member any more"))
-            }
-            // Without a quorum, too: it may be the voter that is missing.
-            Some(_) | None => Next::Start(own.clone()),
-        };
-    }
-    let Some(list) = seen.list else {
-        return Next::Refuse("no member is reached that has a quorum".to_owned());
-    };
-    match list.at(seen.pod) {
-        // It was added, and whoever did that did not hear of it, or was not there any more.
-        Some((own, _)) if !seen.started.contains(own) => Next::Start(own.clone()),
-        // A directory that is lost never comes back under its id. A learner counts for nothing; a voter is for a person.
-        Some((own, member)) if !member.votes => Next::Call(Call::Remove(own.clone())),
-        Some((own, _)) => Next::Refuse(format!("{own} is a voter at this address, and its directory is lost")),
-        None => match list.learner() {
-            Some((other, _)) if seen.learner_is_heard => Next::Refuse(format!("{other} is a learner still")),
-            // One joins at a time, and that is this one: what is left of another's join was given up.
-            Some((other, _)) => Next::Call(Call::Remove(other.clone())),
-            None => {
-                let voters = list.votes();
-                // A single member that is well may always get a second one.
-                let enough = voters == 1 || seen.healthy >= quorum(voters + 1);
-                if enough {
-                    Next::Call(Call::Add(seen.pod.clone()))
-                } else {
-                    Next::Refuse(format!(
-                        "{} of {voters} voters are well: one more could cost the quorum",
-                        seen.healthy
-                    ))
-                }
-            }
-        },
+/// The call that a procedure asks for, `None` if it is done, or why it refuses.
+fn call_for(next: Next) -> Result<Option<Call>, String> {
+    match next {
+        Next::Done => Ok(None),
+        Next::Call(call) => Call::of(call).map(Some),
+        Next::Refuse(why) => Err(why),
+        unknown => Err(format!("the model cannot follow {unknown:?}")),
     }
 }
 
 impl World {
-    /// The driver of a joiner looks, and does the next thing.
-    pub(crate) fn join_on(&mut self, errand: &Errand, life: Life, local: u64, pod: &PilotName) {
+    /// A linearizable member list, from the first of these members that answers this pod.
+    fn list_members(&self, pod: &PilotName, seeds: impl IntoIterator<Item = Seed>) -> Option<(Seed, Vec<Member>)> {
+        let (through, leader) = self.reached_through(pod, seeds)?;
+        let members = self.members_seen_from(&through.0, self.configuration_of(&leader)?);
+        Some((through, members))
+    }
+
+    /// One step of the driver before a new member starts.
+    pub(super) fn join_on(&mut self, life: Life, local: u64, pod: &PilotName) {
+        let errand = Errand::Join { life, local };
         let Some(agent) = self.agents.get(&life) else { return };
         if agent.paused {
-            self.errand_again(errand);
-            return;
+            return self.errand_again(&errand);
         }
-        let told = self.addresses(&agent.gossip, true);
-        let (own_pod, claim) = (agent.pod.clone(), agent.claim.clone());
-        let seeds = told.iter().filter_map(|text| seed(text)).filter(|(name, _)| name != pod);
-        let (through, leader) = self.reached_through(pod, seeds).unzip();
-        let list = leader.and_then(|leader| self.configuration_of(&leader).cloned());
-        let holds = self.volumes.get(&claim).and_then(|v| v.data.as_ref()).map(|d| d.identity.clone());
-        if list.is_none() && holds.is_none() && self.options.planted == Some(Planted::BeginsNewAgain) {
-            self.start_added(life, local, own_pod, vec!["new".to_owned()]);
-            return;
-        }
-        let nobody = BTreeSet::new();
-        let adopts = self.options.planted == Some(Planted::AdoptsStarted);
-        let seen = Seen {
-            pod,
-            list: list.as_ref(),
-            started: if adopts { &nobody } else { &self.states.etcd.started },
-            holds: holds.as_ref(),
-            learner_is_heard: list.as_ref().and_then(|l| l.learner()).is_some_and(|(i, _)| self.is_heard(i)),
-            healthy: list.as_ref().map_or(0, |list| self.healthy(list)),
+        let addresses = self.addresses(&agent.gossip, true);
+        let (pod_uid, claim) = (agent.pod.clone(), agent.claim.clone());
+        let start_as = |identity: &DatabaseIdentity| {
+            let mut argv = vec!["added".to_owned(), identity.to_string()];
+            argv.extend(addresses.iter().cloned());
+            argv
         };
-        match next(&seen) {
-            Next::Start(identity) => {
-                let mut argv = vec!["added".to_owned(), identity.to_string()];
-                argv.extend(told);
-                self.start_added(life, local, own_pod, argv);
+        // A member with a log asks no majority, because it may be the voter that the majority lacks.
+        if let Some(data) = self.volumes.get(&claim).and_then(|volume| volume.data.as_ref()) {
+            let argv = start_as(&data.identity);
+            return self.start_joiner(life, local, pod_uid, argv);
+        }
+        let seeds = addresses.iter().filter_map(|text| seed(text)).filter(|(name, _)| name != pod);
+        let Some((through, mut members)) = self.list_members(pod, seeds) else {
+            if self.options.planted == Some(Planted::BeginsNewAgain) {
+                return self.start_joiner(life, local, pod_uid, vec!["new".to_owned()]);
             }
-            Next::Call(call) => match through {
-                Some(through) => self.call_members(errand.clone(), call, through),
-                None => self.end_join(life, local, Err("nobody is reached".to_owned())),
-            },
-            Next::Refuse(why) => self.end_join(life, local, Err(why)),
+            return self.end_join(life, local, Err(NO_MAJORITY.to_owned()));
+        };
+        if self.options.planted == Some(Planted::AdoptsStarted) {
+            for member in &mut members {
+                member.started = false;
+            }
+        }
+        let own = members.iter().find(|member| member.peer_url == pod.as_str());
+        match (call_for(membership::join(&members, pod.as_str())), own) {
+            (Ok(Some(call)), _) => self.call_members(errand, call, through),
+            (Ok(None), Some(own)) => self.start_joiner(life, local, pod_uid, start_as(&own.id)),
+            (Ok(None), None) => self.end_join(life, local, Err(format!("the join is done, but {pod} is not listed"))),
+            (Err(why), _) => self.end_join(life, local, Err(why)),
         }
     }
 
-    fn start_added(&mut self, life: Life, local: u64, pod: Uid, argv: Vec<String>) {
+    fn start_joiner(&mut self, life: Life, local: u64, pod: Uid, argv: Vec<String>) {
         let permission = StartPermission { pod, identity: None, begun_under: None };
         let ask = Ask::Start { program: database_program(argv), permission };
         self.after(2, Happening::Ask(life, Some(local), Box::new(ask)));
     }
 
-    /// A driver that sees its member to be a learner that has everything makes it a voter.
-    pub(crate) fn promote_when_ready(&mut self, life: Life) {
-        let Some(agent) = self.agents.get(&life).filter(|a| !a.paused) else { return };
-        let pod = agent.place().clone();
-        let Some(process) = self.databases.processes.get(&pod) else { return };
-        let ready = matches!(process.stage, Stage::Joining(until) if self.now >= until);
-        if !ready || !self.consensus.led.contains(&pod) || self.consensus.calling.contains(&life) {
-            return;
-        }
-        let identity = process.identity.clone();
-        let others = self.others_that_serve(&pod);
-        if let Some((through, _)) = self.reached_through(&pod, others) {
-            self.consensus.calling.insert(life);
-            self.call_members(Errand::Tend { life }, Call::Promote(identity), through);
+    /// The call for [`Goal::Admit`]. A learner refuses it, so it goes through another member.
+    pub(super) fn promote_own_member(&mut self, pod: &PilotName, life: Life, local: u64) {
+        let Some(process) = self.databases.processes.get(pod) else {
+            return self.end_admin_call(life, local, Err("the database is not running".to_owned()));
+        };
+        let list = self.list_members(pod, self.others_that_serve(pod));
+        let step = list.map(|(through, members)| (through, membership::promote(&members, &process.identity)));
+        self.make_admin_call(life, local, Goal::Admit, step);
+    }
+
+    /// Removes a retired member or an abandoned learner, through this pod's own member.
+    pub(super) fn remove_listed_member(
+        &mut self,
+        pod: &PilotName,
+        life: Life,
+        local: u64,
+        identity: &DatabaseIdentity,
+    ) {
+        let own = self.pods.get(pod).map(|own| (pod.clone(), own.address.clone()));
+        let step =
+            self.list_members(pod, own).map(|(through, members)| (through, membership::remove(&members, identity)));
+        self.make_admin_call(life, local, NamedCall::GOAL, step);
+    }
+
+    fn make_admin_call(&mut self, life: Life, local: u64, goal: Goal, step: Option<(Seed, Next)>) {
+        let Some((through, next)) = step else {
+            return self.end_admin_call(life, local, Err(NO_MAJORITY.to_owned()));
+        };
+        match call_for(next) {
+            Ok(Some(call)) => self.call_members(Errand::Administer { life, local, goal }, call, through),
+            Ok(None) => self.end_admin_call(life, local, Ok(())),
+            Err(why) => self.end_admin_call(life, local, Err(why)),
         }
     }
 
-    /// The leave program: gone is who a quorum of the others does not list any more.
-    pub(crate) fn leave_on(&mut self, errand: &Errand, pod: &PilotName) {
-        let Some(claim) = self.pods.get(pod).map(|p| p.claim.clone()) else { return };
-        let Some(identity) = self.volumes.get(&claim).and_then(|v| v.data.as_ref()).map(|d| d.identity.clone()) else {
-            return;
+    /// One step of the leave program. It is done when a majority of the others no longer lists the member.
+    pub(super) fn leave_on(&mut self, errand: &Errand, pod: &PilotName) {
+        let data = self.pods.get(pod).and_then(|own| self.volumes.get(&own.claim)?.data.as_ref());
+        let Some(identity) = data.map(|data| data.identity.clone()) else { return };
+        let Some((through, mut members)) = self.list_members(pod, self.others_that_serve(pod)) else {
+            return self.leave_fails(pod, NO_MAJORITY);
         };
-        let others = self.others_that_serve(pod);
-        let Some((through, leader)) = self.reached_through(pod, others) else {
-            self.leave_fails(pod, "no other member is reached that has a quorum");
-            return;
-        };
-        let Some(list) = self.configuration_of(&leader).cloned() else { return };
-        if !list.has(&identity) {
-            self.tell(format!("the leave of {pod} is done: nobody lists {identity}"));
-            self.end_leave(pod, 0);
-            return;
+        if self.options.planted == Some(Planted::RemovesUnasked) {
+            for member in &mut members {
+                member.is_up = true;
+            }
         }
-        let stay = list.without(&identity);
-        let unasked = self.options.planted == Some(Planted::RemovesUnasked);
-        if self.healthy(&stay) < quorum(stay.votes()) && !unasked {
-            self.leave_fails(pod, "those that would stay are no quorum");
-            return;
+        match call_for(membership::remove(&members, &identity)) {
+            Ok(Some(call)) => self.call_members(errand.clone(), call, through),
+            Ok(None) => {
+                self.tell(format!("the leave of {pod} is done: {identity} is no longer listed"));
+                self.end_leave(pod, 0);
+            }
+            Err(why) => self.leave_fails(pod, &why),
         }
-        self.call_members(errand.clone(), Call::Remove(identity), through);
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -39,7 +39,10 @@ impl World {
                 }
                 joins.is_some()
             }
-            Call::Remove(identity) => before.is_voter(identity) && joins.is_some(),
+            // A voter that has lost its data only adds to the size of the majority, so it may go at any time.
+            Call::Remove(identity) => {
+                before.is_voter(identity) && joins.is_some() && !self.lost_identities.contains(identity)
+            }
             Call::Promote(_) => false,
         };
         if let (Some((learner, _)), true) = (joins, another) {
@@ -50,6 +53,9 @@ impl World {
     /// D-QUORUM: a member that serves is evicted while so many others have been away for longer than anybody may fail to
     /// notice. Of one or two voters none can be spared, and they are restarted all the same.
     pub(crate) fn judge_eviction_of_voter(&mut self, pod: &str, away: usize) {
+        if self.leader(&self.peers()).is_some_and(|leader| leader.pod.as_str() == pod) {
+            self.marks.mark("the leader is evicted");
+        }
         let voters = self.consensus.committed_configuration().map_or(0, Configuration::votes);
         if voters > 2 && voters.saturating_sub(away + 1) < quorum(voters) {
             let why = format!("{pod} is evicted while {away} of {voters} voters were away");
@@ -86,10 +92,11 @@ impl World {
         }
     }
 
-    /// D-STOP: a voter's directory is never put aside.
+    /// D-STOP: a voter's directory is never put aside, unless a recovery has retired it and has a copy beside it.
     pub(crate) fn judge_moving_aside(&mut self, pod: &PilotName, claim: &Uid, runs: bool) {
         let Some(data) = self.volumes.get(claim).and_then(|v| v.data.as_ref()) else { return };
-        if !runs && data.log.is_some() && self.consensus.is_voter(&data.identity) {
+        let is_copied = self.is_retired_by_recovery(&data.identity) && self.staged_recovery(claim).is_some();
+        if !runs && data.log.is_some() && self.consensus.is_voter(&data.identity) && !is_copied {
             let why = format!("the directory of {} at {pod} is put aside, which is a voter", data.identity);
             self.oracle.broken(Rule::DataStays, why);
         }
@@ -105,6 +112,9 @@ impl World {
         let strange = configuration.voters().find(|i| !record.members.values().any(|m| m.identity == **i));
         if let Some(identity) = strange {
             return Some(format!("{identity} is a voter and in no record"));
+        }
+        if let Some((identity, _)) = configuration.learner() {
+            return Some(format!("{identity} is still listed as a learner"));
         }
         let learns = self.databases.processes.iter().find(|(_, p)| matches!(p.stage, Stage::Joining(_)));
         learns.map(|(pod, _)| format!("{pod} is a learner"))

@@ -1,11 +1,15 @@
 //! A model of etcd: members that agree on one log ([`consensus`](super::consensus)), of which at most one is a learner, and
-//! directories that carry a member's id.
+//! directories that carry a member's id. Its driver runs the procedures of `steps::database::etcd`, as the real one does.
 
 mod calls;
 mod errands;
 mod judge;
+mod leader;
+mod maintenance;
 mod model;
+mod probe;
 mod process;
+mod recovery;
 mod register;
 mod runs;
 
@@ -25,6 +29,12 @@ pub(crate) struct State {
     started: BTreeSet<DatabaseIdentity>,
     /// Who was removed, and when.
     removed: BTreeMap<DatabaseIdentity, u64>,
+    /// The election term.
+    term: u64,
+    /// The acknowledged writes that must still be there, by their entry of the log.
+    writes: BTreeMap<u64, u32>,
+    files: maintenance::Files,
+    recovery: recovery::Recovery,
 }
 
 impl World {

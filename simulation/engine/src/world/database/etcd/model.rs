@@ -1,20 +1,25 @@
 //! etcd as a [`DatabaseModel`].
 
-use super::runs;
+use super::{State, runs};
 use crate::world::World;
 use crate::world::agents::Life;
 use crate::world::chance::Chance;
 use crate::world::database::consensus::{CutCall, Directory, Errand, MemberCallKind, What};
-use crate::world::database::model::{DatabaseModel, Features};
+use crate::world::database::model::{DatabaseModel, Features, Replacement};
 use crate::world::database::{Data, Start};
 use crate::world::fault::planted::Planted;
 use crate::world::fault::schedule::Action;
 use crate::world::invariant::members::Sent;
 use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
+use policies::database::DatabaseTraits;
+use policies::database::etcd::{CAPABILITIES, TRAITS};
 use policies::world::Capabilities;
+use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::named_call::NamedCall;
+use protocol::primary::Successor;
 use protocol::record::ClusterRecord;
 
 pub(crate) struct Etcd;
@@ -27,12 +32,20 @@ impl DatabaseModel for Etcd {
     }
 
     fn capabilities(&self) -> Capabilities {
-        // Every member holds all data, so there is nothing to rebalance.
-        Capabilities { rebalances_itself: false, ..Capabilities::default() }
+        CAPABILITIES
+    }
+
+    fn traits(&self) -> &'static DatabaseTraits {
+        &TRAITS
     }
 
     fn features(&self) -> Features {
-        Features { added_before_start: true, ..Features::BASIC }
+        Features {
+            replacement: Replacement::WithAllOthers,
+            added_before_start: true,
+            needs_admin_reports: true,
+            ..Features::BASIC
+        }
     }
 
     fn start(&self, world: &mut World, pod: &PilotName, claim: &Uid, start: Start) {
@@ -45,7 +58,7 @@ impl DatabaseModel for Etcd {
 
     fn probe(&self, world: &mut World, pod: &PilotName) -> DatabaseState {
         match world.databases.processes.get(pod) {
-            Some(process) => world.look_at_etcd(process),
+            Some(process) => world.probe_etcd(pod, process),
             None => self.probe_stopped(world, pod),
         }
     }
@@ -55,7 +68,7 @@ impl DatabaseModel for Etcd {
     }
 
     fn owns_data(&self, world: &World, data: &Data) -> bool {
-        world.consensus.is_voter(&data.identity)
+        world.consensus.is_voter(&data.identity) && !world.is_retired_by_recovery(&data.identity)
     }
 
     fn judge_writes(&self, world: &mut World) {
@@ -70,12 +83,38 @@ impl DatabaseModel for Etcd {
         world.judge_moving_aside(pod, claim, runs);
     }
 
-    fn after_probe(&self, world: &mut World, life: Life) {
-        world.promote_when_ready(life);
+    fn admin_report(&self, world: &World, pod: &PilotName) -> Option<AdminReport> {
+        Some(world.etcd_admin_report(pod, world.databases.processes.get(pod)?))
+    }
+
+    fn administer(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, goal: Goal) {
+        if goal == Goal::Admit {
+            world.promote_own_member(pod, life, local);
+        } else {
+            world.end_admin_call(life, local, Err(format!("the driver never reports {goal} as due")));
+        }
+    }
+
+    fn hand_over(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, successor: &Successor) {
+        let result = world.transfer_leadership(pod, &successor.identity);
+        world.end_admin_call(life, local, result);
+    }
+
+    fn call_named(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
+        match call {
+            NamedCall::RemoveMember(identity) => world.remove_listed_member(pod, life, local, identity),
+            NamedCall::Maintain(name) => world.maintain_etcd(pod, life, local, name),
+            NamedCall::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
+            unknown => world.end_admin_call(life, local, Err(format!("the model does not support `{unknown}`"))),
+        }
+    }
+
+    fn install_staged(&self, world: &mut World, pod: &PilotName, claim: &Uid) -> Result<(), String> {
+        world.install_recovery(pod, claim)
     }
 
     fn join_step(&self, world: &mut World, pod: &PilotName, life: Life, local: u64) {
-        world.join_on(&Errand::Join { life, local }, life, local, pod);
+        world.join_on(life, local, pod);
     }
 
     fn leave_step(&self, world: &mut World, pod: &PilotName, errand: &Errand) {
@@ -84,6 +123,27 @@ impl DatabaseModel for Etcd {
 
     fn prepare(&self, world: &mut World, members: Vec<(PilotName, DatabaseIdentity)>) -> Option<Directory> {
         Some(world.etcd_of_long_ago(members.into_iter()))
+    }
+
+    fn reset(&self, world: &mut World) {
+        world.states.etcd = State::default();
+    }
+
+    fn volume_lost(&self, world: &mut World, claim: &Uid) {
+        world.lose_staged_copy(claim);
+    }
+
+    fn judge_record(&self, world: &mut World, before: &ClusterRecord, after: &ClusterRecord) {
+        world.judge_recovery(before, after);
+    }
+
+    fn replaces_without_approval(&self, _world: &World, _identity: &DatabaseIdentity) -> bool {
+        // The removal takes a majority, which has every acknowledged write.
+        true
+    }
+
+    fn has_lost_its_quorum(&self, world: &World, record: &ClusterRecord) -> bool {
+        world.recovery_has_lost_its_data(record)
     }
 
     fn killed(&self, world: &mut World, pod: &PilotName) {

@@ -1,13 +1,11 @@
-//! Processes: how they come up, what they hear, and what a driver sees of them.
+//! Processes: how they come up, and what they hear.
 
 use crate::world::World;
 use crate::world::database::consensus::{Configuration, Directory, Peer};
-use crate::world::database::{Data, FORGOTTEN_AFTER, Line, Process, SEEDS_WITHIN, STREAMS_AGAIN, Stage, Start, Turn};
+use crate::world::database::{Data, Process, SEEDS_WITHIN, STREAMS_AGAIN, Stage, Start, Turn};
 use crate::world::fault::planted::Planted;
 use crate::world::invariant::oracle::Rule;
-use protocol::database::{DatabaseState, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use std::collections::BTreeSet;
 
 /// Entries that a process loses which does not wait for its disk.
 pub(super) const UNSYNCED: u64 = 30;
@@ -43,8 +41,12 @@ impl World {
     /// The members agree, and their processes go on.
     pub(crate) fn turn_etcd(&mut self) {
         self.replicate();
+        self.follow_election();
         self.let_processes_go_on(Self::turn_of);
         self.look_around();
+        self.drop_interrupted_copies();
+        self.judge_keyspace();
+        self.judge_retired_members_are_stopped();
     }
 
     fn turn_of(&mut self, pod: &PilotName) -> Option<Turn> {
@@ -56,10 +58,12 @@ impl World {
         }
         let Some(data) = self.volumes.get(&claim)?.data.as_ref() else { return self.begin_directory(pod) };
         if data.decommissioned {
+            self.marks.mark("a removed member is started again");
             return Some(Turn::Exit(REMOVED));
         }
         if self.hears_of_its_removal(pod) {
             self.with_data(&claim, |data| data.decommissioned = true);
+            self.marks.mark("a removed member exits");
             self.tell(format!("database {pod} hears that {identity} was removed"));
             return Some(Turn::Exit(if matches!(stage, Stage::Starting(_)) { REMOVED } else { 0 }));
         }
@@ -181,27 +185,5 @@ impl World {
                 && self.states.etcd.removed.contains_key(&own.identity)
                 && self.configuration_of(other).is_some_and(|c| !c.has(&own.identity))
         })
-    }
-
-    /// One look of the driver. Who is a member is told as this process knows it, also where there is no quorum: a voter that
-    /// is not in the record yet may be what the quorum lacks, and nobody would let it start. A learner that nobody reaches
-    /// for a while is left out, since it holds nothing and counts for nothing.
-    pub(crate) fn look_at_etcd(&self, process: &Process) -> DatabaseState {
-        let mut state = process.look(self.now);
-        if state.ring.is_none() {
-            return state;
-        }
-        let lately = |line: &Line| self.now < line.grew.unwrap_or(line.since) + FORGOTTEN_AFTER;
-        let forgotten: BTreeSet<&DatabaseIdentity> = process
-            .ring
-            .iter()
-            .filter(|(_, line)| line.status == RingStatus::Joining && !lately(line))
-            .map(|(identity, _)| identity)
-            .collect();
-        state.ring =
-            state.ring.map(|ring| ring.iter().filter(|line| !forgotten.contains(&line.identity)).cloned().collect());
-        // Every member holds everything.
-        state.replication = Some(1);
-        state
     }
 }

@@ -13,7 +13,20 @@ impl World {
         let through = self.chances.rows.pick(&led).cloned();
         let reached = through.is_some_and(|pod| self.leader_of(&pod).is_some());
         let done = reached && self.commit(None);
+        if done {
+            self.states.etcd.writes.insert(self.consensus.committed, self.rows.coming());
+        }
         self.rows.registers(done);
+    }
+
+    /// D-REG: no leader serves a keyspace that lacks an acknowledged write. Unlike the log's own check, this spans clusters, so it
+    /// also finds an empty keyspace.
+    pub(super) fn judge_keyspace(&mut self) {
+        let Some(&needed) = self.states.etcd.writes.keys().next_back() else { return };
+        if let Some(leader) = self.leader(&self.peers()).filter(|leader| leader.entries < needed) {
+            let why = format!("{} serves {} entries, and entry {needed} was acknowledged", leader.pod, leader.entries);
+            self.oracle.broken(Rule::Register, why);
+        }
     }
 
     /// D-REG: who leads has all that was acknowledged, and there is one who leads.

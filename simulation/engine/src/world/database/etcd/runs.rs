@@ -2,7 +2,7 @@
 
 use crate::world::chance::Chance;
 use crate::world::database::Kind;
-use crate::world::database::consensus::MemberCallKind;
+use crate::world::database::consensus::{CutCall, MemberCallKind, Moment, What};
 use crate::world::fault::planted::Planted;
 use crate::world::fault::schedule::{Action, draw};
 use crate::world::run::Options;
@@ -60,7 +60,13 @@ pub(super) fn planted(bug: Planted, seed: u64) -> Option<Options> {
         let schedule = vec![(60_000, Action::Scale(4)), (lost, Action::LoseVolume(3))];
         return Some(Options { database: Kind::Etcd, schedule, faults_end: 200_000, ..Options::large(seed, 3) });
     }
-    if matches!(bug, Planted::AddsVoters | Planted::BeginsNewAgain | Planted::NoSync | Planted::ForcesNew) {
+    if bug == Planted::BeginsNewAgain {
+        // A joiner is cut off between being added and its start.
+        let cut = CutCall { kind: MemberCallKind::Add, moment: Moment::Answered, what: What::CutOff(30_000) };
+        let schedule = vec![(50_000, Action::CutMemberCall(cut)), (60_000, Action::Scale(4))];
+        return Some(Options { database: Kind::Etcd, schedule, faults_end: 200_000, ..Options::large(seed, 3) });
+    }
+    if matches!(bug, Planted::AddsVoters | Planted::NoSync | Planted::ForcesNew) {
         return Some(Options::etcd(seed));
     }
     None
