@@ -6,6 +6,7 @@ mod candidates;
 mod capabilities;
 mod cleanups;
 mod documents;
+mod etcd;
 mod failing_joins;
 mod joins;
 mod leaves;
