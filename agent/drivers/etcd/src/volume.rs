@@ -124,7 +124,18 @@ impl Files {
                 .entries(&self.data_dir)
                 .is_ok_and(|all| all.iter().all(|entry| !is_other_directory(entry)));
         let is_moving = |entry: &driver_core::volume::Entry| entry.name().ends_with(".moving");
-        is_alone && self.volume().entries(&self.root.join("retired")).is_ok_and(|all| !all.iter().any(is_moving))
+        is_alone
+            && !self.has_separate_log()
+            && self.volume().entries(&self.root.join("retired")).is_ok_and(|all| !all.iter().any(is_moving))
+    }
+
+    /// Whether a directory of the volume is the `--wal-dir` of a member that ran without a pilot.
+    fn has_separate_log(&self) -> bool {
+        let holds_log = |directory: &driver_core::volume::Entry| {
+            let entries = self.volume().entries(&directory.path);
+            entries.is_ok_and(|all| all.iter().any(|entry| entry.name().ends_with(".wal")))
+        };
+        self.volume().entries(&self.root).is_ok_and(|all| all.iter().any(holds_log))
     }
 
     /// Moves a `member` directory without a log aside. etcd would otherwise take its database file as the state of a new log.
@@ -205,6 +216,15 @@ mod tests {
             fs::write(pod.at(path), "damaged").unwrap();
             assert_eq!(files(&pod).state(&layout("data"), None), VolumeState::HoldsUnknown, "{path}");
         }
+    }
+
+    #[test]
+    fn data_with_a_separate_log_directory_is_not_empty() {
+        let pod = Pod::new();
+        fs::write(pod.at("member/snap/db"), "x").unwrap();
+        fs::write(pod.at("wal/0-0.wal"), HEAD).unwrap();
+        let files = Files { root: pod.volume.clone(), data_dir: pod.volume.clone() };
+        assert_eq!(files.state(&layout(""), None), VolumeState::HoldsUnknown);
     }
 
     #[test]

@@ -72,6 +72,10 @@ fn flags(launch: &Launch, version: &Version, cluster: String, inherited: &[(Stri
     if let (Some(secret), true) = (&launch.access.tls, wants_certificates) {
         set("trusted-ca-file", &secret.join("ca.crt").to_string_lossy());
     }
+    // The pilots name a member by its pod's address.
+    if let Some(hosts) = given("host-whitelist").filter(|hosts| !hosts.is_empty()) {
+        set("host-whitelist", &format!("{hosts},{}", launch.peer_port.ip()));
+    }
     // Without it the history fills the quota. An adopted cluster may depend on its history.
     if !launch.adopted && given("auto-compaction-retention").is_none() && given("auto-compaction-mode").is_none() {
         set("auto-compaction-retention", "1h");
