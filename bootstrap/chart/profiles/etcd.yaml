@@ -30,8 +30,12 @@ rules:
   fixedHeap: false
   requests:
   - {names: 'ETCD_ROOT_PASSWORD(_FILE)?', unless: "", needs: authentication}
-  - {names: '(?i)(ETCD_)?(auto.tls|client.cert.auth|(client.)?(cert|key).file|(trusted.)?ca.file)', unless: '(?i)|0|f|false', needs: tls.client}
-  securityRemedy: set `authentication` for passwords and `tls` for encryption
+  - {names: ALLOW_NONE_AUTHENTICATION, unless: '(?i)yes|true|1', needs: authentication}
+  - {names: '(?i)(ETCD_(CFG_)?)?peer.(auto.tls|client.cert.auth|(client.)?(cert|key).file|(trusted.)?ca.file)', unless: '(?i)|0|f|false', needs: tls.internode}
+  - {names: '(?i)(ETCD_(CFG_)?)?(auto.tls|client.cert.auth|(client.)?(cert|key).file|(trusted.)?ca.file)', unless: '(?i)|0|f|false', needs: tls.client}
+  - {names: 'ETCD_(LISTEN|INITIAL_ADVERTISE)_PEER_URLS', unless: '(http://[^,]*,?)*', needs: tls.internode}
+  - {names: 'ETCD_(LISTEN|ADVERTISE)_CLIENT_URLS', unless: '(http://[^,]*,?)*', needs: tls.client}
+  securityRemedy: set `authentication` for passwords and `tls` for encryption. `tls.internode` can be set only when the cluster is created
   harmful: []
   writtenPaths: null
   jvmVariable: ""

@@ -47,12 +47,16 @@ pub(super) fn of(judge: &Judge<'_>, facts: &Facts, injected: &Map) -> Vec<String
              settings that the pilot overrides or cannot work with"
         ));
     }
+    let metrics_port = judge.profile.rendering.metrics_port;
+    let further_ports = metrics_port.map_or_else(String::new, |metrics| {
+        format!(", and on TCP ports {} and {}", judge.profile.client_port.number, metrics.number)
+    });
     for policy in judge.others.iter().filter(|object| identity(object).0 == "NetworkPolicy") {
         let labels = policy.get("spec").and_then(|spec| spec.at(&["podSelector", "matchLabels"])?.map());
         if labels.is_none_or(|labels| selects(labels, judge.set)) {
             warnings.push(format!(
                 "NetworkPolicy {} applies to the pods: let them reach the Kubernetes API, and each other on TCP port \
-                 {STREAM_PORT} and UDP port {GOSSIP_PORT}",
+                 {STREAM_PORT} and UDP port {GOSSIP_PORT}{further_ports}",
                 quiet(identity(policy).1)
             ));
         }

@@ -182,3 +182,33 @@ fn etcd_of_the_control_plane_is_refused() {
     let volumes = "      volumes: [{ name: pki, hostPath: { path: /etc/kubernetes/pki/etcd } }]\n      containers:\n";
     assert_refused(&PLAIN.replace("      containers:\n", volumes), &adopting(), "control plane");
 }
+
+#[test]
+fn variables_that_bitnami_treats_differently_are_refused() {
+    let tls =
+        CHART.replace("          env:\n", "          env:\n            - { name: ETCD_CFG_AUTO_TLS, value: 'true' }\n");
+    assert_refused(&tls, &with_user(), "ETCD_CFG_AUTO_TLS");
+    assert_refused(&CHART.replace("/bitnami/etcd/data", "/bitnami/etcd"), &with_user(), "whatever the variable says");
+}
+
+#[test]
+fn other_images_are_not_taken_to_run_as_root() {
+    assert_refused(&PLAIN.replace("gcr.io/etcd-development/", "registry.example/"), &adopting(), "runAsUser");
+}
+
+#[test]
+fn scaling_a_single_member_keeps_its_domain() {
+    let single =
+        PLAIN.replace("replicas: 3", "replicas: 1").replace("$(POD_NAME).orders.shop.svc:2380", "orders-0.orders:2380");
+    for options in [options(), adopting()] {
+        let scaled = injected(&single, &options).replace("replicas: 1", "replicas: 3");
+        assert_eq!(driver(&injected(&scaled, &options))["domain"], "orders");
+    }
+}
+
+#[test]
+fn note_on_a_network_policy_names_the_ports_of_other_members() {
+    let policy = "{ apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: { name: own, namespace: shop } }";
+    let done = inject_file(&format!("{PLAIN}---\n{policy}\n"), "orders.yaml", &adopting()).unwrap();
+    assert!(done.notes.iter().any(|note| note.contains("TCP ports 2379 and 2381")));
+}

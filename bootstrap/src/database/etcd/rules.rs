@@ -12,12 +12,12 @@ const REQUESTS: &[Request] = &[
     Request { names: "ETCD_ROOT_PASSWORD(_FILE)?", unless: "", needs: Protection::Passwords },
     Request { names: "ALLOW_NONE_AUTHENTICATION", unless: "(?i)yes|true|1", needs: Protection::Passwords },
     Request {
-        names: "(?i)(ETCD_)?peer.(auto.tls|client.cert.auth|(client.)?(cert|key).file|(trusted.)?ca.file)",
+        names: "(?i)(ETCD_(CFG_)?)?peer.(auto.tls|client.cert.auth|(client.)?(cert|key).file|(trusted.)?ca.file)",
         unless: OFF,
         needs: Protection::InternodeTls,
     },
     Request {
-        names: "(?i)(ETCD_)?(auto.tls|client.cert.auth|(client.)?(cert|key).file|(trusted.)?ca.file)",
+        names: "(?i)(ETCD_(CFG_)?)?(auto.tls|client.cert.auth|(client.)?(cert|key).file|(trusted.)?ca.file)",
         unless: OFF,
         needs: Protection::ClientTls,
     },

@@ -5,12 +5,17 @@ use super::layout::{BITNAMI_VOLUME, MIGRATE, with_pod_name};
 use crate::injection::edit::{find, keys};
 use crate::injection::facts::{Judge, in_container, in_pod, orphan_command};
 use crate::manifest::Value;
+use crate::profile::image::Image;
 use crate::profile::rules::matches;
+
+/// The repositories whose images run as root, and mirrors that keep their paths.
+const ROOT_IMAGES: &str = r"(.*/)?(etcd-development|coreos|registry\.k8s\.io|k8s\.gcr\.io)/etcd";
 
 pub(super) fn check(judge: &mut Judge<'_>, launch: &Launch) {
     check_names(judge, launch);
     check_pre_stop(judge, &launch.container);
     check_user(judge, &launch.container);
+    check_bitnami_directory(judge, launch);
     if judge.set.text_at(&["spec", "podManagementPolicy"]) != Some("Parallel") {
         let rule = "be Parallel, or after an outage the first pod waits for a majority that is never started";
         let remedy = format!(
@@ -72,11 +77,27 @@ fn check_user(judge: &mut Judge<'_>, container: &str) {
         let own = find(set, &in_container(container, &["securityContext", name]));
         own.or_else(|| find(set, &in_pod(&["securityContext", name])))
     };
-    let image = find(set, &in_container(container, &["image"])).and_then(Value::text).unwrap_or_default();
-    let has_own_user = image.contains("bitnami") || setting("runAsNonRoot") == Some(&Value::Flag(true));
+    let is_root_image = matches(ROOT_IMAGES, Image::parse(image(set, container)).repository);
+    let has_own_user = !is_root_image || setting("runAsNonRoot") == Some(&Value::Flag(true));
     if has_own_user && setting("runAsUser").is_none() && !judge.extras.platform_ids {
         let at = in_container(container, &["securityContext", "runAsUser"]);
         let rule = "be set, so that the pilot and any later image run as the owner of the data";
-        judge.missing(&at, rule, "set it to the image's user, which is 1001 in Bitnami's");
+        judge.missing(&at, rule, "set it to the image's user, which is 0 in the official one and 1001 in Bitnami's");
     }
+}
+
+/// Bitnami's scripts overwrite `ETCD_DATA_DIR`, so another value is not where the data is.
+fn check_bitnami_directory(judge: &mut Judge<'_>, launch: &Launch) {
+    let runs_scripts = image(judge.set, &launch.container).contains("bitnami")
+        && judge.in_database(&launch.container, "command").is_empty()
+        && !launch.flags.contains_key("data-dir");
+    let used = format!("{BITNAMI_VOLUME}/data");
+    if runs_scripts && launch.get("data-dir").is_some_and(|directory| directory.trim_end_matches('/') != used) {
+        let rule = format!("set data-dir to {used}, which Bitnami's scripts use whatever the variable says");
+        launch.refuse(judge, "data-dir", &rule, "set it to the directory that etcd's log shows");
+    }
+}
+
+fn image<'a>(set: &'a Value, container: &str) -> &'a str {
+    find(set, &in_container(container, &["image"])).and_then(Value::text).unwrap_or_default()
 }

@@ -65,6 +65,9 @@ impl Launch {
         if launch.get("config-file").is_some() || mounts_bitnami_configuration(judge, container) {
             launch.problems.push("a start with a configuration file".to_owned());
         }
+        if let Some(name) = launch.variables.keys().find(|name| name.starts_with("ETCD_CFG_")) {
+            launch.problems.push(format!("a start with the configuration file that Bitnami makes of {}", quiet(name)));
+        }
         launch
     }
 
@@ -203,7 +206,7 @@ fn script(judge: &Judge<'_>, container: &str, words: &[String]) -> Option<String
     let (program, arguments) = words.split_first()?;
     let mut file = program;
     if matches("(.*/)?(a|ba|da)?sh", program) {
-        file = arguments.iter().find(|argument| !argument.starts_with('-'))?;
+        file = arguments.iter().find(|argument| !matches("-.*|errexit|nounset|pipefail|xtrace", argument))?;
         if arguments.iter().any(|argument| matches("-[a-z]*c[a-z]*", argument)) {
             return Some(file.clone());
         }

@@ -16,7 +16,7 @@ pub(super) const BITNAMI_VOLUME: &str = "/bitnami/etcd";
 /// The remedy for a running cluster that cannot be expressed.
 pub(super) const MIGRATE: &str = "leave this cluster as it is, and restore a snapshot of it into a new one";
 /// The names in the volume that the pilot uses.
-const TAKEN: [&str; 5] = [".", "..", "launcher", "pilot", "retired"];
+const TAKEN: [&str; 7] = [".", "..", "before-upgrade", "launcher", "pilot", "retired", "staged"];
 
 /// The name of the data directory within the volume, unless the driver's default applies.
 pub(super) fn data_directory(
@@ -48,7 +48,10 @@ pub(super) fn data_directory(
         );
         launch.refuse(judge, "data-dir", &rule, &remedy);
     } else {
-        judge.notes.push(format!("etcd's data directory becomes {volume}/data"));
+        judge.notes.push(format!(
+            "etcd's data directory becomes {volume}/data. Data elsewhere on the PVCs is not noticed, and the cluster starts \
+             empty beside it"
+        ));
     }
     None
 }
@@ -73,7 +76,9 @@ pub(super) fn domain(judge: &mut Judge<'_>, launch: &Launch, options: &Options) 
             judge.notes.push(format!("check Service {}, which is not in the input: it must {rule}", quiet(service)))
         }
     }
-    let url = with_pod_name(judge, launch.get("initial-advertise-peer-urls").unwrap_or_default());
+    let url = launch.get("initial-advertise-peer-urls").unwrap_or_default();
+    // The domain must not depend on the number of replicas, which changes.
+    let url = if options.adopt { with_pod_name(judge, url) } else { for_any_pod(judge, url) };
     if let Some(domain) = domain_in(&url).filter(|domain| domain.split('.').next() == Some(service)) {
         return Some(domain.to_owned());
     }
@@ -97,12 +102,16 @@ fn domain_in(url: &str) -> Option<&str> {
     host.strip_prefix(POD)?.strip_prefix('.').filter(|domain| names::is_subdomain(domain))
 }
 
-/// The manifest of a single member may spell its pod's name out.
+/// The manifest of a single member may spell its pod's name out, and keep that when the pilots scale it.
 pub(super) fn with_pod_name(judge: &Judge<'_>, value: &str) -> String {
     let replicas = judge.set.at(&["spec", "replicas"]).and_then(Value::whole).unwrap_or(1);
-    if replicas > 1 {
+    if replicas > 1 && !judge.had_pilots {
         return value.to_owned();
     }
+    for_any_pod(judge, value)
+}
+
+fn for_any_pod(judge: &Judge<'_>, value: &str) -> String {
     value.replacen(&format!("{}-0", judge.own_name()), POD, 1)
 }
 
@@ -125,6 +134,13 @@ pub(super) fn check_ports(judge: &mut Judge<'_>, launch: &Launch) {
         let rule = "listen on the pod's address, as etcd does under a pilot";
         let remedy = "add that address if other pods may connect; otherwise leave this StatefulSet as it is";
         launch.refuse(judge, "listen-client-urls", rule, remedy);
+    }
+    if launch.get("listen-client-urls").is_none() && judge.mount_at(&launch.container, BITNAMI_VOLUME).is_none() {
+        judge.notes.push(
+            "warning: without listen-client-urls, etcd accepts clients only from its own pod. Under a pilot, other pods can \
+             connect too"
+                .to_owned(),
+        );
     }
     if launch.get("listen-metrics-urls").is_some_and(|urls| !all_match(urls, &format!("http://.*:{METRICS_PORT}"))) {
         judge
