@@ -5,10 +5,10 @@ mod backup;
 
 pub use backup::BackupFlags;
 
-use super::{Done, say};
+use super::{Done, USAGE, say};
 use bootstrap::cluster::{self, Cluster, Loaded};
 use bootstrap::database::{self, Profile};
-use bootstrap::inject::{Companions, Extras, Options, component, inject_file_with, remove_file};
+use bootstrap::inject::{Companions, Extras, Options, component, derives_settings, inject_file_with, remove_file};
 use bootstrap::manifest::read::MAX_FILE_BYTES;
 use bootstrap::manifest::{Map, Value, print};
 use bootstrap::pod::Sidecar;
@@ -67,7 +67,7 @@ pub struct CrdArgs {
 /// `pilot render`.
 #[derive(Debug, Args)]
 pub struct RenderArgs {
-    /// The file with the CassandraCluster, OpenSearchCluster or ElasticsearchCluster; `-` reads standard input.
+    /// The file with the cluster resource, of any kind that `pilot crd` defines; `-` reads standard input.
     #[arg(short, long, value_name = "FILE", required_unless_present = "schema")]
     pub file: Option<String>,
     /// Also print a Job that creates the mesh key in the cluster, so that nothing is left to do by hand.
@@ -151,13 +151,15 @@ pub struct InjectArgs {
     #[arg(long, value_name = "NAME")]
     pub credentials_secret: Option<String>,
     /// The Secret with the `username` and `password` of the superuser that the pilots create. It is mounted at
-    /// `/etc/pilot/superuser`, which `driver.yaml` must name.
-    #[arg(long, value_name = "NAME", requires_all = ["settings_configmap", "credentials_secret"])]
+    /// `/etc/pilot/superuser`, which `driver.yaml` must name. It needs --settings-configmap, unless the database's
+    /// `driver.yaml` is derived from its container.
+    #[arg(long, value_name = "NAME", requires = "credentials_secret")]
     pub superuser_secret: Option<String>,
     /// The Secret with the database's TLS certificates. For Cassandra, it is mounted at `/etc/pilot/tls/client`, with an
     /// in-memory directory at `/var/run/pilot-tls`, and `driver.yaml` must name both. For OpenSearch and Elasticsearch,
-    /// the command prints the `driver.yaml` to use; with --adopt, the pilot needs only the Secret's `ca.crt`.
-    #[arg(long, value_name = "NAME", requires = "driver")]
+    /// the command prints the `driver.yaml` to use; with --adopt, the pilot needs only the Secret's `ca.crt`. It needs
+    /// --adopt or --settings-configmap, unless the database's `driver.yaml` is derived from its container.
+    #[arg(long, value_name = "NAME")]
     pub tls_secret: Option<String>,
     /// Backups.
     #[command(flatten)]
@@ -421,10 +423,32 @@ pub(super) fn pool_flag() -> clap::Arg {
 }
 
 /// `matches` are those of `pilot`.
-pub(super) fn run_inject(args: &InjectArgs, matches: &clap::ArgMatches) -> Result<Told, String> {
+pub(super) fn run_inject(args: &InjectArgs, matches: &clap::ArgMatches) -> Done {
     let pools = matches.subcommand_matches("inject").and_then(|inject| inject.get_many::<String>(POOL));
     let (text, source) = read(&args.file)?;
-    inject_with_pools(args, pools.into_iter().flatten().cloned().collect(), &text, &source)
+    if let Some(error) = missing_settings(args, &text, &source) {
+        eprintln!("pilot: {error}");
+        return Ok(USAGE);
+    }
+    tell(inject_with_pools(args, pools.into_iter().flatten().cloned().collect(), &text, &source))
+}
+
+/// The usage error for a Secret that no `driver.yaml` would name. It depends on the database, which only the file tells.
+fn missing_settings(args: &InjectArgs, text: &str, source: &str) -> Option<&'static str> {
+    if args.settings_configmap.is_some() {
+        return None;
+    }
+    let error = if args.superuser_secret.is_some() {
+        "--superuser-secret requires --settings-configmap for this database"
+    } else if args.tls_secret.is_some() && !args.adopt {
+        "--tls-secret requires --adopt or --settings-configmap for this database"
+    } else {
+        return None;
+    };
+    let profile = args.database.as_deref().and_then(database::named);
+    // The injection reports what is wrong with the file.
+    let is_derived = derives_settings(profile, text, source, &options(args)).ok()?;
+    (!is_derived).then_some(error)
 }
 
 fn options(args: &InjectArgs) -> Options {

@@ -325,7 +325,7 @@ fn run(command: Command, matches: &ArgMatches) -> ExitCode {
         Command::FirstSize(args) => blocking(first_size::run(args)),
         Command::Setup(command) => blocking(setup::run(command)),
         Command::Render(args) => deploy::tell(deploy::run_render(args)),
-        Command::Inject(args) => deploy::tell(deploy::run_inject(&args, matches)),
+        Command::Inject(args) => deploy::run_inject(&args, matches),
         Command::Rbac(args) => deploy::tell(deploy::rbac(args)),
         Command::Crd(args) => deploy::tell(deploy::crd(&args)),
         Command::Status(args) => blocking(status::run(args)),

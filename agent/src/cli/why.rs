@@ -50,6 +50,7 @@ pub(super) async fn run(args: WhyArgs) -> Done {
 /// The answer, then the history. Both are limited to the subject, if one is given.
 pub(super) fn render(state: &ClusterState, decisions: &DecisionsDocument, args: &WhyArgs, paint: Paint) -> String {
     let admin = &state.admin_view();
+    let meaning: fn(Rule) -> &'static str = if state.admin.is_empty() { meaning } else { neutral_meaning };
     let state = &state.document;
     let subject = args.subject.as_deref();
     let concerns = |text: &str| subject.is_none_or(|subject| text == subject || mentions(text, subject));
@@ -59,7 +60,7 @@ pub(super) fn render(state: &ClusterState, decisions: &DecisionsDocument, args: 
     let mut parts = vec![status::headline(&summary, paint) + &now];
     // Whatever needs the user may be what holds this member up.
     let findings = summary.findings.iter().filter(|f| f.level == Level::Attention || concerns(&f.message));
-    parts.extend(findings.map(|finding| answer(finding, paint)));
+    parts.extend(findings.map(|finding| answer(finding, meaning, paint)));
     let jobs = state.jobs.iter().filter(|job| concerns(&job.step));
     parts.extend(jobs.map(|job| format!("{}{}\n", paint.tone(Tone::Busy, "job       "), quiet(&job.step))));
 
@@ -85,7 +86,7 @@ fn failed_discovery(state: &StateDocument, decisions: &DecisionsDocument) -> Opt
     Some(Finding { level: Level::Attention, message: reason.fact.clone(), action, notice: None })
 }
 
-fn answer(finding: &Finding, paint: Paint) -> String {
+fn answer(finding: &Finding, meaning: fn(Rule) -> &'static str, paint: Paint) -> String {
     let line =
         |tone, label: &str, text: &str| format!("{}{}\n", paint.tone(tone, &format!("{label:<10}")), quiet(text));
     let label = match finding.level {
@@ -152,6 +153,26 @@ fn nothing(state: &StateDocument, subject: Option<&str>) -> String {
         None => "there is no coordinator, so no decisions are being made; run `pilot status`".to_owned(),
     };
     format!("{} has no recorded decision{what}: {whom}\n", state.me.name)
+}
+
+/// The rules whose usual description is about one family, for a database whose pilots send admin reports.
+const NEUTRAL_MEANINGS: [(Rule, &str); 8] = [
+    (Rule::Bounds, "the replica count must stay within the policy's bounds, and should suit the database"),
+    (
+        Rule::ClusterHealth,
+        "the database's problems are reported as conditions, and its maintenance runs between operations",
+    ),
+    (Rule::DocumentSize, "the StatefulSet follows the desired size, which a cluster resource sets if there is one"),
+    (Rule::PeersDecide, "whether a member belongs to the database is taken from its peers, not from the member itself"),
+    (Rule::ReplaceByApproval, "a replacement or recovery that may lose data waits for an approval"),
+    (Rule::ReplaceFromCopies, "a lost member is replaced without approval if the others have all data"),
+    (Rule::RetiredStaysOut, "a retired member is removed from the database, and its data is moved aside"),
+    (Rule::UpgradeInSteps, "the step of an upgrade that cannot be undone waits for an approval"),
+];
+
+fn neutral_meaning(rule: Rule) -> &'static str {
+    let found = NEUTRAL_MEANINGS.into_iter().find(|(described, _)| *described == rule);
+    found.map_or_else(|| meaning(rule), |(_, text)| text)
 }
 
 /// What a rule says.

@@ -4,6 +4,7 @@
 
 mod error;
 mod members;
+mod named_calls;
 mod primary;
 mod snapshot;
 
@@ -14,6 +15,7 @@ use crate::kubernetes::translate::{self, EPOCH, WANTED_SIZE};
 use policies::database::Predicted;
 use policies::decide::{Limits, decide_with};
 use policies::job;
+use policies::plan::condition::UPGRADE_PAUSED;
 use policies::plan::{Act, Reason, Rule, Verdict};
 use policies::policy::Policy;
 use policies::policy::automation::{self, Outcome, Timers};
@@ -22,9 +24,11 @@ use protocol::admin::Goal;
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
+use protocol::named_call::NamedCall;
 use protocol::order::OrderKind;
 use protocol::primary::HandOver;
-use protocol::record::{Intent, IntentKind};
+use protocol::record::{Approval, Condition, Intent, IntentKind};
+use protocol::reseed::Reseed;
 use protocol::time::Timestamp;
 use serde::Serialize;
 use serde_json::json;
@@ -70,6 +74,8 @@ pub(crate) enum Action {
     Restart,
     UpdatePilot,
     ExpandVolume,
+    RemoveMember,
+    Maintain,
 }
 
 struct Run {
@@ -107,6 +113,14 @@ pub(crate) fn run(mut cluster: Snapshot, mut policy: Policy, progress: impl Fn(u
     Ok(Forecast { cluster: names.set, members_before, members_after, steps: run.steps, blocked, notes })
 }
 
+fn approval_note(condition: &Condition, approval: &Approval) -> String {
+    // The name of this approval contains the time at which the pause begins, which a plan cannot know.
+    if condition.kind == UPGRADE_PAUSED.name {
+        return "the upgrade pauses before its last member, and waits for `pilot approve`".to_owned();
+    }
+    format!("{} waits for `pilot approve`", approval.operation)
+}
+
 impl Run {
     /// One reconcile pass. Returns whether another is needed.
     fn pass(&mut self, limits: Limits) -> Result<bool, Error> {
@@ -119,6 +133,10 @@ impl Run {
         }
         let seen = self.cluster.observe()?;
         let facts = seen.record.as_ref().ok_or(Error::NotInitialized)?;
+        if let Some(intent) = facts.record.intent.as_ref().filter(|intent| Reseed::of(&intent.operation).is_some()) {
+            self.wait_for_reseed(&intent.operation);
+            return Ok(false);
+        }
         let plan = decide_with(&seen, &self.cluster.database, limits, facts).map_err(|_| Error::CoordinatorChanged)?;
         if let Some(change) = plan.relabel() {
             self.cluster.relabel(change);
@@ -128,6 +146,12 @@ impl Run {
             // A refused replica count is set back, and is no longer reported after that.
             if matches!(act, Act::Scale(..)) && reason.verdict == Verdict::Refuse {
                 self.cluster.blocked.push(reason.clone());
+            }
+            if let Act::Order { to, operation, kind, .. } = &act
+                && *kind == NamedCall::ORDER
+                && let Some(call) = NamedCall::parse(operation)
+            {
+                return Ok(self.call(to, call));
             }
             self.perform(&seen, act, reason)?;
             return Ok(true);
@@ -140,8 +164,7 @@ impl Run {
                 && !matches!(reason.rule, Rule::Stopped | Rule::Backup | Rule::RepairInTime)
         };
         self.cluster.blocked.extend(plan.reasons.into_iter().filter(is_obstacle));
-        let approvals =
-            facts.record.awaited().map(|(_, approval)| format!("{} waits for `pilot approve`", approval.operation));
+        let approvals = facts.record.awaited().map(|(condition, approval)| approval_note(condition, approval));
         self.cluster.notes.extend(approvals);
         if seen.is_stopped() {
             self.cluster.notes.push("the cluster stops: all members drain, and none is decommissioned".to_owned());
@@ -179,8 +202,11 @@ impl Run {
         world.rules = RuleFacts { outcomes, members_settled_for: Duration::MAX, volumes_settled_for: Duration::MAX };
     }
 
-    /// Completes a backup, and a bootstrap, decommission or restart that needs no further command.
+    /// Completes a backup, an admin call, and a bootstrap, decommission or restart that needs no further command.
     fn finish_running_work(&mut self, seen: &World) {
+        for report in self.cluster.database.admin.values_mut().filter(|report| report.busy) {
+            Arc::make_mut(report).busy = false;
+        }
         let Some(facts) = &mut self.cluster.world.record else { return };
         if let Some(backups) = &mut facts.record.jobs.backups
             && let Some(task) = backups.task.take_if(|task| !task.work.action.restores())

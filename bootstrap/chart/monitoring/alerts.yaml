@@ -115,6 +115,41 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} has unavailable shards.
           runbook_url: docs/troubleshooting/alerts/PilotmeshSearchClusterRed.md
+      - alert: PilotmeshNoPrimary
+        expr: max by (job) (database_member_role{job="pilotmesh", role="primary"}) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Cluster {{ $labels.job }} has no primary, and accepts no writes.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshNoPrimary.md
+      - alert: PilotmeshQuotaExceeded
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition="QuotaExceeded"}) == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Cluster {{ $labels.job }} has reached its quota, and refuses writes.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshQuotaExceeded.md
+      - alert: PilotmeshDataInconsistent
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition="DataInconsistent"}) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The members of {{ $labels.job }} have different data.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshDataInconsistent.md
+      - alert: PilotmeshEtcdQuotaFilling
+        expr: etcd_database_size_bytes{job="pilotmesh"} / (etcd_quota_bytes{job="pilotmesh"} > 0) > 0.8
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The database of {{ $labels.instance }} takes over 80% of its quota.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshEtcdQuotaFilling.md
+      - alert: PilotmeshEtcdSlowDisk
+        expr: rate(etcd_log_sync_seconds_total{job="pilotmesh"}[5m]) / rate(etcd_log_syncs_total{job="pilotmesh"}[5m]) > 0.05
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A log sync on {{ $labels.instance }} takes over 50 ms on average.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshEtcdSlowDisk.md
       - alert: PilotmeshNeedsAttention
         expr: max by (job) (pilot_cluster_status{job="pilotmesh", status="attention"}) == 1
         for: 30m

@@ -61,6 +61,22 @@ pub fn inject_file_with(text: &str, source: &str, options: &Options, extras: &Ex
     }
 }
 
+/// Whether the injection derives `driver.yaml` from the StatefulSet's container, so that it needs no ConfigMap with one.
+///
+/// # Errors
+/// If the file is unreadable, or lacks the StatefulSet.
+pub fn derives_settings(
+    profile: Option<&'static Profile>,
+    text: &str,
+    source: &str,
+    options: &Options,
+) -> Result<bool, Faults> {
+    let (documents, _) = read_file(text, source)?;
+    let (_, object) = choose(&documents, options.set.as_deref()).map_err(|fault| faults(source, vec![fault]))?;
+    let (_, injection) = select(&Value::from(object.clone()), options, &Extras { profile, ..Extras::default() });
+    Ok(injection.translates_configuration())
+}
+
 pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &Extras) -> Result<Done, Faults> {
     let (mut documents, trees) = read_file(text, source)?;
     let (mut number, object) =

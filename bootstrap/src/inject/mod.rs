@@ -9,7 +9,7 @@ mod pools;
 
 pub use crate::injection::{Companions, Extras, GRACE, INJECTED, Injected, Options, Removed, edit, remove};
 pub use component::component;
-pub use file::{Done, inject_file, inject_file_for, inject_file_with, remove_file};
+pub use file::{Done, derives_settings, inject_file, inject_file_for, inject_file_with, remove_file};
 
 use crate::database::{self, Profile};
 use crate::injection::{Injection, inject_with};

@@ -31,8 +31,9 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
     let mut former_primary_is_labelled = false;
     for (name, pod, found, wanted) in changes {
         if let Some(why) = cx.world.database.labels_refused.get(&pod.object.uid) {
-            let fact =
-                format!("cannot change its label {ROLE_LABEL}, so a Service may lead to the wrong member: {why}");
+            let fact = format!(
+                "cannot change its label {ROLE_LABEL}, so a Service that selects on it may lead to the wrong member: {why}"
+            );
             plan.note(Verdict::Refuse, name, Rule::DriftCorrected, fact);
             former_primary_is_labelled |= is_primary(found);
             continue;
@@ -41,11 +42,11 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
             continue;
         }
         let fact = match wanted {
-            Some(RoleLabel::Primary) => "it is the primary: adding it to the write Service",
-            Some(_) if is_primary(found) => "it is no longer the primary: moving it to the read Service",
-            Some(_) => "it has caught up with the primary: adding it to the read Service",
-            None if is_primary(found) => "it is no longer the primary: removing it from the write Service",
-            None => "it is not a caught-up secondary: removing it from the read Service",
+            Some(RoleLabel::Primary) => "it is the primary: labelling its pod",
+            Some(_) if is_primary(found) => "it is no longer the primary: labelling its pod as a replica",
+            Some(_) => "it has caught up with the primary: labelling its pod as a replica",
+            None if is_primary(found) => "it is no longer the primary: removing its pod's role label",
+            None => "it is not a caught-up secondary: removing its pod's role label",
         };
         let target = pod.object.target(cx.world.epoch)?;
         return Ok(Some(plan.clone().label(target, wanted, Rule::DriftCorrected, fact)));

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// A healthy pilot's series, without their job and instance.
-const HEALTHY: [(&str, &str); 13] = [
+const HEALTHY: [(&str, &str); 18] = [
     ("up", "1"),
     ("pilot_coordinator_known", "1"),
     ("pilot_coordinator_degraded", "0"),
@@ -22,10 +22,15 @@ const HEALTHY: [(&str, &str); 13] = [
     ("pilot_backup_age_seconds", "650000"),
     ("pilot_cluster_status status='attention'", "0"),
     ("search_cluster_health status='red'", "0"),
+    ("database_member_role role='primary'", "1"),
+    ("etcd_database_size_bytes", "79"),
+    ("etcd_quota_bytes", "100"),
+    ("etcd_log_sync_seconds_total", "0+4"),
+    ("etcd_log_syncs_total", "0+100"),
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 20] = [
+const CASES: [(&str, &str, &[&str]); 25] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -45,6 +50,11 @@ const CASES: [(&str, &str, &[&str]); 20] = [
     ("pilot_condition condition='RestoreIncomplete'", "1", &["RestoreIncomplete"]),
     ("pilot_condition condition='Paused'", "1", &[]),
     ("search_cluster_health status='red'", "1", &["SearchClusterRed"]),
+    ("database_member_role role='primary'", "0", &["NoPrimary"]),
+    ("pilot_condition condition='QuotaExceeded'", "1", &["QuotaExceeded"]),
+    ("pilot_condition condition='DataInconsistent'", "1", &["DataInconsistent"]),
+    ("etcd_database_size_bytes", "81", &["EtcdQuotaFilling"]),
+    ("etcd_log_sync_seconds_total", "0+6", &["EtcdSlowDisk"]),
     ("pilot_cluster_status status='attention'", "1", &["NeedsAttention"]),
 ];
 

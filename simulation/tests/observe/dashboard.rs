@@ -70,7 +70,7 @@ fn general_panels_have_data() {
         sandbox.command("scale 2");
         sandbox
     };
-    let is_general = |query: &str| !query.contains("cassandra_") && !query.contains("search_");
+    let is_general = |query: &str| !query.contains("cassandra_") && !query.contains("search_") && !is_of_etcd(query);
     check(start, "cassandra-0", is_general);
 }
 
@@ -84,4 +84,14 @@ fn database_panels_have_data_on_real_servers() {
         let start = || Sandbox::start(Path::new(SANDBOX), &format!("--database {database} --replicas 1"));
         check(start, &format!("{database}-0"), |query| query.contains(prefix));
     }
+}
+
+fn is_of_etcd(query: &str) -> bool {
+    query.contains("etcd_") || query.contains("database_member_")
+}
+
+#[test]
+#[ignore = "needs Prometheus and etcd: `cargo e2e --shard observe`"]
+fn etcd_panels_have_data_on_real_servers() {
+    check(|| Sandbox::start(Path::new(SANDBOX), "--database etcd --replicas 3"), "etcd-0", is_of_etcd);
 }

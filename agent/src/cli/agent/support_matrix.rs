@@ -6,6 +6,7 @@ use crate::cli::{Cli, Command};
 use crate::driver::{Driver, JobDriver};
 use bootstrap::database::{ALL, Profile};
 use clap::Parser;
+use policies::database::Quorum;
 use protocol::job::JobKind;
 use std::sync::Arc;
 
@@ -55,6 +56,12 @@ impl Database {
         Self { profile, driver: entry.build(driver_args(&args, Some(backups))).expect("a driver") }
     }
 
+    /// Whether every member votes and has all data.
+    fn has_equal_voters(&self) -> bool {
+        let traits = self.driver.traits();
+        traits.quorum == Quorum::Voters && !traits.has_roles
+    }
+
     fn runs(&self, job: JobKind) -> bool {
         self.driver.jobs().map(JobDriver::kinds).is_some_and(|kinds| kinds.contains(&job))
     }
@@ -66,7 +73,9 @@ fn resource(database: &Database) -> String {
 }
 
 fn scale_out(database: &Database) -> String {
-    if database.driver.capabilities().rebalances_itself {
+    if database.has_equal_voters() {
+        "Adds one learner at a time, then promotes it".to_owned()
+    } else if database.driver.capabilities().rebalances_itself {
         "Adds members; the database rebalances".to_owned()
     } else if database.runs(JobKind::Cleanup) {
         "Bootstraps one member at a time, then runs cleanup".to_owned()
@@ -76,7 +85,9 @@ fn scale_out(database: &Database) -> String {
 }
 
 fn scale_in(database: &Database) -> String {
-    if database.driver.capabilities().administered {
+    if database.has_equal_voters() {
+        "Hands over leadership, then removes the member".to_owned()
+    } else if database.driver.capabilities().administered {
         "Moves shards and votes away first".to_owned()
     } else {
         "Decommissions, never below the replication factor".to_owned()
@@ -84,7 +95,9 @@ fn scale_in(database: &Database) -> String {
 }
 
 fn restart(database: &Database) -> String {
-    if database.driver.capabilities().administered {
+    if database.has_equal_voters() {
+        "Keeps the quorum; the leader last, after a hand-over".to_owned()
+    } else if database.driver.capabilities().administered {
         "Holds replica allocation; managers last".to_owned()
     } else {
         "Drains each member; keeps the quorum".to_owned()
@@ -92,7 +105,9 @@ fn restart(database: &Database) -> String {
 }
 
 fn replacement(database: &Database) -> String {
-    if database.driver.capabilities().administered {
+    if database.driver.traits().reseeds {
+        "Replaced automatically; a lost majority is recovered after your approval".to_owned()
+    } else if database.driver.capabilities().administered {
         "Replaced automatically if every shard has another copy".to_owned()
     } else if database.runs(JobKind::Repair) {
         "Replaced after your approval and a repair".to_owned()
@@ -102,7 +117,9 @@ fn replacement(database: &Database) -> String {
 }
 
 fn upgrade(database: &Database) -> String {
-    if database.driver.version_rules().is_none() {
+    if database.driver.traits().last_restart_finalizes {
+        "Rolling, with version checks and an approval before the last member".to_owned()
+    } else if database.driver.version_rules().is_none() {
         "Not checked".to_owned()
     } else if database.runs(JobKind::UpgradeSstables) {
         "Rolling, with version checks and an SSTable upgrade".to_owned()
@@ -131,6 +148,9 @@ fn repair(database: &Database) -> String {
 }
 
 fn topology(database: &Database) -> String {
+    if database.has_equal_voters() {
+        return "One StatefulSet".to_owned();
+    }
     let Profile { pool_noun, pools_guide, roles, .. } = database.profile;
     let by_role = if roles.is_empty() { "" } else { ", each with its own roles" };
     format!("[Several {pool_noun}s]({pools_guide}){by_role}")

@@ -119,13 +119,8 @@ pub(super) fn show(
         json["members"] = json!(marker.members);
         let members = marker.members.iter().map(|(host, part)| {
             let member = &part.member;
-            format!(
-                "member  {} ({host}), rack {}, version {}, {}",
-                member.pod,
-                member.rack,
-                member.version,
-                bytes(part.bytes)
-            )
+            let rack = if member.rack.is_empty() { String::new() } else { format!(", rack {}", member.rack) };
+            format!("member  {} ({host}){rack}, version {}, {}", member.pod, member.version, bytes(part.bytes))
         });
         lines.extend(members.map(|line| quiet(&line)));
         for detail in contents {

@@ -3,6 +3,7 @@
 use super::{Outcome, Template};
 use crate::cli::objects::name_of;
 use crate::cli::text::{bytes, duration};
+use crate::driver::registry;
 use crate::pilot::state::StateDocument;
 use protocol::report::DatabaseReport;
 use protocol::view::Liveness;
@@ -57,6 +58,10 @@ pub(super) fn replication(state: &StateDocument) -> Outcome {
 }
 
 pub(super) fn grace_period(state: &StateDocument, template: Template<'_>) -> Outcome {
+    let entry = template.flag("--database", "PILOT_DATABASE").and_then(|name| registry::named(name).ok());
+    if entry.is_some_and(|entry| !entry.traits().drains) {
+        return Outcome::Ok("a member that is scaled in has no data to move".to_owned());
+    }
     if template.flag("--document", "PILOT_DOCUMENT").is_some() {
         return Outcome::Ok(
             "scaling the cluster resource decommissions members before their pods terminate".to_owned(),

@@ -13,6 +13,7 @@ use bootstrap::owned::racks::Sets;
 use bootstrap::pod::DOCUMENT;
 use policies::plan::{Reason, Rule, Verdict};
 use policies::world::{DatabaseFacts, Kept, PilotFacts, World};
+use protocol::reseed::Reseed;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -82,7 +83,8 @@ impl Snapshot {
 
     fn take_state(&mut self, state: StateDocument) -> Result<(), String> {
         let (name, world) = (&self.names.set, &mut self.world);
-        let record = world.record.as_ref().map(|facts| &facts.record).filter(|record| record.is_formed());
+        let record = world.record.as_ref().map(|facts| &facts.record);
+        let record = record.filter(|record| record.is_formed() || Reseed::open_in(record).is_some());
         let record = record.ok_or(format!("cluster {name} is not initialized yet: see `pilot status`"))?;
         if state.cluster.is_some_and(|cluster| cluster != record.cluster) {
             return Err(format!("pilot {} belongs to another cluster than {name}: check --url", state.me.name));

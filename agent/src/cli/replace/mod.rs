@@ -6,6 +6,7 @@
 mod plan;
 #[cfg(test)]
 mod tests;
+mod voters;
 
 use super::cluster::{self, Cluster, KubeArgs};
 use super::objects::{self, items, name_of};
@@ -13,14 +14,17 @@ use super::source::Source;
 use super::state::ClusterState;
 use super::text::quiet;
 use super::{Done, approve, say};
+use crate::driver::registry;
 use clap::Args;
 use plan::{Observed, Plan};
 use protocol::id::PilotName;
 use serde_json::{Value, json};
 use std::time::Duration;
+use voters::Risk;
 
 const POLL: Duration = Duration::from_secs(2);
 const PILOT_TIMEOUT: Duration = Duration::from_secs(10);
+const NEW_PILOT: &str = "the new pilot to report its empty volume";
 
 /// Arguments of `pilot replace`.
 #[derive(Debug, Args)]
@@ -29,7 +33,10 @@ Example:
   pilot replace -n shop orders-2
 
 Shows what it will delete and asks first. It refuses if the member is still up, if another member is down,
-or if the members report that the data has no other replica. If it is interrupted, run it again.")]
+or if the members report that the data has no other replica. If it is interrupted, run it again.
+
+For a database that the pilots can recover from one survivor, it also replaces a running member that a condition
+names as damaged. If that database has lost its majority, it gives the member up and leaves the recovery to you.")]
 pub struct ReplaceArgs {
     /// The member's pod, such as `orders-2`.
     pub member: String,
@@ -78,6 +85,13 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
             cluster.namespace
         )
     })??;
+    if plan.risk == Risk::AcknowledgedWrites {
+        return say(&format!(
+            "{member} has a new, empty volume. Give up each other member that cannot return. Then `pilot approve -n {}` \
+             shows the recovery.\n",
+            cluster.namespace
+        ));
+    }
     say(&format!("The pilots now replace {member}. {follow}"))
 }
 
@@ -97,7 +111,15 @@ async fn observe(cluster: &Cluster, member: &PilotName, node_is_down: bool) -> R
         },
         None => false,
     };
-    Ok(Observed { member: member.clone(), record, state, admin, pod, claims, node_is_down })
+    let can_recover = cluster.sets.iter().any(can_recover);
+    Ok(Observed { member: member.clone(), record, state, admin, pod, claims, node_is_down, can_recover })
+}
+
+/// Whether the pilots of this StatefulSet can recover their database from one survivor.
+fn can_recover(set: &Value) -> bool {
+    let agent = cluster::agent(&set["spec"]["template"]);
+    let database = agent.and_then(|agent| cluster::flag(agent, "--database", "PILOT_DATABASE"));
+    database.and_then(|name| registry::named(name).ok()).is_some_and(|entry| entry.traits().reseeds)
 }
 
 /// The PVCs that the StatefulSet creates for a member. A PVC that the pod merely mounts may be shared, and is never deleted.
@@ -134,10 +156,13 @@ async fn delete_planned(cluster: &Cluster, plan: &Plan, dry_run: bool) -> Result
 }
 
 /// Waits until the coordinator has seen the loss, and approves the replacement if it needs an approval.
+///
+/// Without a majority it waits only for the new volume, because a recovery needs the user's own approval.
 async fn approve_when_lost(cluster: &Cluster, plan: &Plan) -> Done {
+    let gives_up = plan.risk == Risk::AcknowledgedWrites;
     let mut reported = String::new();
     loop {
-        if let Some(record) = cluster.record().await? {
+        if !gives_up && let Some(record) = cluster.record().await? {
             if record.retired.contains_key(&plan.identity) {
                 return Ok(0);
             }
@@ -147,6 +172,9 @@ async fn approve_when_lost(cluster: &Cluster, plan: &Plan) -> Done {
             }
         }
         let waiting = advance_pod(cluster, plan).await?;
+        if gives_up && waiting == NEW_PILOT {
+            return Ok(0);
+        }
         if waiting != reported {
             say(&format!("waiting for {}\n", quiet(&waiting)))?;
             reported = waiting;
@@ -173,6 +201,6 @@ async fn advance_pod(cluster: &Cluster, plan: &Plan) -> Result<String, String> {
     let unschedulable = items(&pod["status"]["conditions"]).find(|condition| condition["reason"] == "Unschedulable");
     Ok(match unschedulable.and_then(|condition| condition["message"].as_str()) {
         Some(message) => format!("a node: {message}"),
-        None => "the new pilot to report its empty volume".to_owned(),
+        None => NEW_PILOT.to_owned(),
     })
 }

@@ -1,5 +1,6 @@
 //! Decides whether a member may be replaced, and what must be deleted for that.
 
+use super::voters::{self, Risk};
 use crate::cli::objects::name_of;
 use crate::cli::text::quiet;
 use crate::http::summary::admin::AdminView;
@@ -26,6 +27,8 @@ pub(super) struct Observed {
     pub(super) pod: Option<Value>,
     pub(super) claims: Vec<Value>,
     pub(super) node_is_down: bool,
+    /// Whether the pilots can recover this database from one survivor.
+    pub(super) can_recover: bool,
 }
 
 /// What the user confirms.
@@ -34,6 +37,7 @@ pub(super) struct Plan {
     pub(super) member: PilotName,
     pub(super) identity: DatabaseIdentity,
     pub(super) deletions: Vec<Deletion>,
+    pub(super) risk: Risk,
     /// The coordinator's message, if it is already asking for the approval.
     request: Option<String>,
 }
@@ -58,17 +62,28 @@ pub(super) fn plan(observed: &Observed) -> Result<Option<Plan>, String> {
         let members: Vec<&str> = record.members.keys().map(PilotName::as_str).collect();
         return Err(format!("{member} is not a member: the members are {}", members.join(", ")));
     };
-    check_down(observed, &recorded.identity)?;
+    if !voters::is_reported_as_damaged(observed) {
+        check_down(observed, &recorded.identity)?;
+    }
     if record.condition(PAUSED.name).is_some() {
         return Err("the cluster is paused, so no replacement can start: run `pilot resume` first".to_owned());
     }
-    let mut plan =
-        Plan { member: member.clone(), identity: recorded.identity.clone(), deletions: Vec::new(), request: None };
+    let mut plan = Plan {
+        member: member.clone(),
+        identity: recorded.identity.clone(),
+        deletions: Vec::new(),
+        risk: Risk::SingleReplicas,
+        request: None,
+    };
     if pending_approval(record, member)?.is_some() {
         plan.request = record.condition(DATA_LOST).map(|condition| condition.message.clone());
         return Ok(Some(plan));
     }
-    check_other_replicas(observed)?;
+    if observed.can_recover {
+        plan.risk = voters::risk(observed)?;
+    } else {
+        check_other_replicas(observed)?;
+    }
     let (data, others): (Vec<&Value>, Vec<&Value>) =
         claims.iter().partition(|claim| claim["metadata"]["uid"] == recorded.claim.as_str());
     if !data.is_empty() {
@@ -95,7 +110,7 @@ pub(super) fn pending_approval<'a>(
     Err(format!("{member} cannot be replaced on its own: {}", quiet(&condition.message)))
 }
 
-fn live_report<'a>(state: &'a StateDocument, name: &PilotName) -> Option<&'a Report> {
+pub(super) fn live_report<'a>(state: &'a StateDocument, name: &PilotName) -> Option<&'a Report> {
     state.members.iter().find(|member| member.name == *name && member.liveness == Liveness::Live)?.report.as_deref()
 }
 
@@ -185,11 +200,16 @@ impl Plan {
     pub(super) fn describe(&self, namespace: &str) -> String {
         let mut lines =
             vec![format!("To replace {} (host ID {}) in namespace {namespace}:", self.member, self.identity)];
-        let approve = "Approve the replacement. The new member gets its data from the other members.";
+        let approve = match self.risk {
+            Risk::SingleReplicas | Risk::Redundancy => {
+                "Approve the replacement. The new member gets its data from the other members."
+            }
+            Risk::AcknowledgedWrites => "Wait for a new, empty volume. This command approves no recovery.",
+        };
         let steps = self.deletions.iter().map(|deletion| deletion.description.as_str()).chain([approve]);
         lines.extend(steps.zip(1..).map(|(step, number)| format!("  {number}. {step}")));
         lines.extend(self.request.iter().map(|message| format!("The coordinator reports: {message}")));
-        lines.push("Data with a single replica on this member will be lost.".to_owned());
+        lines.push(self.risk.warning().to_owned());
         lines.push("The old process must never run again: if its node is unreachable, power it off first.".to_owned());
         if self.deletions.iter().any(|deletion| deletion.force) {
             lines.push("With network storage, force-delete only the pod instead: it keeps its data.".to_owned());

@@ -1,5 +1,7 @@
 use super::plan::{Observed, plan};
+use super::voters::Risk;
 use crate::http::sample::{name, state};
+use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::DatabaseIdentity;
 use protocol::report::Report;
@@ -30,6 +32,7 @@ fn dead_node() -> Observed {
         pod: Some(object("orders-2", "pod")),
         claims: vec![object("data-orders-2", "claim-2"), object("commitlog-orders-2", "log")],
         node_is_down: true,
+        can_recover: false,
     }
 }
 
@@ -98,4 +101,36 @@ fn unsafe_replacement_is_refused_with_the_reason() {
     refused("only member", |o| o.record.members.retain(|member, _| *member == name(2)));
     refused("on its own", |o| request_approval(o, "7-repair-and-replace-orders-1+orders-2"));
     refused("on its own", |o| request_approval(o, "7-start-orders-2"));
+}
+
+/// The risk of the plan for a database of voters, after each listed member has sent its report.
+fn risk(reports: &[(u32, Value)], change: fn(&mut Observed)) -> Result<Risk, String> {
+    let mut observed = Observed { can_recover: true, ..dead_node() };
+    for (ordinal, report) in reports {
+        let report: AdminReport = serde_json::from_value(report.clone()).expect("a report");
+        observed.admin.insert(name(*ordinal), Arc::new(report));
+    }
+    change(&mut observed);
+    Ok(plan(&observed)?.expect("not yet running").risk)
+}
+
+#[test]
+fn voter_is_given_up_without_a_majority_only_if_another_survives() {
+    let (serving, survivor) = (json!({ "available": true }), json!({ "position": 9 }));
+    assert_eq!(risk(&[(0, serving.clone()), (1, serving)], |_| {}), Ok(Risk::Redundancy));
+    assert_eq!(risk(&[(0, survivor)], |_| {}), Ok(Risk::AcknowledgedWrites));
+    let error = risk(&[], |_| {}).expect_err("no survivor");
+    assert!(error.contains("last copy"), "{error}");
+}
+
+#[test]
+fn serving_voter_is_replaced_only_if_a_condition_names_it() {
+    let is_up: fn(&mut Observed) = |observed| observed.state.members[2].liveness = Liveness::Live;
+    let naming = |member: &str| {
+        let report = json!({ "available": true, "conditions": { "Damaged": format!("the data of {member} differs") } });
+        [(0, report), (1, json!({ "available": true }))]
+    };
+    assert_eq!(risk(&naming("orders-2"), is_up), Ok(Risk::Redundancy));
+    let error = risk(&naming("orders-20"), is_up).expect_err("it is healthy");
+    assert!(error.contains("is serving"), "{error}");
 }

@@ -5,7 +5,7 @@ use super::flag;
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::{self, Level, Summary};
 use crate::pilot::state::StateDocument;
-use protocol::admin::AdminReports;
+use protocol::admin::{AdminReport, AdminReports, MemberRole};
 use protocol::database::DatabasePhase;
 
 pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, sent: &AdminReports) {
@@ -37,5 +37,22 @@ pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, sent: &AdminR
     let mut family = metrics.family("pilot_condition", Kind::Gauge, "", "1 for each condition that holds.");
     for condition in summary.findings.iter().filter_map(|finding| finding.notice.as_ref()?.condition.as_deref()) {
         family.sample("", &[("condition", condition)], 1);
+    }
+    if let Some(report) = sent.get(&state.me.name) {
+        role_and_lag(metrics, report);
+    }
+}
+
+/// The member's place in a database that elects a primary.
+fn role_and_lag(metrics: &mut Metrics, report: &AdminReport) {
+    let roles =
+        [(MemberRole::Primary, "primary"), (MemberRole::Secondary, "secondary"), (MemberRole::Learner, "learner")];
+    let mut family = metrics.family("database_member_role", Kind::Gauge, "", "1 for this member's role.");
+    for (role, word) in roles {
+        family.sample("", &[("role", word)], flag(report.role == Some(role)));
+    }
+    let mut family = metrics.family("database_member_lag", Kind::Gauge, "", "How far this secondary is behind.");
+    if let Some(lag) = report.lag {
+        family.sample("", &[], lag.behind);
     }
 }

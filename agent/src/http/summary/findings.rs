@@ -89,7 +89,7 @@ fn of_notice(notice: &Notice, terms: &Terms, cluster: &str, namespace: &str) -> 
         // This rule also refuses for the few seconds that a new pod needs to report. If it lasts, `Stalled` is set.
         _ if notice.refused && notice.rule != "UnknownHolds" => Level::Attention,
         // `SizeRefused` stays after the replica count was put back.
-        Some("SizeRefused" | "RepairDelegated") => Level::Healthy,
+        Some("SizeRefused" | "RepairDelegated" | "EvenSize") => Level::Healthy,
         Some("UpgradeUnfinished") if notice.approval.is_none() => Level::Working,
         Some("Paused" | "VolumesExpanding") | None => Level::Working,
         Some(_) => Level::Attention,

@@ -1,0 +1,74 @@
+//! The checks for a database whose members all have all data, and which the pilots can recover from one survivor.
+
+use super::plan::{Observed, live_report};
+use protocol::admin::AdminReport;
+use protocol::database::DatabasePhase;
+use protocol::id::PilotName;
+
+/// What deleting the member's volume may cost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Risk {
+    /// Data that has no other replica.
+    SingleReplicas,
+    /// One copy, while a majority keeps serving.
+    Redundancy,
+    /// Writes that no survivor has, because the majority is down.
+    AcknowledgedWrites,
+}
+
+impl Risk {
+    pub(super) fn warning(self) -> &'static str {
+        match self {
+            Self::SingleReplicas => "Data with a single replica on this member will be lost.",
+            Self::Redundancy => "A majority of the members serves, and has all data. It must stay up meanwhile.",
+            Self::AcknowledgedWrites => {
+                "NO MAJORITY SERVES, so this volume may have the only copy of acknowledged writes. If the member can \
+                 return with it, wait for that: nothing is lost then."
+            }
+        }
+    }
+}
+
+/// Whether a member's condition names this one, which may then be replaced although it runs.
+pub(super) fn is_reported_as_damaged(observed: &Observed) -> bool {
+    let reports = observed.record.members.keys().filter_map(|name| report(observed, name));
+    let messages = reports.flat_map(|report| report.conditions.values());
+    let mut words = messages.flat_map(|message| message.split([' ', ',', ':']));
+    observed.can_recover && words.any(|word| word == observed.member.as_str())
+}
+
+/// Refuses if the member is needed for the majority, or for a recovery.
+pub(super) fn risk(observed: &Observed) -> Result<Risk, String> {
+    let Observed { member, record, state, .. } = observed;
+    let others = || record.members.keys().filter(|name| *name != member).filter_map(|name| report(observed, name));
+    let serving = others().filter(|report| report.available == Some(true)).count();
+    if serving * 2 > record.members.len() {
+        return Ok(Risk::Redundancy);
+    }
+    let is_serving = live_report(state, member).is_some_and(|report| report.database.phase == DatabasePhase::Serving);
+    if is_serving || serving > 0 {
+        return Err(format!(
+            "only {serving} of the {} members besides {member} report that they serve, which is no majority of the \
+             cluster: bring the others back first",
+            record.members.len() - 1
+        ));
+    }
+    if report(observed, member).is_some_and(|report| report.position.is_some()) {
+        return Err(format!(
+            "{member} runs on its data, and only lacks a majority: bring the other members back, or give those up"
+        ));
+    }
+    if others().all(|report| report.position.is_none()) {
+        return Err(format!(
+            "{member} may hold the last copy of the data, because no other member runs on its own: bring one back, or \
+             restore a backup into a new cluster"
+        ));
+    }
+    Ok(Risk::AcknowledgedWrites)
+}
+
+/// The admin report of a member whose pilot is reachable.
+fn report<'a>(observed: &'a Observed, name: &PilotName) -> Option<&'a AdminReport> {
+    live_report(&observed.state, name)?;
+    observed.admin.get(name).map(|report| &**report)
+}

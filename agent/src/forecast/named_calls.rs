@@ -1,0 +1,52 @@
+//! What a plan assumes about admin calls that have no goal.
+
+use super::{Action, Run};
+use policies::plan::{Reason, Rule, Verdict};
+use protocol::id::{OperationId, PilotName};
+use protocol::named_call::{MaintenanceScope, NamedCall};
+use std::sync::Arc;
+
+impl Run {
+    /// Makes the call succeed. Returns false if nothing after it can be predicted.
+    pub(super) fn call(&mut self, name: &PilotName, call: NamedCall) -> bool {
+        match call {
+            NamedCall::RemoveMember(identity) => {
+                self.cluster.update_rings(&identity, false);
+                self.step(
+                    Action::RemoveMember,
+                    name,
+                    format!("remove the retired member {identity} from the database"),
+                );
+                true
+            }
+            NamedCall::Maintain(maintenance) => {
+                self.maintain(name, &maintenance);
+                true
+            }
+            NamedCall::StageRecovery(recovery) => {
+                self.wait_for_reseed(&recovery);
+                false
+            }
+            _ => false,
+        }
+    }
+
+    /// A reseed replaces every member, so the reports of the snapshot say nothing about the cluster after it.
+    pub(super) fn wait_for_reseed(&mut self, operation: &OperationId) {
+        let fact = format!("{operation} starts the cluster again from one member's data: plan again when it is done");
+        let subject = self.cluster.names.set.clone();
+        self.cluster.blocked.push(Reason { verdict: Verdict::Wait, subject, rule: Rule::OneAtATime, fact });
+    }
+
+    fn maintain(&mut self, name: &PilotName, maintenance: &str) {
+        let reports = &mut self.cluster.database.admin;
+        let due = reports.get(name).and_then(|report| report.maintenance.iter().find(|due| due.name == maintenance));
+        let Some(due) = due.cloned() else { return };
+        for (member, report) in reports.iter_mut() {
+            if member == name || due.scope != MaintenanceScope::Blocking {
+                Arc::make_mut(report).maintenance.retain(|other| other.name != maintenance);
+            }
+        }
+        self.step(Action::Maintain, name, format!("{name}: {}", due.reason));
+    }
+}
