@@ -435,12 +435,12 @@ pub(super) fn run_inject(args: &InjectArgs, matches: &clap::ArgMatches) -> Done 
 
 /// The usage error for a Secret that no `driver.yaml` would name. It depends on the database, which only the file tells.
 fn missing_settings(args: &InjectArgs, text: &str, source: &str) -> Option<&'static str> {
-    if args.settings_configmap.is_some() {
+    if args.adopt || args.settings_configmap.is_some() {
         return None;
     }
     let error = if args.superuser_secret.is_some() {
         "--superuser-secret requires --settings-configmap for this database"
-    } else if args.tls_secret.is_some() && !args.adopt {
+    } else if args.tls_secret.is_some() {
         "--tls-secret requires --adopt or --settings-configmap for this database"
     } else {
         return None;
@@ -466,5 +466,31 @@ fn options(args: &InjectArgs) -> Options {
         keys: args.keys_secret.clone(),
         credentials: args.credentials_secret.clone(),
         tls: args.tls_secret.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::{Cli, Command};
+    use clap::Parser;
+
+    fn error(flags: &str, text: &str) -> Option<&'static str> {
+        let line = format!("pilot inject -f - --image pilot:1 {flags}");
+        let Command::Inject(args) = Cli::parse_from(line.split(' ')).command else {
+            panic!("`{line}` injects nothing")
+        };
+        missing_settings(&args, text, "test")
+    }
+
+    #[test]
+    fn secrets_need_settings_unless_those_are_derived() {
+        let given = include_str!("../../../docs/examples/orders.yaml");
+        let derived = include_str!("../../../docs/examples/etcd-statefulset.yaml");
+        for flags in ["--tls-secret t", "--credentials-secret c --superuser-secret s"] {
+            assert!(error(flags, given).is_some_and(|error| error.contains("--settings-configmap")), "{flags}");
+            assert_eq!(error(&format!("{flags} --settings-configmap m"), given), None);
+            assert_eq!(error(flags, derived), None);
+        }
     }
 }

@@ -8,11 +8,12 @@ use crate::pilot::state::MemberState;
 use policies::database::DatabaseTraits;
 use policies::plan::Rule;
 use policies::world::Kept;
-use protocol::admin::{AdminReport, Goal};
+use protocol::admin::{AdminReport, Goal, Lag, MemberRole};
 use protocol::database::{DatabasePhase, RingMember, RingStatus, Versions};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, PilotName, Uid};
 use protocol::job::JobKind;
+use protocol::named_call::{Maintenance, MaintenanceScope};
 use protocol::record::{ClusterRecord, MemberRecord};
 use serde_json::{Value, json};
 
@@ -215,4 +216,32 @@ async fn database_without_rules_of_its_own_is_drained_before_its_decommission() 
     let forecast = forecast::run(snapshot, Policy::default(), show_progress).unwrap();
     assert_eq!(summary(&forecast), "Drain c-3, Decommission c-3, Drain c-2, Decommission c-2");
     assert!(render(&forecast).contains("move the data of c-3 to the other members"), "{}", render(&forecast));
+}
+
+/// Three voters with the leader c-0, each of which reports this maintenance as due.
+async fn voters(due: &[Maintenance]) -> Snapshot {
+    let (_, mut snapshot) = cluster(3, Some(Kept::Object)).await;
+    snapshot.database.traits = &policies::database::etcd::TRAITS;
+    for ordinal in 0..3 {
+        let mut report = AdminReport::default();
+        report.role = Some(if ordinal == 0 { MemberRole::Primary } else { MemberRole::Secondary });
+        report.lag = (ordinal > 0).then(|| Lag::new(0, true));
+        report.term = Some(1);
+        report.available = Some(true);
+        report.voter = true;
+        report.maintenance = due.to_vec();
+        snapshot.database.admin.insert(name(ordinal), report.into());
+    }
+    snapshot
+}
+
+#[tokio::test]
+async fn maintenance_is_planned_once_and_blocks_the_primary_last() {
+    for (scope, expected) in [
+        (MaintenanceScope::Cluster, "Maintain c-0"),
+        (MaintenanceScope::Blocking, "Maintain c-1, Maintain c-2, HandOver c-0, Maintain c-0"),
+    ] {
+        let snapshot = voters(&[Maintenance::new("tidy", scope, "tidying")]).await;
+        assert_eq!(summary(&forecast::run(snapshot, Policy::default(), show_progress).unwrap()), expected);
+    }
 }
