@@ -1,15 +1,18 @@
 //! The pause before the last restart of an upgrade, for a database whose last restart is the point of no return.
 
+use crate::id::PilotName;
 use crate::record::ClusterRecord;
 use serde::{Deserialize, Serialize};
 
 const KEY: &str = "upgradePause";
 
 /// The field `upgradePause` of the cluster state. It is present while one member has yet to start the new release line.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct UpgradePause {
+    /// The last member.
+    pub member: PilotName,
     /// The new release line, such as `3.6`.
     pub line: String,
     /// When the pause began, in Unix seconds.
@@ -20,8 +23,8 @@ pub struct UpgradePause {
 
 impl UpgradePause {
     /// A pause that is not approved.
-    pub fn new(line: String, since: u64) -> Self {
-        Self { line, since, approved: false }
+    pub fn new(member: PilotName, line: String, since: u64) -> Self {
+        Self { member, line, since, approved: false }
     }
 
     /// The recorded pause.

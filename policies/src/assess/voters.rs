@@ -3,9 +3,10 @@
 use super::loss::Lost;
 use crate::world::Observed;
 use crate::world::traits::Quorum;
-use protocol::database::RingStatus;
+use protocol::database::{RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::record::ClusterRecord;
+use std::collections::BTreeSet;
 
 fn applies(world: &Observed<'_>) -> bool {
     world.traits().quorum == Quorum::Voters
@@ -19,7 +20,12 @@ pub(crate) fn majority_is_lost(world: &Observed<'_>, lost: &[Lost<'_>]) -> bool 
     let Some(facts) = &world.record else { return false };
     let voters = world.database_rules().voters(world, &facts.record);
     let gone = voters.iter().filter(|voter| lost.iter().any(|lost| lost.name == **voter)).count();
-    gone * 2 >= voters.len()
+    // A retired member counts as a lost voter until the database has removed it.
+    let rings = facts.record.members.keys().filter_map(|name| world.live_report(name)?.ring.as_deref());
+    let is_retired =
+        |line: &&RingMember| line.status.is_of_a_member() && facts.record.retired.contains_key(&line.identity);
+    let retired: BTreeSet<&DatabaseIdentity> = rings.flatten().filter(is_retired).map(|line| &line.identity).collect();
+    (gone + retired.len()) * 2 >= voters.len() + retired.len()
 }
 
 /// Why an empty member must not start: the database still lists a retired one, whose vote the new member could get.

@@ -15,7 +15,11 @@ use protocol::reseed::Reseed;
 /// Plans the next step, until the first member serves.
 pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Voter) -> Decision {
     let name = &first.name;
-    if let Some(plan) = reseed::stop_retired_members(cx, &plan, intent) {
+    let has_new_claim = cx.world.claims.get(name).is_some_and(|claim| claim.object.uid != first.claim);
+    if has_new_claim && Reseed::of(&intent.operation).is_some() {
+        return reseed::report_lost_claim(cx, plan, name);
+    }
+    if let Some(plan) = reseed::stop_old_members(cx, &plan, intent)? {
         return Ok(plan);
     }
     let Some(report) = cx.world.live_report(name) else {

@@ -42,7 +42,7 @@ fn maintain(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
         MaintenanceScope::Cluster => start(cx, plan, name, maintenance),
         MaintenanceScope::Unanimous if all_report(cx, maintenance) => start(cx, plan, name, maintenance),
         MaintenanceScope::Blocking => start_blocking(cx, plan, name, maintenance),
-        MaintenanceScope::Unanimous | MaintenanceScope::Unknown | _ => None,
+        _ => None,
     })
 }
 

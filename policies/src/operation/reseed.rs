@@ -7,12 +7,14 @@ use crate::assess::availability::is_quiet;
 use crate::assess::loss::{self, Lost};
 use crate::assess::survivors;
 use crate::guard;
-use crate::plan::{self, Plan, Rule};
+use crate::plan::record::DATA_LOST;
+use crate::plan::{self, ClaimMarks, Decision, Plan, Rule};
+use crate::reconcile::marks;
 use crate::world::{Context, Outranked};
 use protocol::id::{PilotName, Voter};
 use protocol::named_call::NamedCall;
 use protocol::order::{OrderKind, OrderName};
-use protocol::record::Intent;
+use protocol::record::{Condition, Intent};
 use protocol::reseed::Reseed;
 
 const RULE: Rule = Rule::ReplaceByApproval;
@@ -26,7 +28,8 @@ pub(crate) fn recover(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     let lost: Vec<Lost<'_>> = loss::all_lost(world, record).collect();
     let Some(recovery) = survivors::approved(world, record, &lost) else { return Ok(None) };
     let name = recovery.survivor;
-    let is_staged = world.admin(name).is_some_and(|report| report.staged.as_ref() == Some(&recovery.operation));
+    let is_staged =
+        world.admin(name).is_some_and(|report| !report.busy && report.staged.as_ref() == Some(&recovery.operation));
     if !is_staged {
         let fact = "copying its data for the recovery, and checking the copy";
         let call = NamedCall::StageRecovery(recovery.operation);
@@ -41,36 +44,74 @@ pub(crate) fn recover(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     cx.write(plan.clone(), |record| plan::reseed::open(record, world, Reseed::Recover, first), RULE, fact).map(Some)
 }
 
-/// Stops the next retired member, or waits for it. `None` once the first new member may start.
+/// Stops the next database, or waits for it. `None` once the first new member may start.
 ///
-/// Otherwise clients could go on writing to the old members, and those writes would be lost.
-pub(super) fn stop_retired_members(cx: &Context<'_>, plan: &Plan, intent: &Intent) -> Option<Plan> {
-    let Context { world, record, .. } = *cx;
-    let rule = match Reseed::of(&intent.operation)? {
-        Reseed::Restore => Rule::Restore,
-        Reseed::Recover | _ => RULE,
-    };
-    let has_begun = !has_retired_identity(cx, &intent.kind.subject().name);
+/// Otherwise clients could go on writing to the old members, and those writes would be lost. A member that was joining may not
+/// have reported an identity to retire, so this covers every pod.
+pub(super) fn stop_old_members(cx: &Context<'_>, plan: &Plan, intent: &Intent) -> Result<Option<Plan>, Outranked> {
+    let world = cx.world;
+    let Some(kind) = Reseed::of(&intent.operation) else { return Ok(None) };
+    let rule = if kind == Reseed::Restore { Rule::Restore } else { RULE };
+    let first = &intent.kind.subject().name;
+    let has_begun = !has_retired_identity(cx, first);
     let mut waiting = None;
-    for retirement in record.retired.values().filter(|retirement| retirement.operation == intent.operation) {
-        let name = &retirement.name;
+    for name in world.pods.keys().filter(|name| !(has_begun && *name == first)) {
         let Some(report) = world.live_report(name) else {
-            if !has_begun && !is_quiet(world, name) {
+            if !is_quiet(world, name) {
                 waiting = Some((name, "its pilot is unreachable, and its database must stop first"));
             }
             continue;
         };
-        if report.database.wants_start || !has_retired_identity(cx, name) {
+        if report.database.wants_start || has_obeyed(report, &intent.operation, OrderName::Found) {
             continue;
         }
-        if has_obeyed(report, &intent.operation, OrderName::EndAfterLeave) {
-            waiting = Some((name, "waiting for its database to stop"));
-        } else if !has_obeyed(report, &intent.operation, OrderName::Found) {
+        if !has_obeyed(report, &intent.operation, OrderName::EndAfterLeave) {
             let fact = "stopping its database, because the cluster starts again from staged data";
-            return Some(plan.clone().order((name, report), &intent.operation, OrderKind::EndAfterLeave, rule, fact));
+            return Ok(Some(plan.clone().order(
+                (name, report),
+                &intent.operation,
+                OrderKind::EndAfterLeave,
+                rule,
+                fact,
+            )));
+        }
+        if !report.database.phase.is_down() {
+            waiting = Some((name, "waiting for its database to stop"));
         }
     }
-    waiting.map(|(name, why)| plan.clone().wait(name, rule, why))
+    if let Some(plan) = mark_retired_claim(cx, plan, intent)? {
+        return Ok(Some(plan));
+    }
+    Ok(waiting.filter(|_| !has_begun).map(|(name, why)| plan.clone().wait(name, rule, why)))
+}
+
+/// A cluster state that is rebuilt from the PVCs must not take the old members for current ones.
+fn mark_retired_claim(cx: &Context<'_>, plan: &Plan, intent: &Intent) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    for (identity, retirement) in record.retired.iter().filter(|(_, retired)| retired.operation == intent.operation) {
+        let name = &retirement.name;
+        let Some(claim) = world.claims.get(name).filter(|claim| claim.object.uid == retirement.claim) else { continue };
+        let wanted = ClaimMarks { cluster: record.cluster.clone(), identity: Some(identity.clone()), retired: true };
+        if claim.identity.as_ref() == Some(identity) && marks::lacks(claim, &wanted) {
+            return marks::annotate(plan.clone(), world, name, claim, wanted).map(Some);
+        }
+    }
+    Ok(None)
+}
+
+/// Reports that the staged data went with the first member's PVC. The reseed cannot end then.
+pub(super) fn report_lost_claim(cx: &Context<'_>, plan: Plan, first: &PilotName) -> Decision {
+    let message = format!(
+        "the PVC of {first} was replaced while the cluster was starting again from its staged data. Restore a backup into a \
+         new cluster. The other PVCs still hold the data of their retired members"
+    );
+    if cx.record.condition(DATA_LOST).is_some() {
+        return Ok(plan.wait(first, RULE, message));
+    }
+    let reason = RULE.word().to_owned();
+    let condition =
+        Condition { kind: DATA_LOST.to_owned(), status: true, reason, message: message.clone(), approval: None };
+    cx.write(plan, |record| record.say(condition), RULE, message)
 }
 
 /// True unless the member's pilot reports that it has moved on from a retired identity.

@@ -32,7 +32,9 @@ pub(crate) fn drain_for_restart(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     // Any two members may be a quorum of some range.
     let returning = availability::returning(world, record);
     let is_needed = |name: &PilotName| {
-        returning.iter().any(|other| *other != name) || world.database_rules().holds_last_copy(world, name)
+        returning.iter().any(|other| *other != name)
+            || world.admin_reports().any(|(other, report)| other != name && report.busy)
+            || world.database_rules().holds_last_copy(world, name)
     };
     let keeps_serving = |name: &PilotName, phase| phase == DatabasePhase::Serving && is_needed(name);
 

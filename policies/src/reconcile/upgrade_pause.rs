@@ -4,7 +4,7 @@ use crate::assess::upgrade_pause::{Progress, awaits_backup, progress};
 use crate::plan::condition::UPGRADE_PAUSED;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
-use protocol::backup::Action;
+use protocol::backup::{Action, Step};
 use protocol::id::{OperationId, PilotName};
 use protocol::record::{Approval, ClusterRecord};
 use protocol::upgrade_pause::UpgradePause;
@@ -13,22 +13,28 @@ use protocol::upgrade_pause::UpgradePause;
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
     let recorded = UpgradePause::of(record);
-    let (last, line) = match progress(world, record) {
-        Progress::LastMember(last, line) => (last, line.to_string()),
-        Progress::NotAtLastMember if recorded.is_some() => {
+    let mut pause = match (progress(world, record), recorded) {
+        (Progress::LastMember(last, line), Some(pause)) if pause.member == *last && pause.line == line.to_string() => {
+            pause
+        }
+        (Progress::LastMember(last, line), _) => {
+            let pause = UpgradePause::new(last.clone(), line.to_string(), world.clock.unwrap_or_default());
+            return store(cx, plan, Some(pause), format!("only {last} has yet to run {line}: pausing the upgrade"));
+        }
+        (Progress::NotAtLastMember, Some(_)) => {
             return store(cx, plan, None, "the upgrade is no longer at its last member".to_owned());
         }
-        Progress::NotAtLastMember | Progress::Unknown => return Ok(None),
+        // The approval may be what lets the members start.
+        (Progress::Unknown, Some(pause)) => pause,
+        (Progress::NotAtLastMember | Progress::Unknown, None) => return Ok(None),
     };
-    let Some(mut pause) = recorded.filter(|pause| pause.line == line) else {
-        let fact = format!("only {last} has yet to run {line}: pausing the upgrade");
-        return store(cx, plan, Some(UpgradePause::new(line, world.clock.unwrap_or_default())), fact);
-    };
+    let (last, line) = (&pause.member.clone(), pause.line.clone());
     let Some(claim) = world.claims.get(last).filter(|_| !pause.approved) else { return Ok(None) };
     // A restart changes the number of the next operation, so the name has the start of the pause instead.
     let operation = OperationId::new(format!("finish-upgrade-{line}-{}", pause.since));
     let is_backing_up = record.jobs.backups.as_deref().is_some_and(|backups| {
-        backups.task.as_ref().is_some_and(|task| task.work.action == Action::Create) && awaits_backup(record, backups)
+        backups.task.as_ref().is_some_and(|task| task.work.action == Action::Create && task.step != Step::Queued)
+            && awaits_backup(record, backups)
     });
     if claim.approved.as_ref() == Some(&operation) && !is_backing_up {
         pause.approved = true;

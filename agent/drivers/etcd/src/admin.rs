@@ -16,6 +16,7 @@ use std::error::Error;
 use std::net::IpAddr;
 use std::time::Duration;
 use steps::database::etcd::maintenance::{COMPACT, DEFRAGMENT, DISARM, ENABLE_AUTHENTICATION, REMOVE_LEARNER};
+use steps::database::etcd::observe::Read;
 use tokio::time::Instant;
 
 /// The limit for a call that only goes through the log.
@@ -78,7 +79,10 @@ impl AdminDriver for Etcd {
     }
 
     fn install_staged(&self, reseed: Reseed) -> Result<(), AdminError> {
-        self.files.install(reseed.word()).map_err(|error| failed("install the staged data", error))
+        self.files.install(reseed.word()).map_err(|error| {
+            let why = format!("{error}; if the volume has lost it, restore a backup into a new cluster");
+            failed("install the staged data", why)
+        })
     }
 }
 
@@ -92,6 +96,9 @@ impl Etcd {
 
     async fn maintain(&self, name: &str, address: IpAddr) -> Result<(), AdminError> {
         let probe = self.probe_now(address).await?;
+        if let Read::Denied(why) = &probe.seen.read {
+            return Err(failed("log in", why.clone()));
+        }
         if !probe.seen.report().maintenance.iter().any(|due| due.name == name) {
             return Ok(());
         }
@@ -119,7 +126,7 @@ impl Etcd {
                 result
             }
             (DISARM, _, _) => alarms::disarm(&mut gateway, &[alarms::NO_SPACE]).await,
-            (REMOVE_LEARNER, Some(learner), _) => Voter::new(gateway).remove(&learner.id).await,
+            (_, Some(learner), _) if name.starts_with(REMOVE_LEARNER) => Voter::new(gateway).remove(&learner.id).await,
             (ENABLE_AUTHENTICATION, _, Some(pilot)) => {
                 users::set_up(&mut gateway, pilot, self.settings.superuser.as_deref()).await
             }
@@ -129,6 +136,10 @@ impl Etcd {
 
     async fn stage_recovery(&self, recovery: &OperationId, context: JobContext<'_>) -> Result<(), AdminError> {
         const CALL: &str = "stage the recovery";
+        // The coordinator may have seen that copy, and be retiring the members.
+        if self.shared().staged.as_ref().is_some_and(|(staged, _)| staged == recovery) {
+            return Ok(());
+        }
         self.shared().staged = None;
         let Some(position) = self.probe_now(context.address).await?.seen.report().position else {
             return Err(failed(CALL, "the member has a leader, or is still reading its log"));

@@ -1,9 +1,9 @@
 //! etcd's JSON gateway, and the pilot's login to it.
 
-use crate::http::{ApiError, Connection, unreachable};
+use crate::http::{ApiError, Connection, resolve};
 use driver_core::credentials::Credentials;
+use hyper::Method;
 use hyper::body::Incoming;
-use hyper::{Method, Uri};
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
@@ -26,11 +26,7 @@ pub(crate) struct Access {
 impl Access {
     /// A client of the member that advertises this URL.
     pub(crate) async fn gateway_at(&self, url: &str) -> Result<Gateway, ApiError> {
-        let uri: Uri = url.parse().map_err(unreachable)?;
-        let authority = uri.authority().ok_or_else(|| unreachable("a client URL has no host"))?;
-        let mut addresses = tokio::net::lookup_host(authority.as_str()).await.map_err(unreachable)?;
-        let address = addresses.next().ok_or_else(|| unreachable(format!("{authority} has no address")))?;
-        Ok(Gateway::new(address, self))
+        Ok(Gateway::new(resolve(url).await?, self))
     }
 }
 
@@ -93,6 +89,13 @@ impl Gateway {
     /// Whether the pilot has credentials that the cluster did not ask for.
     pub(crate) fn lacks_authentication(&self) -> bool {
         matches!(self.login, Login::NotNeeded)
+    }
+
+    /// Drops the token, so that the next login notices a changed Secret, or that authentication was disabled.
+    pub(crate) fn log_out(&mut self) {
+        if matches!(self.login, Login::Token(_)) {
+            self.login = Login::NotTried;
+        }
     }
 
     /// Logs in, unless that is done. While authentication is disabled, it asks again each time.

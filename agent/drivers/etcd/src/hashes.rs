@@ -42,7 +42,14 @@ async fn compare_once(entries: &[Entry], access: &Access) -> Comparison {
     }
     let reached = join_all(voters.iter().map(|voter| within(READ_WITHIN, reach(voter, access)))).await;
     let mut reached: Vec<Reached<'_>> = reached.into_iter().flatten().collect();
-    // Every member has this revision, also one that has missed writes.
+    let again = join_all(reached.iter_mut().map(|member| within(READ_WITHIN, member.gateway.catch_up()))).await;
+    let mut reads = Vec::new();
+    for (member, header) in reached.iter().zip(again) {
+        reads.extend(header.map(|header| (member.name, [member.revision, header.revision])));
+    }
+    if let Some(difference) = hashes::compare_revisions(&reads, voters.len()) {
+        return difference;
+    }
     let Some(revision) = reached.iter().map(|member| member.revision).min() else { return Comparison::Incomplete };
     let answers = join_all(reached.iter_mut().map(|member| within(HASH_WITHIN, member.hash(revision)))).await;
     hashes::compare(&answers.into_iter().flatten().collect::<Vec<MemberHash>>(), voters.len())
@@ -92,6 +99,6 @@ pub(crate) fn describe(comparison: &Comparison) -> Option<String> {
              or restore a backup"
                 .to_owned(),
         ),
-        Comparison::Equal | Comparison::Incomplete | _ => None,
+        _ => None,
     }
 }

@@ -5,7 +5,7 @@ use driver_core::tls::mounted::Mounted;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::{Builder, SendRequest};
-use hyper::{Method, Request, Response, StatusCode, header};
+use hyper::{Method, Request, Response, StatusCode, Uri, header};
 use hyper_util::rt::TokioIo;
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -52,6 +52,14 @@ pub(crate) fn unreachable(error: impl Display) -> ApiError {
 /// Runs requests with a time limit.
 pub(crate) async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, ApiError>>) -> Result<T, ApiError> {
     tokio::time::timeout(limit, work).await.unwrap_or(Err(ApiError::TimedOut))
+}
+
+/// The address of the host and port in a member's URL.
+pub(crate) async fn resolve(url: &str) -> Result<SocketAddr, ApiError> {
+    let uri: Uri = url.parse().map_err(unreachable)?;
+    let authority = uri.authority().ok_or_else(|| unreachable("a member's URL has no host"))?;
+    let mut addresses = tokio::net::lookup_host(authority.as_str()).await.map_err(unreachable)?;
+    addresses.next().ok_or_else(|| unreachable(format!("{authority} has no address")))
 }
 
 /// Keeps its connection between requests. It has no timeouts: callers use [`within`].

@@ -85,14 +85,14 @@ enum Change {
     Remove,
 }
 
-/// Tries the other voters in turn. With passwords, some releases promote only through the leader.
+/// Tries the other voters in turn.
 async fn through_others(
     entries: &[Entry],
     own: &DatabaseIdentity,
     access: &Access,
     change: Change,
 ) -> Result<(), ApiError> {
-    let mut result = Err(ApiError::Unreachable("no other voter is known".to_owned()));
+    let mut result = Err(ApiError::Unreachable("no other voter leads the cluster".to_owned()));
     let mut voters = Vec::new();
     for entry in entries.iter().filter(|entry| !entry.is_learner && entry.identity() != *own) {
         match within(ATTEMPT_WITHIN, entry.gateway(access)).await {
@@ -103,9 +103,10 @@ async fn through_others(
     let deadline = Instant::now() + RETRY_FOR;
     while !voters.is_empty() && Instant::now() < deadline {
         for voter in &mut voters {
-            result = within(ATTEMPT_WITHIN, apply(voter, own, change)).await;
-            if result.is_ok() {
-                return result;
+            match within(ATTEMPT_WITHIN, apply(voter, own, change)).await {
+                Ok(true) => return Ok(()),
+                Ok(false) => {}
+                Err(error) => result = Err(error),
             }
         }
         sleep(RETRY_EVERY).await;
@@ -113,12 +114,18 @@ async fn through_others(
     result
 }
 
-async fn apply(voter: &mut Voter, own: &DatabaseIdentity, change: Change) -> Result<(), ApiError> {
+/// Returns false if this voter is not the one to ask.
+async fn apply(voter: &mut Voter, own: &DatabaseIdentity, change: Change) -> Result<bool, ApiError> {
     match change {
         Change::Promote => {
             let (_, members) = voter.list().await?;
-            voter.follow(membership::promote(&members, own)).await.map(drop)
+            // With passwords, a follower cannot forward the call.
+            if !voter.is_leader {
+                return Ok(false);
+            }
+            voter.follow(membership::promote(&members, own)).await?;
         }
-        Change::Remove => voter.remove(own).await,
+        Change::Remove => voter.remove(own).await?,
     }
+    Ok(true)
 }

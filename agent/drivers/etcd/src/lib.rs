@@ -15,6 +15,7 @@ mod join;
 mod launch;
 mod members;
 mod metrics;
+mod peers;
 mod prepare;
 mod probe;
 mod settings;
@@ -37,6 +38,7 @@ use driver_core::{
 use gateway::{Access, Gateway};
 use http::Connection;
 use launch::WithoutLog;
+use peers::PeerPorts;
 use policies::database::DatabaseTraits;
 use policies::database::etcd::{CAPABILITIES, TRAITS};
 use policies::version::Version;
@@ -62,6 +64,8 @@ const BUMP: u64 = 1_000_000_000;
 const BUMP_SINCE: &str = "3.5.10";
 /// The name of the snapshot in a backup and in a staging directory.
 const SNAPSHOT_FILE: &str = "snapshot.db";
+/// Room for the staged log and the live one, beside a snapshot and its restored copy.
+const STAGING_RESERVE: u64 = 256 << 20;
 /// Between two probes during an operation, whose steps wait until every member has seen the last one.
 const OPERATION_PROBE_EVERY: Duration = Duration::from_millis(200);
 
@@ -95,7 +99,7 @@ struct Shared {
     initial_cluster: Option<String>,
     /// When the last defragmentation ended.
     defragmented: Option<Instant>,
-    /// The compacted revision at the last successful one.
+    /// The compacted revision at the last successful one, or at the last probe without an alarm.
     defragmented_at: Option<u64>,
     /// The recovery that this member has staged its data for, and the position of that data.
     staged: Option<(OperationId, u64)>,
@@ -134,7 +138,7 @@ impl Etcd {
 
     fn prober(&self, address: IpAddr) -> Prober {
         let metrics = Connection::new(SocketAddr::new(address, METRICS_PORT), None);
-        Prober::new(metrics, Connection::new(self.peer_port(address), self.peer_tls()), self.gateway(address))
+        Prober::new(metrics, PeerPorts::new(self.peer_port(address), self.peer_tls()), self.gateway(address))
     }
 }
 
@@ -175,7 +179,11 @@ impl Driver for Etcd {
     }
 
     fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {
-        self.files.state(&self.layout, known)
+        match self.files.state(&self.layout, known) {
+            // An adopted member starts on data that no pilot knows, and is named once it serves.
+            VolumeState::Holds(_) if self.adopted && known.is_none() => VolumeState::HoldsUnknown,
+            state => state,
+        }
     }
 
     fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError> {

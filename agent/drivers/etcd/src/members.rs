@@ -72,12 +72,14 @@ pub(crate) async fn local_list(peer_port: &mut Connection) -> Result<Vec<Entry>,
 pub(crate) struct Voter {
     gateway: Gateway,
     metrics: Connection,
+    /// Whether it was the leader when it was last asked for the list.
+    pub(crate) is_leader: bool,
 }
 
 impl Voter {
     pub(crate) fn new(gateway: Gateway) -> Self {
         let metrics = Connection::new(SocketAddr::new(gateway.address().ip(), METRICS_PORT), None);
-        Self { gateway, metrics }
+        Self { gateway, metrics, is_leader: false }
     }
 
     /// The list that a majority has agreed on.
@@ -89,7 +91,9 @@ impl Voter {
         // etcd 3.4 has no linearizable list.
         self.gateway.catch_up().await?;
         let List { members: entries } = self.gateway.call("cluster/member/list", json!({})).await?;
-        let members = seen_by(&entries, &Metrics::scrape(&mut self.metrics).await?);
+        let metrics = Metrics::scrape(&mut self.metrics).await?;
+        self.is_leader = metrics.count("etcd_server_is_leader") > 0;
+        let members = seen_by(&entries, &metrics);
         Ok((entries, members))
     }
 

@@ -49,8 +49,6 @@ pub(crate) const REVISION: &str = "etcd_debugging_mvcc_current_revision";
 pub(crate) struct Metrics {
     pub(crate) id: Option<DatabaseIdentity>,
     pub(crate) version: Option<String>,
-    /// The release line that all members have reached, which an older one cannot follow.
-    pub(crate) cluster_version: Option<String>,
     /// The members that it is connected to.
     pub(crate) active_peers: BTreeSet<DatabaseIdentity>,
     /// The other metrics, each summed over its labels.
@@ -75,10 +73,6 @@ impl Metrics {
             match name {
                 "etcd_server_id" => metrics.id = metrics.id.or(label("server_id").map(DatabaseIdentity::new)),
                 "etcd_server_version" => metrics.version = label("server_version").map(str::to_owned),
-                // etcd 3.4 keeps the series of an earlier version at 1.
-                "etcd_cluster_version" => {
-                    metrics.cluster_version = metrics.cluster_version.max(label("cluster_version").map(str::to_owned));
-                }
                 "etcd_network_active_peers" => metrics.active_peers.extend(label("Remote").map(DatabaseIdentity::new)),
                 _ => *metrics.values.entry(name.to_owned()).or_default() += value,
             }
@@ -122,15 +116,12 @@ mod tests {
         let metrics = Metrics::parse(
             "# HELP etcd_server_id x\n\
              etcd_server_id{server_id=\"a1\"} 1\n\
-             etcd_cluster_version{cluster_version=\"3.4\"} 0\n\
-             etcd_cluster_version{cluster_version=\"3.5\"} 1\n\
              etcd_network_active_peers{Local=\"a1\",Remote=\"b2\"} 1\n\
              etcd_network_active_peers{Local=\"a1\",Remote=\"c3\"} 0\n\
              etcd_debugging_mvcc_current_revision 1.000000123e+09\n\
              etcd_server_quota_backend_bytes -1\n",
         );
         assert_eq!(metrics.id, Some(DatabaseIdentity::new("a1")));
-        assert_eq!(metrics.cluster_version.as_deref(), Some("3.5"));
         assert_eq!(metrics.active_peers, BTreeSet::from([DatabaseIdentity::new("b2")]));
         assert_eq!((metrics.count(REVISION), metrics.count(QUOTA)), (1_000_000_123, 0));
     }

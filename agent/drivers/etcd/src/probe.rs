@@ -5,6 +5,7 @@ use crate::gateway::Gateway;
 use crate::http::{ApiError, Connection, within};
 use crate::members::{self, Entry};
 use crate::metrics::{self, Metrics};
+use crate::peers::PeerPorts;
 use std::time::Duration;
 use steps::database::etcd::observe::{Observation, Read};
 use tokio::time::Instant;
@@ -13,14 +14,17 @@ use tokio::time::Instant;
 const REQUEST_WITHIN: Duration = Duration::from_millis(1500);
 /// The limit for a login, which hashes the password.
 const LOGIN_WITHIN: Duration = Duration::from_secs(3);
+/// A token does not expire while it is in use, so the pilot logs in again this often.
+const LOGIN_EVERY: Duration = Duration::from_secs(60);
 /// A member stays ready for this long without a successful read, so that an election does not empty the Service.
 const ELECTION: Duration = Duration::from_secs(6);
 
 /// The connections to one process.
 pub(crate) struct Prober {
     metrics: Connection,
-    peer_port: Connection,
+    peer_ports: PeerPorts,
     gateway: Gateway,
+    logged_out: Instant,
     last_read: Option<Instant>,
     /// The alarms at that read.
     status: Status,
@@ -31,13 +35,14 @@ pub(crate) struct Probe {
     pub(crate) seen: Observation,
     pub(crate) entries: Vec<Entry>,
     pub(crate) metrics: Metrics,
+    pub(crate) cluster_version: Option<String>,
     /// Whether etcd's own corruption alarm is set.
     pub(crate) is_corrupt: bool,
 }
 
 impl Prober {
-    pub(crate) fn new(metrics: Connection, peer_port: Connection, gateway: Gateway) -> Self {
-        Self { metrics, peer_port, gateway, last_read: None, status: Status::default() }
+    pub(crate) fn new(metrics: Connection, peer_ports: PeerPorts, gateway: Gateway) -> Self {
+        Self { metrics, peer_ports, gateway, logged_out: Instant::now(), last_read: None, status: Status::default() }
     }
 
     /// Whether the process has ever served.
@@ -47,10 +52,12 @@ impl Prober {
 
     pub(crate) async fn probe(&mut self) -> Result<Probe, ApiError> {
         let metrics = within(REQUEST_WITHIN * 2, Metrics::scrape(&mut self.metrics)).await?;
-        let entries = within(REQUEST_WITHIN, members::local_list(&mut self.peer_port)).await?;
+        let entries = self.peer_ports.list().await?;
         let id = metrics.id.clone().ok_or(ApiError::Unreadable("/metrics"))?;
         let is_learner = entries.iter().any(|entry| entry.identity() == id && entry.is_learner);
-        let mut seen = Observation::new(id, members::seen_by(&entries, &metrics));
+        let mut seen = Observation::new(id.clone(), members::seen_by(&entries, &metrics));
+        self.peer_ports.confirm(seen.members.iter_mut().filter(|member| member.is_up && member.id != id)).await;
+        let cluster_version = self.peer_ports.cluster_version().await;
         seen.has_leader = metrics.count("etcd_server_has_leader") > 0;
         seen.is_leader = metrics.count("etcd_server_is_leader") > 0;
         seen.committed = metrics.count("etcd_server_proposals_committed_total");
@@ -68,10 +75,14 @@ impl Prober {
         seen.storage.compacted = metrics.count("etcd_debugging_mvcc_compact_revision");
         seen.storage.is_full = self.status.has(NO_SPACE);
         seen.lacks_authentication = self.gateway.lacks_authentication();
-        Ok(Probe { seen, entries, metrics, is_corrupt: self.status.has(CORRUPT) })
+        Ok(Probe { seen, entries, metrics, cluster_version, is_corrupt: self.status.has(CORRUPT) })
     }
 
     async fn read(&mut self, seen: &mut Observation) {
+        if self.logged_out.elapsed() >= LOGIN_EVERY {
+            self.gateway.log_out();
+            self.logged_out = Instant::now();
+        }
         let read = async {
             within(LOGIN_WITHIN, self.gateway.log_in()).await?;
             self.status = within(REQUEST_WITHIN, Status::read(&mut self.gateway)).await?;

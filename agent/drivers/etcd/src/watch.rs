@@ -16,13 +16,15 @@ use tokio::time::Instant;
 
 /// The shortest time between two defragmentations of one member.
 const DEFRAGMENT_EVERY: Duration = Duration::from_secs(30);
+/// A member that has applied nothing for this long has replayed its log.
+const REPLAYED_AFTER: Duration = Duration::from_secs(2);
 /// Between two probes while the coordinator is likely to be waiting for this member.
 const BUSY_PROBE_EVERY: Duration = Duration::from_millis(200);
 /// For how long after its start a member that does not serve is probed that often.
 const BUSY_FOR: Duration = Duration::from_secs(30);
 /// The longest time until a difference is checked again, or a new pilot of the leader compares for the first time.
 const RECHECK_EVERY: Duration = Duration::from_secs(60);
-const CORRUPT: &str = "etcd has raised its CORRUPT alarm and refuses requests: run `pilot replace` for the member that `etcdctl \
+const CORRUPT: &str = "etcd has raised its CORRUPT alarm and refuses writes: run `pilot replace` for the member that `etcdctl \
                        alarm list` names, then `etcdctl alarm disarm`";
 
 /// The process that is being probed.
@@ -30,6 +32,8 @@ pub(crate) struct Watched {
     pid: u32,
     since: Instant,
     prober: Prober,
+    /// The number of applied log entries, and since when it has been that.
+    applied: (u64, Instant),
     /// The values that were last written to the volume's notes.
     noted: [Option<String>; 2],
 }
@@ -53,7 +57,13 @@ impl Etcd {
         };
         let mut watched = self.watched.lock().await;
         watched.take_if(|watched| watched.pid != pid);
-        let new = || Watched { pid, since: Instant::now(), prober: self.prober(look.address), noted: [None, None] };
+        let new = || Watched {
+            pid,
+            since: Instant::now(),
+            prober: self.prober(look.address),
+            applied: (0, Instant::now()),
+            noted: [None, None],
+        };
         let watched = watched.get_or_insert_with(new);
         let mut state = match crate::http::within(look.deadline, watched.prober.probe()).await {
             Ok(probe) => self.take_probe(probe, watched),
@@ -87,6 +97,13 @@ impl Etcd {
     }
 
     fn take_probe(&self, mut probe: Probe, watched: &mut Watched) -> DatabaseState {
+        if watched.applied.0 != probe.seen.applied {
+            watched.applied = (probe.seen.applied, Instant::now());
+        }
+        probe.seen.is_replaying = watched.applied.1.elapsed() < REPLAYED_AFTER;
+        if probe.seen.read == Read::Succeeded && !probe.seen.storage.is_full {
+            self.shared().defragmented_at = Some(probe.seen.storage.compacted);
+        }
         self.add_limits(&mut probe.seen.storage);
         self.write_notes(&probe, watched);
         let mut report = probe.seen.report();
@@ -114,7 +131,7 @@ impl Etcd {
             return;
         }
         let own = probe.seen.members.iter().find(|member| member.id == probe.seen.id);
-        let values = [probe.metrics.cluster_version.clone(), own.map(|own| own.peer_url.clone())];
+        let values = [probe.cluster_version.clone(), own.map(|own| own.peer_url.clone())];
         if values == watched.noted {
             return;
         }

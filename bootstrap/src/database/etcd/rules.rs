@@ -2,7 +2,7 @@
 
 use crate::profile::Protection;
 use crate::profile::requests::Request;
-use crate::profile::rules::Rules;
+use crate::profile::rules::{Harmful, Rules};
 
 const OFF: &str = "(?i)|0|f|false";
 const PLAIN_URLS: &str = "(http://[^,]*,?)*";
@@ -37,7 +37,12 @@ pub(super) const RULES: Rules = Rules {
     requests: REQUESTS,
     security_remedy: "set `authentication` for passwords and `tls` for encryption. `tls.internode` can be set only when the \
                       cluster is created",
-    harmful: &[],
+    harmful: &[Harmful {
+        names: "enable-v2|ETCD_ENABLE_V2",
+        unless: OFF,
+        rule: "be false, because no backup or recovery has the keys of the v2 API",
+        remedy: "move those keys and their clients to the v3 API first",
+    }],
     written_paths: None,
     jvm_variable: "",
     backup_plugins: &[],

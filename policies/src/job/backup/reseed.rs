@@ -1,12 +1,17 @@
 //! The switch of a restore, for a database that starts again from one member's staged data.
 
+use super::Backups;
 use super::task::{Current, Stage};
 use crate::assess::availability::not_all_serving;
+use crate::assess::upgrade;
 use crate::world::Context;
 use protocol::backup::{Action, Failure, Task};
 use protocol::id::Voter;
 use protocol::reseed::Reseed;
 use protocol::restore::RestoreStep;
+
+/// For how many seconds a check that the cluster is empty counts.
+const EMPTY_FOR: u64 = 30;
 
 /// The stage of a restore whose reseed has been opened. Its member is retired then, and it cannot be cancelled.
 pub(super) fn stage(cx: &Context<'_>, current: Current<'_>) -> Option<Stage> {
@@ -22,20 +27,21 @@ pub(super) fn stage(cx: &Context<'_>, current: Current<'_>) -> Option<Stage> {
 }
 
 /// Holds a restore before its switch until the members can be retired.
-pub(super) fn check_before_switch(cx: &Context<'_>, current: Current<'_>, stage: Stage) -> Stage {
-    let Context { world, record, .. } = *cx;
+pub(super) fn check_before_switch(backups: &Backups<'_>, current: Current<'_>, stage: Stage) -> Stage {
+    let Context { world, record, .. } = *backups.cx;
     let is_last_check = current.restore_step() == Some(RestoreStep::Recheck) && matches!(stage, Stage::StepDone(_));
     if !world.traits().reseeds || !is_last_check {
         return stage;
     }
     let operation = record.intent.as_ref().map(|intent| format!("operation {} is running", intent.operation));
-    match operation.or_else(|| not_all_serving(world, record, None)) {
-        // Clients could write to the empty cluster meanwhile, and nobody has approved replacing that.
-        Some(why) if current.task.work.action != Action::Replace => Stage::Failed(Failure::transient(why)),
-        Some(why) => Stage::Blocked(why),
-        None if world.patience => Stage::Blocked("a former coordinator's commands may still arrive".to_owned()),
-        None => stage,
+    let patience = || world.patience.then(|| "a former coordinator's commands may still arrive".to_owned());
+    // Clients could have written to the empty cluster since, and nobody has approved replacing that.
+    if current.task.work.action != Action::Replace && backups.now.abs_diff(current.task.step_started) > EMPTY_FOR {
+        return Stage::Failed(Failure::transient("the switch was delayed, so the cluster may no longer be empty"));
     }
+    let obstacle = operation.or_else(|| not_all_serving(world, record, None)).or_else(patience);
+    let obstacle = obstacle.or_else(|| upgrade::mixed(world, record));
+    obstacle.map_or(stage, Stage::Blocked)
 }
 
 /// The member to reseed the cluster from, if the restore now goes to this step.

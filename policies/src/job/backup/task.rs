@@ -141,7 +141,7 @@ fn stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
     } else if task.step == Step::Approval {
         approval(world, record, task)
     } else {
-        reseed::check_before_switch(backups.cx, current, progress::reported_stage(backups, current))
+        reseed::check_before_switch(backups, current, progress::reported_stage(backups, current))
     };
     // Staging may take any time, but it must not hold up the cluster for a member that does not return.
     let limit = world.policy.backup.deadline;
@@ -196,6 +196,8 @@ fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
     let is_old = |name: &&PilotName| world.live_report(name).is_some_and(|r| r.about.version.starts_with(UNSTAGED));
     let old = record.members.keys().find(is_old).filter(|_| task.work.action.restores());
     wait_if(old.map(|name| format!("the pilot of {name} is too old to stage a restore: upgrade the pilot image")))?;
+    // A reseed from one member would finish an upgrade, or undo it.
+    wait_if(upgrade::mixed(world, record).filter(|_| world.traits().reseeds && task.work.action.restores()))?;
     let mut members = record.members.iter().map(|(name, member)| (name.clone(), member.identity.clone()));
     if world.traits().backup == BackupBy::OneMember || task.work.action == Action::Delete {
         let serves =

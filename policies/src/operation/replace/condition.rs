@@ -5,6 +5,7 @@ use crate::assess::availability::not_all_serving;
 use crate::assess::loss::{self, Lost};
 use crate::assess::peers::is_asked_to_leave;
 use crate::assess::survivors::{self, NoRecovery, Recovery};
+use crate::assess::voters::majority_is_lost;
 use crate::assess::{cleanup, takeover};
 use crate::database::Replacement;
 use crate::plan::record::DATA_LOST;
@@ -92,7 +93,7 @@ fn report_before_removal<L>(cx: &Context<'_, L>, mut plan: Plan, first: &Lost<'_
         let is_lost = |name: &&PilotName| lost.iter().any(|lost| lost.name == *name);
         let electors = world.database_rules().voters(world, record);
         let (gone, remaining): (Vec<_>, Vec<_>) = electors.into_iter().partition(is_lost);
-        if gone.len() < remaining.len() {
+        if gone.len() < remaining.len() && !majority_is_lost(world, lost) {
             let why = format!("its data is lost: waiting for a {} to be elected", world.traits().terms.leader);
             plan.note(Verdict::Wait, first.name, Rule::UnknownHolds, why);
             return Ok(plan);
@@ -101,7 +102,7 @@ fn report_before_removal<L>(cx: &Context<'_, L>, mut plan: Plan, first: &Lost<'_
         let message = match survivors::best(world, record, lost) {
             Ok(recovery) => return propose_recovery(cx, plan, &problem, recovery),
             Err(NoRecovery::Waiting(why)) => format!(
-                "{problem}. Restore the volumes, or wait for a recovery from the best survivor to be proposed. The \
+                "{problem}. Attach their original PVCs again, or wait for a recovery from the best survivor to be proposed. The \
                  survivors cannot be compared yet: {why}"
             ),
             Err(NoRecovery::Impossible) => format!(
@@ -137,10 +138,10 @@ fn propose_recovery<L>(cx: &Context<'_, L>, plan: Plan, problem: &str, recovery:
     let Recovery { survivor, claim, operation, comparison } = recovery;
     let claim = claim.object.name.clone();
     let message = format!(
-        "{problem}. Restoring those volumes loses nothing. Otherwise the cluster can start again from {survivor}, which \
-         loses every write that it has not applied, even if that was acknowledged ({comparison}). Make sure that the old \
-         processes can never run again, then run `pilot approve {operation}`, or annotate PVC {claim} with \
-         {APPROVE}={operation} yourself."
+        "{problem}. If their original PVCs can be attached again, that loses nothing; never attach an older copy. Otherwise \
+         the cluster can start again from {survivor}, which loses every write that it has not applied, even if that was \
+         acknowledged ({comparison}). Make sure that the old processes can never run again, then run `pilot approve \
+         {operation}`, or annotate PVC {claim} with {APPROVE}={operation} yourself."
     );
     set(cx, plan, survivor, message, Some(Approval { operation, claim }))
 }

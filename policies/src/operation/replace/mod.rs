@@ -15,7 +15,7 @@ mod guards;
 use crate::assess::approval::{self, is_approved};
 use crate::assess::loss::{self, Loss, Lost, all_lost, can_decide};
 use crate::assess::takeover;
-use crate::database::Replacement;
+use crate::database::{Quorum, Replacement};
 use crate::guard::{self, Blocked};
 use crate::plan::record::{DATA_LOST, open, without_voter};
 use crate::plan::{Decision, Plan, Rule, Verdict};
@@ -64,7 +64,14 @@ pub(crate) fn unblock_operation(cx: &Context<'_>, plan: &Plan) -> Result<Option<
     // A replacement cannot be withdrawn, and starts only while all members serve.
     let replaces = cx.record.intent.as_ref().is_some_and(|intent| intent.kind.replaces().is_some());
     let admits = replaces && cx.world.traits().replacement == Replacement::RemoveThenAdd;
-    let waits_for_all = takeover::takes_from_all(cx.world, cx.record) || admits;
+    // The lost voter must be removed first, or those that remain would be no majority.
+    let removes_voter = cx.world.traits().quorum == Quorum::Voters
+        && cx
+            .record
+            .intent
+            .as_ref()
+            .is_some_and(|intent| matches!(intent.kind, IntentKind::Leave { granted: true, .. }));
+    let waits_for_all = takeover::takes_from_all(cx.world, cx.record) || admits || removes_voter;
     if can_decide(cx.record, &lost) && !waits_for_all {
         return Ok(None);
     }

@@ -1,7 +1,7 @@
 //! The order in which outdated members are restarted.
 
 use crate::assess::availability::{self, is_broken, serves_nobody};
-use crate::assess::{loss, rollout, upgrade};
+use crate::assess::{loss, rollout, upgrade, upgrade_pause};
 use crate::world::{Context, PodFacts};
 use protocol::id::PilotName;
 use protocol::record::MemberRecord;
@@ -50,8 +50,9 @@ pub(super) fn next<'a>(cx: &Context<'a>) -> Option<Outdated<'a>> {
         let release_line = upgrade::line(world, name);
         // Restarting the leader costs an election, so it goes last.
         let role = (world.database_rules().restart_rank(world, name), world.is_leader(name));
+        let awaits_approval = upgrade_pause::holds(world, record, name).is_some();
         // Rack by rack from the highest ordinal, as Kubernetes does.
-        (outdated.health, role, release_line, Reverse((name.set(), name.ordinal())))
+        (outdated.health, awaits_approval, role, release_line, Reverse((name.set(), name.ordinal())))
     })
 }
 

@@ -7,7 +7,7 @@ use crate::http::within;
 use crate::launch::WithoutLog;
 use crate::tool::{self, TaskFailure};
 use crate::volume::Staged;
-use crate::{BUMP, BUMP_SINCE};
+use crate::{BUMP, BUMP_SINCE, STAGING_RESERVE};
 use driver_core::backup::download::Reader;
 use driver_core::backup::{Backup, Result, io_failure};
 use policies::database::etcd::VERSION_RULES;
@@ -21,8 +21,6 @@ use std::time::Duration;
 const BEGUN: &str = "begun";
 /// The workspace entry with what was staged.
 const STAGED: &str = "staged";
-/// Room for the staged log and the live one, beside the snapshot and its restored copy.
-const RESERVE: u64 = 256 << 20;
 const READ_WITHIN: Duration = Duration::from_secs(60);
 
 pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> {
@@ -61,14 +59,14 @@ async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
     let probe = task.etcd.probe_now(task.context.address).await.map_err(Failure::transient)?;
     check_versions(&backup, &contents, probe.metrics.version.as_deref().unwrap_or_default())?;
     let (bytes, quota) = (contents.summary.bytes, probe.seen.storage.quota);
-    if quota > 0 && bytes > quota.saturating_mul(2) {
+    if quota > 0 && bytes >= quota {
         return Err(Failure::permanent(format!(
             "the backup has {} MiB, but the quota is {} MiB: raise `quota-backend-bytes` first",
             bytes >> 20,
             quota >> 20
         )));
     }
-    task.workspace().require_space(bytes.saturating_mul(2).saturating_add(RESERVE))?;
+    task.workspace().require_space(bytes.saturating_mul(2).saturating_add(STAGING_RESERVE))?;
     let live = live_keys(task).await?;
     Ok(vec![
         format!(

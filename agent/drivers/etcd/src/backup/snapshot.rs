@@ -30,7 +30,7 @@ const RESERVE: u64 = 128 << 20;
 
 pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
     let (etcd, workspace) = (task.etcd, task.workspace());
-    let Probe { seen, entries, metrics, is_corrupt } =
+    let Probe { seen, entries, metrics, cluster_version, is_corrupt } =
         etcd.probe_now(task.context.address).await.map_err(Failure::transient)?;
     if is_corrupt {
         return Err(Failure::permanent("etcd has raised its CORRUPT alarm: see the condition DataInconsistent"));
@@ -50,7 +50,7 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
         pod: etcd.name.clone(),
         cluster_name: task.settings.cluster.clone(),
         version: metrics.version.unwrap_or_default(),
-        compatibility_mode: metrics.cluster_version,
+        compatibility_mode: cluster_version,
         schema_version: format!("{REVISION_PREFIX}{revision}"),
         ..Member::default()
     };

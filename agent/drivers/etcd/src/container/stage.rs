@@ -5,7 +5,7 @@ use super::{TaskError, failed, installed_version, is_at_least, program};
 use crate::http::{ApiError, within};
 use crate::launch::Launch;
 use crate::volume::Staged;
-use crate::{BUMP, BUMP_SINCE, SNAPSHOT_FILE, alarms, users};
+use crate::{BUMP, BUMP_SINCE, SNAPSHOT_FILE, STAGING_RESERVE, alarms, users};
 use driver_core::volume::ORDINARY;
 use protocol::reseed::Reseed;
 use std::fs::{self, File};
@@ -35,9 +35,27 @@ pub(super) async fn restore(launch: &Launch, bump: u64) -> Result<(), TaskError>
 /// Stages everything that this member has applied. Its server keeps running, and must be idle for want of a majority.
 pub(super) async fn recovery(launch: &Launch) -> Result<(), TaskError> {
     let staging = Staging::begin(launch, Reseed::Recover.word())?;
+    let result = stage_copy(&staging).await;
+    // The survivor needs the room.
+    let leftovers = if result.is_ok() { &[SNAPSHOT_FILE][..] } else { &[SNAPSHOT_FILE, "data"] };
+    for path in leftovers.iter().map(|name| staging.directory.join(name)) {
+        launch.files.volume().remove_all(&path).map_err(failed("remove", &path))?;
+    }
+    result
+}
+
+async fn stage_copy(staging: &Staging<'_>) -> Result<(), TaskError> {
+    let launch = staging.launch;
     let (database, snapshot) = (launch.files.database_file(), staging.directory.join(SNAPSHOT_FILE));
     let stamp = || fs::metadata(&database).and_then(|file| Ok((file.modified()?, file.len())));
     let before = stamp().map_err(failed("inspect", &database))?;
+    let needed = before.1.saturating_mul(2).saturating_add(STAGING_RESERVE);
+    if launch.files.disk().is_some_and(|disk| disk.total - disk.used < needed) {
+        return Err(TaskError::Refused(format!(
+            "the copy needs {} MiB of free space: expand the volume",
+            needed >> 20
+        )));
+    }
     tokio::time::sleep(FLUSHED_WITHIN).await;
     fs::copy(&database, &snapshot).map_err(failed("copy the database to", &snapshot))?;
     if stamp().map_err(failed("inspect", &database))? != before {
@@ -49,7 +67,6 @@ pub(super) async fn recovery(launch: &Launch) -> Result<(), TaskError> {
         flags.extend([format!("--bump-revision={BUMP}"), "--mark-compacted".to_owned()]);
     }
     staging.unpack(&flags)?;
-    fs::remove_file(&snapshot).map_err(failed("remove", &snapshot))?;
     staging.prove().await
 }
 

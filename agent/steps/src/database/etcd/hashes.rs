@@ -48,6 +48,26 @@ pub fn compare(hashes: &[MemberHash], voters: usize) -> Comparison {
     if minority.is_empty() { Comparison::NoMajority } else { Comparison::Minority(minority) }
 }
 
+/// Finds members that have lost or gained writes, whose hashes up to a common revision can still be equal.
+///
+/// `reads` has each member's revision in two rounds of linearizable reads. None can be below the first round's highest.
+pub fn compare_revisions(reads: &[(&str, [u64; 2])], voters: usize) -> Option<Comparison> {
+    let highest = reads.iter().map(|(_, [first, _])| *first).max()?;
+    let names = |is_behind: bool| -> Vec<String> {
+        let members = reads.iter().filter(|(_, [_, second])| (*second < highest) == is_behind);
+        members.map(|(name, _)| (*name).to_owned()).collect()
+    };
+    let (behind, ahead) = (names(true), names(false));
+    if behind.is_empty() {
+        None
+    } else if ahead.len() * 2 > voters {
+        Some(Comparison::Minority(behind))
+    } else {
+        // The member that is ahead may be the only one that has all writes.
+        Some(Comparison::NoMajority)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -62,6 +82,14 @@ mod tests {
         assert_eq!(of(&[("a", 0, 1), ("b", 0, 1), ("c", 0, 1)]), Comparison::Equal);
         assert_eq!(of(&[("a", 0, 2), ("b", 0, 1), ("c", 0, 1)]), Comparison::Minority(vec!["a".to_owned()]));
         assert_eq!(of(&[("a", 0, 2), ("b", 0, 1)]), Comparison::NoMajority);
+    }
+
+    #[test]
+    fn member_that_has_lost_writes_differs() {
+        let of = |c| compare_revisions(&[("a", [56, 58]), ("b", [57, 57]), ("c", c)], 3);
+        assert_eq!(of([55, 57]), None);
+        assert_eq!(of([6, 8]), Some(Comparison::Minority(vec!["c".to_owned()])));
+        assert_eq!(of([90, 90]), Some(Comparison::NoMajority));
     }
 
     #[test]

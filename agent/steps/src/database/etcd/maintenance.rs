@@ -11,7 +11,7 @@ pub const COMPACT: &str = "compact";
 pub const DEFRAGMENT: &str = "defragment";
 /// Clears the alarm of a full quota.
 pub const DISARM: &str = "disarm";
-/// Removes a learner that an abandoned join has left.
+/// Removes a learner that an abandoned join has left. A dash and its ID follow.
 pub const REMOVE_LEARNER: &str = "remove-learner";
 /// Creates the users, and enables authentication.
 pub const ENABLE_AUTHENTICATION: &str = "enable-authentication";
@@ -32,7 +32,7 @@ pub struct Storage {
     pub compacted: u64,
     /// Whether the alarm is set, so that the cluster refuses writes.
     pub is_full: bool,
-    /// The value of `compacted` when the file was last defragmented, if that is known.
+    /// The value of `compacted` when the file was last defragmented or had no alarm, if that is known.
     pub defragmented_at: Option<u64>,
     /// False if the volume has no room for a copy of the data, or the file was defragmented a moment ago.
     pub may_defragment: bool,
@@ -41,21 +41,22 @@ pub struct Storage {
 }
 
 impl Storage {
-    /// Whether the file takes at least this many percent of the quota.
+    /// Whether these bytes are at least this many percent of the quota.
     fn fills(&self, bytes: u64, percent: u64) -> bool {
         self.quota > 0 && bytes >= self.quota / 100 * percent
     }
 
+    /// Expiring leases raise the revision also under the alarm, so each compaction is followed by a defragmentation.
     fn needs_compaction(&self) -> bool {
-        self.is_full && self.fills(self.size, 90) && self.fills(self.in_use, 50) && self.compacted < self.revision
+        let is_stuck = self.is_full && self.fills(self.size, 90) && self.fills(self.in_use, 85);
+        is_stuck && self.compacted < self.revision && self.defragmented_at == Some(self.compacted)
     }
 
     fn needs_defragmentation(&self) -> bool {
-        let unused = self.size.saturating_sub(self.in_use);
         if self.is_full && self.fills(self.size, 90) {
-            let is_news = self.defragmented_at != Some(self.compacted);
-            return !self.needs_compaction() && (is_news || unused >= self.size / 10);
+            return self.defragmented_at != Some(self.compacted) || !self.fills(self.in_use, 85);
         }
+        let unused = self.size.saturating_sub(self.in_use);
         let is_wasteful = unused >= self.defragment_above && unused >= self.size / 3;
         let is_nearly_full = self.fills(self.size, 80) && unused >= self.size / 4;
         is_wasteful || is_nearly_full
@@ -90,6 +91,7 @@ mod tests {
             in_use,
             quota: 1000,
             revision: 50,
+            defragmented_at: Some(0),
             may_defragment: true,
             defragment_above: 200,
             ..Storage::default()
@@ -106,6 +108,7 @@ mod tests {
         assert_eq!(names(full), [COMPACT]);
         let compacted = Storage { compacted: 50, ..full };
         assert_eq!(names(compacted), [DEFRAGMENT]);
+        assert_eq!(names(Storage { revision: 51, ..compacted }), [DEFRAGMENT], "a lease has expired");
         assert_eq!(names(Storage { size: 100, in_use: 100, defragmented_at: Some(50), ..compacted }), [DISARM]);
     }
 
@@ -118,7 +121,7 @@ mod tests {
 
     #[test]
     fn history_is_kept_if_defragmenting_is_enough() {
-        assert_eq!(names(Storage { is_full: true, ..storage(1000, 100) }), [DEFRAGMENT]);
+        assert_eq!(names(Storage { is_full: true, ..storage(1000, 800) }), [DEFRAGMENT]);
     }
 
     #[test]

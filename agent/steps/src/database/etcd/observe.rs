@@ -41,6 +41,8 @@ pub struct Observation {
     pub committed: u64,
     /// The number that it has applied.
     pub applied: u64,
+    /// Whether that number has just changed. After a start without a leader, `committed` stays zero while the log is replayed.
+    pub is_replaying: bool,
     /// The result of a read.
     pub read: Read,
     /// Its database file.
@@ -60,6 +62,7 @@ impl Observation {
             term: None,
             committed: 0,
             applied: 0,
+            is_replaying: false,
             read: Read::Failed,
             storage: Storage::default(),
             lacks_authentication: false,
@@ -71,10 +74,11 @@ impl Observation {
         let mut state = DatabaseState::bare(self.phase());
         state.identity = Some(self.id.clone());
         state.load = Some(self.storage.size);
-        if self.serves() {
+        // Without a leader, only this list shows that a member which was never recorded may start again.
+        if self.serves() || self.is_voter() {
             state.ring = Some(RingMember::in_order(self.members.iter().filter_map(ring_member).collect()));
-            state.dispensable = Some(true);
         }
+        state.dispensable = self.serves().then_some(true);
         state
     }
 
@@ -90,10 +94,10 @@ impl Observation {
             report.due.extend(self.has_leader.then_some(Goal::Admit));
             return report;
         }
-        // A new member lists itself as a voter until it has applied its own entry.
-        report.voter = self.applied > 0 && self.members.iter().any(|member| member.id == self.id);
+        report.voter = self.is_voter();
         if !self.has_leader {
-            report.position = Some(self.applied).filter(|_| report.voter && self.applied >= self.committed);
+            report.position =
+                Some(self.applied).filter(|_| report.voter && !self.is_replaying && self.applied >= self.committed);
             return report;
         }
         if !self.serves() {
@@ -119,9 +123,10 @@ impl Observation {
     /// The maintenance that is due.
     pub fn maintenance(&self) -> Vec<Maintenance> {
         let mut due = maintenance::of_storage(&self.storage);
-        if self.is_leader && self.abandoned_learner().is_some() {
+        if let Some(learner) = self.abandoned_learner().filter(|_| self.is_leader) {
             let reason = "removing a learner that is down and has no join";
-            due.push(Maintenance::new(REMOVE_LEARNER, MaintenanceScope::Cluster, reason));
+            // With the ID, a late command cannot remove the next joiner.
+            due.push(Maintenance::new(format!("{REMOVE_LEARNER}-{}", learner.id), MaintenanceScope::Cluster, reason));
         }
         if self.lacks_authentication {
             let reason = "all pilots have credentials: creating the users and enabling authentication";
@@ -137,6 +142,11 @@ impl Observation {
 
     fn is_learner(&self) -> bool {
         self.members.iter().any(|member| member.id == self.id && member.is_learner)
+    }
+
+    /// A new member lists itself as a voter until it has applied its own entry.
+    fn is_voter(&self) -> bool {
+        self.applied > 0 && self.members.iter().any(|member| member.id == self.id && !member.is_learner)
     }
 
     fn serves(&self) -> bool {

@@ -3,6 +3,7 @@
 use super::{Client, Edit, Effect, Machine, Process, Purpose, Tool, Waiting, Wish};
 use crate::launch::memory::{LeaveMemory, Memory};
 use protocol::launcher::{Ask, DatabaseProgram, Reply, StartPermission};
+use protocol::reseed::Reseed;
 use protocol::time::Timestamp;
 use std::path::{Component, Path};
 
@@ -87,7 +88,7 @@ impl Machine {
                 Ok(Answer::After(Edit::Leave(next)))
             }
             Ask::EndAfterLeave { operation } => match self.our_leave() {
-                Some(leave) if leave.operation != operation => Err(format!(
+                Some(leave) if leave.operation != operation && Reseed::of(&operation).is_none() => Err(format!(
                     "cannot stop after decommission {operation}: this member's decommission is {}",
                     leave.operation
                 )),

@@ -13,9 +13,11 @@ impl Pilot {
             return None;
         }
         let record = self.learning.record.as_ref().and_then(|facts| Some(&facts.as_ref()?.record));
-        if record.is_some_and(|record| UpgradePause::approves(record, &line.to_string())) {
+        let pause = record.and_then(UpgradePause::of).filter(|pause| pause.line == line.to_string());
+        if pause.as_ref().is_some_and(|pause| pause.approved) {
             return None;
         }
+        let is_recorded_as_last = pause.is_some_and(|pause| pause.member == *self.own());
         let another_stays_behind = self.others_of_the_roster().any(|name| {
             // Holding this member beside one that may be down could cost the majority.
             let Some(report) = self.view.live_report(name) else { return true };
@@ -25,7 +27,7 @@ impl Pilot {
             // Of several members that are about to start it, the one with the lowest name waits.
             is_behind && (!has_new_image || name < self.own())
         });
-        if another_stays_behind {
+        if another_stays_behind && !is_recorded_as_last {
             return None;
         }
         Some(format!("it is the last member to start {line}, which cannot be undone: run `pilot approve` for details"))

@@ -52,7 +52,9 @@ impl World {
         }
         self.marks.mark(format!("maintenance {name}"));
         match (name, seen.abandoned_learner()) {
-            (REMOVE_LEARNER, Some(learner)) => self.remove_listed_member(pod, life, local, &learner.id),
+            (_, Some(learner)) if name.starts_with(REMOVE_LEARNER) => {
+                self.remove_listed_member(pod, life, local, &learner.id)
+            }
             (DEFRAGMENT, _) => {
                 self.judge_defragmentation(pod, seen.is_leader && seen.members.len() > 1);
                 self.states.etcd.files.fragmented.remove(&seen.id);
