@@ -270,6 +270,19 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "simulation/acceptance/tests/kubernetes_search/etcd/install.rs",
+        &[
+            "pilot render -f docs/examples/etcd.yaml ",
+            "etcdctl() ",
+            "etcdctl put ",
+            "etcdctl get greeting",
+            "kubectl -n shop create secret generic orders-application ",
+            "helm install orders bootstrap/chart -n shop -f docs/examples/etcd-values.yaml",
+        ],
+    ),
+    ("simulation/acceptance/tests/kubernetes_search/etcd/operations.rs", &["pilot switchover -n shop "]),
+    ("simulation/acceptance/tests/kubernetes_search/etcd/adopt.rs", &["pilot inject -f etcd.yaml "]),
+    (
         "simulation/acceptance/tests/model_kubernetes/kubectl.rs",
         &[
             "kubectl -n shop get pvc -l ",
@@ -317,16 +330,7 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("kubectl -n shop get secret orders-tls ", "it only reads a certificate"),
     ("kubectl -n shop port-forward pod/orders-0 9200", "the tests reach the server at its own address"),
     ("password=$(kubectl -n shop get secret ", "it only reads a Secret"),
-    ("etcdctl() ", "it defines a shell function around kubectl exec"),
     ("etcdctl ", "stock etcdctl"),
-    ("pilot switchover -n shop ", "the etcd-operations suite runs it in the sandbox"),
-    ("pilot render -f docs/examples/etcd.yaml ", "no test runs etcd on Kubernetes yet"),
-    ("pilot inject -f etcd.yaml ", "no test runs etcd on Kubernetes yet"),
-    (
-        "helm install orders bootstrap/chart -n shop -f docs/examples/etcd-values.yaml",
-        "no test runs etcd on Kubernetes yet",
-    ),
-    ("kubectl -n shop create secret generic orders-application ", "no test runs etcd on Kubernetes yet"),
     ("api() ", "it defines a shell function around curl"),
     ("api ", "requests to the stock API of OpenSearch and Elasticsearch"),
     ("pilot backup restore -n shop orders latest --only products", "the search suites restore their own index"),

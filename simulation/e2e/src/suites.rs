@@ -295,6 +295,13 @@ pub(crate) const SUITES: &[Suite] = &[
         command: ".ci/kubernetes-search",
     },
     Suite {
+        name: "kubernetes-etcd",
+        tier: Tier::E2e,
+        about: "etcd on Kubernetes: the Helm chart with TLS, power cuts, a lost majority, a restore, and adoption",
+        inputs: REAL_AND_PAGES,
+        command: ".ci/kubernetes-etcd",
+    },
+    Suite {
         name: "kubernetes-cli",
         tier: Tier::E2e,
         about: "the quick start, the commands that use a kubeconfig, and `pilot replace` after a node dies",
@@ -441,7 +448,9 @@ impl Suite {
             Some("conformance") => vec!["conformance"],
             Some(_) => vec!["kubernetes_story"],
             // It includes a file of the other target.
-            None if self.command == ".ci/kubernetes-search" => vec!["kubernetes_search", "kubernetes_story"],
+            None if matches!(self.command, ".ci/kubernetes-search" | ".ci/kubernetes-etcd") => {
+                vec!["kubernetes_search", "kubernetes_story"]
+            }
             None => self.command.split(" --test ").skip(1).filter_map(|rest| rest.split(' ').next()).collect(),
         }
     }

@@ -56,7 +56,10 @@ impl Authority {
     }
 
     /// A certificate for these DNS names and IP addresses. It has no Common Name, which a server could take for a user.
-    pub(crate) fn issue_for_hosts(&self, hosts: Vec<String>) -> Result<Secret, Error> {
+    ///
+    /// # Errors
+    /// If a name is invalid, or the certificate cannot be signed.
+    pub fn issue_for_hosts(&self, hosts: Vec<String>) -> Result<Secret, Error> {
         let key = KeyPair::generate()?;
         let mut params = CertificateParams::new(hosts)?;
         params.distinguished_name = rcgen::DistinguishedName::new();

@@ -1,14 +1,17 @@
-//! OpenSearch and Elasticsearch on a real Kubernetes, with the commands of `docs/databases/search/`. `.ci/kubernetes-search` sets it up.
+//! OpenSearch, Elasticsearch and etcd on a real Kubernetes, with the commands of their manuals. `.ci/kubernetes-search` and
+//! `.ci/kubernetes-etcd` set it up.
 //!
 //! | Variable | Meaning |
 //! | --- | --- |
 //! | `KUBECONFIG` | The cluster. This machine must reach its pods' addresses. Each line creates and removes a namespace. |
 //! | `PILOT_E2E_PILOT_IMAGE` | The pilot image. |
-//! | `PILOT_E2E_OPENSEARCH_IMAGE`, `PILOT_E2E_ELASTICSEARCH_IMAGE` | The servers' images, tagged with their versions. |
+//! | `PILOT_E2E_OPENSEARCH_IMAGE`, `PILOT_E2E_ELASTICSEARCH_IMAGE`, `PILOT_E2E_ETCD_IMAGE` | The servers' images, tagged with their versions. |
+//! | `PILOT_E2E_BITNAMI_ETCD_IMAGE` | For `etcd-adopt`: the stand-in that `.ci/etcd-images` builds, with the same version of etcd. |
+//! | `PILOT_E2E_NODE_POWER` | For `etcd-power`: a command that takes `off` or `on` and a node. |
 //! | `PILOT_E2E_KEEP` | If set, the namespaces remain. |
 //!
 //! `kubectl` and `helm` must be in `PATH`. An argument selects the lines whose names contain it, such as `opensearch` or
-//! `elasticsearch-adopt`. `LINE::TEXT` selects the scenarios whose names contain the text. The line `pools` cordons a node.
+//! `elasticsearch-adopt`. `LINE::TEXT` selects the scenarios whose names contain the text. The lines `pools` and `etcd-helm` cordon a node.
 
 #![allow(missing_docs, reason = "a program, not a library")]
 
@@ -16,6 +19,7 @@ mod adopt;
 #[path = "../kubernetes_story/cluster.rs"]
 #[allow(dead_code, reason = "shared with the Cassandra tests, which use the rest")]
 mod cluster;
+mod etcd;
 mod groups;
 mod observe;
 mod pools;
@@ -33,13 +37,33 @@ use std::time::{Instant, SystemTime};
 type Outcome = Result<(), ScenarioError>;
 type Part = Scenario<Site, Outcome>;
 
-/// The name of each line, its first StatefulSet, and its scenarios.
-const LINES: [(&str, &str, &[Part]); 4] = [
+/// Scenarios that share one cluster.
+struct Line {
+    database: Database,
+    name: &'static str,
+    /// Its first StatefulSet.
+    set: &'static str,
+    parts: &'static [Part],
+    /// A variable that it needs besides the images.
+    variable: Option<&'static str>,
+}
+
+/// The name of each line of a search database, its first StatefulSet, and its scenarios.
+const SEARCH_LINES: [(&str, &str, &[Part]); 4] = [
     ("single", "orders", single::PARTS),
     ("pools", "orders", pools::PARTS),
     ("adopt", adopt::SET, adopt::PARTS),
     ("groups", adopt::SET, groups::PARTS),
 ];
+
+fn lines() -> Vec<Line> {
+    let mut lines = Vec::new();
+    for database in [Database::OPENSEARCH, Database::ELASTICSEARCH] {
+        lines.extend(SEARCH_LINES.map(|(name, set, parts)| Line { database, name, set, parts, variable: None }));
+    }
+    lines.extend(etcd::lines());
+    lines
+}
 
 fn main() -> ExitCode {
     // The documented commands call this program as `pilot`.
@@ -52,36 +76,38 @@ fn main() -> ExitCode {
         arguments.push(String::new());
     }
     let mut summary = Summary::default();
-    for database in [Database::OPENSEARCH, Database::ELASTICSEARCH] {
-        for (line, set, parts) in LINES {
-            let name = format!("{}-{line}", database.name);
-            let selectors = arguments.iter().map(|argument| runner::parse_selector(argument));
-            let texts: Vec<&str> = selectors.filter(|(line, _)| name.contains(line)).map(|(_, text)| text).collect();
-            let selected = runner::select(parts, &texts);
-            summary.filtered += parts.len() - selected.len();
-            if selected.is_empty() {
-                continue;
+    for Line { database, name, set, parts, variable } in lines() {
+        let name = format!("{}-{name}", database.name);
+        let selectors = arguments.iter().map(|argument| runner::parse_selector(argument));
+        let texts: Vec<&str> = selectors.filter(|(line, _)| name.contains(line)).map(|(_, text)| text).collect();
+        let selected = runner::select(parts, &texts);
+        summary.filtered += parts.len() - selected.len();
+        if selected.is_empty() {
+            continue;
+        }
+        match images(database, variable) {
+            Ok(images) => {
+                if let Err(error) = run(&name, (database, set, images), &selected, &mut summary) {
+                    summary.failed.push(format!("{name}: {error}"));
+                }
             }
-            match images(database) {
-                Ok(images) => {
-                    if let Err(error) = run(&name, (database, set, images), &selected, &mut summary) {
-                        summary.failed.push(format!("{name}: {error}"));
-                    }
-                }
-                Err(missing) => {
-                    summary::skipped(selected.len(), &format!("real Kubernetes, {name}"), &missing);
-                    summary.skipped += selected.len();
-                }
+            Err(missing) => {
+                summary::skipped(selected.len(), &format!("real Kubernetes, {name}"), &missing);
+                summary.skipped += selected.len();
             }
         }
     }
     summary.finish(begun.elapsed())
 }
 
-/// The pilot's and the server's image. Without them, no cluster that merely happens to be configured is touched.
-fn images(database: Database) -> Result<[String; 2], String> {
+/// The pilot's and the server's image, if the line's variable is set too. Without them, no cluster that merely happens to be
+/// configured is touched.
+fn images(database: Database, variable: Option<&str>) -> Result<[String; 2], String> {
     let named = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty()).ok_or(format!("needs {name}"));
     named("KUBECONFIG")?;
+    if let Some(name) = variable {
+        named(name)?;
+    }
     Ok([named("PILOT_E2E_PILOT_IMAGE")?, named(&format!("PILOT_E2E_{}_IMAGE", database.name.to_uppercase()))?])
 }
 

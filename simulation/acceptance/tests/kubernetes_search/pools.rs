@@ -48,18 +48,6 @@ impl Site {
         format!("{}cluster/orders", self.database.name)
     }
 
-    fn user(&self, secret: &str) -> Result<Option<(String, String)>, String> {
-        let field = |name: &str| {
-            self.cluster.kubectl(&[
-                "get",
-                "secret",
-                secret,
-                &format!("-ogo-template={{{{base64decode .data.{name}}}}}"),
-            ])
-        };
-        Ok(Some((field("username")?, field("password")?)))
-    }
-
     async fn install(&mut self) -> Outcome {
         let server = "orders.shop".to_owned();
         let secret = Authority::new("test").and_then(|ca| ca.issue(&server)).map_err(|error| error.to_string())?;

@@ -1,4 +1,4 @@
-//! One search cluster in its own namespace, with a client that indexes numbered documents.
+//! One cluster in its own namespace, with a client that writes numbered documents or keys.
 
 use crate::Outcome;
 use crate::cluster::Cluster;
@@ -29,10 +29,10 @@ pub(crate) struct Site {
     /// The values of the Helm release with pools. Null in the other lines.
     pub(crate) values: Value,
     pub(crate) evidence: Evidence,
+    pub(crate) writer: Option<RowWriter>,
     set: &'static str,
     views: watch::Receiver<View>,
     contacts: watch::Receiver<Vec<SocketAddr>>,
-    writer: Option<RowWriter>,
 }
 
 impl Site {
@@ -71,6 +71,19 @@ impl Site {
 
     pub(crate) fn types(&self, begin: &str) -> Result<String, String> {
         self.shell.run(&self.command(begin)?)
+    }
+
+    /// The username and password in this Secret.
+    pub(crate) fn user(&self, secret: &str) -> Result<Option<(String, String)>, String> {
+        let field = |name: &str| {
+            self.cluster.kubectl(&[
+                "get",
+                "secret",
+                secret,
+                &format!("-ogo-template={{{{base64decode .data.{name}}}}}"),
+            ])
+        };
+        Ok(Some((field("username")?, field("password")?)))
     }
 
     /// Scales an example's spec down to a small machine.

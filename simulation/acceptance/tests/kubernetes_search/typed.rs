@@ -6,11 +6,17 @@ use std::process::{Command, Stdio};
 use std::{env, fs, io};
 use tempfile::TempDir;
 
-const PAGES: [&str; 4] = [
+const PAGES: [&str; 10] = [
     include_str!("../../../../docs/databases/search/quick-start.md"),
     include_str!("../../../../docs/databases/search/adopt.md"),
     include_str!("../../../../docs/tasks/install.md"),
     include_str!("../../../../docs/databases/search/configure.md"),
+    include_str!("../../../../docs/databases/etcd/quick-start.md"),
+    include_str!("../../../../docs/databases/etcd/adopt.md"),
+    include_str!("../../../../docs/databases/etcd/operations.md"),
+    include_str!("../../../../docs/databases/etcd/troubleshooting.md"),
+    include_str!("../../../../docs/databases/etcd/backup-restore.md"),
+    include_str!("../../../../docs/tasks/backup.md"),
 ];
 
 /// The first command in the manual that begins with this text.

@@ -62,6 +62,7 @@ fn prefix_prefers_the_suites_of_the_running_command() {
             "kubernetes-parallel",
             "kubernetes-disruptive",
             "kubernetes-search",
+            "kubernetes-etcd",
             "kubernetes-cli",
             "kubernetes-maintenance"
         ]

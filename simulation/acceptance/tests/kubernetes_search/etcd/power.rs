@@ -1,0 +1,110 @@
+//! Nodes that lose their power: one that returns, and a majority that does not.
+
+use super::operations::isolate_leader;
+use super::{approval_in, etcdctl, eventually, keys, node_of, run_pilot};
+use crate::Outcome;
+use crate::cluster::{kubectl, run_hook};
+use crate::observe::View;
+use crate::site::Site;
+use simulation::scenario::{ScenarioError, must, steps};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+pub(super) const NODE_POWER: &str = "PILOT_E2E_NODE_POWER";
+/// How long the test watches that a recovery does not start by itself.
+const HELD_FOR: Duration = Duration::from_secs(8);
+
+/// Nodes without power. Dropping it turns them on again, also after a failure.
+struct Outage<'a>(BTreeSet<&'a str>);
+
+impl<'a> Outage<'a> {
+    /// Turns the nodes off, and waits until Kubernetes has noticed.
+    fn begin(nodes: BTreeSet<&'a str>) -> Result<Self, String> {
+        let outage = Self(nodes);
+        for node in outage.0.iter().copied() {
+            run_hook(NODE_POWER, ["off", node])?;
+        }
+        outage.await_readiness("Unknown")?;
+        Ok(outage)
+    }
+
+    fn await_readiness(&self, status: &str) -> Result<(), String> {
+        let condition = format!("--for=condition=Ready={status}");
+        for node in &self.0 {
+            kubectl(&["wait", &format!("node/{node}"), &condition, "--timeout=600s"], None)?;
+        }
+        Ok(())
+    }
+
+    fn end(&self) -> Result<(), String> {
+        for node in self.0.iter().copied() {
+            run_hook(NODE_POWER, ["on", node])?;
+        }
+        self.await_readiness("True")
+    }
+}
+
+impl Drop for Outage<'_> {
+    fn drop(&mut self) {
+        if let Err(error) = self.end() {
+            eprintln!("the nodes {:?} did not return: {error}", self.0);
+        }
+    }
+}
+
+pub(super) async fn cut_leader(site: &Site) -> Outcome {
+    let (before, members) = etcdctl::await_clean(site, 3).await?;
+    let pod = isolate_leader(site, &before).await?;
+    let outage = Outage::begin(BTreeSet::from([node_of(&before, &pod)?]))?;
+    keys::await_more(site).await?;
+    site.until("a coordinator on another node", |view| view.mesh.coordinator().is_some_and(|(name, _)| name != pod))
+        .await?;
+    drop(outage);
+    let (_, members_after) = etcdctl::await_clean(site, 3).await?;
+    etcdctl::check_same(&members, &members_after)?;
+    keys::await_more(site).await
+}
+
+/// The leader survives. It has every acknowledged key, so the recovery may lose none.
+pub(super) async fn lose_majority(site: &Site) -> Outcome {
+    let (before, members) = etcdctl::await_clean(site, 3).await?;
+    let survivor = isolate_leader(site, &before).await?;
+    let lost: Vec<&str> = before.pods.keys().map(String::as_str).filter(|pod| *pod != survivor).collect();
+    let nodes = lost.iter().map(|pod| node_of(&before, pod)).collect::<Result<BTreeSet<&str>, String>>()?;
+    let outage = Outage::begin(nodes)?;
+    let acknowledged = keys::writer(site)?.acknowledged();
+
+    for pod in &lost {
+        let replace = site.command("pilot replace -n shop orders-3")?.replace("orders-3", &format!("{pod} --yes"));
+        // It refuses for as long as the survivor still reports the member as up.
+        eventually(|| run_pilot(site, &replace).map_err(ScenarioError::from)).await?;
+    }
+    let list = site.command("pilot approve -n shop")?;
+    let approve = eventually(|| approval_in(&run_pilot(site, &list)?).map_err(ScenarioError::from)).await?;
+    must(approve.ends_with(&format!("-recover-{survivor}")), format!("`{approve}` does not recover from {survivor}"))?;
+    tokio::time::sleep(HELD_FOR).await;
+    check_held(&before, &site.view(), &lost)?;
+    must(keys::writer(site)?.acknowledged() == acknowledged, "a minority acknowledged a write")?;
+
+    run_pilot(site, &approve)?;
+    let (_, recovered) = etcdctl::await_clean(site, 3).await?;
+    for pod in lost {
+        must(recovered.voters.get(pod) != members.voters.get(pod), format!("{pod} votes under its old ID"))?;
+    }
+    keys::await_more(site).await?;
+
+    // The old volumes return with their nodes, and must change nothing.
+    drop(outage);
+    let (_, members_after) = etcdctl::await_clean(site, 3).await?;
+    etcdctl::check_same(&recovered, &members_after)
+}
+
+/// Checks that the lost members have neither started on their empty volumes nor been retired.
+fn check_held(before: &View, now: &View, lost: &[&str]) -> Outcome {
+    for pod in lost {
+        must(now.mesh.database_pid(pod).is_none(), format!("{pod} started without an approval"))?;
+        let id = before.mesh.identity(pod).ok_or_else(|| format!("{pod} had no ID"))?;
+        must(!steps::is_retired(&now.mesh, &id), format!("{pod} was retired without an approval"))?;
+    }
+    Ok(())
+}
