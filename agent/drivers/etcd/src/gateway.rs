@@ -91,26 +91,26 @@ impl Gateway {
         matches!(self.login, Login::NotNeeded)
     }
 
-    /// Drops the token, so that the next login notices a changed Secret, or that authentication was disabled.
-    pub(crate) fn log_out(&mut self) {
-        if matches!(self.login, Login::Token(_)) {
-            self.login = Login::NotTried;
-        }
+    /// Whether it holds a token.
+    pub(crate) fn is_logged_in(&self) -> bool {
+        matches!(self.login, Login::Token(_))
     }
 
-    /// Logs in, unless that is done. While authentication is disabled, it asks again each time.
+    /// Logs in with the Secret as it is now, if there is one. An earlier token is kept unless etcd refuses the password.
     pub(crate) async fn log_in(&mut self) -> Result<(), ApiError> {
-        let (Some(secret), Login::NotTried | Login::NotNeeded) = (&self.credentials, &self.login) else {
-            return Ok(());
-        };
+        let Some(secret) = &self.credentials else { return Ok(()) };
         let user = Credentials::read(secret).map_err(|error| ApiError::Denied(error.to_string()))?;
         let body = json!({ "name": user.username, "password": user.password });
-        self.login = Login::NotTried;
-        self.login = match self.post::<Value>("auth/authenticate", &body).await {
-            Ok(answer) => Login::Token(answer["token"].as_str().unwrap_or_default().to_owned()),
-            Err(error) if error.says("authentication is not enabled") => Login::NotNeeded,
-            Err(error) => return Err(error),
-        };
+        match self.post::<Value>("auth/authenticate", None, &body).await {
+            Ok(answer) => self.login = Login::Token(answer["token"].as_str().unwrap_or_default().to_owned()),
+            Err(error) if error.says("authentication is not enabled") => self.login = Login::NotNeeded,
+            Err(error) => {
+                if matches!(error, ApiError::Denied(_)) {
+                    self.login = Login::NotTried;
+                }
+                return Err(error);
+            }
+        }
         Ok(())
     }
 
@@ -119,14 +119,14 @@ impl Gateway {
         if matches!(self.login, Login::NotTried) {
             self.log_in().await?;
         }
-        match self.post(path, &body).await {
+        match self.post(path, self.token(), &body).await {
             Err(error) if STALE_TOKEN.iter().any(|words| error.says(words)) => {
                 if self.credentials.is_none() {
                     return Err(ApiError::Denied("the cluster needs a password, but the pilot has none".to_owned()));
                 }
                 self.login = Login::NotTried;
                 self.log_in().await?;
-                self.post(path, &body).await
+                self.post(path, self.token(), &body).await
             }
             result => result,
         }
@@ -163,8 +163,13 @@ impl Gateway {
         }
     }
 
-    async fn post<T: DeserializeOwned>(&mut self, path: &'static str, body: &Value) -> Result<T, ApiError> {
-        let (url, token) = (format!("/v3/{path}"), self.token());
+    async fn post<T: DeserializeOwned>(
+        &mut self,
+        path: &'static str,
+        token: Option<String>,
+        body: &Value,
+    ) -> Result<T, ApiError> {
+        let url = format!("/v3/{path}");
         let (status, answer) = self.connection.exchange(Method::POST, &url, token.as_deref(), body.to_string()).await?;
         if status.is_success() {
             return serde_json::from_slice(&answer).map_err(|_| ApiError::Unreadable(path));

@@ -13,8 +13,9 @@ use tokio::time::Instant;
 /// The limit for each request of a probe.
 const REQUEST_WITHIN: Duration = Duration::from_millis(1500);
 /// The limit for a login, which hashes the password.
-const LOGIN_WITHIN: Duration = Duration::from_secs(3);
-/// A token does not expire while it is in use, so the pilot logs in again this often.
+const LOGIN_WITHIN: Duration = Duration::from_secs(6);
+/// A token does not expire while it is in use, so the pilot logs in again this often. It then notices a changed Secret,
+/// or that authentication was disabled.
 const LOGIN_EVERY: Duration = Duration::from_secs(60);
 /// A member stays ready for this long without a successful read, so that an election does not empty the Service.
 const ELECTION: Duration = Duration::from_secs(6);
@@ -24,7 +25,7 @@ pub(crate) struct Prober {
     metrics: Connection,
     peer_ports: PeerPorts,
     gateway: Gateway,
-    logged_out: Instant,
+    logged_in: Instant,
     last_read: Option<Instant>,
     /// The alarms at that read.
     status: Status,
@@ -42,7 +43,7 @@ pub(crate) struct Probe {
 
 impl Prober {
     pub(crate) fn new(metrics: Connection, peer_ports: PeerPorts, gateway: Gateway) -> Self {
-        Self { metrics, peer_ports, gateway, logged_out: Instant::now(), last_read: None, status: Status::default() }
+        Self { metrics, peer_ports, gateway, logged_in: Instant::now(), last_read: None, status: Status::default() }
     }
 
     /// Whether the process has ever served.
@@ -78,13 +79,23 @@ impl Prober {
         Ok(Probe { seen, entries, metrics, cluster_version, is_corrupt: self.status.has(CORRUPT) })
     }
 
-    async fn read(&mut self, seen: &mut Observation) {
-        if self.logged_out.elapsed() >= LOGIN_EVERY {
-            self.gateway.log_out();
-            self.logged_out = Instant::now();
+    async fn log_in_if_due(&mut self) -> Result<(), ApiError> {
+        if self.gateway.is_logged_in() && self.logged_in.elapsed() < LOGIN_EVERY {
+            return Ok(());
         }
+        self.logged_in = Instant::now();
+        let has_token = self.gateway.is_logged_in();
+        let limit = if has_token { REQUEST_WITHIN } else { LOGIN_WITHIN };
+        match within(limit, self.gateway.log_in()).await {
+            // A busy server may not hash a password in time, and still serve.
+            Err(ApiError::TimedOut) if has_token => Ok(()),
+            result => result,
+        }
+    }
+
+    async fn read(&mut self, seen: &mut Observation) {
         let read = async {
-            within(LOGIN_WITHIN, self.gateway.log_in()).await?;
+            self.log_in_if_due().await?;
             self.status = within(REQUEST_WITHIN, Status::read(&mut self.gateway)).await?;
             within(REQUEST_WITHIN, self.gateway.catch_up()).await
         };
