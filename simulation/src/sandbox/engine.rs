@@ -169,6 +169,10 @@ pub struct Sandbox {
     contacts: watch::Sender<Vec<SocketAddr>>,
 }
 
+// The released type has these traits, which `dyn Server` lacks. A server only describes how its pods start.
+impl std::panic::UnwindSafe for Sandbox {}
+impl std::panic::RefUnwindSafe for Sandbox {}
+
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
