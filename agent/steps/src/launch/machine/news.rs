@@ -134,6 +134,9 @@ impl Machine {
     fn database_ended(&mut self, now: Timestamp, since: Timestamp, end: &End, asked: bool) {
         // One that has left may end by itself.
         let unintended = !asked && !self.left();
+        // A database may exit cleanly on its removal before the leave program reports it. That is no crash, but the
+        // database is started again if the leave then fails.
+        let exited_on_removal = self.leave_job.is_some() && end.code == Some(0);
         let care = self.care().clone();
         self.accounts.ended(
             now,
@@ -141,7 +144,7 @@ impl Machine {
             ProcessEnd {
                 code: end.code,
                 signal: end.signal,
-                unintended,
+                unintended: unintended && !exited_on_removal,
                 out_of_memory: end.out_of_memory,
                 ran: now.since(since).into(),
             },
