@@ -22,6 +22,7 @@ use policies::policy::Policy;
 use protocol::admin::AdminReport;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotId;
+use protocol::job::JobState;
 use protocol::launcher::LauncherStatus;
 use protocol::report::Report;
 use protocol::time::Timestamp;
@@ -43,6 +44,10 @@ const IDLE_REFRESH_INTERVAL: Duration = Duration::from_millis(900);
 const STATE_WRITER: &str = "the state file writer";
 /// How long shutdown waits for pending writes.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+fn job_state(report: &Report) -> Option<JobState> {
+    report.jobs.own.as_ref().map(|job| job.state)
+}
 
 /// A started agent.
 pub(super) struct Agent<M: Machine> {
@@ -111,6 +116,10 @@ impl<M: Machine> Agent<M> {
                 self.log_phase_change(&report);
                 let has_admin_news = is_admin_news(self.last_admin_report.as_ref(), outcome.admin.as_ref());
                 self.last_admin_report = outcome.admin;
+                // Otherwise the endpoints could show a job as running here after the next member has started it.
+                if self.last_report.as_ref().and_then(job_state) != job_state(&report) {
+                    self.refresh_endpoints();
+                }
                 self.publish(&report, has_admin_news);
                 self.push_news(report, has_admin_news);
                 // The state machine holds back a report that follows too soon.

@@ -6,6 +6,7 @@ pub use crate::database::cassandra::scenario::cleanup::{
 
 use super::{PATIENCE, Snapshot, Stage, StoryError, must};
 use protocol::job::{JobKind, JobState, JobStatus};
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 /// Follows an outstanding cleanup to its end. Does nothing for a database that needs none.
@@ -19,10 +20,14 @@ pub async fn follow(stage: &mut Stage) -> Result<(), StoryError> {
     }
     let (begun, members) = (Instant::now(), seen.pods.len());
     let mut most_at_once = 0;
+    let mut running_before = BTreeSet::new();
     stage
         .until("the cleanup to finish", PATIENCE, |seen| {
             let is_running = |pod: &&String| status(seen, pod).is_some_and(|own| own.state == JobState::Running);
-            most_at_once = most_at_once.max(seen.states.keys().filter(is_running).count());
+            let running: BTreeSet<String> = seen.states.keys().filter(is_running).cloned().collect();
+            // The pilots answer at different moments, so one observation can show a member and its successor.
+            most_at_once = most_at_once.max(running.intersection(&running_before).count());
+            running_before = running;
             let job = seen.coordinator().and_then(|(name, _)| seen.states.get(&name)?.jobs.first());
             if let Some(member) = job.and_then(|job| job.member.as_ref()) {
                 stage.say(format!("cleanup removes the data that {member} no longer owns"));
