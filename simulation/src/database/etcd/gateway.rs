@@ -26,6 +26,8 @@ pub(super) const TRANSACTION: &str = "/v3/kv/txn";
 pub(super) const PATIENT: Duration = Duration::from_secs(30);
 /// A member without a leader does not answer at all, so the first attempt is short. Each timeout doubles the limit.
 const FIRST_ATTEMPT: Duration = Duration::from_millis(250);
+/// Checking a password takes long, and a login that is cancelled costs the server as much as one that ends.
+const LOGIN_WITHIN: Duration = Duration::from_secs(2);
 const RETRY_AFTER: Duration = Duration::from_millis(20);
 
 type Connection = SendRequest<Full<Bytes>>;
@@ -79,7 +81,7 @@ impl Gateway {
     /// Sends a request at most once.
     pub(super) async fn ask_once(&self, path: &str, body: &Value, within: Duration) -> Result<Value, GatewayError> {
         let (position, member) = self.member()?;
-        let result = timeout(within, self.post(member, path, body)).await.unwrap_or(Err(GatewayError::Timeout));
+        let result = self.post(member, path, body, within).await;
         if result.is_err() {
             // Concurrent requests that fail on the same member move on by only one.
             self.current.fetch_max(position + 1, Ordering::Relaxed);
@@ -91,7 +93,7 @@ impl Gateway {
     pub(super) async fn cluster_version(&self) -> Result<String, GatewayError> {
         let (_, member) = self.member()?;
         let request = self.send(member, Method::GET, "/version", None, String::new());
-        let versions = timeout(PATIENT, request).await.unwrap_or(Err(GatewayError::Timeout))?;
+        let versions = limited(PATIENT, request).await?;
         Ok(versions["etcdcluster"].as_str().unwrap_or_default().to_owned())
     }
 
@@ -102,14 +104,20 @@ impl Gateway {
         Ok((position, self.members[index]))
     }
 
-    async fn post(&self, member: SocketAddr, path: &str, body: &Value) -> Result<Value, GatewayError> {
-        let token = self.log_in(member).await?;
-        let result = self.send(member, Method::POST, path, token, body.to_string()).await;
+    async fn post(
+        &self,
+        member: SocketAddr,
+        path: &str,
+        body: &Value,
+        within: Duration,
+    ) -> Result<Value, GatewayError> {
+        let token = limited(within.max(LOGIN_WITHIN), self.log_in(member)).await?;
+        let result = limited(within, self.send(member, Method::POST, path, token.clone(), body.to_string())).await;
         // A token expires, and does not survive a restart, a restore or a change of the users.
         if let Err(GatewayError::Refused { message, .. }) = &result
             && message.contains("auth")
         {
-            *self.token.lock().await = None;
+            self.token.lock().await.take_if(|current| Some(&*current) == token.as_ref());
         }
         result
     }
@@ -176,6 +184,13 @@ impl Gateway {
         let (connector, server) = tls.connector()?;
         speak_http(connector.connect(server, stream).await?).await
     }
+}
+
+async fn limited<T>(
+    within: Duration,
+    request: impl Future<Output = Result<T, GatewayError>>,
+) -> Result<T, GatewayError> {
+    timeout(within, request).await.unwrap_or(Err(GatewayError::Timeout))
 }
 
 async fn speak_http(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Result<Connection, ClientError> {

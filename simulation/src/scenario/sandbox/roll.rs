@@ -34,12 +34,14 @@ pub async fn roll_by(
     change(&stage.sandbox)?;
     shared::await_rollout(stage, &before, members).await?;
     let writes = audit::record_writes(stage, since)?;
-    let restarts: BTreeSet<String> = writes
+    let mut restarts: Vec<&IntentKind> = writes
         .iter()
         .filter_map(|w| w.record.intent.as_ref())
-        .filter(|i| matches!(i.kind, IntentKind::Restart { .. }))
-        .map(|i| i.operation.to_string())
+        .map(|i| &i.kind)
+        .filter(|kind| matches!(kind, IntentKind::Restart { .. }))
         .collect();
+    // A postponed restart is opened again for the same pod. A second restart would name the new pod.
+    restarts.dedup();
     must(restarts.len() == members, format!("{members} restarts were to be recorded, there were {restarts:?}"))?;
     let evicted: Vec<String> = audit::entries(stage, since)
         .into_iter()

@@ -29,6 +29,7 @@ pub(super) async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryEr
 /// The members that return have their old volumes, whose member IDs etcd has removed.
 pub(super) async fn scale_to_one_and_back(stage: &mut Stage) -> Result<(), StoryError> {
     let before = await_clean(stage).await?;
+    scale(stage, 2).await?;
     scale(stage, 1).await?;
     scale(stage, 3).await?;
     for pod in [stage.pod_name(1), stage.pod_name(2)] {

@@ -55,6 +55,20 @@ fn a_leave_program_that_succeeds_after_its_database_ended_has_succeeded() {
 }
 
 #[test]
+fn only_a_clean_exit_during_a_leave_is_no_crash() {
+    let crashes = |is_leaving: bool, code: i32| {
+        let mut world = World::new();
+        world.accepted(start("pod", Some("me")));
+        if is_leaving {
+            world.accepted(leave("op"));
+        }
+        world.database_ends(Some(code), None);
+        world.accounts.unintended_ends
+    };
+    assert_eq!([crashes(true, 0), crashes(true, 1), crashes(false, 0)], [0, 1, 1]);
+}
+
+#[test]
 fn one_that_has_left_stays_for_its_peers_word_also_where_its_database_ended_by_itself() {
     let ended = |by_the_end: fn(&mut World)| {
         let mut world = World::new();
