@@ -104,6 +104,7 @@ fn members_that_would_change_are_not_adopted() {
         ("--data-dir=/var/lib/etcd", "--data-dir=/tmp/etcd", "any restart loses it"),
         ("--data-dir=/var/lib/etcd", "--data-dir=/var/lib/etcd/$(POD_NAME)", "a fixed directory"),
         ("--snapshot-count=20000", "--wal-dir=/var/lib/etcd/wal", "write-ahead log"),
+        ("--snapshot-count=20000", "--enable-v2", "keys of the v2 API"),
         ("--snapshot-count=20000", "--force-new-cluster", "removes all other members"),
         ("http://$(POD_NAME).orders.shop.svc:2380", "http://10.0.0.1:2380", "etcdctl member update"),
         ("0.0.0.0:2379", "0.0.0.0:4001", "port 2379"),

@@ -2,7 +2,7 @@
 
 use crate::probe::{Probe, Prober};
 use crate::volume::{CLUSTER_VERSION, PEER_URL};
-use crate::{Etcd, Shared, hashes, lock};
+use crate::{Etcd, Shared, alarms, hashes, lock};
 use driver_core::{Driver, Look, notes};
 use policies::database::etcd::DATA_INCONSISTENT;
 use protocol::admin::{AdminReport, ClusterHealth, HealthLevel};
@@ -24,8 +24,6 @@ const BUSY_PROBE_EVERY: Duration = Duration::from_millis(200);
 const BUSY_FOR: Duration = Duration::from_secs(30);
 /// The longest time until a difference is checked again, or a new pilot of the leader compares for the first time.
 const RECHECK_EVERY: Duration = Duration::from_secs(60);
-const CORRUPT: &str = "etcd has raised its CORRUPT alarm and refuses writes: run `pilot replace` for the member that `etcdctl \
-                       alarm list` names, then `etcdctl alarm disarm`";
 
 /// The process that is being probed.
 pub(crate) struct Watched {
@@ -109,7 +107,8 @@ impl Etcd {
         let mut report = probe.seen.report();
         let mut shared = self.shared();
         self.compare_if_due(&probe, &mut shared);
-        let difference = if probe.is_corrupt { Some(CORRUPT.to_owned()) } else { shared.hashes.difference.clone() };
+        let difference = shared.hashes.difference.clone();
+        let difference = if probe.is_corrupt { Some(alarms::describe_corrupt(difference)) } else { difference };
         if let Some(message) = difference {
             let level = if probe.is_corrupt { HealthLevel::Unavailable } else { HealthLevel::Degraded };
             let level = report.health.as_ref().map_or(level, |health| health.level.max(level));
@@ -146,10 +145,10 @@ impl Etcd {
         });
     }
 
-    /// The leader's pilot compares. A pilot that has found a difference goes on until that is gone.
+    /// The leader's pilot compares. So does every pilot that knows of a difference, until that is gone.
     fn compare_if_due(&self, probe: &Probe, shared: &mut Shared) {
         let check = &mut shared.hashes;
-        let has_difference = check.difference.is_some();
+        let has_difference = check.difference.is_some() || probe.is_corrupt;
         let is_routine = check.has_run && !has_difference;
         let every = if is_routine { self.compare_every } else { self.compare_every.min(RECHECK_EVERY) };
         let is_due = check.last.get_or_insert_with(Instant::now).elapsed() >= every;

@@ -84,7 +84,13 @@ fn flags(launch: &Launch, version: &Version, cluster: String, inherited: &[(Stri
     if !is_at_least(version, "3.5") && given("pre-vote").is_none() {
         set("pre-vote", "true");
     }
+    flags.retain(|flag, value| !is_obsolete(version, flag, value));
     flags
+}
+
+/// Whether this setting of the v2 API, which 3.6 has removed, would make the server exit.
+fn is_obsolete(version: &Version, flag: &str, value: &str) -> bool {
+    is_at_least(version, "3.6") && (flag == "enable-v2" || (flag, value) == ("v2-deprecation", "not-yet"))
 }
 
 /// The flag that a variable stands for.
@@ -156,5 +162,13 @@ mod tests {
         for variable in dropped {
             assert!(!is_passed_on(variable, &flags), "{variable}");
         }
+    }
+
+    #[test]
+    fn settings_of_the_v2_api_are_dropped_from_3_6_on() {
+        let [old, new] = ["3.5.16", "3.6.0"].map(|version| Version::parse(version).unwrap());
+        assert!(!is_obsolete(&old, "enable-v2", "false"));
+        assert!(is_obsolete(&new, "enable-v2", "false") && is_obsolete(&new, "v2-deprecation", "not-yet"));
+        assert!(!is_obsolete(&new, "v2-deprecation", "write-only"));
     }
 }

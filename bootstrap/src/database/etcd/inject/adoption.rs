@@ -24,6 +24,13 @@ pub(super) fn check(judge: &mut Judge<'_>, launch: &Launch) {
         );
         judge.object(&keys(&["spec", "podManagementPolicy"]), "OrderedReady", rule, &remedy);
     }
+    if judge.set.text_at(&["spec", "updateStrategy", "type"]) != Some("OnDelete") {
+        judge.notes.push(
+            "once the adoption is complete, set updateStrategy to OnDelete. Until then Kubernetes restarts the pods by ordinal, \
+             and reverting a paused upgrade can stop two members"
+                .to_owned(),
+        );
+    }
     if !launch.script.is_empty() {
         judge
             .notes

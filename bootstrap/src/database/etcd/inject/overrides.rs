@@ -41,6 +41,10 @@ fn check_modes(judge: &mut Judge<'_>, launch: &Launch, options: &Options) {
         let rule = "be absent, because it removes all other members at every start";
         launch.refuse(judge, "force-new-cluster", rule, "finish the recovery, and remove it");
     }
+    if launch.is_on("enable-v2") {
+        let rule = "be off, because no backup or recovery has the keys of the v2 API";
+        launch.refuse(judge, "enable-v2", rule, "move those keys and their clients to the v3 API first");
+    }
     if launch.get("proxy").is_some_and(|mode| mode != "off") {
         launch.refuse(judge, "proxy", "run a member, not a proxy", "inject the members' StatefulSet instead");
     }
