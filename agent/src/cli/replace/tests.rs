@@ -104,7 +104,7 @@ fn unsafe_replacement_is_refused_with_the_reason() {
 }
 
 /// The risk of the plan for a database of voters, after each listed member has sent its report.
-fn risk(reports: &[(u32, Value)], change: fn(&mut Observed)) -> Result<Risk, String> {
+fn risk(reports: &[(usize, Value)], change: fn(&mut Observed)) -> Result<Risk, String> {
     let mut observed = Observed { can_recover: true, ..dead_node() };
     for (ordinal, report) in reports {
         let report: AdminReport = serde_json::from_value(report.clone()).expect("a report");
