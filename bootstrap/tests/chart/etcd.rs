@@ -96,6 +96,7 @@ fn specs_that_cannot_work_are_refused() {
     for (fields, expected) in [
         ("settings: {listen-client-http-urls: x}", "managed by the pilot"),
         ("settings: {force-new-cluster: true}", "managed by the pilot"),
+        ("settings: {enable-v2: true}", "keys of the v2 API"),
         ("settings: {--snapshot-count: 1}", "without leading dashes"),
         ("settings: {snapshot-cont: 1}", "did you mean snapshot-count?"),
         ("settings: {heartbeat-interval: 100ms}", "a whole number"),

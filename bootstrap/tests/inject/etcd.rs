@@ -150,6 +150,15 @@ fn client_authority_keeps_requiring_certificates() {
 }
 
 #[test]
+fn client_certificates_are_refused_beside_passwords() {
+    let options = Options { tls: Some("tls".into()), ..with_user() };
+    for flag in ["--client-cert-auth", "--trusted-ca-file=/ca"] {
+        let text = with_flags(flag).replace("http://0.0.0.0:2379", "https://0.0.0.0:2379");
+        assert_refused(&text, &options, "Common Name");
+    }
+}
+
+#[test]
 fn chart_is_adopted_with_its_own_peer_certificate() {
     let done = inject_file(CHART, "orders.yaml", &with_user()).unwrap();
     let driver = driver(&done.after);

@@ -151,3 +151,74 @@ impl Etcd {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::metrics::Metrics;
+    use crate::settings::{Parsed, Settings};
+    use bootstrap::database::etcd::CLIENT_PORT;
+    use driver_core::DriverArgs;
+    use protocol::id::{DatabaseIdentity, PilotName};
+    use std::net::Ipv4Addr;
+    use steps::database::etcd::observe::Observation;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    fn driver() -> Etcd {
+        Etcd::new(&DriverArgs::default(), &Settings::default(), &Parsed::default())
+    }
+
+    /// The address of a gateway that refuses one call of this path with this message.
+    async fn refusing(path: &'static str, message: &'static str) -> IpAddr {
+        // The port is fixed, so each gateway needs an address of its own.
+        let address = IpAddr::V4(Ipv4Addr::new(127, 254, rand::random(), rand::random()));
+        let listener = TcpListener::bind((address, CLIENT_PORT)).await.unwrap();
+        tokio::spawn(async move {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut request: Vec<u8> = Vec::new();
+            while !request.ends_with(b"}") {
+                request.push(stream.read_u8().await.unwrap());
+            }
+            assert!(request.starts_with(format!("POST /v3/{path} ").as_bytes()), "the call is not {path}");
+            let body = json!({ "message": format!("etcdserver: {message}") }).to_string();
+            let response = format!("HTTP/1.1 400 Bad Request\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+            stream.write_all(response.as_bytes()).await.unwrap();
+        });
+        address
+    }
+
+    #[tokio::test]
+    async fn repeated_hand_over_counts_as_done() {
+        let etcd = driver();
+        for (message, is_done) in [("not leader", true), ("bad leader transferee", false)] {
+            let address = refusing("maintenance/transfer-leadership", message).await;
+            let successor = Successor::new(PilotName::parse("orders-1").unwrap(), DatabaseIdentity::new("b2"), address);
+            assert_eq!(etcd.hand_over(&successor, address).await.is_ok(), is_done, "{message}");
+        }
+    }
+
+    #[tokio::test]
+    async fn repeated_compaction_counts_as_done() {
+        let etcd = driver();
+        let probe = Probe {
+            seen: Observation::new(DatabaseIdentity::new("a1"), Vec::new()),
+            entries: Vec::new(),
+            metrics: Metrics::default(),
+            cluster_version: None,
+            is_corrupt: false,
+        };
+        for (message, is_done) in [("mvcc: required revision has been compacted", true), ("no leader", false)] {
+            let address = refusing("kv/compaction", message).await;
+            assert_eq!(etcd.do_maintenance(COMPACT, &probe, address).await.is_ok(), is_done, "{message}");
+        }
+    }
+
+    #[tokio::test]
+    async fn member_list_is_not_read_without_a_quorum() {
+        let address = refusing("kv/range", "no leader").await;
+        let mut voter = Voter::new(driver().gateway(address));
+        let error = voter.list().await.unwrap_err();
+        assert!(error.says("no leader"), "{error}");
+    }
+}

@@ -81,6 +81,7 @@ mod tests {
         let gate = |new, old| missed_gate(&Version::parse(new).unwrap(), &Version::parse(old).unwrap());
         assert!(gate("3.6.16", "3.5.16").unwrap().contains("3.5.32"));
         assert!(gate("3.7.0", "3.6.9").unwrap().contains("3.6.11"));
+        assert!(gate("3.7.0", "3.5.32").unwrap().contains("3.6.11"));
         for (new, old) in [("3.5.16", "3.4.23"), ("3.6.16", "3.5.32"), ("3.6.16", "3.6.1"), ("3.7.1", "3.7.0")] {
             assert_eq!(gate(new, old), None);
         }

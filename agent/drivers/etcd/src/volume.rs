@@ -210,6 +210,17 @@ mod tests {
     }
 
     #[test]
+    fn database_file_of_a_failed_join_is_moved_aside() {
+        let pod = Pod::new();
+        let files = files(&pod);
+        fs::write(pod.at("data/member/snap/db"), "x").unwrap();
+        files.clear_leftovers().unwrap();
+        assert!(!files.member_dir().exists());
+        let kept = fs::read_dir(files.root.join("retired")).unwrap().next().unwrap().unwrap().path();
+        assert_eq!(fs::read_to_string(kept.join("member/snap/db")).unwrap(), "x");
+    }
+
+    #[test]
     fn data_in_another_directory_or_with_a_damaged_log_is_not_empty() {
         for path in ["data/default.etcd/member/wal/0-0.wal", "data/member/wal/0-0.wal"] {
             let pod = Pod::new();

@@ -25,13 +25,23 @@ pub(super) fn create(layout: &Layout, octet: u8) -> io::Result<()> {
         fs::write(directory.join("username"), user)?;
         fs::write(directory.join("password"), format!("{:032x}", rand::random::<u128>()))?;
     }
-    let mut hosts: Vec<String> = addresses::certified(octet).iter().map(IpAddr::to_string).collect();
-    hosts.push(SERVER_NAME.to_owned());
     let authority = Authority::new("sandbox").map_err(io::Error::other)?;
     for name in [RENEWED_TLS, TLS] {
-        authority.issue_for_hosts(hosts.clone()).map_err(io::Error::other)?.mount(&secret(layout, name))?;
+        authority.issue_for_hosts(hosts(octet)).map_err(io::Error::other)?.mount(&secret(layout, name))?;
     }
     Ok(())
+}
+
+/// A certificate for the same hosts, from an authority that no member trusts yet.
+pub(super) fn of_new_authority(octet: u8) -> io::Result<Secret> {
+    let authority = Authority::new("successor").map_err(io::Error::other)?;
+    authority.issue_for_hosts(hosts(octet)).map_err(io::Error::other)
+}
+
+fn hosts(octet: u8) -> Vec<String> {
+    let mut hosts: Vec<String> = addresses::certified(octet).iter().map(IpAddr::to_string).collect();
+    hosts.push(SERVER_NAME.to_owned());
+    hosts
 }
 
 pub(super) fn certificate(layout: &Layout, name: &str) -> io::Result<Secret> {

@@ -133,3 +133,27 @@ fn root_token(key: &str) -> String {
     let signature = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()), signed.as_bytes());
     format!("{signed}.{}", encode(signature.as_ref()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::cluster_flags;
+    use crate::Etcd;
+    use crate::launch::WithoutLog;
+    use crate::settings::{Parsed, Settings};
+    use driver_core::DriverArgs;
+    use std::net::Ipv4Addr;
+    use std::path::Path;
+
+    #[test]
+    fn two_clusters_at_the_same_url_get_different_tokens() {
+        let settings = Settings { domain: Some("orders-members.shop.svc".to_owned()), ..Settings::default() };
+        let etcd = Etcd::new(&DriverArgs::default(), &settings, &Parsed::default());
+        let launch = etcd.launch(Ipv4Addr::LOCALHOST.into(), WithoutLog::Form).unwrap();
+        let token = || {
+            let flags = cluster_flags(&launch, Path::new("/staged"));
+            flags.into_iter().find(|flag| flag.starts_with("--initial-cluster-token=")).unwrap()
+        };
+        let (first, second) = (token(), token());
+        assert_ne!(first, second);
+    }
+}

@@ -136,6 +136,12 @@ mod tests {
     }
 
     #[test]
+    fn no_learner_is_added_while_a_voter_is_down() {
+        let next = join(&[voter("a"), voter("b"), down("c")], "http://d");
+        assert_eq!(next, Next::Refuse("the voter c is down".to_owned()));
+    }
+
+    #[test]
     fn only_a_learner_that_is_down_gives_way() {
         let learner = Member { is_learner: true, ..voter("b") };
         assert!(matches!(join(&[voter("a"), learner.clone()], "http://c"), Next::Refuse(_)));

@@ -99,6 +99,7 @@ pub const SECURITY: &[Story] = &[
     WRITE,
     (Members(3), "access_needs_tls_and_a_password", |s| Box::pin(security::access_is_restricted(s))),
     (Members(3), "renewed_certificate_needs_no_restart", |s| Box::pin(security::certificate_is_reloaded(s))),
+    (Members(3), "new_ca_takes_two_rolling_restarts", |s| Box::pin(security::authority_is_changed(s))),
     SCALE_OUT,
     SCALE_IN,
     ROLL,

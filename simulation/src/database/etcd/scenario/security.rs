@@ -1,9 +1,10 @@
 //! Passwords and TLS.
 
-use super::{admin, await_clean, contacts, eventually, items};
+use super::{admin, await_clean, contacts, eventually, items, keys, operations};
 use crate::database::etcd::etcdctl::etcdctl;
 use crate::database::etcd::gateway::{Gateway, GatewayError, PATIENT, RANGE, everything};
-use crate::database::etcd::secrets::{RENEWED_TLS, TLS, certificate};
+use crate::database::etcd::secrets::{RENEWED_TLS, TLS, certificate, of_new_authority};
+use crate::sandbox::certificates::Secret;
 use crate::sandbox::client::{Rest, WriterSettings};
 use crate::sandbox::secrets::secret;
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
@@ -74,19 +75,51 @@ pub(super) async fn access_is_restricted(stage: &mut Stage) -> Result<(), StoryE
 
 pub(super) async fn certificate_is_reloaded(stage: &mut Stage) -> Result<(), StoryError> {
     let (before, begun) = (await_clean(stage).await?, Instant::now());
-    let layout = &stage.sandbox.options().layout;
-    let renewed = certificate(layout, RENEWED_TLS).map_err(failed)?;
-    renewed.mount(&secret(layout, TLS)).map_err(failed)?;
-    let renewed = CertificateDer::from_pem_slice(renewed.certificate.as_bytes()).map_err(failed)?;
+    let renewed = certificate(&stage.sandbox.options().layout, RENEWED_TLS).map_err(failed)?;
+    mount(stage, &renewed)?;
+    await_served(stage, &renewed).await?;
+    await_clean(stage).await?.must_run(&before.pids_but(""), "by the new certificate")?;
+    stage.evidence.step("certificate renewed", begun.elapsed(), None, "served by every member, without a restart");
+    Ok(())
+}
+
+/// The manual's procedure for a new CA, which etcd reads only when it starts.
+pub(super) async fn authority_is_changed(stage: &mut Stage) -> Result<(), StoryError> {
+    let (before, begun) = (await_clean(stage).await?, Instant::now());
+    let old = certificate(&stage.sandbox.options().layout, TLS).map_err(failed)?;
+    let new = of_new_authority(stage.sandbox.options().octet).map_err(failed)?;
+    let both = format!("{}{}", old.authority, new.authority);
+
+    mount(stage, &Secret { authority: both.clone(), ..old })?;
+    // The client reads `ca.crt` when it starts, too.
+    keys::write(stage).await?;
+    operations::rolling_restart(stage).await?;
+
+    mount(stage, &Secret { authority: both, ..new.clone() })?;
+    await_served(stage, &new).await?;
+
+    mount(stage, &new)?;
+    operations::rolling_restart(stage).await?;
+    shared::check_same_members(&before, &await_clean(stage).await?)?;
+    keys::write(stage).await?;
+    stage.evidence.step("CA changed", begun.elapsed(), None, "two rolling restarts; the same members, and all keys");
+    Ok(())
+}
+
+fn mount(stage: &Stage, entries: &Secret) -> Result<(), StoryError> {
+    entries.mount(&secret(&stage.sandbox.options().layout, TLS)).map_err(failed)
+}
+
+/// Waits until every member presents this Secret's certificate.
+async fn await_served(stage: &Stage, entries: &Secret) -> Result<(), StoryError> {
+    let expected = CertificateDer::from_pem_slice(entries.certificate.as_bytes()).map_err(failed)?;
     let settings = admin(stage)?;
     for member in contacts(stage) {
         eventually(async || {
             let served = Rest::new(&[member], &settings).server_certificate().await?;
-            must(served == *renewed, format!("{member} serves the old certificate"))
+            must(served == *expected, format!("{member} serves the old certificate"))
         })
         .await?;
     }
-    await_clean(stage).await?.must_run(&before.pids_but(""), "by the new certificate")?;
-    stage.evidence.step("certificate renewed", begun.elapsed(), None, "served by every member, without a restart");
     Ok(())
 }
