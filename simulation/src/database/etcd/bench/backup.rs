@@ -1,22 +1,26 @@
-//! A backup against `etcdctl snapshot save` and `rclone copy`, both to a local directory, and the pilots' memory afterwards.
+//! A backup to a local directory and its restore, at two sizes. The backup is compared with `etcdctl snapshot save` and `rclone copy`.
 
-use super::{figure, ratios};
+use super::memory::with_peak;
+use super::{MEMBERS, figure};
 use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::{BenchError, Mesh};
-use crate::bench::process;
 use crate::database::etcd::etcdctl::{command, run};
-use crate::database::etcd::gateway::{DELETE, Gateway, PATIENT, PUT, encode, everything};
+use crate::database::etcd::gateway::{DELETE, Gateway, PATIENT, PUT, RANGE, encode, everything, number};
 use crate::sandbox::backups::folder;
 use crate::sandbox::client::WriterSettings;
 use crate::scenario::sandbox::backup::run_pilot;
-use crate::scenario::sandbox::{StoryError, failed};
+use crate::scenario::sandbox::{StoryError, failed, must};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::json;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::process::Command;
 
 /// The most that a backup should take, as a multiple of the two tools' time.
 const AIM: f64 = 1.25;
+/// The ratio of the two sizes, which is also the most that the times should grow.
+const GROWTH: u32 = 10;
+/// The most megabytes that an agent should have resident.
+const MEMORY_AIM: f64 = 64.0;
 const KEYS_PER_MEGABYTE: u32 = 10;
 const VALUE_BYTES: usize = 100_000;
 
@@ -25,35 +29,57 @@ pub(super) async fn check_prerequisites() -> Result<(), BenchError> {
     found.map(drop).map_err(|error| BenchError::Ended(format!("{error}: apt install rclone")))
 }
 
-pub(super) async fn measure(
-    mesh: &Mesh,
-    megabytes: u32,
-    repeat: usize,
-    figures: &mut Vec<Figure>,
-) -> Result<(), BenchError> {
-    for size in [megabytes, 10 * megabytes] {
-        let (mut ours, mut tools, load) = (Vec::new(), Vec::new(), Load::begin());
-        for round in 1..=repeat {
-            eprintln!("backups of {size} MB, {round} of {repeat}");
-            refill(mesh, size).await?;
-            ours.push(with_pilots(mesh).await?);
-            tools.push(with_tools(mesh).await?);
-        }
-        let (ratios, load) = (ratios(&ours, &tools), load.end());
-        let pilots = mesh.sandbox.pods().into_iter().filter_map(|pod| pod.processes.get("pilot").copied());
-        let peaks = pilots.filter_map(process::look).map(|used| used.peak).collect();
-        figures.push(figure(&format!("{size} MB: backup"), "s", None, ours, load));
-        figures.push(figure(&format!("{size} MB: etcdctl and rclone"), "s", None, tools, load));
-        figures.push(figure(&format!("{size} MB: backup, against those"), "x", Some(AIM), ratios, load));
-        figures.push(figure(&format!("{size} MB: peak memory of each agent"), "MB", None, peaks, load));
+/// Measures each size once, because writing the data takes most of the time.
+pub(super) async fn measure(mesh: &Mesh, megabytes: u32, figures: &mut Vec<Figure>) -> Result<(), BenchError> {
+    let load = Load::begin();
+    let small = measure_size(mesh, megabytes / GROWTH, figures).await?;
+    let large = measure_size(mesh, megabytes, figures).await?;
+    for (step, ratio) in [("backup", large.backup / small.backup), ("restore", large.restore / small.restore)] {
+        let what = format!("{step} of {GROWTH} times the data");
+        figures.push(figure(&what, "x", Some(f64::from(GROWTH)), vec![ratio], load.end()));
     }
     Ok(())
+}
+
+struct Seconds {
+    backup: f64,
+    restore: f64,
+}
+
+async fn measure_size(mesh: &Mesh, megabytes: u32, figures: &mut Vec<Figure>) -> Result<Seconds, BenchError> {
+    eprintln!("backup and restore of {megabytes} MB");
+    refill(mesh, megabytes).await?;
+    let load = Load::begin();
+    let mut add = |what: &str, unit: &'static str, aim: Option<f64>, value: f64| {
+        figures.push(figure(&format!("{megabytes} MB: {what}"), unit, aim, vec![value], load.end()));
+    };
+
+    let (backup, peak) = with_peak(mesh, with_pilots(mesh)).await?;
+    let tools = with_tools(mesh).await?;
+    add("backup", "s", None, backup);
+    add("etcdctl and rclone", "s", None, tools);
+    add("backup, against those", "x", Some(AIM), backup / tools);
+    add("peak memory of an agent, after the backup", "MB", Some(MEMORY_AIM), peak);
+
+    // Only a restore into a cluster without keys needs no approval.
+    gateway(mesh).ask_once(DELETE, &everything(), PATIENT).await.map_err(failed)?;
+    let (restore, peak) = with_peak(mesh, restore_latest(mesh)).await?;
+    mesh.rest().await?;
+    check_keys(mesh, megabytes * KEYS_PER_MEGABYTE).await?;
+    add("restore", "s", None, restore);
+    add("peak memory of an agent, after the restore", "MB", Some(MEMORY_AIM), peak);
+    Ok(Seconds { backup, restore })
+}
+
+fn gateway(mesh: &Mesh) -> Gateway {
+    let members = mesh.sandbox.contacts().borrow().clone();
+    Gateway::new(&members, &WriterSettings::default())
 }
 
 /// Replaces all data with random values, so that a backup can neither compress them nor reuse the previous one's chunks.
 async fn refill(mesh: &Mesh, megabytes: u32) -> Result<(), StoryError> {
     let members = mesh.sandbox.contacts().borrow().clone();
-    let gateway = Gateway::new(&members, &WriterSettings::default());
+    let gateway = gateway(mesh);
     let deleted = gateway.ask_once(DELETE, &everything(), PATIENT).await.map_err(failed)?;
     let compaction = json!({ "revision": deleted["header"]["revision"], "physical": true });
     gateway.ask_once("/v3/kv/compaction", &compaction, PATIENT).await.map_err(failed)?;
@@ -71,6 +97,24 @@ async fn with_pilots(mesh: &Mesh) -> Result<f64, StoryError> {
     let begun = Instant::now();
     run_pilot(mesh.sandbox.options(), &["backup", "create", mesh.sandbox.set_name()]).await?;
     Ok(begun.elapsed().as_secs_f64())
+}
+
+/// The seconds until the cluster has all its members again.
+async fn restore_latest(mesh: &Mesh) -> Result<f64, StoryError> {
+    let begun = Instant::now();
+    run_pilot(mesh.sandbox.options(), &["backup", "restore", mesh.sandbox.set_name(), "latest"]).await?;
+    while !mesh.has_members(MEMBERS) {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    Ok(begun.elapsed().as_secs_f64())
+}
+
+async fn check_keys(mesh: &Mesh, expected: u32) -> Result<(), StoryError> {
+    let mut range = everything();
+    range["count_only"] = json!(true);
+    let answer = gateway(mesh).ask(RANGE, &range, PATIENT).await.map_err(failed)?;
+    let found = number(&answer["count"]);
+    must(found == u64::from(expected), format!("the restored cluster has {found} of {expected} keys"))
 }
 
 async fn with_tools(mesh: &Mesh) -> Result<f64, StoryError> {

@@ -2,6 +2,7 @@
 
 mod backup;
 mod gap;
+mod memory;
 mod share;
 
 use super::ENTRY;
@@ -20,9 +21,9 @@ const MEMBERS: usize = 3;
 #[derive(Args)]
 #[group(skip)]
 struct Flags {
-    /// Measure three pilots on real etcd instead: the write gap in a rolling restart, their share of a join and a restart, and
-    /// backups of this much data and of ten times as much. Needs `rclone` in PATH.
-    #[arg(long, display_order = 10, value_name = "MEGABYTES", value_parser = clap::value_parser!(u32).range(1..=100))]
+    /// Measure three pilots on real etcd instead: their idle memory, the write gap in a rolling restart, their share of a join and a
+    /// restart, and a backup and restore of this much data and of a tenth of it. Needs `rclone` in PATH.
+    #[arg(long, display_order = 10, value_name = "MEGABYTES", value_parser = clap::value_parser!(u32).range(10..=1000))]
     #[arg(conflicts_with_all = ["pilots", "measure", "adopt", "serf", "cassandra", "search", "backup", "restore"])]
     etcd: Option<u32>,
 }
@@ -46,14 +47,15 @@ impl Benchmark for Comparison {
         &self,
         mesh: &Mesh,
         repeat: usize,
-        _idle: Duration,
+        idle: Duration,
         figures: &mut Vec<Figure>,
     ) -> Result<(), BenchError> {
         backup::check_prerequisites().await?;
+        figures.push(memory::when_idle(mesh, idle).await?);
         mesh.rest().await?;
         gap::measure(mesh, repeat, figures).await?;
         share::measure(mesh, repeat, figures).await?;
-        backup::measure(mesh, self.megabytes, repeat, figures).await
+        backup::measure(mesh, self.megabytes, figures).await
     }
 }
 

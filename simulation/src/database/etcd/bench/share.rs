@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 const SAMPLE_EVERY: Duration = Duration::from_millis(50);
 const ANSWER_WITHIN: Duration = Duration::from_millis(200);
 /// The most seconds that the pilots should add to a step.
-const AIM: f64 = 2.0;
+const AIM: f64 = 1.0;
 
 pub(super) async fn measure(mesh: &Mesh, repeat: usize, figures: &mut Vec<Figure>) -> Result<(), BenchError> {
     let (mut joins, mut restarts, load) = (Vec::new(), Vec::new(), Load::begin());
