@@ -19,17 +19,27 @@ pub(super) fn create(layout: &Layout, octet: u8) -> io::Result<()> {
     if secret(layout, TLS).exists() {
         return Ok(());
     }
+    create_passwords(layout)?;
+    let authority = Authority::new("sandbox").map_err(io::Error::other)?;
+    for name in [RENEWED_TLS, TLS] {
+        authority.issue_for_hosts(hosts(octet)).map_err(io::Error::other)?.mount(&secret(layout, name))?;
+    }
+    Ok(())
+}
+
+/// Creates the Secrets of the users. Pods that start afterwards use them.
+pub(super) fn create_passwords(layout: &Layout) -> io::Result<()> {
     for user in [PILOT_USER, ADMIN_USER] {
         let directory = secret(layout, user);
         fs::create_dir_all(&directory)?;
         fs::write(directory.join("username"), user)?;
         fs::write(directory.join("password"), format!("{:032x}", rand::random::<u128>()))?;
     }
-    let authority = Authority::new("sandbox").map_err(io::Error::other)?;
-    for name in [RENEWED_TLS, TLS] {
-        authority.issue_for_hosts(hosts(octet)).map_err(io::Error::other)?.mount(&secret(layout, name))?;
-    }
     Ok(())
+}
+
+pub(super) fn has_passwords(layout: &Layout) -> bool {
+    secret(layout, ADMIN_USER).join("password").exists()
 }
 
 /// A certificate for the same hosts, from an authority that no member trusts yet.

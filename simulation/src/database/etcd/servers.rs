@@ -84,13 +84,11 @@ impl Server for Servers {
         settings.pilot = pilot_command(pod.options)?;
         settings.peer_address = Some(peer_address);
         settings.overrides = pod.overrides.map(str::to_owned);
+        let layout = &pod.options.layout;
         match self.setup {
             Setup::Secure => {
-                let layout = &pod.options.layout;
                 // `prepare` does not know the sandbox's addresses, which the certificates need.
                 secrets::create(layout, pod.options.octet)?;
-                settings.credentials = Some(secret(layout, PILOT_USER));
-                settings.superuser = Some(secret(layout, ADMIN_USER));
                 settings.tls.client = Some(Certificate::new(secret(layout, secrets::TLS)));
                 settings.tls.internode = Some(Certificate::new(secret(layout, secrets::TLS)));
             }
@@ -101,6 +99,10 @@ impl Server for Servers {
                 settings.defragment_above_mib = 2;
             }
             Setup::Plain | Setup::Upgrade | Setup::Adoption => {}
+        }
+        if secrets::has_passwords(layout) {
+            settings.credentials = Some(secret(layout, PILOT_USER));
+            settings.superuser = Some(secret(layout, ADMIN_USER));
         }
         Ok(serde_json::to_vec(&settings)?)
     }
@@ -121,6 +123,8 @@ impl Server for Servers {
         if self.setup == Setup::Secure {
             let secret = secrets::certificate(layout, secrets::TLS)?;
             settings.tls = Some(ClientTls { secret, server: secrets::SERVER_NAME.to_owned() });
+        }
+        if secrets::has_passwords(layout) {
             settings.role = Some(secrets::administrator(layout)?);
         }
         Ok(settings)

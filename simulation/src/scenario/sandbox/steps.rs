@@ -101,6 +101,20 @@ pub async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
     cleanup::follow(stage).await
 }
 
+/// Scales to zero, runs `meanwhile`, and waits until the same members are back.
+pub(crate) async fn stop_and_start(
+    stage: &Stage,
+    meanwhile: impl FnOnce() -> Result<(), StoryError>,
+) -> Result<(), StoryError> {
+    let before = stage.seen();
+    stage.sandbox.scale(0)?;
+    stage.until("all pods to exit", PATIENCE, |seen| seen.pods.is_empty()).await?;
+    meanwhile()?;
+    stage.sandbox.scale(before.replicas)?;
+    let after = stage.until("all members", PATIENCE, |seen| seen.is_settled(before.pods.len())).await?;
+    shared::check_same_members(&before, &after)
+}
+
 /// A launcher starts a database that died so soon again, on a loaded machine too: the first pause is a second.
 pub(super) const RESTARTED_WITHIN: Duration = Duration::from_secs(15);
 

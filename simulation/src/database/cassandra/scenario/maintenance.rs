@@ -6,6 +6,7 @@ use super::{PATIENCE, Snapshot, Stage, StoryError, failed, must};
 use crate::sandbox::engine::DATABASE_SETTINGS;
 use crate::sandbox::process::{self, Signal};
 use crate::scenario::sandbox::command::pilot;
+use crate::scenario::sandbox::steps::stop_and_start;
 use crate::scenario::steps::{check_same_members, settled};
 use policies::plan::condition::REPAIR_DELEGATED;
 use protocol::job::{JobKind, JobState, JobStatus};
@@ -123,15 +124,6 @@ pub async fn auto_repair_takes_over(stage: &mut Stage) -> Result<(), StoryError>
     let stands_down =
         |seen: &Snapshot| seen.record.as_ref().is_some_and(|record| record.condition(REPAIR_DELEGATED.name).is_some());
     stage.until("the condition RepairDelegated", PATIENCE, stands_down).await.map(drop)
-}
-
-async fn stop_and_start(stage: &Stage, meanwhile: impl FnOnce() -> Result<(), StoryError>) -> Result<(), StoryError> {
-    let before = stage.seen();
-    stage.sandbox.scale(0)?;
-    stage.until("all pods to exit", PATIENCE, |seen| seen.pods.is_empty()).await?;
-    meanwhile()?;
-    stage.sandbox.scale(before.replicas)?;
-    check_same_members(&before, &stage.until("all members", PATIENCE, |seen| seen.is_settled(before.pods.len())).await?)
 }
 
 /// The user approves the end of an upgrade from 4.1, and the coordinator is killed on the way.

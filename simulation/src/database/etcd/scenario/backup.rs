@@ -2,18 +2,21 @@
 
 use super::keys::{self, Written};
 use super::{WITHIN, approve, ask, await_clean, revision};
-use crate::database::etcd::etcdctl::servers;
+use crate::database::etcd::etcdctl::{run, servers};
 use crate::database::etcd::gateway::{PUT, RANGE, number, only, pair};
+use crate::database::etcd::plain::{Member, PlainCluster};
+use crate::database::etcd::{PEER_PORT, addresses};
 use crate::sandbox::backups::{folder, variables_file};
 use crate::sandbox::engine::{Options, Sandbox};
 use crate::sandbox::layout::Layout;
 use crate::sandbox::process::Signal;
-use crate::scenario::sandbox::backup::backup;
+use crate::scenario::sandbox::backup::{backup, pilot};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must, steps};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 use std::{fs, io};
+use tokio::process::Command;
 
 /// A backup, and what was written around it.
 struct Saved {
@@ -65,6 +68,34 @@ pub(super) async fn is_verified(stage: &mut Stage) -> Result<(), StoryError> {
     Ok(())
 }
 
+/// The CLI verifies and exports a backup without the cluster. `etcdutl` restores the file, and a plain etcd serves its keys.
+pub(super) async fn export_is_restored_by_etcdutl(stage: &mut Stage) -> Result<(), StoryError> {
+    let saved = Saved::take(stage).await?;
+    let (options, cluster, begun) = (stage.sandbox.options(), stage.sandbox.set_name(), Instant::now());
+    let export = options.layout.root().join("export");
+    let destination = format!("--backup-destination=file://{}", folder(&options.layout).display());
+    let to = format!("--to={}", export.display());
+    pilot(stage, &["backup", "verify", cluster, destination.as_str()]).await?;
+    pilot(stage, &["backup", "export", cluster, destination.as_str(), to.as_str()]).await?;
+
+    let peer_address = addresses::spare(options.octet, 0);
+    let member = Member { name: "exported".to_owned(), peer_address, data: options.layout.volume("exported") };
+    let peer_url = format!("http://{peer_address}:{PEER_PORT}");
+    let mut restore = Command::new(servers(&stage.sandbox)?.current.bin.join("etcdutl"));
+    restore.env_clear().args(["snapshot", "restore"]).arg(export.join("snapshot.db"));
+    restore.arg("--data-dir").arg(&member.data).args([
+        format!("--name={}", member.name),
+        format!("--initial-cluster={}={peer_url}", member.name),
+        format!("--initial-advertise-peer-urls={peer_url}"),
+    ]);
+    run(&mut restore).await?;
+    let plain = PlainCluster::start(&stage.sandbox, &[member]).await?;
+    saved.written.check_on(stage, &plain.contacts).await?;
+    plain.stop().await?;
+    stage.evidence.step("export, and restore with etcdutl", begun.elapsed(), None, "a plain etcd has all keys");
+    keys::write(stage).await
+}
+
 pub(super) async fn restore_needs_replace(stage: &mut Stage) -> Result<(), StoryError> {
     let saved = Saved::take(stage).await?;
     let before = stage.seen();
@@ -80,10 +111,12 @@ pub(super) async fn damaged_backup_is_refused(stage: &mut Stage) -> Result<(), S
     let (before, destination) = (stage.seen(), folder(&stage.sandbox.options().layout));
     must(invert_chunks(&destination).map_err(failed)? > 0, "the destination has no chunks")?;
     let refused = refusal(stage, "restore latest --replace").await;
+    let unverified = refusal(stage, "verify").await;
     invert_chunks(&destination).map_err(failed)?;
     let message = refused?;
     saved.check_untouched(stage, &before).await?;
     stage.evidence.fact("restore of a damaged backup", message, true);
+    stage.evidence.fact("verification of a damaged backup", unverified?, true);
     keys::write(stage).await
 }
 

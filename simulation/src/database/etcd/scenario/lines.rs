@@ -39,7 +39,7 @@ pub const SMOKE: &[Story] = &[
     READ,
 ];
 
-/// The shared scenarios, hand-overs and scaling.
+/// The shared scenarios, hand-overs, scaling, pausing, stopping, and passwords for an open cluster.
 pub const OPERATIONS: &[Story] = &[
     FORM,
     WRITE,
@@ -54,8 +54,11 @@ pub const OPERATIONS: &[Story] = &[
     NO_CRASHES,
     (Members(3), "members_serve_without_the_api", |s| Box::pin(outages::outage_idle(s))),
     (Members(3), "all_pods_killed_at_once_return_as_the_same_members", |s| Box::pin(returns::all_pods_killed(s))),
+    (Members(3), "pause_holds_a_rollout", |s| Box::pin(operations::pause_holds_a_rollout(s))),
+    (Members(3), "stopped_cluster_starts_as_the_same_members", |s| Box::pin(operations::stop_and_start(s))),
     EPOCHS,
     (Members(3), "deleted_cluster_state_is_recreated", |s| Box::pin(founding::record_written_anew(s))),
+    (Members(3), "passwords_are_added_to_an_open_cluster", |s| Box::pin(security::passwords_are_added(s))),
     READ,
 ];
 
@@ -114,6 +117,7 @@ pub const BACKUP: &[Story] = &[
     FORM,
     WRITE,
     (Members(3), "backup_is_verified", |s| Box::pin(backup::is_verified(s))),
+    (Members(3), "export_is_restored_by_etcdutl", |s| Box::pin(backup::export_is_restored_by_etcdutl(s))),
     (Members(3), "restore_over_keys_needs_replace", |s| Box::pin(backup::restore_needs_replace(s))),
     (Members(3), "damaged_backup_leaves_the_keys_alone", |s| Box::pin(backup::damaged_backup_is_refused(s))),
     REPLACE,

@@ -1,6 +1,6 @@
-//! Scaling, restarts, switchovers and the loss of one volume.
+//! Scaling, restarts, switchovers, pausing, stopping and the loss of one volume.
 
-use super::{WITHIN, await_clean, await_condition, await_no_condition, eventually, keys, leader};
+use super::{HELD_FOR, WITHIN, await_clean, await_condition, await_no_condition, eventually, keys, leader};
 use crate::kubernetes::Request;
 use crate::sandbox::manifests::NAMESPACE;
 use crate::scenario::sandbox::command::pilot;
@@ -8,6 +8,7 @@ use crate::scenario::sandbox::replacement::lose_volume;
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, audit, must, roll, steps};
 use crate::scenario::steps as shared;
 use policies::database::etcd::EVEN_SIZE;
+use policies::plan::condition::PAUSED;
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use std::time::Instant;
 
@@ -91,6 +92,34 @@ pub(super) async fn rolling_restart(stage: &mut Stage) -> Result<(), StoryError>
     let order: Vec<String> = evictions.map(|entry| entry.name).collect();
     must(order.last() == Some(&leader), format!("the leader {leader} was not restarted last: {order:?}"))?;
     await_clean(stage).await.map(drop)
+}
+
+/// A changed template restarts no member until `pilot resume`.
+pub(super) async fn pause_holds_a_rollout(stage: &mut Stage) -> Result<(), StoryError> {
+    let (before, begun) = (await_clean(stage).await?, Instant::now());
+    let (cluster, pids) = (stage.sandbox.set_name(), before.pids_but(""));
+    pilot(stage, &format!("pause {cluster}")).await?;
+    await_condition(stage, PAUSED.name).await?;
+    stage.sandbox.set_database_env("CHANGED_IN_PAUSE", "yes")?;
+    stage.watch_for(HELD_FOR, |seen| seen.must_run(&pids, "during the pause")).await?;
+    pilot(stage, &format!("resume {cluster}")).await?;
+    shared::await_rollout(&*stage, &before, before.pods.len()).await?;
+    await_no_condition(stage, PAUSED.name).await?;
+    await_clean(stage).await?;
+    stage.evidence.step("pause and resume", begun.elapsed(), None, "the members restarted only after the resume");
+    Ok(())
+}
+
+/// The cluster is scaled to zero and back while the client writes.
+pub(super) async fn stop_and_start(stage: &mut Stage) -> Result<(), StoryError> {
+    await_clean(stage).await?;
+    let (begun, at) = (Instant::now(), keys::clock(stage));
+    steps::stop_and_start(stage, || Ok(())).await?;
+    stage.excuse_since(at, WITHIN).await?;
+    await_clean(stage).await?;
+    stage.evidence.step("stop and start", begun.elapsed(), None, "the same member IDs, with the same hash");
+    // This reads back the keys that were acknowledged before the stop.
+    keys::write(stage).await
 }
 
 pub(in crate::database::etcd) async fn lost_volume(stage: &mut Stage) -> Result<(), StoryError> {

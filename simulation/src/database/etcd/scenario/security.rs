@@ -1,13 +1,14 @@
 //! Passwords and TLS.
 
+use super::keys::Written;
 use super::{admin, await_clean, contacts, eventually, items, keys, operations};
 use crate::database::etcd::etcdctl::etcdctl;
 use crate::database::etcd::gateway::{Gateway, GatewayError, PATIENT, RANGE, everything};
-use crate::database::etcd::secrets::{RENEWED_TLS, TLS, certificate, of_new_authority};
+use crate::database::etcd::secrets::{RENEWED_TLS, TLS, certificate, create_passwords, of_new_authority};
 use crate::sandbox::certificates::Secret;
 use crate::sandbox::client::{Rest, WriterSettings};
 use crate::sandbox::secrets::secret;
-use crate::scenario::sandbox::{Stage, StoryError, failed, must};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must, roll, steps};
 use crate::scenario::steps as shared;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -71,6 +72,34 @@ pub(super) async fn access_is_restricted(stage: &mut Stage) -> Result<(), StoryE
     must(are_encrypted, format!("a peer URL has no TLS: {list}"))?;
     stage.evidence.fact("access", "only with TLS and a password; all peer URLs have TLS", true);
     Ok(())
+}
+
+/// An open cluster gets passwords. They stay, so this is the last scenario of its line.
+pub(super) async fn passwords_are_added(stage: &mut Stage) -> Result<(), StoryError> {
+    await_clean(stage).await?;
+    let anonymous = admin(stage)?;
+    must(anonymous.role.is_none(), "the cluster has passwords already")?;
+    let directory = keys::start(stage).await?;
+    steps::first_rows(stage).await?;
+    let written = Written::so_far(stage, directory);
+    keys::stop(stage).await?;
+
+    let begun = Instant::now();
+    create_passwords(&stage.sandbox.options().layout).map_err(failed)?;
+    roll::roll_by(stage, "restart with passwords", |sandbox| sandbox.set_database_env("PASSWORDS", "on")).await?;
+    for member in contacts(stage) {
+        eventually(async || {
+            let result = Gateway::new(&[member], &anonymous).ask_once(RANGE, &everything(), PATIENT).await.map(drop);
+            let needs_user = result.as_ref().is_err_and(|error| error.to_string().contains("user name is empty"));
+            must(needs_user, format!("{member} answered a client without a user with {result:?}"))
+        })
+        .await?;
+    }
+    await_clean(stage).await?;
+    written.check(stage).await?;
+    let seen = "every member refuses a client without a user; the administrator reads the earlier keys";
+    stage.evidence.step("passwords added", begun.elapsed(), None, seen);
+    keys::write(stage).await
 }
 
 pub(super) async fn certificate_is_reloaded(stage: &mut Stage) -> Result<(), StoryError> {
