@@ -1,12 +1,14 @@
 //! Passwords and TLS.
 
-use super::{admin, await_clean, contacts, eventually, items};
+use super::keys::Written;
+use super::{admin, await_clean, contacts, eventually, items, keys, operations};
 use crate::database::etcd::etcdctl::etcdctl;
 use crate::database::etcd::gateway::{Gateway, GatewayError, PATIENT, RANGE, everything};
-use crate::database::etcd::secrets::{RENEWED_TLS, TLS, certificate};
+use crate::database::etcd::secrets::{RENEWED_TLS, TLS, certificate, create_passwords, of_new_authority};
+use crate::sandbox::certificates::Secret;
 use crate::sandbox::client::{Rest, WriterSettings};
 use crate::sandbox::secrets::secret;
-use crate::scenario::sandbox::{Stage, StoryError, failed, must};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must, roll, steps};
 use crate::scenario::steps as shared;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -72,21 +74,81 @@ pub(super) async fn access_is_restricted(stage: &mut Stage) -> Result<(), StoryE
     Ok(())
 }
 
+/// An open cluster gets passwords. They stay, so this is the last scenario of its line.
+pub(super) async fn passwords_are_added(stage: &mut Stage) -> Result<(), StoryError> {
+    await_clean(stage).await?;
+    let anonymous = admin(stage)?;
+    must(anonymous.role.is_none(), "the cluster has passwords already")?;
+    let directory = keys::start(stage).await?;
+    steps::first_rows(stage).await?;
+    let written = Written::so_far(stage, directory);
+    keys::stop(stage).await?;
+
+    let begun = Instant::now();
+    create_passwords(&stage.sandbox.options().layout).map_err(failed)?;
+    roll::roll_by(stage, "restart with passwords", |sandbox| sandbox.set_database_env("PASSWORDS", "on")).await?;
+    for member in contacts(stage) {
+        eventually(async || {
+            let result = Gateway::new(&[member], &anonymous).ask_once(RANGE, &everything(), PATIENT).await.map(drop);
+            let needs_user = result.as_ref().is_err_and(|error| error.to_string().contains("user name is empty"));
+            must(needs_user, format!("{member} answered a client without a user with {result:?}"))
+        })
+        .await?;
+    }
+    await_clean(stage).await?;
+    written.check(stage).await?;
+    let seen = "every member refuses a client without a user; the administrator reads the earlier keys";
+    stage.evidence.step("passwords added", begun.elapsed(), None, seen);
+    keys::write(stage).await
+}
+
 pub(super) async fn certificate_is_reloaded(stage: &mut Stage) -> Result<(), StoryError> {
     let (before, begun) = (await_clean(stage).await?, Instant::now());
-    let layout = &stage.sandbox.options().layout;
-    let renewed = certificate(layout, RENEWED_TLS).map_err(failed)?;
-    renewed.mount(&secret(layout, TLS)).map_err(failed)?;
-    let renewed = CertificateDer::from_pem_slice(renewed.certificate.as_bytes()).map_err(failed)?;
+    let renewed = certificate(&stage.sandbox.options().layout, RENEWED_TLS).map_err(failed)?;
+    mount(stage, &renewed)?;
+    await_served(stage, &renewed).await?;
+    await_clean(stage).await?.must_run(&before.pids_but(""), "by the new certificate")?;
+    stage.evidence.step("certificate renewed", begun.elapsed(), None, "served by every member, without a restart");
+    Ok(())
+}
+
+/// The manual's procedure for a new CA, which etcd reads only when it starts.
+pub(super) async fn authority_is_changed(stage: &mut Stage) -> Result<(), StoryError> {
+    let (before, begun) = (await_clean(stage).await?, Instant::now());
+    let old = certificate(&stage.sandbox.options().layout, TLS).map_err(failed)?;
+    let new = of_new_authority(stage.sandbox.options().octet).map_err(failed)?;
+    let both = format!("{}{}", old.authority, new.authority);
+
+    mount(stage, &Secret { authority: both.clone(), ..old })?;
+    // The client reads `ca.crt` when it starts, too.
+    keys::write(stage).await?;
+    operations::rolling_restart(stage).await?;
+
+    mount(stage, &Secret { authority: both, ..new.clone() })?;
+    await_served(stage, &new).await?;
+
+    mount(stage, &new)?;
+    operations::rolling_restart(stage).await?;
+    shared::check_same_members(&before, &await_clean(stage).await?)?;
+    keys::write(stage).await?;
+    stage.evidence.step("CA changed", begun.elapsed(), None, "two rolling restarts; the same members, and all keys");
+    Ok(())
+}
+
+fn mount(stage: &Stage, entries: &Secret) -> Result<(), StoryError> {
+    entries.mount(&secret(&stage.sandbox.options().layout, TLS)).map_err(failed)
+}
+
+/// Waits until every member presents this Secret's certificate.
+async fn await_served(stage: &Stage, entries: &Secret) -> Result<(), StoryError> {
+    let expected = CertificateDer::from_pem_slice(entries.certificate.as_bytes()).map_err(failed)?;
     let settings = admin(stage)?;
     for member in contacts(stage) {
         eventually(async || {
             let served = Rest::new(&[member], &settings).server_certificate().await?;
-            must(served == *renewed, format!("{member} serves the old certificate"))
+            must(served == *expected, format!("{member} serves the old certificate"))
         })
         .await?;
     }
-    await_clean(stage).await?.must_run(&before.pids_but(""), "by the new certificate")?;
-    stage.evidence.step("certificate renewed", begun.elapsed(), None, "served by every member, without a restart");
     Ok(())
 }
