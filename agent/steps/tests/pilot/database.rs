@@ -381,6 +381,19 @@ fn who_waits_for_a_grant_says_so() {
 }
 
 #[test]
+fn volume_is_not_reported_as_empty_after_the_database_has_run_on_it() {
+    let mut story = Story::new(Durable::default());
+    story.members = vec![1];
+    story.launcher(status(ProcessState::Held));
+    story.tell(Event::Volume(VolumeState::Empty));
+    story.launcher(LauncherStatus { starts: 1, ..running() });
+    story.launcher(LauncherStatus { starts: 1, ..status(ProcessState::Stopped) });
+    assert!(!story.wants_start());
+    story.tell(Event::Volume(VolumeState::Empty));
+    assert!(story.wants_start(), "a new inspection counts");
+}
+
+#[test]
 fn a_crashed_database_is_told_the_present_addresses_every_ten_seconds_as_what_it_began() {
     let operation = || Some(OperationId::new("1-form-c-0"));
     let mut founder = Durable { identity: None, begun_under: operation(), ..member() };

@@ -63,7 +63,12 @@ impl Pilot {
             self.local.forget_life();
         }
         self.member.pod_ends = status.as_ref().map_or(self.member.pod_ends, |s| s.terminating);
+        let has_run = !self.is_held() && status.as_ref().is_some_and(|status| status.starts > 0);
         self.member.launcher = status;
+        if has_run && self.is_held() {
+            // That was found before the start. Until the next inspection, it would make the member count as lost.
+            self.member.volume.take_if(|volume| *volume == VolumeState::Empty);
+        }
         if !self.is_held() {
             self.local.pauses.forget(Chore::Start);
         }
