@@ -172,11 +172,18 @@ impl Cluster {
         identity(7)
     }
 
-    /// The next plan, once the role labels are right.
+    /// The next plan, once the role labels and the PVCs' annotations are right.
     fn plan(&mut self) -> Plan {
         for _ in 0..10 {
             let state = self.world.record.as_ref().expect("a cluster state");
             let plan = decide_with(&self.world, &self.facts, LIMITS, state).expect("not outranked");
+            if let Some(Act::MarkClaim(target, marks)) = &plan.act {
+                let claim = self.world.claims.values_mut().find(|claim| claim.object.name == target.name());
+                let claim = claim.expect("a PVC");
+                (claim.cluster, claim.identity) = (Some(marks.cluster.clone()), marks.identity.clone());
+                claim.retired = marks.retired;
+                continue;
+            }
             let Some(change) = plan.relabel().cloned() else { return plan };
             let member = PilotName::parse(change.pod.name()).expect("a pod's name");
             match change.label {
@@ -453,8 +460,8 @@ fn restore_reseeds_from_the_member_that_staged_it() {
     cluster.write();
     assert_eq!(cluster.restore_step(), Some(RestoreStep::Prepare));
 
-    cluster.world.claims.get_mut(&name(0)).expect("a PVC").identity = Some(restored.clone());
     cluster.settle();
+    assert_eq!(cluster.world.claims[&name(0)].identity.as_ref(), Some(&restored));
     assert_eq!(cluster.restore_step(), Some(RestoreStep::Load));
     let task = cluster.record().jobs.backups.as_ref().and_then(|backups| backups.task.clone()).expect("the task");
     assert_eq!(task.members.get(&name(0)), Some(&restored));
@@ -466,6 +473,7 @@ fn restore_retires_no_member_while_one_is_down() {
     for (action, waits) in [(Action::Replace, true), (Action::Restore, false)] {
         let mut cluster = Cluster::before_switch(action);
         cluster.loses_leader(2, None);
+        cluster.world.clock = Some(NOW + 31);
         assert_eq!(intent_of(&cluster.settle()), None, "{action}");
         let record = cluster.record();
         assert!(record.retired.is_empty(), "{action}");

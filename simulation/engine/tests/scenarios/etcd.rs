@@ -187,7 +187,7 @@ fn learner_of_an_abandoned_join_is_removed() {
     world.act(&Action::Scale(3));
     at_rest(&mut world, 900_000);
     assert_eq!(ids(&world), members);
-    assert!(world.marks.count("maintenance remove-learner") > 0);
+    assert!(world.marks.count("maintenance remove-learner-m1-db-3") > 0);
 }
 
 #[test]

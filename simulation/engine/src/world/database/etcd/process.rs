@@ -95,8 +95,12 @@ impl World {
                 self.enters(pod, Stage::Joining(until.max(now + STREAMS_AGAIN)));
                 None
             }
+            // The leader sends the snapshot again.
+            Stage::JoinFailed => {
+                self.enters(pod, Stage::Joining(now + STREAMS_AGAIN));
+                None
+            }
             Stage::Joining(_)
-            | Stage::JoinFailed
             | Stage::Serving
             | Stage::Leaving(_)
             | Stage::Announcing(_)
