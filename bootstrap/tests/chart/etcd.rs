@@ -27,6 +27,13 @@ fn warnings(fields: &str) -> String {
 }
 
 #[test]
+fn namespace_is_required() {
+    let text = resource(&ETCD, "").replace(", namespace: shop", "");
+    let errors = Cluster::parse(&text, "orders.yaml").unwrap_err().to_string();
+    assert!(errors.contains("metadata.namespace is missing"), "{errors}");
+}
+
+#[test]
 fn schema_is_the_committed_one() {
     pinned(Path::new("../docs/reference/etcdcluster.schema.json"), &format!("{:#}\n", schema::schema_for(&ETCD)));
 }

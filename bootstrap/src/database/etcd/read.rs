@@ -38,7 +38,10 @@ const ADD_MEMORY_LIMIT: &str = "add the line \"resources: { limits: { memory: 2G
 
 impl Resource for Etcd {
     fn parse(&self, profile: &'static Profile, root: &Node, source: &str) -> Result<Cluster, Faults> {
-        let (metadata, spec) = parse(profile, root, source, |reader, found, _| read_spec(reader, found))?;
+        let (metadata, spec) = parse(profile, root, source, |reader, found, _| {
+            require_namespace(reader, root);
+            read_spec(reader, found)
+        })?;
         Ok(EtcdCluster { metadata, spec }.into_cluster())
     }
 
@@ -69,6 +72,13 @@ impl Resource for Etcd {
                         into a new cluster",
         }]);
     }
+}
+
+fn require_namespace(reader: &mut Reader, root: &Node) {
+    let Some(metadata) = root.find("metadata").filter(|metadata| metadata.find("namespace").is_none()) else { return };
+    let rule = "be set, because it is part of the members' URLs";
+    let remedy = "add the namespace that you install into";
+    reader.fault(metadata.at, "metadata.namespace", FaultKind::Missing, "missing".into(), rule, remedy);
 }
 
 fn read_spec(reader: &mut Reader, found: &Found<'_>) -> Option<Spec> {
