@@ -460,9 +460,13 @@ fn restore_reseeds_from_the_member_that_staged_it() {
     cluster.write();
     assert_eq!(cluster.restore_step(), Some(RestoreStep::Prepare));
 
-    cluster.settle();
+    // Otherwise the first join would be opened before the restore goes on.
+    for member in [1, 2] {
+        pilot(&mut cluster.world, member).database.wants_start = false;
+    }
+    let plan = cluster.settle();
     assert_eq!(cluster.world.claims[&name(0)].identity.as_ref(), Some(&restored));
-    assert_eq!(cluster.restore_step(), Some(RestoreStep::Load));
+    assert_eq!(cluster.restore_step(), Some(RestoreStep::Load), "{plan:?}");
     let task = cluster.record().jobs.backups.as_ref().and_then(|backups| backups.task.clone()).expect("the task");
     assert_eq!(task.members.get(&name(0)), Some(&restored));
 }

@@ -162,7 +162,7 @@ pub struct Epochs {
 }
 
 /// Judges every governed object by itself: a stamp fences the object that carries it. The set and its size are one
-/// object. A write of a size carries no stamp and counts as one of the highest epoch that its writer held until then.
+/// object. A pilot's write of a size carries no stamp and counts as one of the highest epoch that its writer held until then.
 pub fn judge_epochs<'a>(entries: impl Iterator<Item = &'a AuditEntry>) -> Epochs {
     let mut epochs = Epochs::default();
     let mut highest: BTreeMap<(&str, &str, &str), u64> = BTreeMap::new();
@@ -179,7 +179,7 @@ pub fn judge_epochs<'a>(entries: impl Iterator<Item = &'a AuditEntry>) -> Epochs
             continue;
         }
         let is_size = entry.resource == "statefulsets" && entry.subresource == "scale";
-        let by_writer = held.get(entry.user.as_str()).copied().filter(|_| is_size);
+        let by_writer = held.get(entry.user.as_str()).copied().filter(|_| is_size && entry.user != "admin");
         let Some(epoch) = sent.or(by_writer) else {
             continue;
         };
