@@ -31,7 +31,7 @@ fn chart_profiles_are_generated_from_the_profiles() {
 fn kind_selects_the_profile_and_the_stateful_set_records_it() {
     for &profile in ALL {
         let text = format!(
-            "{{apiVersion: pilotmesh.io/v1alpha1, kind: {}, metadata: {{name: orders}}, spec: {{members: 3, \
+            "{{apiVersion: pilotmesh.io/v1alpha1, kind: {}, metadata: {{name: orders, namespace: shop}}, spec: {{members: 3, \
              pilot: {{image: p}}, storage: {{size: 1Gi}}, resources: {{limits: {{memory: 1Gi}}}}}}}}",
             profile.kind
         );

@@ -93,9 +93,9 @@ fn flags_reach_the_driver_and_roll_the_pods() {
 fn binding_lists_every_member() {
     let objects = accepted(&ETCD, &format!("binding: {{}}\n{TLS}"));
     let secret = objects.iter().find(|object| object["kind"] == "Secret").unwrap();
-    let urls = [0, 1, 2].map(|ordinal| format!("https://orders-{ordinal}.orders-members:2379"));
+    let urls = [0, 1, 2].map(|ordinal| format!("https://orders-{ordinal}.orders-members.shop.svc:2379"));
     assert_eq!(secret["stringData"]["endpoints"], urls.join(","));
-    assert_eq!(secret["stringData"]["uri"], "https://orders:2379");
+    assert_eq!(secret["stringData"]["uri"], "https://orders.shop.svc:2379");
 }
 
 #[test]
