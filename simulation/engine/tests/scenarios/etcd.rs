@@ -4,6 +4,7 @@ use crate::support::{at_rest, pass, size, sound, until, world};
 use engine::world::World;
 use engine::world::consensus::{CutCall, MemberCallKind, Moment, What};
 use engine::world::database::Kind;
+use engine::world::front::Door;
 use engine::world::oracle::Rule;
 use engine::world::outcome::report;
 use engine::world::planted::Planted;
@@ -188,6 +189,15 @@ fn learner_of_an_abandoned_join_is_removed() {
     at_rest(&mut world, 900_000);
     assert_eq!(ids(&world), members);
     assert!(world.marks.count("maintenance remove-learner-m1-db-3") > 0);
+}
+
+#[test]
+fn labels_are_not_retried_without_a_pause_while_pods_are_read_stale() {
+    let mut world = world(etcd(Options::calm(1, 3)));
+    until(&mut world, 60_000, "the cluster state is created", |w| w.kubernetes().record().is_some());
+    world.act(&Action::StaleObjects(Whom::Coordinator, Door::Pods, 60_000));
+    at_rest(&mut world, 900_000);
+    all_vote(&world, 3);
 }
 
 #[test]

@@ -16,6 +16,8 @@ use std::time::Duration;
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The longest such pause.
 const RETRY_AT_LEAST_EVERY: Duration = Duration::from_secs(30);
+/// So many conflicts in a row are retried at once. More suggest that the pods are read from a stale cache.
+const ROUTINE_CONFLICTS: u32 = 3;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Routing {
@@ -24,6 +26,8 @@ pub(crate) struct Routing {
     /// The pod whose label was written last.
     sent: Option<Target>,
     refused: BTreeMap<Uid, Refused>,
+    /// Label writes in a row that have met a conflict.
+    conflicts: u32,
 }
 
 impl Routing {
@@ -56,8 +60,9 @@ impl Routing {
         match result {
             Ok(_) => {
                 self.refused.remove(pod.uid());
+                self.conflicts = 0;
             }
-            Err(Failure::Conflict(_)) => {}
+            Err(Failure::Conflict(_)) if self.conflicts < ROUTINE_CONFLICTS => self.conflicts += 1,
             Err(failure) => {
                 let refused = self.refused.entry(pod.uid().clone()).or_default();
                 refused.once_more(now, &failure.to_string(), RETRY_AFTER, RETRY_AT_LEAST_EVERY);
