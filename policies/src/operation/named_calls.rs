@@ -27,6 +27,7 @@ fn remove_retired(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     command(cx, plan, leader, &NamedCall::RemoveMember(identity.clone()), Rule::RetiredStaysOut, &fact)
 }
 
+#[expect(clippy::wildcard_enum_match_arm, reason = "`MaintenanceScope` is non-exhaustive")]
 fn maintain(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
     let Context { world, record, .. } = *cx;
     let mut due: Vec<(&PilotName, &Maintenance)> = Vec::new();

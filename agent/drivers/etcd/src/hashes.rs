@@ -88,6 +88,7 @@ impl Reached<'_> {
 }
 
 /// What a user should know about a comparison, unless the members agree.
+#[expect(clippy::wildcard_enum_match_arm, reason = "`Comparison` is non-exhaustive")]
 pub(crate) fn describe(comparison: &Comparison) -> Option<String> {
     match comparison {
         Comparison::Minority(names) => Some(format!(

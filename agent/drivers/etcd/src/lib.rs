@@ -179,11 +179,12 @@ impl Driver for Etcd {
     }
 
     fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {
-        match self.files.state(&self.layout, known) {
-            // An adopted member starts on data that no pilot knows, and is named once it serves.
-            VolumeState::Holds(_) if self.adopted && known.is_none() => VolumeState::HoldsUnknown,
-            state => state,
+        let state = self.files.state(&self.layout, known);
+        // An adopted member starts on data that no pilot knows, and is named once it serves.
+        if matches!(state, VolumeState::Holds(_)) && self.adopted && known.is_none() {
+            return VolumeState::HoldsUnknown;
         }
+        state
     }
 
     fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError> {

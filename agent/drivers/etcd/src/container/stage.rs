@@ -133,11 +133,12 @@ impl<'a> Staging<'a> {
         if let Some(pilot) = &self.launch.access.credentials {
             users::set_up(&mut root, pilot, self.launch.superuser.as_deref()).await?;
         }
-        let all = server.as_pilot(self.launch).count_keys(0).await.map_err(|error| match error {
-            ApiError::Denied(_) if self.launch.access.credentials.is_none() => ApiError::Denied(
-                "the data has authentication enabled: restore it into a cluster that sets `authentication`".to_owned(),
-            ),
-            other => other,
+        let all = server.as_pilot(self.launch).count_keys(0).await.map_err(|error| {
+            if matches!(error, ApiError::Denied(_)) && self.launch.access.credentials.is_none() {
+                let why = "the data has authentication enabled: restore it into a cluster that sets `authentication`";
+                return ApiError::Denied(why.to_owned());
+            }
+            error
         })?;
         Ok(Staged { member: all.header.member_id, revision: all.header.revision, keys: all.count, version })
     }
