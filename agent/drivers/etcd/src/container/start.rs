@@ -42,7 +42,8 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let flags = flags(launch, &version, cluster, &inherited);
     let mut etcd = program(launch, "etcd");
     etcd.args(flags.iter().map(|(name, value)| format!("--{name}={value}")));
-    etcd.envs(inherited.iter().filter(|(name, _)| is_passed_on(name, &flags)).cloned());
+    let is_current = |name: &str, value: &str| !flag_of(name).is_some_and(|flag| is_obsolete(&version, &flag, value));
+    etcd.envs(inherited.iter().filter(|(name, value)| is_passed_on(name, &flags) && is_current(name, value)).cloned());
     if let (Some(limit), None) = (memory_limit(), env::var_os("GOMEMLIMIT")) {
         etcd.env("GOMEMLIMIT", (limit / 100 * HEAP_SHARE).to_string());
     }
