@@ -137,8 +137,8 @@ impl<'a> Comparison<'a> {
                 return self.schema(&format!("{path}/{keyword}"), old, new);
             }
             "anyOf" | "oneOf" if old.is_array() && new.is_array() => return self.alternatives(path, old, new),
-            "allOf" | "prefixItems" if items(old).len() == items(new).len() => {
-                let pairs = items(old).iter().zip(items(new));
+            "allOf" | "prefixItems" if items(old).len() == self.for_released_databases(new).len() => {
+                let pairs = items(old).iter().zip(self.for_released_databases(new));
                 return pairs.flat_map(|(old, new)| self.schema(path, old, new)).collect();
             }
             "required" if is_input => {
@@ -161,6 +161,17 @@ impl<'a> Comparison<'a> {
             _ => old == new,
         };
         if is_compatible { Vec::new() } else { vec![format!("{path} had {keyword} {old}, has {new}")] }
+    }
+
+    /// The items without those that apply only to a database that the release refused.
+    fn for_released_databases(&self, list: &'a Value) -> Vec<&'a Value> {
+        let released = items(&self.old_root["properties"]["database"]["enum"]);
+        let is_for_new_database = |item: &Value| {
+            let database = &item["if"]["properties"]["database"]["const"];
+            let is_required = items(&item["if"]["required"]).iter().any(|name| name == "database");
+            is_required && database.is_string() && !released.contains(database)
+        };
+        items(list).iter().filter(|item| !is_for_new_database(item)).collect()
     }
 
     fn properties(&mut self, path: &str, old: &'a Value, new: &'a Value) -> Vec<String> {
