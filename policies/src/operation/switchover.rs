@@ -72,6 +72,10 @@ fn stage<'a>(cx: &Context<'a>, value: &str) -> Stage<'a> {
         };
     }
     let Some(primary) = primary else {
+        // Another member can report the new term before the commanded one reports its hand-over.
+        if let Some((member, _)) = cx.world.told_to_administer.iter().find(|(_, goal)| *goal == HandOver::GOAL) {
+            return Stage::Running(member);
+        }
         return Stage::Refused("no member is known to be the primary: check `pilot status`".to_owned());
     };
     match successor(cx, &request, primary) {

@@ -264,6 +264,18 @@ fn switchover_ends_if_a_third_member_is_elected() {
 }
 
 #[test]
+fn switchover_waits_while_only_the_new_term_is_known() {
+    let mut cluster = Cluster::of(&[0, 1, 2], 2);
+    cluster.requests("a to=c-1");
+    let report = cluster.facts.admin.get_mut(&name(0)).expect("a report");
+    Arc::make_mut(report).term = Some(9);
+    cluster.world.told_to_administer.insert((name(2), HandOver::GOAL));
+    assert!(waits_for(&cluster.plan(), Rule::JobRequested));
+    cluster.world.told_to_administer.clear();
+    assert!(cluster.records().is_err_and(|why| why.contains("no member is known to be the primary")));
+}
+
+#[test]
 fn failed_hand_over_tries_each_member_once_then_says_why() {
     let mut cluster = Cluster::restarting_primary();
     let first = cluster.hand_over(2);
