@@ -267,8 +267,8 @@ fn switchover_ends_if_a_third_member_is_elected() {
 fn switchover_waits_while_only_the_new_term_is_known() {
     let mut cluster = Cluster::of(&[0, 1, 2], 2);
     cluster.requests("a to=c-1");
-    let report = cluster.facts.admin.get_mut(&name(0)).expect("a report");
-    Arc::make_mut(report).term = Some(9);
+    cluster.admin(0).term = Some(9);
+    cluster.relabel();
     cluster.world.told_to_administer.insert((name(2), HandOver::GOAL));
     assert!(waits_for(&cluster.plan(), Rule::JobRequested));
     cluster.world.told_to_administer.clear();
