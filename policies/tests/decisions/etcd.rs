@@ -180,7 +180,8 @@ impl Cluster {
             if let Some(Act::MarkClaim(target, marks)) = &plan.act {
                 let claim = self.world.claims.values_mut().find(|claim| claim.object.name == target.name());
                 let claim = claim.expect("a PVC");
-                (claim.cluster, claim.identity) = (Some(marks.cluster.clone()), marks.identity.clone());
+                claim.cluster = Some(marks.cluster.clone());
+                claim.identity = marks.identity.clone();
                 claim.retired = marks.retired;
                 continue;
             }

@@ -179,7 +179,8 @@ pub fn judge_epochs<'a>(entries: impl Iterator<Item = &'a AuditEntry>) -> Epochs
             continue;
         }
         let is_size = entry.resource == "statefulsets" && entry.subresource == "scale";
-        let by_writer = held.get(entry.user.as_str()).copied().filter(|_| is_size && entry.user != "admin");
+        let is_pilot = entry.user != "admin";
+        let by_writer = if is_size && is_pilot { held.get(entry.user.as_str()).copied() } else { None };
         let Some(epoch) = sent.or(by_writer) else {
             continue;
         };
