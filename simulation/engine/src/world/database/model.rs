@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::consensus::{Directory, Errand};
+use super::consensus::{Directory, Errand, Peer};
 use super::{Data, Start};
 use crate::world::World;
 use crate::world::agents::Life;
@@ -37,6 +37,8 @@ pub(crate) struct Features {
     pub(crate) leaves_in_server: bool,
     /// A change of voters needs a majority both of the old voters and of the new.
     pub(crate) joint_consensus: bool,
+    /// The model chooses the incumbent itself, so that elections take time. Otherwise the best candidate leads at once.
+    pub(crate) holds_elections: bool,
     /// The driver can prove that the data on a volume is from a join that did not finish.
     pub(crate) proves_unfinished_joins: bool,
     /// A process can keep running after its pod was deleted by force.
@@ -57,6 +59,7 @@ impl Features {
         added_before_start: false,
         leaves_in_server: false,
         joint_consensus: false,
+        holds_elections: false,
         proves_unfinished_joins: false,
         outlives_forced_deletion: false,
         has_schemas: false,
@@ -156,6 +159,11 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
         Err("the model cannot start from staged data".to_owned())
     }
 
+    /// Why the start command exits before it runs the database, if it does. The launcher runs it also without a pilot.
+    fn refuses_start(&self, _world: &World, _pod: &PilotName, _claim: &Uid, _start: &Start) -> Option<String> {
+        None
+    }
+
     /// One step of adding a joiner, with [`Features::added_before_start`].
     fn join_step(&self, world: &mut World, _pod: &PilotName, life: Life, local: u64) {
         world.end_join(life, local, Err("the model adds no members".to_owned()));
@@ -189,6 +197,11 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
     /// Whether this member of the consensus configuration, which is not a full member, is leaving rather than joining.
     fn is_departing(&self, _world: &World, _identity: &DatabaseIdentity) -> bool {
         false
+    }
+
+    /// Whether this peer can take the entries that it lacks from the leader now.
+    fn takes_entries(&self, _world: &World, _peer: &Peer, _leader: &Peer) -> bool {
+        true
     }
 
     // Faults.

@@ -34,6 +34,9 @@ impl World {
             let why = format!("a database starts in the pod {name}, whose pilot has not said that it may");
             self.oracle.broken(crate::world::invariant::oracle::Rule::Local, why);
         }
+        if let Some(why) = self.model.refuses_start(self, name, &claim, &start) {
+            return self.refuse_start(name, &why);
+        }
         self.judge_alone(name, &claim);
         let founds = program.argv.first().is_some_and(|word| word == "founder");
         let record = self.cluster.record();
@@ -51,6 +54,17 @@ impl World {
         self.start_in_storage_mode(name, program);
         let identity = self.databases.processes.get(name).map(|p| p.identity.to_string()).unwrap_or_default();
         self.tell(format!("database {name} starts as {identity}"));
+    }
+
+    /// The start command exits with an error, and no database runs.
+    fn refuse_start(&mut self, name: &PilotName, why: &str) {
+        self.tell(format!("database {name} is not started: {why}"));
+        self.marks.mark("the start command refuses");
+        let Some(launcher) = self.pods.get(name).and_then(|pod| pod.launcher.as_ref()) else { return };
+        if let Some(job) = launcher.database {
+            let life = launcher.life;
+            self.after(500, Happening::Launcher(name.clone(), life, Box::new(ended(job, 1))));
+        }
     }
 
     pub(crate) fn begin_leave(&mut self, name: &PilotName, life: u64, job: Job) {

@@ -42,16 +42,26 @@ impl World {
             .collect()
     }
 
-    /// Who leads: a voter, by its own log, that a majority of the voters of that same configuration vote for. They vote for
-    /// nobody whose log is shorter than theirs.
+    /// Who leads. In a model that holds its own elections, only the incumbent can.
     pub(crate) fn leader(&self, peers: &[Peer]) -> Option<Peer> {
+        if !self.model.features().holds_elections {
+            return self.best_candidate(peers);
+        }
+        let incumbent = peers.iter().find(|peer| self.consensus.incumbent.as_ref() == Some(&peer.identity))?;
+        self.is_elected(incumbent, peers).then(|| incumbent.clone())
+    }
+
+    /// Who wins an election: a voter, by its own log, that a majority of the voters of that same configuration vote for. They vote for
+    /// nobody whose log is shorter than theirs.
+    pub(crate) fn best_candidate(&self, peers: &[Peer]) -> Option<Peer> {
         let mut candidates: Vec<&Peer> = peers.iter().collect();
         let is_incumbent = |peer: &Peer| self.consensus.incumbent.as_ref() == Some(&peer.identity);
         candidates.sort_by(|a, b| (b.entries, is_incumbent(b), &a.pod).cmp(&(a.entries, is_incumbent(a), &b.pod)));
         candidates.into_iter().find(|candidate| self.is_elected(candidate, peers)).cloned()
     }
 
-    fn is_elected(&self, candidate: &Peer, peers: &[Peer]) -> bool {
+    /// Whether a majority would vote for this candidate.
+    pub(crate) fn is_elected(&self, candidate: &Peer, peers: &[Peer]) -> bool {
         let Some(configuration) = self.consensus.configuration(candidate.entries) else { return false };
         if !configuration.is_voter(&candidate.identity) {
             return false;
@@ -95,6 +105,7 @@ impl World {
         let mut voters: Vec<&Peer> = peers
             .iter()
             .filter(|p| agree.iter().any(|c| c.is_voter(&p.identity)) && self.reaches(&p.pod, &leader.pod))
+            .filter(|p| self.model.takes_entries(self, p, &leader))
             .collect();
         let reached = |c: &Configuration| voters.iter().filter(|p| c.is_voter(&p.identity)).count();
         if agree.iter().zip(&needed).any(|(configuration, needed)| reached(configuration) < *needed) {
@@ -160,6 +171,7 @@ impl World {
             let entries = leader.entries;
             if (votes || streamed)
                 && peer.entries < entries
+                && self.model.takes_entries(self, peer, leader)
                 && let Some(directory) = self.directory_mut(&peer.claim)
             {
                 directory.entries = entries;

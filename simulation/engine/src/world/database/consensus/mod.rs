@@ -9,7 +9,11 @@
 
 mod calls;
 mod errands;
+mod judge;
 mod log;
+mod process;
+mod recovery;
+mod register;
 mod ring;
 
 pub(crate) use calls::{Call, Failed, Request};
@@ -136,6 +140,11 @@ pub(crate) struct Consensus {
     history: Vec<(u64, Configuration)>,
     /// The member that wins among candidates with equal logs. Without one, the first pod does.
     pub(crate) incumbent: Option<DatabaseIdentity>,
+    /// The election term.
+    pub(crate) term: u64,
+    /// The acknowledged writes that must still be there, by their entry of the log.
+    writes: BTreeMap<u64, u32>,
+    recovery: recovery::Recovery,
     /// The pods whose members hear a leader.
     pub(crate) led: BTreeSet<PilotName>,
     /// Voters that hear none, and since when.
@@ -157,6 +166,9 @@ impl Consensus {
             committed: 0,
             history: Vec::new(),
             incumbent: None,
+            term: 0,
+            writes: BTreeMap::new(),
+            recovery: recovery::Recovery::default(),
             led: BTreeSet::new(),
             away: BTreeMap::new(),
             calling: BTreeSet::new(),
@@ -185,6 +197,9 @@ impl Consensus {
         self.committed = 0;
         self.history.clear();
         self.away.clear();
+        self.term = 0;
+        self.writes.clear();
+        self.recovery = recovery::Recovery::default();
     }
 
     /// Somebody goes by a configuration of its own from here on: only a planted bug makes that.

@@ -8,7 +8,7 @@ impl World {
     pub(super) fn follow_election(&mut self) {
         let leader = self.leader(&self.peers()).map(|leader| leader.identity);
         if leader != self.consensus.incumbent {
-            self.states.etcd.term += u64::from(leader.is_some());
+            self.consensus.term += u64::from(leader.is_some());
             self.consensus.incumbent = leader;
         }
     }
@@ -26,7 +26,7 @@ impl World {
             directory.entries = leader.entries;
         }
         self.consensus.incumbent = Some(successor.clone());
-        self.states.etcd.term += 1;
+        self.consensus.term += 1;
         self.marks.mark("the leader hands over");
         Ok(())
     }

@@ -9,8 +9,6 @@ mod maintenance;
 mod model;
 mod probe;
 mod process;
-mod recovery;
-mod register;
 mod runs;
 
 use calls::Call;
@@ -29,12 +27,7 @@ pub(crate) struct State {
     started: BTreeSet<DatabaseIdentity>,
     /// Who was removed, and when.
     removed: BTreeMap<DatabaseIdentity, u64>,
-    /// The election term.
-    term: u64,
-    /// The acknowledged writes that must still be there, by their entry of the log.
-    writes: BTreeMap<u64, u32>,
     files: maintenance::Files,
-    recovery: recovery::Recovery,
 }
 
 impl World {

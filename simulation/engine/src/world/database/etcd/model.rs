@@ -110,7 +110,7 @@ impl DatabaseModel for Etcd {
     }
 
     fn install_staged(&self, world: &mut World, pod: &PilotName, claim: &Uid) -> Result<(), String> {
-        world.install_recovery(pod, claim)
+        world.install_etcd(pod, claim)
     }
 
     fn join_step(&self, world: &mut World, pod: &PilotName, life: Life, local: u64) {

@@ -46,7 +46,7 @@ impl World {
         let mut seen = Observation::new(identity.clone(), members);
         seen.has_leader = leader.is_some();
         seen.is_leader = leader.is_some_and(|leader| leader.pod == *pod);
-        seen.term = seen.has_leader.then_some(self.states.etcd.term);
+        seen.term = seen.has_leader.then_some(self.consensus.term);
         seen.committed = entries;
         seen.applied = entries;
         seen.read = self.read_through(pod, process, seen.has_leader);

@@ -8,7 +8,7 @@ use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 
 /// Entries that a process loses which does not wait for its disk.
-pub(super) const UNSYNCED: u64 = 30;
+const UNSYNCED: u64 = 30;
 /// A member that hears no leader for so long is started anew by the planted bug that forces a new cluster.
 const FORCED_AFTER: u64 = 30_000;
 /// Its directory is of a member that was removed.
@@ -27,7 +27,11 @@ impl World {
         let identity = match (lies_there.map(|d| d.identity.clone()), &start) {
             (Some(identity), _) => identity,
             (None, Start::Added(identity, _)) => identity.clone(),
-            (None, Start::Founder) => self.begin_cluster(pod, claim),
+            (None, Start::Founder) => {
+                let identity = self.begin_cluster(pod, claim);
+                self.states.etcd.started.insert(identity.clone());
+                identity
+            }
             // It has no directory and nobody has added it: it will find that out.
             (None, Start::Joiner(_) | Start::Returner(_) | Start::Replacer(..)) => {
                 DatabaseIdentity::new(format!("nobody-{pod}"))
@@ -36,6 +40,25 @@ impl World {
         self.judge_directory(pod, claim);
         let process = Process::starting(self.now, ready, claim, identity, bootstrapped, start);
         self.databases.processes.insert(pod.clone(), process);
+    }
+
+    /// Installs the copy of a recovery. Its member has run in a private server, so it counts as started.
+    pub(super) fn install_etcd(&mut self, pod: &PilotName, claim: &Uid) -> Result<(), String> {
+        self.install_recovery(pod, claim)?;
+        let data = self.volumes.get(claim).and_then(|volume| volume.data.as_ref());
+        self.states.etcd.started.extend(data.map(|data| data.identity.clone()));
+        Ok(())
+    }
+
+    /// A process is killed with everything that it had not written to its disk.
+    pub(crate) fn etcd_is_killed(&mut self, pod: &PilotName) {
+        if self.options.planted != Some(Planted::NoSync) {
+            return;
+        }
+        let Some(claim) = self.databases.processes.get(pod).map(|p| p.claim.clone()) else { return };
+        if let Some(directory) = self.directory_mut(&claim) {
+            directory.entries = directory.entries.saturating_sub(UNSYNCED).max(1);
+        }
     }
 
     /// The members agree, and their processes go on.
@@ -109,19 +132,6 @@ impl World {
         }
     }
 
-    fn with_data(&mut self, claim: &Uid, change: impl FnOnce(&mut Data)) {
-        if let Some(data) = self.volumes.get_mut(claim).and_then(|v| v.data.as_mut()) {
-            change(data);
-        }
-    }
-
-    fn enters(&mut self, pod: &PilotName, stage: Stage) {
-        if let Some(process) = self.databases.processes.get_mut(pod) {
-            process.stage = stage;
-            process.bootstrapped |= stage == Stage::Serving;
-        }
-    }
-
     /// A process that has no directory begins one: as the first member, or as the one that was added for it.
     fn begin_directory(&mut self, pod: &PilotName) -> Option<Turn> {
         let process = self.databases.processes.get(pod)?;
@@ -149,18 +159,6 @@ impl World {
         self.volumes.get_mut(&claim)?.data = Some(data);
         self.enters(pod, stage);
         Some(turn)
-    }
-
-    fn begin_cluster(&mut self, pod: &PilotName, claim: &Uid) -> DatabaseIdentity {
-        self.judge_new_cluster(pod);
-        let identity = self.consensus.mint(pod);
-        let directory = self.consensus.begin(Configuration::default().with(&identity, pod, true));
-        self.states.etcd.started.insert(identity.clone());
-        let data = Data::new(identity.clone(), Some(directory));
-        if let Some(volume) = self.volumes.get_mut(claim) {
-            volume.data = Some(data);
-        }
-        identity
     }
 
     /// The bug of who takes a lost quorum for a reason to go on alone.

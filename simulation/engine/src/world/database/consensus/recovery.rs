@@ -1,8 +1,8 @@
 //! The recovery of a lost majority: a survivor's staged copy, the new cluster that starts from it, and their invariants.
 
+use super::Configuration;
 use crate::world::agents::Life;
 use crate::world::database::Data;
-use crate::world::database::consensus::Configuration;
 use crate::world::database::versions::Written;
 use crate::world::invariant::oracle::Rule;
 use crate::world::{Happening, World};
@@ -45,13 +45,13 @@ pub(super) struct Recovery {
 
 impl World {
     /// Copies the data of this pod's member.
-    pub(super) fn stage_recovery(&mut self, pod: &PilotName, life: Life, local: u64, operation: &OperationId) {
+    pub(crate) fn stage_recovery(&mut self, pod: &PilotName, life: Life, local: u64, operation: &OperationId) {
         let Some(claim) = self.pods.get(pod).map(|own| own.claim.clone()) else { return };
         let data = self.volumes.get(&claim).and_then(|volume| volume.data.as_ref());
         let Some((entries, written)) = data.and_then(|data| Some((data.log.as_ref()?.entries, data.written))) else {
             return self.end_admin_call(life, local, Err("the volume holds no data".to_owned()));
         };
-        if let Some(copy) = self.states.etcd.recovery.staged.get_mut(&claim)
+        if let Some(copy) = self.consensus.recovery.staged.get_mut(&claim)
             && copy.operation == *operation
             && copy.entries == entries
             && self.now >= copy.ready
@@ -60,48 +60,47 @@ impl World {
             return self.end_admin_call(life, local, Ok(()));
         }
         let copy = Staged { operation: operation.clone(), entries, written, pilot: life, ready: self.now + STAGES_FOR };
-        self.states.etcd.recovery.staged.insert(claim, copy);
+        self.consensus.recovery.staged.insert(claim, copy);
         self.marks.mark("a survivor copies its data");
         self.after(STAGES_FOR, Happening::Hear(life, Box::new(Event::Local { id: local, result: Ok(()) })));
     }
 
     /// The recovery for which this volume has a complete copy.
-    pub(super) fn staged_recovery(&self, claim: &Uid) -> Option<&OperationId> {
-        let copy = self.states.etcd.recovery.staged.get(claim)?;
+    pub(crate) fn staged_recovery(&self, claim: &Uid) -> Option<&OperationId> {
+        let copy = self.consensus.recovery.staged.get(claim)?;
         (self.now >= copy.ready).then_some(&copy.operation)
     }
 
     /// The recovery that this pod's pilot reports as staged. It knows only of its own copy, and only while that is current.
-    pub(super) fn reported_recovery(&self, pod: &PilotName) -> Option<&OperationId> {
+    pub(crate) fn reported_recovery(&self, pod: &PilotName) -> Option<&OperationId> {
         let own = self.pods.get(pod)?;
-        let copy = self.states.etcd.recovery.staged.get(&own.claim)?;
+        let copy = self.consensus.recovery.staged.get(&own.claim)?;
         let is_current = own.agent == Some(copy.pilot) && self.directory_of(&own.claim)?.entries == copy.entries;
         self.staged_recovery(&own.claim).filter(|_| is_current)
     }
 
     /// Forgets the copies whose pilot exited before they were complete.
-    pub(super) fn drop_interrupted_copies(&mut self) {
+    pub(crate) fn drop_interrupted_copies(&mut self) {
         let (now, agents) = (self.now, &self.agents);
-        self.states.etcd.recovery.staged.retain(|_, copy| now >= copy.ready || agents.contains_key(&copy.pilot));
+        self.consensus.recovery.staged.retain(|_, copy| now >= copy.ready || agents.contains_key(&copy.pilot));
     }
 
     /// Forgets the copy on a volume that is lost.
-    pub(super) fn lose_staged_copy(&mut self, claim: &Uid) {
-        self.states.etcd.recovery.staged.remove(claim);
+    pub(crate) fn lose_staged_copy(&mut self, claim: &Uid) {
+        self.consensus.recovery.staged.remove(claim);
     }
 
     /// Makes the copy the data of a new cluster's only member. It is safe to repeat.
-    pub(super) fn install_recovery(&mut self, pod: &PilotName, claim: &Uid) -> Result<(), String> {
+    pub(crate) fn install_recovery(&mut self, pod: &PilotName, claim: &Uid) -> Result<(), String> {
         if let Some(data) = self.volumes.get(claim).and_then(|volume| volume.data.as_ref()) {
-            let is_installed = self.states.etcd.recovery.first.as_ref() == Some(&data.identity);
+            let is_installed = self.consensus.recovery.first.as_ref() == Some(&data.identity);
             return if is_installed { Ok(()) } else { Err("the volume holds other data".to_owned()) };
         }
-        let copy = self.states.etcd.recovery.staged.remove(claim).ok_or("nothing is staged")?;
+        let copy = self.consensus.recovery.staged.remove(claim).ok_or("nothing is staged")?;
         self.give_up_writes_after(pod, copy.entries);
         let identity = self.consensus.mint(pod);
-        self.states.etcd.started.insert(identity.clone());
-        self.states.etcd.recovery.first = Some(identity.clone());
-        self.states.etcd.recovery.old_cluster = self.consensus.cluster;
+        self.consensus.recovery.first = Some(identity.clone());
+        self.consensus.recovery.old_cluster = self.consensus.cluster;
         let directory = self.consensus.begin_after(copy.entries, Configuration::default().with(&identity, pod, true));
         if let Some(volume) = self.volumes.get_mut(claim) {
             volume.data = Some(Data { written: copy.written, ..Data::new(identity, Some(directory)) });
@@ -113,24 +112,24 @@ impl World {
 
     /// D-REG: a recovery loses only the writes that its survivor had not applied.
     fn give_up_writes_after(&mut self, pod: &PilotName, entries: u64) {
-        let promised = self.states.etcd.recovery.promised;
+        let promised = self.consensus.recovery.promised;
         if entries < promised {
             let why = format!("{pod} recovers {entries} entries, but it had applied {promised}");
             self.oracle.broken(Rule::Register, why);
         }
-        for row in self.states.etcd.writes.split_off(&(entries + 1)).into_values() {
+        for row in self.consensus.writes.split_off(&(entries + 1)).into_values() {
             self.rows.delete(row);
             self.marks.mark("a recovery loses a write");
         }
     }
 
     /// Whether a recovery has retired this member, although the old cluster may still list it.
-    pub(super) fn is_retired_by_recovery(&self, identity: &DatabaseIdentity) -> bool {
-        self.states.etcd.recovery.retired.contains(identity)
+    pub(crate) fn is_retired_by_recovery(&self, identity: &DatabaseIdentity) -> bool {
+        self.consensus.recovery.retired.contains(identity)
     }
 
     /// Whether the first member of the open recovery has lost both its data and the copy.
-    pub(super) fn recovery_has_lost_its_data(&self, record: &ClusterRecord) -> bool {
+    pub(crate) fn recovery_has_lost_its_data(&self, record: &ClusterRecord) -> bool {
         let Some(intent) = record.intent.as_ref().filter(|_| Reseed::open_in(record).is_some()) else { return false };
         let claim = &intent.kind.subject().claim;
         let is_wiped = self.volumes.get(claim).is_some_and(|volume| volume.lost && volume.data.is_none());
@@ -138,7 +137,7 @@ impl World {
     }
 
     /// S-APPROVE and D-STOP, for the write that opens a recovery.
-    pub(super) fn judge_recovery(&mut self, before: &ClusterRecord, after: &ClusterRecord) {
+    pub(crate) fn judge_recovery(&mut self, before: &ClusterRecord, after: &ClusterRecord) {
         let Some(intent) = after.intent.as_ref().filter(|_| Reseed::open_in(after).is_some()) else { return };
         let (operation, first) = (&intent.operation, intent.kind.subject());
         if before.intent.as_ref().is_some_and(|open| open.operation == *operation) {
@@ -152,7 +151,7 @@ impl World {
         }
         let promised = self.directory_of(&first.claim).map_or(0, |directory| directory.entries);
         let retired = after.retired.iter().filter(|(_, retirement)| retirement.operation == *operation);
-        let recovery = &mut self.states.etcd.recovery;
+        let recovery = &mut self.consensus.recovery;
         recovery.retired.extend(retired.map(|(identity, _)| identity.clone()));
         recovery.promised = promised;
         recovery.first = None;
@@ -180,8 +179,8 @@ impl World {
     }
 
     /// D-NEW: no voter of the old cluster runs beside the recovered one, so none can accept a write.
-    pub(super) fn judge_retired_members_are_stopped(&mut self) {
-        let Some(old_cluster) = self.states.etcd.recovery.old_cluster else { return };
+    pub(crate) fn judge_retired_members_are_stopped(&mut self) {
+        let Some(old_cluster) = self.consensus.recovery.old_cluster else { return };
         let running = self.databases.processes.iter().find(|(name, process)| {
             // A user who deletes a pod by force vouches that nothing runs in it.
             let is_stray = self.pods.get(*name).is_some_and(|pod| pod.stray.is_some());

@@ -1,8 +1,6 @@
 //! The register that a client sets: what was acknowledged stays.
 
-use super::process::UNSYNCED;
 use crate::world::World;
-use crate::world::fault::planted::Planted;
 use crate::world::invariant::oracle::Rule;
 use protocol::id::PilotName;
 
@@ -14,15 +12,15 @@ impl World {
         let reached = through.is_some_and(|pod| self.leader_of(&pod).is_some());
         let done = reached && self.commit(None);
         if done {
-            self.states.etcd.writes.insert(self.consensus.committed, self.rows.coming());
+            self.consensus.writes.insert(self.consensus.committed, self.rows.coming());
         }
         self.rows.registers(done);
     }
 
     /// D-REG: no leader serves a keyspace that lacks an acknowledged write. Unlike the log's own check, this spans clusters, so it
     /// also finds an empty keyspace.
-    pub(super) fn judge_keyspace(&mut self) {
-        let Some(&needed) = self.states.etcd.writes.keys().next_back() else { return };
+    pub(crate) fn judge_keyspace(&mut self) {
+        let Some(&needed) = self.consensus.writes.keys().next_back() else { return };
         if let Some(leader) = self.leader(&self.peers()).filter(|leader| leader.entries < needed) {
             let why = format!("{} serves {} entries, and entry {needed} was acknowledged", leader.pod, leader.entries);
             self.oracle.broken(Rule::Register, why);
@@ -37,17 +35,6 @@ impl World {
             let why =
                 format!("{} entries were acknowledged, and whoever leads has {entries}", self.consensus.committed);
             self.oracle.broken(Rule::Register, why);
-        }
-    }
-
-    /// A process is killed with everything that it had not written to its disk.
-    pub(crate) fn etcd_is_killed(&mut self, pod: &PilotName) {
-        if self.options.planted != Some(Planted::NoSync) {
-            return;
-        }
-        let Some(claim) = self.databases.processes.get(pod).map(|p| p.claim.clone()) else { return };
-        if let Some(directory) = self.directory_mut(&claim) {
-            directory.entries = directory.entries.saturating_sub(UNSYNCED).max(1);
         }
     }
 }
