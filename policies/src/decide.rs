@@ -14,7 +14,7 @@ use crate::plan::condition::PAUSED;
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
     absence, conditions, document, drift, expansion, marks, members, pilots, pods, replicas, routing, sets, sidecar,
-    stop, storage_mode, upgrade_pause, versions, volumes,
+    stale, stop, storage_mode, upgrade_pause, versions, volumes,
 };
 use crate::world::{Context, DatabaseFacts, Observed, Outranked, RecordFacts, World};
 use crate::{automation, database, job};
@@ -41,6 +41,7 @@ const ALWAYS: &[Step] = &[
     replicas::refuse,
     replicas::give,
     |cx, plan| volumes::note(cx, plan),
+    |cx, plan| stale::follow(cx, plan),
     |cx, plan| reseed::recover(cx, plan),
 ];
 

@@ -75,6 +75,9 @@ pub struct AdminReport {
     /// The number of log entries that the member has applied. Present only while it has no primary, to compare survivors.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub position: Option<u64>,
+    /// True if the member is too far behind to catch up, and must copy all data again.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stale: bool,
     /// The recovery for which the member has staged its data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub staged: Option<OperationId>,

@@ -30,6 +30,7 @@ pub mod reseed;
 pub mod restore;
 pub mod search;
 pub mod shared;
+pub mod stale;
 pub mod time;
 pub mod traffic;
 pub mod upgrade_pause;

@@ -88,6 +88,8 @@ pub enum MaintenanceScope {
     Unanimous,
     /// This member, which does not serve meanwhile. One goes at a time, and the primary last, after a hand-over.
     Blocking,
+    /// The cluster, whose upgrade it ends. The primary makes the call when all report it, after a backup and an approval.
+    Irreversible,
     /// A scope that a newer pilot reports.
     #[serde(other)]
     Unknown,

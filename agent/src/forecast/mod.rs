@@ -12,7 +12,7 @@ pub(crate) use error::Error;
 pub(crate) use snapshot::Snapshot;
 
 use crate::kubernetes::translate::{self, EPOCH, WANTED_SIZE};
-use policies::database::Predicted;
+use policies::database::{DatabaseTraits, Predicted};
 use policies::decide::{Limits, decide_with};
 use policies::job;
 use policies::plan::condition::UPGRADE_PAUSED;
@@ -113,8 +113,11 @@ pub(crate) fn run(mut cluster: Snapshot, mut policy: Policy, progress: impl Fn(u
     Ok(Forecast { cluster: names.set, members_before, members_after, steps: run.steps, blocked, notes })
 }
 
-fn approval_note(condition: &Condition, approval: &Approval) -> String {
+fn approval_note(traits: &DatabaseTraits, condition: &Condition, approval: &Approval) -> String {
     // The name of this approval contains the time at which the pause begins, which a plan cannot know.
+    if condition.kind == UPGRADE_PAUSED.name && !traits.last_restart_finalizes {
+        return "the upgrade pauses before its last step, and waits for `pilot approve`".to_owned();
+    }
     if condition.kind == UPGRADE_PAUSED.name {
         return "the upgrade pauses before its last member, and waits for `pilot approve`".to_owned();
     }
@@ -164,7 +167,8 @@ impl Run {
                 && !matches!(reason.rule, Rule::Stopped | Rule::Backup | Rule::RepairInTime)
         };
         self.cluster.blocked.extend(plan.reasons.into_iter().filter(is_obstacle));
-        let approvals = facts.record.awaited().map(|(condition, approval)| approval_note(condition, approval));
+        let traits = self.cluster.database.traits;
+        let approvals = facts.record.awaited().map(|(condition, approval)| approval_note(traits, condition, approval));
         self.cluster.notes.extend(approvals);
         if seen.is_stopped() {
             self.cluster.notes.push("the cluster stops: all members drain, and none is decommissioned".to_owned());

@@ -6,6 +6,7 @@ use crate::world::{ClaimFacts, Observed, World};
 use protocol::database::VolumeState;
 use protocol::id::{PilotName, Voter};
 use protocol::record::{ClusterRecord, MemberRecord, Missed};
+use protocol::stale;
 use std::collections::BTreeSet;
 
 /// A member whose data is lost.
@@ -48,6 +49,10 @@ pub(crate) fn loss<'a>(
     let other = claim.object.uid != member.claim;
     let report = world.live_report(name).filter(|r| r.about.claim.as_ref() == Some(&claim.object.uid));
     let ends = world.pods.get(name).is_none_or(|pod| pod.terminating);
+    // A stale member still runs, but its data is of no use to the others.
+    if report.is_some() && !other && !ends && stale::members(record).contains(&member.identity) {
+        return Loss::Lost(Lost { name, member, claim, outlived: None });
+    }
     let found = report.filter(|r| r.database.wants_start && !ends).and_then(|r| r.database.volume.as_ref());
     match found {
         Some(VolumeState::Empty) => Loss::Lost(Lost { name, member, claim, outlived: None }),

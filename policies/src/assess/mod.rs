@@ -4,6 +4,7 @@ pub(crate) mod approval;
 pub(crate) mod availability;
 pub(crate) mod cleanup;
 pub(crate) mod fence;
+pub(crate) mod finalization;
 pub(crate) mod jobs;
 pub(crate) mod loss;
 pub(crate) mod peers;

@@ -49,7 +49,7 @@ pub(crate) fn best<'a>(
     for name in survivors(world, record, lost) {
         match position(world, name).map_err(NoRecovery::Waiting)? {
             Some(position) => {
-                comparison.push(format!("{name} has applied {position} log entries"));
+                comparison.push(format!("{name} has {}", (world.wording().applied)(position)));
                 candidates.push((position, Reverse(name)));
             }
             None => comparison.push(format!("{name} is in a crash loop and may have more")),

@@ -52,9 +52,10 @@ pub(crate) fn holds(world: &Observed<'_>, record: &ClusterRecord, name: &PilotNa
     Some(format!("it is the last member to get {line}, which cannot be undone: run `pilot approve` for details"))
 }
 
-/// Whether the backup that the pause begins with has yet to end. A single member is stopped by then, and cannot take one.
+/// Whether the backup that the pause begins with has yet to end. A single member that waits for its restart cannot take one.
 pub(crate) fn awaits_backup(record: &ClusterRecord, backups: &BackupsRecord) -> bool {
-    let Some(pause) = UpgradePause::of(record).filter(|pause| !pause.approved && record.members.len() > 1) else {
+    let can_back_up = |pause: &UpgradePause| record.members.len() > 1 || pause.maintenance.is_some();
+    let Some(pause) = UpgradePause::of(record).filter(|pause| !pause.approved && can_back_up(pause)) else {
         return false;
     };
     !backups.outcomes.iter().any(|outcome| outcome.work.action == Action::Create && outcome.ended >= pause.since)

@@ -5,7 +5,9 @@
 
 mod cassandra;
 pub mod etcd;
+mod even_size;
 pub(crate) mod implied;
+pub mod mongodb;
 pub(crate) mod search;
 
 pub use crate::world::traits::{BackupBy, DatabaseTraits, Predicted, Quorum, Replacement, Terms};

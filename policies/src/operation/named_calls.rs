@@ -4,7 +4,7 @@
 
 use super::hand_over;
 use crate::assess::availability::not_all_serving;
-use crate::assess::voters;
+use crate::assess::{finalization, voters};
 use crate::guard::{self, budget};
 use crate::plan::{Plan, Rule};
 use crate::world::Context;
@@ -43,8 +43,15 @@ fn maintain(cx: &Context<'_>, plan: &Plan) -> Option<Plan> {
         MaintenanceScope::Cluster => start(cx, plan, name, maintenance),
         MaintenanceScope::Unanimous if all_report(cx, maintenance) => start(cx, plan, name, maintenance),
         MaintenanceScope::Blocking => start_blocking(cx, plan, name, maintenance),
+        MaintenanceScope::Irreversible if may_finalize(cx, name, maintenance) => start(cx, plan, name, maintenance),
         _ => None,
     })
+}
+
+fn may_finalize(cx: &Context<'_>, name: &PilotName, maintenance: &Maintenance) -> bool {
+    cx.world.is_leader(name)
+        && all_report(cx, maintenance)
+        && finalization::may_start(cx.world, cx.record, &maintenance.name)
 }
 
 fn is_any_call_running(cx: &Context<'_>) -> bool {

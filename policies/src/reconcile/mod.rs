@@ -13,6 +13,7 @@ pub(crate) mod replicas;
 pub(crate) mod routing;
 pub(crate) mod sets;
 pub(crate) mod sidecar;
+pub(crate) mod stale;
 pub(crate) mod stop;
 pub(crate) mod storage_mode;
 pub(crate) mod upgrade_pause;

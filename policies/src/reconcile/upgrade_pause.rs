@@ -1,5 +1,6 @@
-//! Records the pause before the last restart of an upgrade, and its approval.
+//! Records the pause before an upgrade's point of no return, and its approval.
 
+use crate::assess::finalization;
 use crate::assess::upgrade_pause::{Progress, awaits_backup, progress};
 use crate::plan::condition::UPGRADE_PAUSED;
 use crate::plan::{Plan, Rule};
@@ -13,7 +14,10 @@ use protocol::upgrade_pause::UpgradePause;
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
     let recorded = UpgradePause::of(record);
-    let mut pause = match (progress(world, record), recorded) {
+    if !world.traits().last_restart_finalizes {
+        return before_maintenance(cx, plan, recorded);
+    }
+    let pause = match (progress(world, record), recorded) {
         (Progress::LastMember(last, line), Some(pause)) if pause.member == *last && pause.line == line.to_string() => {
             pause
         }
@@ -28,6 +32,28 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
         (Progress::Unknown, Some(pause)) => pause,
         (Progress::NotAtLastMember | Progress::Unknown, None) => return Ok(None),
     };
+    await_approval(cx, plan, pause)
+}
+
+fn before_maintenance(
+    cx: &Context<'_>,
+    plan: &Plan,
+    recorded: Option<UpgradePause>,
+) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    let Some(pause) = recorded else {
+        let Some(pause) = finalization::due_pause(world, record) else { return Ok(None) };
+        let fact = format!("all members run {}: pausing the upgrade before its last step", pause.line);
+        return store(cx, plan, Some(pause), fact);
+    };
+    if finalization::is_over(world, record, &pause) {
+        return store(cx, plan, None, "the upgrade is no longer at its last step".to_owned());
+    }
+    await_approval(cx, plan, pause)
+}
+
+fn await_approval(cx: &Context<'_>, plan: &Plan, mut pause: UpgradePause) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
     let (last, line) = (&pause.member.clone(), pause.line.clone());
     let Some(claim) = world.claims.get(last).filter(|_| !pause.approved) else { return Ok(None) };
     // A restart changes the number of the next operation, so the name has the start of the pause instead.
@@ -38,7 +64,11 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     });
     if claim.approved.as_ref() == Some(&operation) && !is_backing_up {
         pause.approved = true;
-        return store(cx, plan, Some(pause), format!("{last} may start {line}, as approved"));
+        let fact = match pause.maintenance {
+            Some(_) => format!("the upgrade to {line} may be finished, as approved"),
+            None => format!("{last} may start {line}, as approved"),
+        };
+        return store(cx, plan, Some(pause), fact);
     }
     let message = message(record, last, &pause, &operation);
     let approval = Approval { operation, claim: claim.object.name.clone() };
@@ -52,11 +82,14 @@ fn message(record: &ClusterRecord, last: &PilotName, pause: &UpgradePause, opera
         Some(backup) => format!("Backup {} was taken for it", backup.name),
         None => "No backup has been taken for it yet".to_owned(),
     };
-    format!(
-        "{last} is the last member to get version {line}, and once it has started no member can go back. {backup}. To \
-         finish the upgrade, run `pilot approve {operation}`. To go back, revert the image",
-        line = pause.line
-    )
+    let line = &pause.line;
+    let point = match pause.maintenance {
+        Some(_) => format!("all members run version {line}, and once the upgrade is finished no member can go back"),
+        None => {
+            format!("{last} is the last member to get version {line}, and once it has started no member can go back")
+        }
+    };
+    format!("{point}. {backup}. To finish the upgrade, run `pilot approve {operation}`. To go back, revert the image")
 }
 
 fn store(cx: &Context<'_>, plan: &Plan, pause: Option<UpgradePause>, fact: String) -> Result<Option<Plan>, Outranked> {

@@ -46,6 +46,16 @@ pub(crate) trait DatabaseRules: Sync {
         None
     }
 
+    /// Why the new member of an open join does not start now.
+    fn start_objection(&self, _world: &Observed<'_>) -> Option<Objection> {
+        None
+    }
+
+    /// Whether a running decommission can end if its member is elected meanwhile. Otherwise that hands over again.
+    fn can_remove_primary(&self) -> bool {
+        true
+    }
+
     /// Why the policy's rules do not change the size now.
     fn autoscaling_objection(&self, _world: &World) -> Option<String> {
         None

@@ -32,6 +32,8 @@ pub struct DatabaseTraits {
     /// A restore and the recovery of a lost majority start the cluster again from one member's staged data. See
     /// [`protocol::reseed`].
     pub reseeds: bool,
+    /// A member that reports [`AdminReport::stale`] is replaced on its own PVC, like one that has lost its data.
+    pub resyncs: bool,
     /// No member can go back once all run a new release line, so an upgrade waits for an approval before the last.
     pub last_restart_finalizes: bool,
     /// The family's words in messages.
@@ -55,6 +57,7 @@ impl DatabaseTraits {
             has_primary: false,
             drains: true,
             reseeds: false,
+            resyncs: false,
             last_restart_finalizes: false,
             terms: Terms::NEUTRAL,
             rules: &NeutralRules,

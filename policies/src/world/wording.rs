@@ -36,6 +36,8 @@ pub(crate) struct Wording {
     pub(crate) remove_member: &'static str,
     /// The same for the member with this ID, as an instruction.
     pub(crate) remove_this_member: fn(&DatabaseIdentity) -> String,
+    /// What a survivor at this position has, after "has".
+    pub(crate) applied: fn(u64) -> String,
     /// What to run to repair a member.
     pub(crate) repair: &'static str,
     /// What to run on a member to delete the data that it no longer owns.
@@ -73,6 +75,7 @@ impl Wording {
         user_data: "user data",
         remove_member: "a manual removal",
         remove_this_member: |identity| format!("remove {identity} with the database's own tools"),
+        applied: |position| format!("applied {position} log entries"),
         repair: "a repair",
         cleanup: "a cleanup",
         tombstone_lifetime: "the time for which deletions are remembered",

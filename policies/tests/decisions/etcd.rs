@@ -1,49 +1,31 @@
 //! etcd: named calls, the recovery of a lost majority, the switch of a restore, and the pause of an upgrade.
 
+use crate::voters::{Cluster, serving};
 use crate::world::*;
 use policies::database::etcd::{CAPABILITIES, TRAITS, VERSION_RULES};
-use policies::decide::decide_with;
-use policies::plan::{Act, Plan, Rule};
+use policies::plan::{Plan, Rule};
 use policies::replace::DATA_LOST;
-use policies::world::{DatabaseFacts, World};
-use protocol::admin::{AdminReport, Goal, Lag, MemberRole};
+use policies::world::World;
+use protocol::admin::{AdminReport, Goal};
 use protocol::backup::{Action, BackupReport, BackupsRecord, StepStatus, Summary, Task, Work};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::named_call::{Maintenance, MaintenanceScope, NamedCall};
 use protocol::order::{OrderKind, OrderName};
 use protocol::primary::HandOver;
-use protocol::record::{ClusterRecord, Condition, IntentKind};
+use protocol::record::IntentKind;
 use protocol::reseed::Reseed;
 use protocol::restore::{BackupDetails, Restore, RestoreStep};
 use protocol::upgrade_pause::UpgradePause;
 use protocol::view::Liveness;
-use std::sync::Arc;
 
 const RECOVERY: &str = "9-recover-c-4";
 const UPGRADE_PAUSED: &str = "UpgradePaused";
 const NOW: u64 = 1_000;
 
-struct Cluster {
-    world: World,
-    facts: DatabaseFacts,
-}
-
 impl Cluster {
-    /// Member 0 is the leader, and every other serving member has caught up.
-    fn of(mut world: World) -> Self {
-        world.capabilities = CAPABILITIES;
-        world.versions = Some(VERSION_RULES);
-        let mut facts = DatabaseFacts::new(&TRAITS);
-        for (member, pilot) in &mut world.pilots {
-            let database = &mut Arc::make_mut(&mut pilot.report).database;
-            database.replication = None;
-            if database.phase == DatabasePhase::Serving {
-                database.dispensable = Some(true);
-                facts.admin.insert(member.clone(), Arc::new(serving(*member == name(0))));
-            }
-        }
-        Self { world, facts }
+    fn of(world: World) -> Self {
+        Self::new(world, &TRAITS, CAPABILITIES, VERSION_RULES)
     }
 
     fn of_three() -> Self {
@@ -111,14 +93,6 @@ impl Cluster {
         cluster
     }
 
-    fn record(&mut self) -> &mut ClusterRecord {
-        record(&mut self.world)
-    }
-
-    fn admin(&mut self, member: u32) -> &mut AdminReport {
-        Arc::make_mut(self.facts.admin.entry(name(member)).or_default())
-    }
-
     fn needs(&mut self, member: u32, scope: MaintenanceScope) {
         self.admin(member).maintenance = vec![Maintenance::new("work", scope, "it is due")];
     }
@@ -133,10 +107,6 @@ impl Cluster {
 
     fn set_liveness(&mut self, member: u32, liveness: Liveness) {
         self.world.pilots.get_mut(&name(member)).expect("a pilot").liveness = liveness;
-    }
-
-    fn approves(&mut self, member: u32, operation: &str) {
-        self.world.claims.get_mut(&name(member)).expect("a PVC").approved = Some(OperationId::new(operation));
     }
 
     /// The member accepts the command to stop, which must be the next one.
@@ -172,78 +142,9 @@ impl Cluster {
         identity(7)
     }
 
-    /// The next plan, once the role labels and the PVCs' annotations are right.
-    fn plan(&mut self) -> Plan {
-        for _ in 0..10 {
-            let state = self.world.record.as_ref().expect("a cluster state");
-            let plan = decide_with(&self.world, &self.facts, LIMITS, state).expect("not outranked");
-            if let Some(Act::MarkClaim(target, marks)) = &plan.act {
-                let claim = self.world.claims.values_mut().find(|claim| claim.object.name == target.name());
-                let claim = claim.expect("a PVC");
-                claim.cluster = Some(marks.cluster.clone());
-                claim.identity = marks.identity.clone();
-                claim.retired = marks.retired;
-                continue;
-            }
-            let Some(change) = plan.relabel().cloned() else { return plan };
-            let member = PilotName::parse(change.pod.name()).expect("a pod's name");
-            match change.label {
-                Some(label) => self.facts.labels.insert(member, label),
-                None => self.facts.labels.remove(&member),
-            };
-        }
-        panic!("the labels never settle");
-    }
-
-    /// Applies the next plan, which must write the cluster state.
-    #[track_caller]
-    fn write(&mut self) {
-        let plan = self.plan();
-        *self.record() = rewritten(&plan).unwrap_or_else(|| panic!("no write: {plan:?}")).clone();
-    }
-
-    /// Applies the writes that open no operation, and returns the plan after them.
-    fn settle(&mut self) -> Plan {
-        for _ in 0..10 {
-            let plan = self.plan();
-            let Some(Act::WriteRecord(_, written)) = &plan.act else { return plan };
-            if written.intent.is_some() {
-                return plan;
-            }
-            *self.record() = (**written).clone();
-        }
-        panic!("the cluster state never settles");
-    }
-
-    fn command(&mut self) -> Option<(PilotName, OperationId, OrderKind)> {
-        let Some(Act::Order { to, operation, kind, .. }) = self.plan().act else { return None };
-        Some((to, operation, kind))
-    }
-
-    fn call(&mut self) -> Option<(PilotName, NamedCall)> {
-        let (to, operation, kind) = self.command()?;
-        Some((to, NamedCall::parse(&operation).filter(|_| kind == NamedCall::ORDER)?))
-    }
-
-    #[track_caller]
-    fn condition(&mut self, kind: &str) -> Condition {
-        self.settle();
-        self.record().condition(kind).expect("the condition").clone()
-    }
-
     fn restore_step(&mut self) -> Option<RestoreStep> {
         BackupDetails::of(&self.record().jobs).restore?.step
     }
-}
-
-fn serving(is_leader: bool) -> AdminReport {
-    let mut report = AdminReport::default();
-    report.role = Some(if is_leader { MemberRole::Primary } else { MemberRole::Secondary });
-    report.lag = (!is_leader).then(|| Lag::new(0, true));
-    report.term = Some(1);
-    report.voter = true;
-    report.available = Some(true);
-    report
 }
 
 fn work_on(member: u32) -> Option<(PilotName, NamedCall)> {

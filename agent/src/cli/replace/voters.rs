@@ -1,7 +1,7 @@
 //! The checks for a database whose members all have all data, and which the pilots can recover from one survivor.
 
 use super::plan::{Observed, live_report};
-use protocol::admin::AdminReport;
+use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 
@@ -41,16 +41,18 @@ pub(super) fn is_reported_as_damaged(observed: &Observed) -> bool {
 pub(super) fn risk(observed: &Observed) -> Result<Risk, String> {
     let Observed { member, record, state, .. } = observed;
     let others = || record.members.keys().filter(|name| *name != member).filter_map(|name| report(observed, name));
-    let serving = others().filter(|report| report.available == Some(true)).count();
-    if serving * 2 > record.members.len() {
+    let has_no_vote = |report: &AdminReport| report.role == Some(MemberRole::Secondary) && !report.voter;
+    let voters = record.members.keys().filter(|name| !report(observed, name).is_some_and(has_no_vote)).count();
+    let serving = others().filter(|report| report.available == Some(true) && !has_no_vote(report)).count();
+    if serving * 2 > voters {
         return Ok(Risk::Redundancy);
     }
     let is_serving = live_report(state, member).is_some_and(|report| report.database.phase == DatabasePhase::Serving);
     if is_serving || serving > 0 {
+        let others_that_vote = voters - usize::from(!report(observed, member).is_some_and(has_no_vote));
         return Err(format!(
-            "only {serving} of the {} members besides {member} report that they serve, which is no majority of the \
-             cluster: bring the others back first",
-            record.members.len() - 1
+            "only {serving} of the {others_that_vote} members besides {member} report that they serve, which is no \
+             majority of the cluster: bring the others back first"
         ));
     }
     if report(observed, member).is_some_and(|report| report.position.is_some()) {

@@ -3,4 +3,5 @@
 
 pub(crate) mod embedded;
 pub mod etcd;
+pub mod mongodb;
 pub mod search;

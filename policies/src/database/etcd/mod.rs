@@ -1,5 +1,7 @@
 //! etcd.
 
+pub use super::even_size::EVEN_SIZE;
+
 use crate::rule::Rule;
 use crate::world::rules::{ConditionCheck, DatabaseRules};
 use crate::world::traits::{DatabaseTraits, Terms};
@@ -12,8 +14,6 @@ use protocol::record::ClusterRecord;
 pub const QUOTA_EXCEEDED: &str = "QuotaExceeded";
 /// The condition of a cluster whose members have different data at the same revision.
 pub const DATA_INCONSISTENT: &str = "DataInconsistent";
-/// The condition of a cluster that is asked for an even number of members.
-pub const EVEN_SIZE: &str = "EvenSize";
 
 /// The family's traits.
 pub static TRAITS: DatabaseTraits = DatabaseTraits {
@@ -64,9 +64,5 @@ impl DatabaseRules for EtcdRules {
 }
 
 fn even_size(world: &World, _: &ClusterRecord) -> Option<String> {
-    let size = world.requested_size().unwrap_or_else(|| world.wanted());
-    if size == 0 || size % 2 == 1 {
-        return None;
-    }
-    Some(format!("{size} members tolerate no more failures than {}: scale to an odd number", size - 1))
+    super::even_size::message(world, usize::MAX)
 }

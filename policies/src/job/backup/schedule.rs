@@ -26,7 +26,11 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
     }
     let work = |action, backup: &str| Work { action, backup: backup.to_owned(), ..Work::default() };
     if upgrade_pause::awaits_backup(cx.record, state) {
-        let origin = Origin::Automatic("before the last restart of an upgrade");
+        let origin = Origin::Automatic(if cx.world.traits().last_restart_finalizes {
+            "before the last restart of an upgrade"
+        } else {
+            "before the last step of an upgrade"
+        });
         return backups.open(plan, backups.next(), work(Action::Create, ""), origin);
     }
     let is_due = |schedule: Option<Schedule>, last: u64| {

@@ -88,6 +88,10 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, joining: Joining<'_>) -> Dec
             };
             cx.write(plan, change, Rule::PeersDecide, fact)
         }
+        Stage::StaleMemberRuns(report) => {
+            let fact = "its stale member is retired: stopping its database, to move the old data aside";
+            Ok(plan.order((name, report), joining.operation, OrderKind::EndAfterLeave, Rule::ReplaceFromCopies, fact))
+        }
         Stage::Bootstrapping { report, identity } => {
             Ok(plan.wait(name, Rule::PeersDecide, bootstrap_status(cx, name, report, identity.as_ref())))
         }

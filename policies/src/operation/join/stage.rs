@@ -1,17 +1,18 @@
 //! The stages of an open join or replacement.
 
 use super::{Joining, old_data};
-use crate::assess::availability::not_all_serving;
+use crate::assess::availability::{not_all_serving, will_not_come_up};
 use crate::assess::peers::{PeersSay, most_have_told, peers_say, peers_see_it_own_data};
 use crate::assess::stranger::{may_hold, owner_that_is_down, strangers};
 use crate::assess::{loss, size, voters};
 use crate::guard::{self, Blocked, Guard};
+use crate::operation::has_obeyed;
 use crate::plan::Rule;
 use crate::reconcile::pods;
 use crate::world::{Context, PodFacts};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName, Uid, Voter};
-use protocol::order::OldData;
+use protocol::order::{OldData, OrderName};
 use protocol::record::ClusterRecord;
 use protocol::report::Report;
 use std::collections::BTreeSet;
@@ -22,6 +23,7 @@ const GUARDS: &[Guard] = &[
     // The template may have changed since the operation was opened.
     guard::version_fits,
     |cx, _| guard::wait_if(Rule::RetiredStaysOut, voters::retired_member_is_listed(cx.world, cx.record)),
+    |cx, _| guard::wait_on(cx.world.database_rules().start_objection(cx.world)),
 ];
 
 /// Where a join stands, in order of precedence.
@@ -41,6 +43,8 @@ pub(super) enum Stage<'a> {
     Unreachable,
     /// Its database exited after it came to own data, but before that was recorded.
     ExitedOwningData { identity: DatabaseIdentity, volume_is_empty: bool },
+    /// The stale member that it replaces is out of the cluster, and still runs in its pod.
+    StaleMemberRuns(&'a Report),
     /// Its database is running, or its pilot does not request a start.
     Bootstrapping { report: &'a Report, identity: Option<DatabaseIdentity> },
     /// It is to be withdrawn, but a command to start may still be in flight.
@@ -81,6 +85,9 @@ pub(super) fn stage<'a>(cx: &Context<'a>, joining: Joining<'a>) -> Stage<'a> {
     if let Some(identity) = owned_before_exit(cx, joining, report) {
         return Stage::ExitedOwningData { identity, volume_is_empty };
     }
+    if stale_member_runs(cx, joining, report) {
+        return Stage::StaleMemberRuns(report);
+    }
     if report.database.phase == DatabasePhase::Serving || !report.database.wants_start {
         return Stage::Bootstrapping { report, identity };
     }
@@ -104,6 +111,18 @@ pub(super) fn stage<'a>(cx: &Context<'a>, joining: Joining<'a>) -> Stage<'a> {
         Ok(move_aside) => Stage::Ready { report, move_aside },
         Err(why) => Stage::Blocked(Blocked::wait(Rule::UnknownDataStays, why)),
     }
+}
+
+/// A stale member keeps its vote until the database has removed it, so it is stopped only then, or if it does not answer.
+fn stale_member_runs(cx: &Context<'_>, joining: Joining<'_>, report: &Report) -> bool {
+    let phase = report.database.phase;
+    let is_replaced = joining.replaces.is_some() && joining.replaces == report.database.identity.as_ref();
+    let is_out = matches!(phase, DatabasePhase::Left | DatabasePhase::Unresponsive) || will_not_come_up(Some(phase));
+    cx.world.traits().resyncs
+        && is_replaced
+        && is_out
+        && !has_obeyed(report, joining.operation, OrderName::EndAfterLeave)
+        && !has_obeyed(report, joining.operation, OrderName::Join)
 }
 
 fn without_report<'a>(cx: &Context<'a>, joining: Joining<'a>, unrecorded: &Unrecorded) -> Stage<'a> {

@@ -84,6 +84,11 @@ pub(super) fn stage<'a>(cx: &Context<'a>, leaving: Leaving<'_>) -> Stage<'a> {
     }
     // A report may lag behind the commands, so a leaving database counts as under way even without a grant.
     if has_obeyed(report, operation, OrderName::Leave) || (phase == DatabasePhase::Leaving && !leaving.granted) {
+        if !world.database_rules().can_remove_primary()
+            && let Some(due @ hand_over::Progress::Due(_)) = hand_over::before_stop(cx, name, hand_over::REMOVAL)
+        {
+            return Stage::HandingOver(due);
+        }
         return Stage::Decommissioning { report, peers };
     }
     if let Err(blocked) = guard::old_commands_expired(cx) {

@@ -1,0 +1,124 @@
+//! A cluster of a database of voters, with its admin reports.
+
+use crate::world::*;
+use policies::database::DatabaseTraits;
+use policies::decide::decide_with;
+use policies::plan::{Act, Plan};
+use policies::version::VersionRules;
+use policies::world::{Capabilities, DatabaseFacts, World};
+use protocol::admin::{AdminReport, Lag, MemberRole};
+use protocol::database::DatabasePhase;
+use protocol::id::{OperationId, PilotName};
+use protocol::named_call::NamedCall;
+use protocol::order::OrderKind;
+use protocol::record::{ClusterRecord, Condition};
+use std::sync::Arc;
+
+pub(crate) struct Cluster {
+    pub(crate) world: World,
+    pub(crate) facts: DatabaseFacts,
+}
+
+impl Cluster {
+    /// Member 0 is the leader, and every other serving member has caught up.
+    pub(crate) fn new(
+        mut world: World,
+        traits: &'static DatabaseTraits,
+        capabilities: Capabilities,
+        versions: VersionRules,
+    ) -> Self {
+        world.capabilities = capabilities;
+        world.versions = Some(versions);
+        let mut facts = DatabaseFacts::new(traits);
+        for (member, pilot) in &mut world.pilots {
+            let database = &mut Arc::make_mut(&mut pilot.report).database;
+            database.replication = None;
+            if database.phase == DatabasePhase::Serving {
+                database.dispensable = Some(true);
+                facts.admin.insert(member.clone(), Arc::new(serving(*member == name(0))));
+            }
+        }
+        Self { world, facts }
+    }
+
+    pub(crate) fn record(&mut self) -> &mut ClusterRecord {
+        record(&mut self.world)
+    }
+
+    pub(crate) fn admin(&mut self, member: u32) -> &mut AdminReport {
+        Arc::make_mut(self.facts.admin.entry(name(member)).or_default())
+    }
+
+    pub(crate) fn approves(&mut self, member: u32, operation: &str) {
+        self.world.claims.get_mut(&name(member)).expect("a PVC").approved = Some(OperationId::new(operation));
+    }
+
+    /// The next plan, once the role labels and the PVCs' annotations are right.
+    pub(crate) fn plan(&mut self) -> Plan {
+        for _ in 0..10 {
+            let state = self.world.record.as_ref().expect("a cluster state");
+            let plan = decide_with(&self.world, &self.facts, LIMITS, state).expect("not outranked");
+            if let Some(Act::MarkClaim(target, marks)) = &plan.act {
+                let claim = self.world.claims.values_mut().find(|claim| claim.object.name == target.name());
+                let claim = claim.expect("a PVC");
+                claim.cluster = Some(marks.cluster.clone());
+                claim.identity = marks.identity.clone();
+                claim.retired = marks.retired;
+                continue;
+            }
+            let Some(change) = plan.relabel().cloned() else { return plan };
+            let member = PilotName::parse(change.pod.name()).expect("a pod's name");
+            match change.label {
+                Some(label) => self.facts.labels.insert(member, label),
+                None => self.facts.labels.remove(&member),
+            };
+        }
+        panic!("the labels never settle");
+    }
+
+    /// Applies the next plan, which must write the cluster state.
+    #[track_caller]
+    pub(crate) fn write(&mut self) {
+        let plan = self.plan();
+        *self.record() = rewritten(&plan).unwrap_or_else(|| panic!("no write: {plan:?}")).clone();
+    }
+
+    /// Applies the writes that open no operation, and returns the plan after them.
+    pub(crate) fn settle(&mut self) -> Plan {
+        for _ in 0..10 {
+            let plan = self.plan();
+            let Some(Act::WriteRecord(_, written)) = &plan.act else { return plan };
+            if written.intent.is_some() {
+                return plan;
+            }
+            *self.record() = (**written).clone();
+        }
+        panic!("the cluster state never settles");
+    }
+
+    pub(crate) fn command(&mut self) -> Option<(PilotName, OperationId, OrderKind)> {
+        let Some(Act::Order { to, operation, kind, .. }) = self.plan().act else { return None };
+        Some((to, operation, kind))
+    }
+
+    pub(crate) fn call(&mut self) -> Option<(PilotName, NamedCall)> {
+        let (to, operation, kind) = self.command()?;
+        Some((to, NamedCall::parse(&operation).filter(|_| kind == NamedCall::ORDER)?))
+    }
+
+    #[track_caller]
+    pub(crate) fn condition(&mut self, kind: &str) -> Condition {
+        self.settle();
+        self.record().condition(kind).expect("the condition").clone()
+    }
+}
+
+pub(crate) fn serving(is_leader: bool) -> AdminReport {
+    let mut report = AdminReport::default();
+    report.role = Some(if is_leader { MemberRole::Primary } else { MemberRole::Secondary });
+    report.lag = (!is_leader).then(|| Lag::new(0, true));
+    report.term = Some(1);
+    report.voter = true;
+    report.available = Some(true);
+    report
+}
