@@ -1,11 +1,11 @@
 //! Adoption of a StatefulSet in the shape of Bitnami's chart, the move to the official image, and the way back.
 
-use super::etcdctl::{self, Membership};
-use super::{SET, keys};
+use super::{SET, etcdctl};
 use crate::Outcome;
 use crate::cluster::hook;
-use crate::observe::View;
 use crate::site::Site;
+use crate::voters::adopt::{await_pods, has_pilot};
+use crate::voters::{Membership, check_same, keys};
 use serde_json::Value;
 use simulation::sandbox::client::WriterSettings;
 use simulation::scenario::must;
@@ -73,28 +73,13 @@ fn edit_image(site: &Site, from: &str, to: &str) -> Result<(), String> {
     site.shell.write("adopted.yaml", &manifest.replace(from, to))
 }
 
-fn has_pilot(pod: &Value) -> bool {
-    pod["spec"].to_string().contains(bootstrap::pod::BIN_AT)
-}
-
 fn runs(pod: &Value, image: &str) -> bool {
     pod["spec"]["containers"][0]["image"] == image
 }
 
-/// Waits until all three pods are ready and have the change. A majority must be ready throughout.
-async fn await_pods(site: &Site, what: &str, is_changed: impl Fn(&Value) -> bool) -> Outcome {
-    let mut fewest = 3;
-    let is_done = |view: &View| {
-        fewest = view.ready().min(fewest);
-        view.ready() == 3 && view.pods.values().all(&is_changed)
-    };
-    site.until(what, is_done).await?;
-    must(fewest >= 2, format!("only {fewest} members were ready at one time"))
-}
-
 /// Checks that the same members serve, and still require a password.
 async fn check_unchanged(site: &Site, before: &Membership) -> Outcome {
-    etcdctl::check_same(before, &etcdctl::await_agreement(site).await?)?;
+    check_same(before, &etcdctl::await_agreement(site).await?)?;
     let anonymous = WriterSettings { role: None, ..site.client.clone() };
     let result = etcdctl::run_as(site, &anonymous, "get checked");
     let is_refused = result.as_ref().is_err_and(|error| error.contains("user name is empty"));

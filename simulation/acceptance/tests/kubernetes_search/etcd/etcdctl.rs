@@ -1,18 +1,24 @@
 //! Asks the members themselves, with `etcdctl` in the first pod.
 
-use super::{SET, eventually};
+use super::SET;
 use crate::observe::View;
 use crate::site::Site;
+use crate::voters::{self, Inspector, Membership, eventually, items};
 use serde_json::Value;
 use simulation::sandbox::client::WriterSettings;
-use simulation::scenario::{ScenarioError, Target, must};
+use simulation::scenario::{ScenarioError, must};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The cluster's ID, and the ID of each voting member by its name.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct Membership {
-    cluster: Option<u64>,
-    pub(super) voters: BTreeMap<String, Option<u64>>,
+pub(super) struct Etcdctl;
+
+impl Inspector for Etcdctl {
+    async fn await_agreement(site: &Site) -> Result<Membership, ScenarioError> {
+        await_agreement(site).await
+    }
+
+    async fn leader(site: &Site) -> Result<String, ScenarioError> {
+        leader(site).await
+    }
 }
 
 /// Runs it against all pods with the password and protocol of this client, and returns its JSON output.
@@ -42,8 +48,7 @@ fn run(site: &Site, arguments: &str) -> Result<Value, String> {
 
 /// Waits until the pilots have settled at this size, and etcd agrees.
 pub(super) async fn await_clean(site: &Site, members: usize) -> Result<(View, Membership), ScenarioError> {
-    let view = site.until(&format!("{members} serving members"), |view| Site::has_size(view, members)).await?;
-    Ok((view, await_agreement(site).await?))
+    voters::await_clean::<Etcdctl>(site, members).await
 }
 
 /// Waits until the pods are exactly etcd's voters, and have the same data. It writes a key.
@@ -68,7 +73,7 @@ fn membership(site: &Site) -> Result<Membership, ScenarioError> {
         must(earlier.is_none(), format!("{name} is listed twice: {list}"))?;
     }
     must(voters.keys().eq(site.view().pods.keys()), format!("the members are not the pods: {list}"))?;
-    Ok(Membership { cluster: list["header"]["cluster_id"].as_u64(), voters })
+    Ok(Membership { cluster: list["header"]["cluster_id"].clone(), voters })
 }
 
 /// The leader's pod.
@@ -81,12 +86,4 @@ pub(super) async fn leader(site: &Site) -> Result<String, ScenarioError> {
         Ok(name)
     })
     .await
-}
-
-pub(super) fn check_same(before: &Membership, after: &Membership) -> Result<(), ScenarioError> {
-    must(before == after, format!("the cluster was {before:?} and is {after:?}"))
-}
-
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map(Vec::as_slice).unwrap_or_default()
 }

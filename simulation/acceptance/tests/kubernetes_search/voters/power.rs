@@ -1,7 +1,7 @@
 //! Nodes that lose their power: one that returns, and a majority that does not.
 
 use super::operations::isolate_leader;
-use super::{approval_in, etcdctl, eventually, keys, node_of, run_pilot};
+use super::{Inspector, approval_in, await_clean, check_same, eventually, keys, node_of, run_pilot};
 use crate::Outcome;
 use crate::cluster::{kubectl, run_hook};
 use crate::observe::View;
@@ -10,7 +10,7 @@ use simulation::scenario::{ScenarioError, must, steps};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-pub(super) const NODE_POWER: &str = "PILOT_E2E_NODE_POWER";
+pub(crate) const NODE_POWER: &str = "PILOT_E2E_NODE_POWER";
 /// How long the test watches that a recovery does not start by itself.
 const HELD_FOR: Duration = Duration::from_secs(8);
 
@@ -52,23 +52,23 @@ impl Drop for Outage<'_> {
     }
 }
 
-pub(super) async fn cut_leader(site: &Site) -> Outcome {
-    let (before, members) = etcdctl::await_clean(site, 3).await?;
-    let pod = isolate_leader(site, &before).await?;
+pub(crate) async fn cut_leader<I: Inspector>(site: &Site) -> Outcome {
+    let (before, members) = await_clean::<I>(site, 3).await?;
+    let pod = isolate_leader::<I>(site, &before).await?;
     let outage = Outage::begin(BTreeSet::from([node_of(&before, &pod)?]))?;
     keys::await_more(site).await?;
     site.until("a coordinator on another node", |view| view.mesh.coordinator().is_some_and(|(name, _)| name != pod))
         .await?;
     drop(outage);
-    let (_, members_after) = etcdctl::await_clean(site, 3).await?;
-    etcdctl::check_same(&members, &members_after)?;
+    let (_, members_after) = await_clean::<I>(site, 3).await?;
+    check_same(&members, &members_after)?;
     keys::await_more(site).await
 }
 
 /// The leader survives. It has every acknowledged key, so the recovery may lose none.
-pub(super) async fn lose_majority(site: &Site) -> Outcome {
-    let (before, members) = etcdctl::await_clean(site, 3).await?;
-    let survivor = isolate_leader(site, &before).await?;
+pub(crate) async fn lose_majority<I: Inspector>(site: &Site) -> Outcome {
+    let (before, members) = await_clean::<I>(site, 3).await?;
+    let survivor = isolate_leader::<I>(site, &before).await?;
     let lost: Vec<&str> = before.pods.keys().map(String::as_str).filter(|pod| *pod != survivor).collect();
     let nodes = lost.iter().map(|pod| node_of(&before, pod)).collect::<Result<BTreeSet<&str>, String>>()?;
     let outage = Outage::begin(nodes)?;
@@ -87,7 +87,7 @@ pub(super) async fn lose_majority(site: &Site) -> Outcome {
     must(keys::writer(site)?.acknowledged() == acknowledged, "a minority acknowledged a write")?;
 
     run_pilot(site, &approve)?;
-    let (_, recovered) = etcdctl::await_clean(site, 3).await?;
+    let (_, recovered) = await_clean::<I>(site, 3).await?;
     for pod in lost {
         must(recovered.voters.get(pod) != members.voters.get(pod), format!("{pod} votes under its old ID"))?;
     }
@@ -95,8 +95,8 @@ pub(super) async fn lose_majority(site: &Site) -> Outcome {
 
     // The old volumes return with their nodes, and must change nothing.
     drop(outage);
-    let (_, members_after) = etcdctl::await_clean(site, 3).await?;
-    etcdctl::check_same(&recovered, &members_after)
+    let (_, members_after) = await_clean::<I>(site, 3).await?;
+    check_same(&recovered, &members_after)
 }
 
 /// Checks that the lost members have neither started on their empty volumes nor been retired.

@@ -10,26 +10,26 @@ const PER_SECOND: u32 = 10;
 /// More than the answers that can be under way when a fault begins.
 const ENOUGH: u64 = 50;
 
-/// Starts a client that writes below this prefix.
-pub(super) async fn start(site: &mut Site, prefix: &str) -> Outcome {
+/// Starts a client that writes in this keyspace.
+pub(crate) async fn start(site: &mut Site, prefix: &str) -> Outcome {
     prefix.clone_into(&mut site.client.keyspace);
     site.client.rows_per_second = PER_SECOND;
     site.start_client().await
 }
 
-pub(super) fn writer(site: &Site) -> Result<&RowWriter, String> {
+pub(crate) fn writer(site: &Site) -> Result<&RowWriter, String> {
     site.writer.as_ref().ok_or_else(|| "no client is running".to_owned())
 }
 
 /// Waits until further keys are acknowledged.
-pub(super) async fn await_more(site: &Site) -> Outcome {
+pub(crate) async fn await_more(site: &Site) -> Outcome {
     let writer = writer(site)?;
     let wanted = writer.acknowledged() + ENOUGH;
     eventually(|| must(writer.acknowledged() >= wanted, "the client's writes are not acknowledged")).await
 }
 
 /// Stops the client, checks that all its acknowledged keys are there, and returns it.
-pub(super) async fn take(site: &mut Site) -> Result<RowWriter, ScenarioError> {
+pub(crate) async fn take(site: &mut Site) -> Result<RowWriter, ScenarioError> {
     let mut writer = site.writer.take().ok_or_else(|| "no client is running".to_owned())?;
     writer.stop().await;
     let is_complete = rows::read_back(&writer, "keys", &mut site.evidence).await?;
@@ -37,6 +37,6 @@ pub(super) async fn take(site: &mut Site) -> Result<RowWriter, ScenarioError> {
     Ok(writer)
 }
 
-pub(super) async fn stop(site: &mut Site) -> Outcome {
+pub(crate) async fn stop(site: &mut Site) -> Outcome {
     take(site).await.map(drop)
 }

@@ -1,0 +1,40 @@
+//! What every installation needs.
+
+use super::SET;
+use crate::Outcome;
+use crate::site::Site;
+use serde_json::{Value, json};
+use simulation::sandbox::certificates::Authority;
+use simulation::sandbox::client::ClientTls;
+
+/// Fits an example's spec to the images and to a small cluster. The caller sets the resources.
+pub(crate) fn shrink(site: &Site, spec: &mut Value) {
+    let tag = site.image.rsplit(':').next().unwrap_or_default();
+    spec["pilot"] = json!({ "image": site.pilot_image });
+    spec["image"] = json!(site.image);
+    spec["version"] = json!(tag.trim_start_matches('v'));
+    spec["storage"] = json!({ "size": "1Gi" });
+    spec["policy"] = json!({ "scale": { "settle": "1s" }, "rollout": { "settle": "2s" } });
+    // The client runs outside the namespace.
+    spec["network"] = json!({ "clients": "anybody" });
+    // Uneven zones could put two members on one node.
+    spec["spread"] = json!({ "zones": "off" });
+}
+
+/// Creates the users' Secrets and a certificate with the names of the security page, and gives them to the client.
+pub(crate) fn create_secrets(site: &mut Site) -> Outcome {
+    let server = format!("{SET}.{}.svc", site.cluster.namespace);
+    let members = format!("*.{SET}-members.{}.svc", site.cluster.namespace);
+    let hosts = vec![format!("{members}.cluster.local"), members, server.clone()];
+    let secret = Authority::new("test").and_then(|ca| ca.issue_for_hosts(hosts)).map_err(|error| error.to_string())?;
+    site.shell.write("tls.crt", &secret.certificate)?;
+    site.shell.write("tls.key", &secret.key)?;
+    site.shell.write("ca.crt", &secret.authority)?;
+    site.types("kubectl -n shop create secret generic orders-pilot-user ")?;
+    site.types("kubectl -n shop create secret generic orders-admin ")?;
+    site.types("kubectl -n shop create secret generic orders-application ")?;
+    site.types("kubectl -n shop create secret generic orders-tls ")?;
+    site.client.role = site.user("orders-admin")?;
+    site.client.tls = Some(ClientTls { secret, server });
+    Ok(())
+}
