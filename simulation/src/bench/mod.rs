@@ -14,4 +14,5 @@ mod serf;
 mod suspicions;
 mod table;
 mod takeover;
+pub(crate) mod voters;
 mod watching;

@@ -1,10 +1,12 @@
 //! The real `etcdctl`, for checks that rely on neither the pilots nor the sandbox's own client.
 
+pub(super) use crate::scenario::sandbox::command::run_to_end as run;
+
 use super::secrets;
 use super::servers::Servers;
 use crate::sandbox::engine::Sandbox;
 use crate::sandbox::secrets::secret;
-use crate::scenario::sandbox::{StoryError, failed, must};
+use crate::scenario::sandbox::{StoryError, failed};
 use serde_json::Value;
 use std::any::Any;
 use std::net::SocketAddr;
@@ -35,15 +37,6 @@ pub(super) fn command(sandbox: &Sandbox, members: &[SocketAddr]) -> Result<Comma
         command.env("ETCDCTL_USER", format!("{name}:{password}"));
     }
     Ok(command)
-}
-
-/// Runs a command to its end, and returns its output.
-pub(super) async fn run(command: &mut Command) -> Result<Vec<u8>, StoryError> {
-    let program = command.as_std().get_program().to_string_lossy().into_owned();
-    let output = command.kill_on_drop(true).output().await;
-    let output = output.map_err(|error| failed(format!("cannot run {program}: {error}")))?;
-    must(output.status.success(), format!("{program}: {}", String::from_utf8_lossy(&output.stderr).trim_end()))?;
-    Ok(output.stdout)
 }
 
 pub(super) fn servers(sandbox: &Sandbox) -> Result<&Servers, StoryError> {

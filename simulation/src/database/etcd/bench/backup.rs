@@ -1,26 +1,22 @@
 //! A backup to a local directory and its restore, at two sizes. The backup is compared with `etcdctl snapshot save` and `rclone copy`.
 
-use super::memory::with_peak;
-use super::{MEMBERS, figure};
 use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::{BenchError, Mesh};
+use crate::bench::voters::backup::{GROWTH, MEMORY_AIM, Seconds, create, growth, restore_latest};
+use crate::bench::voters::figure;
+use crate::bench::voters::memory::with_peak;
 use crate::database::etcd::etcdctl::{command, run};
 use crate::database::etcd::gateway::{DELETE, Gateway, PATIENT, PUT, RANGE, encode, everything, number};
 use crate::sandbox::backups::folder;
 use crate::sandbox::client::WriterSettings;
-use crate::scenario::sandbox::backup::run_pilot;
 use crate::scenario::sandbox::{StoryError, failed, must};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::json;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tokio::process::Command;
 
 /// The most that a backup should take, as a multiple of the two tools' time.
 const AIM: f64 = 1.25;
-/// The ratio of the two sizes, which is also the most that the times should grow.
-const GROWTH: u32 = 10;
-/// The most megabytes that an agent should have resident.
-const MEMORY_AIM: f64 = 64.0;
 const KEYS_PER_MEGABYTE: u32 = 10;
 const VALUE_BYTES: usize = 100_000;
 
@@ -34,16 +30,8 @@ pub(super) async fn measure(mesh: &Mesh, megabytes: u32, figures: &mut Vec<Figur
     let load = Load::begin();
     let small = measure_size(mesh, megabytes / GROWTH, figures).await?;
     let large = measure_size(mesh, megabytes, figures).await?;
-    for (step, ratio) in [("backup", large.backup / small.backup), ("restore", large.restore / small.restore)] {
-        let what = format!("{step} of {GROWTH} times the data");
-        figures.push(figure(&what, "x", Some(f64::from(GROWTH)), vec![ratio], load.end()));
-    }
+    figures.extend(growth(&small, &large, load.end()));
     Ok(())
-}
-
-struct Seconds {
-    backup: f64,
-    restore: f64,
 }
 
 async fn measure_size(mesh: &Mesh, megabytes: u32, figures: &mut Vec<Figure>) -> Result<Seconds, BenchError> {
@@ -54,7 +42,7 @@ async fn measure_size(mesh: &Mesh, megabytes: u32, figures: &mut Vec<Figure>) ->
         figures.push(figure(&format!("{megabytes} MB: {what}"), unit, aim, vec![value], load.end()));
     };
 
-    let (backup, peak) = with_peak(mesh, with_pilots(mesh)).await?;
+    let (backup, peak) = with_peak(mesh, create(mesh)).await?;
     let tools = with_tools(mesh).await?;
     add("backup", "s", None, backup);
     add("etcdctl and rclone", "s", None, tools);
@@ -91,22 +79,6 @@ async fn refill(mesh: &Mesh, megabytes: u32) -> Result<(), StoryError> {
         gateway.ask_once(PUT, &body, PATIENT).await.map_err(failed)?;
     }
     Ok(())
-}
-
-async fn with_pilots(mesh: &Mesh) -> Result<f64, StoryError> {
-    let begun = Instant::now();
-    run_pilot(mesh.sandbox.options(), &["backup", "create", mesh.sandbox.set_name()]).await?;
-    Ok(begun.elapsed().as_secs_f64())
-}
-
-/// The seconds until the cluster has all its members again.
-async fn restore_latest(mesh: &Mesh) -> Result<f64, StoryError> {
-    let begun = Instant::now();
-    run_pilot(mesh.sandbox.options(), &["backup", "restore", mesh.sandbox.set_name(), "latest"]).await?;
-    while !mesh.has_members(MEMBERS) {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    Ok(begun.elapsed().as_secs_f64())
 }
 
 async fn check_keys(mesh: &Mesh, expected: u32) -> Result<(), StoryError> {

@@ -2,21 +2,20 @@
 
 mod backup;
 mod gap;
-mod memory;
-mod share;
 
 use super::ENTRY;
+use super::gateway::{Gateway, RANGE, only};
 use crate::bench::family::{Benchmark, Benchmarks, Selection};
-use crate::bench::figures::{Figure, Load, Subject};
+use crate::bench::figures::Figure;
 use crate::bench::mesh::{BenchError, Mesh};
+use crate::bench::voters::{MEMBERS, memory, share};
+use crate::sandbox::client::WriterSettings;
 use async_trait::async_trait;
 use clap::{ArgMatches, Args, FromArgMatches};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 pub(super) const BENCHMARKS: Benchmarks = Benchmarks { add_flags: Flags::augment_args, select };
-
-/// The size of the cluster between the steps.
-const MEMBERS: usize = 3;
 
 #[derive(Args)]
 #[group(skip)]
@@ -54,27 +53,13 @@ impl Benchmark for Comparison {
         figures.push(memory::when_idle(mesh, idle).await?);
         mesh.rest().await?;
         gap::measure(mesh, repeat, figures).await?;
-        share::measure(mesh, repeat, figures).await?;
+        share::measure(mesh, &serves, repeat, figures).await?;
         backup::measure(mesh, self.megabytes, figures).await
     }
 }
 
-fn figure(what: &str, unit: &'static str, aim: Option<f64>, samples: Vec<f64>, load: Load) -> Figure {
-    Figure { subject: Subject::Pilots, pilots: MEMBERS, what: what.to_owned(), unit, samples, given_up: 0, aim, load }
-}
-
-/// Each of our samples, divided by the other one of the same round.
-fn ratios(ours: &[f64], others: &[f64]) -> Vec<f64> {
-    ours.iter().zip(others).map(|(ours, other)| ours / other).collect()
-}
-
-/// Changes the pod template, and waits until every member has been restarted.
-async fn roll(mesh: &Mesh) -> Result<(), BenchError> {
-    let before = mesh.sandbox.pods();
-    mesh.sandbox.set_database_env("BENCH_ROUND", &rand::random::<u64>().to_string())?;
-    let has_old_pod = || mesh.sandbox.pods().iter().any(|pod| before.iter().any(|old| old.uid == pod.uid));
-    while has_old_pod() || !mesh.has_members(MEMBERS) {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    Ok(())
+/// Whether a member answers a linearizable read. A learner never does, so its wait for the promotion counts as etcd's time.
+async fn serves(address: IpAddr) -> bool {
+    let gateway = Gateway::new(&[SocketAddr::new(address, ENTRY.client_port)], &WriterSettings::default());
+    gateway.ask_once(RANGE, &only("any"), share::ANSWER_WITHIN).await.is_ok()
 }

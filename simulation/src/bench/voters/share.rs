@@ -1,31 +1,35 @@
-//! Divides the duration of a join or a restart between etcd and the pilots.
+//! Divides the duration of a join or a restart between the database and the pilots.
 //!
-//! Time counts as etcd's while one of its processes runs and does not answer a linearizable read. The rest counts as the pilots',
-//! including the sandbox's handling of pods. A learner never answers, so its wait for the promotion counts as etcd's.
+//! Time counts as the database's while one of its processes runs and does not serve. The rest counts as the pilots', including the
+//! sandbox's handling of pods.
 
 use super::{MEMBERS, figure, roll};
 use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::{BenchError, Mesh};
 use crate::bench::process::Tree;
-use crate::database::etcd::ENTRY;
-use crate::database::etcd::gateway::{Gateway, RANGE, only};
-use crate::sandbox::client::WriterSettings;
-use std::net::SocketAddr;
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 const SAMPLE_EVERY: Duration = Duration::from_millis(50);
-const ANSWER_WITHIN: Duration = Duration::from_millis(200);
+/// A server that takes longer to answer does not serve.
+pub(crate) const ANSWER_WITHIN: Duration = Duration::from_millis(200);
 /// The most seconds that the pilots should add to a step.
 const AIM: f64 = 1.0;
 
-pub(super) async fn measure(mesh: &Mesh, repeat: usize, figures: &mut Vec<Figure>) -> Result<(), BenchError> {
+/// `serves` queries the server in the pod with this address.
+pub(crate) async fn measure(
+    mesh: &Mesh,
+    serves: &impl AsyncFn(IpAddr) -> bool,
+    repeat: usize,
+    figures: &mut Vec<Figure>,
+) -> Result<(), BenchError> {
     let (mut joins, mut restarts, load) = (Vec::new(), Vec::new(), Load::begin());
     for round in 1..=repeat {
         eprintln!("join and restart, {round} of {repeat}");
-        joins.push(divide(mesh, resize(mesh, MEMBERS + 1)).await?);
+        joins.push(divide(mesh, serves, resize(mesh, MEMBERS + 1)).await?);
         resize(mesh, MEMBERS).await?;
         mesh.rest().await?;
-        let (pilots, server) = divide(mesh, roll(mesh)).await?;
+        let (pilots, server) = divide(mesh, serves, roll(mesh)).await?;
         restarts.push((pilots / MEMBERS as f64, server / MEMBERS as f64));
         mesh.rest().await?;
     }
@@ -46,33 +50,36 @@ async fn resize(mesh: &Mesh, members: usize) -> Result<(), BenchError> {
     Ok(())
 }
 
-/// Runs the step, and returns the pilots' and etcd's seconds.
-async fn divide(mesh: &Mesh, step: impl Future<Output = Result<(), BenchError>>) -> Result<(f64, f64), BenchError> {
+/// Runs the step, and returns the pilots' and the database's seconds.
+async fn divide(
+    mesh: &Mesh,
+    serves: &impl AsyncFn(IpAddr) -> bool,
+    step: impl Future<Output = Result<(), BenchError>>,
+) -> Result<(f64, f64), BenchError> {
     let (begun, mut server) = (Instant::now(), Duration::ZERO);
     tokio::select! {
         result = step => result?,
-        () = add_server_time(mesh, &mut server) => {}
+        () = add_server_time(mesh, serves, &mut server) => {}
     }
     Ok((begun.elapsed().saturating_sub(server).as_secs_f64(), server.as_secs_f64()))
 }
 
 /// Never returns.
-async fn add_server_time(mesh: &Mesh, total: &mut Duration) {
+async fn add_server_time(mesh: &Mesh, serves: &impl AsyncFn(IpAddr) -> bool, total: &mut Duration) {
     loop {
         let begun = Instant::now();
         tokio::time::sleep(SAMPLE_EVERY).await;
-        if is_any_server_working(mesh).await {
+        if is_any_server_working(mesh, serves).await {
             *total += begun.elapsed();
         }
     }
 }
 
-async fn is_any_server_working(mesh: &Mesh) -> bool {
+async fn is_any_server_working(mesh: &Mesh, serves: &impl AsyncFn(IpAddr) -> bool) -> bool {
     let processes = Tree::read();
     for pod in mesh.sandbox.pods() {
         let has_server = pod.processes.get("database").is_some_and(|pid| processes.runs_other(*pid));
-        let gateway = Gateway::new(&[SocketAddr::new(pod.address, ENTRY.client_port)], &WriterSettings::default());
-        if has_server && gateway.ask_once(RANGE, &only("any"), ANSWER_WITHIN).await.is_err() {
+        if has_server && !serves(pod.address).await {
             return true;
         }
     }

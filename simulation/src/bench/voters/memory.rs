@@ -12,7 +12,7 @@ const IDLE_AIM: f64 = 5.0;
 const SAMPLE_EVERY: Duration = Duration::from_millis(100);
 
 /// The private memory of each agent, after the cluster has been idle for this long.
-pub(super) async fn when_idle(mesh: &Mesh, window: Duration) -> Result<Figure, BenchError> {
+pub(crate) async fn when_idle(mesh: &Mesh, window: Duration) -> Result<Figure, BenchError> {
     mesh.formed().await;
     eprintln!("idle for {} s", window.as_secs());
     let load = Load::begin();
@@ -25,7 +25,7 @@ pub(super) async fn when_idle(mesh: &Mesh, window: Duration) -> Result<Figure, B
 /// Runs the work, and returns its result with the highest peak of any agent's resident memory in megabytes.
 ///
 /// It looks repeatedly, because an agent that exits takes its peak with it.
-pub(super) async fn with_peak<T>(
+pub(crate) async fn with_peak<T>(
     mesh: &Mesh,
     work: impl Future<Output = Result<T, StoryError>>,
 ) -> Result<(T, f64), StoryError> {

@@ -1,0 +1,47 @@
+//! The longest pause in acknowledged writes during a disruption.
+
+use crate::bench::mesh::BenchError;
+use crate::database::Entry;
+use crate::sandbox::client::{RowWriter, WriterSettings};
+use crate::scenario::rows::await_first;
+use crate::scenario::sandbox::{PATIENCE, StoryError, failed, must};
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// Gaps are measured to within one interval between two writes.
+const WRITES_PER_SECOND: u32 = 100;
+
+/// Starts a client in a new keyspace, and waits for its first acknowledgements.
+pub(crate) async fn start_writer(
+    database: &'static Entry,
+    contacts: watch::Receiver<Vec<SocketAddr>>,
+) -> Result<RowWriter, StoryError> {
+    let keyspace = format!("gap-{:08x}", rand::random::<u32>());
+    let settings = WriterSettings { keyspace, rows_per_second: WRITES_PER_SECOND, ..WriterSettings::default() };
+    let writer = RowWriter::start_for(database, contacts, settings);
+    await_first(&writer, PATIENCE).await?;
+    Ok(writer)
+}
+
+/// Writes until `disruption` has ended and writes are acknowledged again. Returns the longest time between two acknowledgements in
+/// seconds.
+pub(crate) async fn longest_gap(
+    database: &'static Entry,
+    contacts: watch::Receiver<Vec<SocketAddr>>,
+    disruption: impl Future<Output = Result<(), BenchError>>,
+) -> Result<f64, BenchError> {
+    let mut writer = start_writer(database, contacts).await?;
+    disruption.await?;
+    // More than the answers that can have been under way.
+    let wanted = writer.acknowledged() + u64::from(WRITES_PER_SECOND);
+    while writer.acknowledged() < wanted {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    // Before the writer stops, because waiting for its last answers is no gap.
+    let longest = writer.gaps(Duration::ZERO).iter().map(|gap| gap.to.saturating_sub(gap.from)).max();
+    writer.stop().await;
+    let missing = writer.read_back().await.map_err(failed)?.missing;
+    must(missing.is_empty(), format!("{} acknowledged writes were lost", missing.len()))?;
+    Ok(longest.unwrap_or_default().as_secs_f64())
+}
