@@ -1,17 +1,19 @@
-//! OpenSearch, Elasticsearch and etcd on a real Kubernetes, with the commands of their manuals. `.ci/kubernetes-search` and
-//! `.ci/kubernetes-etcd` set it up.
+//! OpenSearch, Elasticsearch, etcd and MongoDB on a real Kubernetes, with the commands of their manuals.
+//! `.ci/kubernetes-search`, `.ci/kubernetes-etcd` and `.ci/kubernetes-mongodb` set it up.
 //!
 //! | Variable | Meaning |
 //! | --- | --- |
 //! | `KUBECONFIG` | The cluster. This machine must reach its pods' addresses. Each line creates and removes a namespace. |
 //! | `PILOT_E2E_PILOT_IMAGE` | The pilot image. |
-//! | `PILOT_E2E_OPENSEARCH_IMAGE`, `PILOT_E2E_ELASTICSEARCH_IMAGE`, `PILOT_E2E_ETCD_IMAGE` | The servers' images, tagged with their versions. |
+//! | `PILOT_E2E_OPENSEARCH_IMAGE`, `PILOT_E2E_ELASTICSEARCH_IMAGE`, `PILOT_E2E_ETCD_IMAGE`, `PILOT_E2E_MONGODB_IMAGE` | The servers' images, tagged with their versions. |
 //! | `PILOT_E2E_BITNAMI_ETCD_IMAGE` | For `etcd-adopt`: the stand-in that `.ci/etcd-images` builds, with the same version of etcd. |
-//! | `PILOT_E2E_NODE_POWER` | For `etcd-power`: a command that takes `off` or `on` and a node. |
+//! | `PILOT_E2E_BITNAMI_MONGODB_IMAGE` | For `mongodb-bitnami`: the stand-in that `.ci/mongodb-images` builds. |
+//! | `PILOT_E2E_NODE_POWER` | For `etcd-power` and `mongodb-power`: a command that takes `off` or `on` and a node. |
+//! | `PILOT_E2E_PYMONGO` | For MongoDB: the directory of a `python3` that has pymongo. By default, it is found in `PATH`. |
 //! | `PILOT_E2E_KEEP` | If set, the namespaces remain. |
 //!
 //! `kubectl` and `helm` must be in `PATH`. An argument selects the lines whose names contain it, such as `opensearch` or
-//! `elasticsearch-adopt`. `LINE::TEXT` selects the scenarios whose names contain the text. The lines `pools` and `etcd-helm` cordon a node.
+//! `elasticsearch-adopt`. `LINE::TEXT` selects the scenarios whose names contain the text. The lines `pools` and `helm` cordon a node.
 
 #![allow(missing_docs, reason = "a program, not a library")]
 
@@ -21,11 +23,13 @@ mod adopt;
 mod cluster;
 mod etcd;
 mod groups;
+mod mongodb;
 mod observe;
 mod pools;
 mod single;
 mod site;
 mod typed;
+mod voters;
 
 use cluster::kubectl;
 use simulation::scenario::runner::{self, Scenario, Summary};
@@ -62,6 +66,7 @@ fn lines() -> Vec<Line> {
         lines.extend(SEARCH_LINES.map(|(name, set, parts)| Line { database, name, set, parts, variable: None }));
     }
     lines.extend(etcd::lines());
+    lines.extend(mongodb::lines());
     lines
 }
 
