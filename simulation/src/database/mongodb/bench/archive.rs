@@ -1,0 +1,44 @@
+//! How far the newest time that can be restored is behind, while a client writes.
+
+use crate::bench::figures::{Figure, Load};
+use crate::bench::mesh::{BenchError, Mesh};
+use crate::bench::voters::backup::create;
+use crate::bench::voters::figure;
+use crate::bench::voters::gap::start_writer;
+use crate::database::mongodb::ENTRY;
+use crate::sandbox::backups::folder;
+use crate::scenario::sandbox::backup::run_pilot;
+use crate::scenario::sandbox::{StoryError, failed};
+use std::time::{Duration, SystemTime};
+
+/// The most seconds that the archive should lag.
+const AIM: f64 = 10.0;
+const SAMPLES: usize = 30;
+/// No whole number of seconds, so that the samples fall on all moments between two uploads.
+const SAMPLE_EVERY: Duration = Duration::from_millis(700);
+
+pub(super) async fn measure(mesh: &Mesh) -> Result<Figure, BenchError> {
+    eprintln!("lag of the log archive");
+    let mut writer = start_writer(&ENTRY, mesh.sandbox.contacts()).await?;
+    // The archive begins with a backup.
+    create(mesh).await?;
+    let load = Load::begin();
+    let mut samples = Vec::new();
+    for _ in 0..SAMPLES {
+        tokio::time::sleep(SAMPLE_EVERY).await;
+        samples.push(lag(mesh).await?.as_secs_f64());
+    }
+    writer.stop().await;
+    Ok(figure("log archive: lag under writes", "s", Some(AIM), samples, load.end()))
+}
+
+/// Reads the store, and not the pilots' own metric.
+async fn lag(mesh: &Mesh) -> Result<Duration, StoryError> {
+    let options = mesh.sandbox.options();
+    let destination = format!("--backup-destination=file://{}", folder(&options.layout).display());
+    let list = run_pilot(options, &["backup", "list", mesh.sandbox.set_name(), &destination]).await?;
+    let newest = list["restorable"].as_array().and_then(|ranges| ranges.last()).and_then(|range| range["to"].as_str());
+    let end = newest.ok_or_else(|| failed(format!("no time can be restored: {list}")))?;
+    let end = humantime::parse_rfc3339(end).map_err(failed)?;
+    Ok(SystemTime::now().duration_since(end).unwrap_or_default())
+}
