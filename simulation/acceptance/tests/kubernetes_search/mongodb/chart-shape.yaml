@@ -5,6 +5,7 @@ metadata: { name: orders-scripts, namespace: shop }
 data:
   setup.sh: |
     #!/bin/bash
+    export MONGODB_REPLICA_SET_MODE=primary
     exec /opt/bitnami/scripts/mongodb/entrypoint.sh /opt/bitnami/scripts/mongodb/run.sh
   ping-mongodb.sh: |
     #!/bin/bash
