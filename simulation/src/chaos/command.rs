@@ -225,7 +225,11 @@ fn open_firewall(workload: &dyn Workload, octet: u8) -> Result<Firewall, String>
     let Some(port) = workload.peer_port() else {
         return Err("the members and the clients of this database share one port".to_owned());
     };
-    Firewall::open(octet, port).map_err(|error| error.to_string())
+    let mut firewall = Firewall::open(octet, port).map_err(|error| error.to_string())?;
+    if workload.shares_peer_port() {
+        firewall.spare_pod_addresses();
+    }
+    Ok(firewall)
 }
 
 async fn start_sandbox(home: &Home, server: &Arc<dyn Server>, workload: &dyn Workload) -> Result<Sandbox, RunError> {

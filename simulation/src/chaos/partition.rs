@@ -6,6 +6,7 @@
 //! Outgoing loopback connections all come from 127.0.0.1, so a packet does not say which member sent it. The victim's open
 //! connections are therefore matched by their ports, and no member can open a new one while the partition lasts.
 
+use crate::sandbox::addresses;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::net::IpAddr;
@@ -28,6 +29,8 @@ pub(super) struct Firewall {
     table: String,
     octet: u8,
     port: u16,
+    /// The addresses that accept no new connection to the port during a partition.
+    network: String,
     /// Removes the table once its standard input closes, which also happens if this process gets SIGKILL.
     janitor: Child,
 }
@@ -45,11 +48,16 @@ impl Firewall {
             .process_group(0)
             .spawn()
             .map_err(PartitionError::Missing)?;
-        let firewall = Self { table, octet, port, janitor };
+        let firewall = Self { table, octet, port, network: format!("127.{octet}.0.0/16"), janitor };
         // A kernel may allow tables and still lack what the rules need.
         firewall.block_new_connections()?;
         firewall.heal()?;
         Ok(firewall)
+    }
+
+    /// Leaves the port open on the pods' own addresses, for a database whose members have separate peer addresses.
+    pub(super) fn spare_pod_addresses(&mut self) {
+        self.network = format!("{}/24", addresses::peer_of_ordinal(self.octet, 0));
     }
 
     /// Drops all traffic between the database with this address and process, and its peers.
@@ -75,11 +83,11 @@ impl Firewall {
     }
 
     fn block_new_connections(&self) -> Result<(), PartitionError> {
-        let Self { table, octet, port, .. } = self;
+        let Self { table, network, port, .. } = self;
         nft(&format!(
             "add table {table}\n\
              add chain {table} input {{ type filter hook input priority 0; }}\n\
-             add rule {table} input ip daddr 127.{octet}.0.0/16 tcp dport {port} tcp flags & (syn | ack) == syn drop\n"
+             add rule {table} input ip daddr {network} tcp dport {port} tcp flags & (syn | ack) == syn drop\n"
         ))
     }
 }

@@ -88,6 +88,11 @@ pub trait Workload: Send + Sync {
         pod_address
     }
 
+    /// Whether clients use that port too, on the pods' addresses. The members must then use `sandbox::addresses::peer`.
+    fn shares_peer_port(&self) -> bool {
+        false
+    }
+
     /// Server settings for the new cluster.
     fn server_settings(&self) -> Option<&'static str> {
         None

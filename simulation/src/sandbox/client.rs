@@ -59,6 +59,11 @@ impl WriterSettings {
     pub fn sparing() -> Self {
         Self { rows_per_second: 10, ..Self::default() }
     }
+
+    /// The same settings for rows that are stored apart, under this name.
+    pub(crate) fn named(self, name: &str) -> Self {
+        Self { keyspace: name.to_owned(), ..self }
+    }
 }
 
 /// Writes one more row than this at a time, never: a database that stands still must not pile up requests.

@@ -3,6 +3,7 @@
 //! The cache is `$XDG_CACHE_HOME/pilotmesh`, or `~/.cache/pilotmesh`.
 
 pub(crate) mod checksums;
+pub(crate) mod command;
 pub(crate) mod prerequisites;
 pub(crate) mod progress;
 

@@ -353,6 +353,11 @@ impl Sandbox {
         self.database.as_ref()
     }
 
+    /// The same, to start another sandbox with.
+    pub(crate) fn shared_database(&self) -> Arc<dyn Server> {
+        Arc::clone(&self.database)
+    }
+
     /// The name of its first StatefulSet.
     pub fn set_name(&self) -> &'static str {
         manifests::set_name(self.database.entry().name)

@@ -38,6 +38,23 @@ pub fn set_name(database: &'static str) -> &'static str {
     bootstrap::database::named(database).map_or(SET, |profile| profile.name)
 }
 
+/// Tells the agents of this StatefulSet the database's port.
+pub(crate) fn set_client_port(set: &mut Value, port: u16) {
+    add_agent_argument(set, &format!("--client-port={port}"));
+}
+
+/// Makes this StatefulSet start without pods, and its pilots adopt the data that they find.
+pub(crate) fn await_adoption(set: &mut Value) {
+    set["spec"]["replicas"] = json!(0);
+    add_agent_argument(set, bootstrap::pod::ADOPT);
+}
+
+fn add_agent_argument(set: &mut Value, argument: &str) {
+    if let Some(arguments) = set["spec"]["template"]["spec"]["initContainers"][0]["args"].as_array_mut() {
+        arguments.push(json!(argument));
+    }
+}
+
 /// The StatefulSet, with the agent and the launcher as `pilot render` and `pilot inject` configure them.
 pub fn stateful_set(template: &Template) -> Value {
     let (name, parts) = (set_name(template.database), parts(template));

@@ -1,5 +1,6 @@
 //! Real pilots and real databases as processes of this machine.
 
+pub(crate) mod addresses;
 pub mod backups;
 pub mod certificates;
 pub(crate) mod chapters;

@@ -1,8 +1,9 @@
 //! Finds etcd on this machine, or unpacks Debian's packages into the cache.
 
+use crate::sandbox::distribution::command::run;
 use crate::sandbox::distribution::{FetchError, Missing, Progress, cache_root, failed};
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 /// `.ci/etcd` runs the same script.
 const FETCH: &str = include_str!("../../../assets/etcd/fetch.sh");
@@ -76,16 +77,6 @@ impl Release {
     fn missing(self, what: String) -> FetchError {
         FetchError::Missing { missing: vec![Missing { what, remedy: self.remedy }] }
     }
-}
-
-/// The command's output, or the last line of its errors.
-fn run(command: &mut Command) -> Result<String, String> {
-    let output = command.stdin(Stdio::null()).output().map_err(|error| error.to_string())?;
-    if output.status.success() {
-        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
-    }
-    let errors = String::from_utf8_lossy(&output.stderr);
-    Err(errors.lines().last().map_or_else(|| output.status.to_string(), str::to_owned))
 }
 
 #[cfg(test)]

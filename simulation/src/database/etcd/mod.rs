@@ -1,6 +1,5 @@
 //! etcd.
 
-mod addresses;
 mod bench;
 mod chaos;
 mod client;
@@ -9,7 +8,6 @@ mod etcdctl;
 mod gateway;
 mod plain;
 mod scenario;
-mod secrets;
 mod servers;
 mod tour;
 
@@ -18,6 +16,7 @@ pub use servers::Setup;
 
 use super::Entry;
 use crate::sandbox::chapters::Tour;
+use crate::sandbox::{addresses, secrets};
 
 const PEER_PORT: u16 = 2380;
 

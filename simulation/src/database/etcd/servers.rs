@@ -6,14 +6,15 @@ use super::gateway::{DELETE, Gateway, PATIENT, everything};
 use super::{ENTRY, addresses, secrets};
 use crate::chaos::Workload;
 use crate::database::{ClientError, Entry, Pod, Server};
-use crate::sandbox::client::{ClientTls, WriterSettings};
+use crate::sandbox::client::WriterSettings;
 use crate::sandbox::distribution::{FetchError, Progress};
 use crate::sandbox::engine::pilot_command;
 use crate::sandbox::layout::Layout;
+use crate::sandbox::manifests;
 use crate::sandbox::secrets::{ADMIN_USER, PILOT_USER, secret};
 use async_trait::async_trait;
 use driver_etcd::{Certificate, Settings};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -108,26 +109,14 @@ impl Server for Servers {
     }
 
     fn adapt_stateful_set(&self, set: &mut Value) {
-        let mut arguments = vec![format!("--client-port={}", ENTRY.client_port)];
+        manifests::set_client_port(set, ENTRY.client_port);
         if self.setup == Setup::Adoption {
-            set["spec"]["replicas"] = json!(0);
-            arguments.push(bootstrap::pod::ADOPT.to_owned());
-        }
-        if let Some(list) = set["spec"]["template"]["spec"]["initContainers"][0]["args"].as_array_mut() {
-            list.extend(arguments.into_iter().map(Value::from));
+            manifests::await_adoption(set);
         }
     }
 
     fn writer_settings(&self, layout: &Layout) -> io::Result<WriterSettings> {
-        let mut settings = WriterSettings::sparing();
-        if self.setup == Setup::Secure {
-            let secret = secrets::certificate(layout, secrets::TLS)?;
-            settings.tls = Some(ClientTls { secret, server: secrets::SERVER_NAME.to_owned() });
-        }
-        if secrets::has_passwords(layout) {
-            settings.role = Some(secrets::administrator(layout)?);
-        }
-        Ok(settings)
+        secrets::writer_settings(layout, self.setup == Setup::Secure)
     }
 
     fn chaos_workload(&self) -> Option<Arc<dyn Workload>> {

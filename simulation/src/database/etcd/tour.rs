@@ -1,8 +1,8 @@
 //! The tour on an etcd cluster.
 
-use super::scenario::operations;
+use super::scenario::Etcd;
 use crate::sandbox::chapters::{self, Chapter};
-use crate::scenario::sandbox::roll;
+use crate::scenario::sandbox::{roll, voters};
 
 pub(super) const CHAPTERS: &[Chapter] = &[
     chapters::FORM,
@@ -11,7 +11,7 @@ pub(super) const CHAPTERS: &[Chapter] = &[
     chapters::SCALE_IN.titled("scale in to three: one member is removed"),
     Chapter {
         title: "delete a member's volume: a new member replaces it",
-        run: |running| Box::pin(operations::lost_volume(&mut running.stage)),
+        run: |running| Box::pin(voters::operations::lost_volume::<Etcd>(&mut running.stage)),
     },
     chapters::KILL_DATABASE,
     Chapter {

@@ -17,6 +17,7 @@ pub mod steps;
 mod target;
 pub mod tune;
 mod volumes;
+pub(crate) mod voters;
 
 pub use super::{ScenarioError as StoryError, Snapshot, evidence, must, observer, own_phase};
 pub use crate::database::cassandra::scenario::{exclusions, maintenance, repair, tools as cassandra, upgrade};

@@ -37,8 +37,7 @@ pub async fn rule_scales_out_under_load(stage: &mut Stage) -> Result<(), StoryEr
     must(quiet["value"] == false && quiet["firedAt"] == json!([]), format!("without load, the replay says {quiet}"))?;
 
     let begun = Instant::now();
-    let settings =
-        WriterSettings { keyspace: "load".to_owned(), rows_per_second: ROWS_PER_SECOND, ..WriterSettings::default() };
+    let settings = WriterSettings { rows_per_second: ROWS_PER_SECOND, ..WriterSettings::default() }.named("load");
     let mut load = start_writer(&*stage, settings);
     let fired = stage.until("the rule to fire", PATIENCE, |seen| seen.replicas > 3).await?;
     let took = begun.elapsed();

@@ -1,12 +1,12 @@
 //! A real `kube-apiserver` as the client. It is not the API server that the pilots use.
 
 use super::lines::KUBE_APISERVER;
-use super::{WITHIN, await_clean, eventually, items, operations};
+use super::{Etcd, WITHIN, await_clean, eventually, items, operations};
 use crate::database::etcd::{ENTRY, addresses};
 use crate::sandbox::certificates::Authority;
 use crate::sandbox::client::{ClientTls, Rest, WriterSettings};
 use crate::sandbox::engine::{MARK, PodsReader, Sandbox, get};
-use crate::scenario::sandbox::{Stage, StoryError, failed, must};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must, voters};
 use http::Method;
 use serde_json::{Value, json};
 use std::cell::RefCell;
@@ -59,9 +59,9 @@ async fn operate(stage: &mut Stage, created: &Created) -> Result<(), StoryError>
     await_more(stage, created).await?;
     operations::scale(stage, 4).await?;
     await_more(stage, created).await?;
-    operations::rolling_restart(stage).await?;
+    voters::operations::rolling_restart::<Etcd>(stage).await?;
     await_more(stage, created).await?;
-    operations::lost_volume(stage).await?;
+    voters::operations::lost_volume::<Etcd>(stage).await?;
     await_more(stage, created).await
 }
 

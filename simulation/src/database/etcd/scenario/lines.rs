@@ -1,11 +1,11 @@
 //! The lists of scenarios. Each runs on a cluster of its own, with `Setup::Plain` unless it names another setup.
 
 use super::faults::Loss;
-use super::{adoption, api_server, backup, keys, maintenance, operations, recovery, security, upgrade};
+use super::{Etcd, adoption, api_server, backup, keys, maintenance, operations, recovery, security, upgrade};
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
 use crate::scenario::runner::Scenario;
-use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, outages, returns, rows, steps, tune};
+use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, outages, returns, rows, steps, tune, voters};
 
 type Story = Scenario<Stage, Result<(), ScenarioError>>;
 
@@ -16,13 +16,16 @@ const FORM: Story = (Setup, "three_members_form", |s| Box::pin(operations::form(
 const WRITE: Story = (Setup, "keys_are_written_from_here_on", |s| Box::pin(keys::write(s)));
 const SCALE_OUT: Story = (Members(3), "a_fourth_member_joins", |s| Box::pin(operations::scale(s, 4)));
 const SCALE_IN: Story = (Members(4), "the_fourth_member_leaves", |s| Box::pin(operations::scale(s, 3)));
-const ROLL: Story = (Members(3), "rolling_restart_takes_the_leader_last", |s| Box::pin(operations::rolling_restart(s)));
-const LOST_VOLUME: Story = (Members(3), "lost_volume_is_replaced", |s| Box::pin(operations::lost_volume(s)));
+const ROLL: Story =
+    (Members(3), "rolling_restart_takes_the_leader_last", |s| Box::pin(voters::operations::rolling_restart::<Etcd>(s)));
+const LOST_VOLUME: Story =
+    (Members(3), "lost_volume_is_replaced", |s| Box::pin(voters::operations::lost_volume::<Etcd>(s)));
 const NO_CRASHES: Story = (Members(3), "no_server_exited_unexpectedly", |s| Box::pin(rows::restarts(s)));
 const REPLACE: Story =
     (Members(3), "restore_replaces_the_keys_after_approval", |s| Box::pin(backup::restore_replaces_after_approval(s)));
-const RESTORE_FROM: Story =
-    (Members(3), "new_cluster_is_restored_from_a_backup", |s| Box::pin(backup::restore_into_new_cluster(s)));
+const RESTORE_FROM: Story = (Members(3), "new_cluster_is_restored_from_a_backup", |s| {
+    Box::pin(voters::backup::restore_into_new_cluster::<Etcd>(s))
+});
 const EPOCHS: Story = (Check, "no_deposed_coordinator_wrote", |s| Box::pin(rows::epochs(s)));
 const READ: Story = (Check, "every_acknowledged_key_is_found", |s| Box::pin(keys::stop(s)));
 
@@ -43,9 +46,11 @@ pub const SMOKE: &[Story] = &[
 pub const OPERATIONS: &[Story] = &[
     FORM,
     WRITE,
-    (Members(3), "switchover_moves_the_leader_and_its_label", |s| Box::pin(operations::switchover(s))),
+    (Members(3), "switchover_moves_the_leader_and_its_label", |s| Box::pin(voters::operations::switchover::<Etcd>(s))),
     (Members(3), "plan_predicts_a_scale_out", |s| Box::pin(tune::plan_predicts_scaling(s, 4))),
-    (Members(4), "removed_leader_does_not_count_as_crashed", |s| Box::pin(operations::remove_the_leader(s))),
+    (Members(4), "removed_leader_does_not_count_as_crashed", |s| {
+        Box::pin(voters::operations::remove_the_leader::<Etcd>(s))
+    }),
     (Members(3), "scale_to_one_and_back_on_old_volumes", |s| Box::pin(operations::scale_to_one_and_back(s))),
     (Members(4), "plan_predicts_a_scale_in", |s| Box::pin(tune::plan_predicts_scaling(s, 3))),
     (Members(3), "plan_predicts_a_rollout", |s| Box::pin(tune::plan_predicts_rollout(s))),
@@ -54,8 +59,10 @@ pub const OPERATIONS: &[Story] = &[
     NO_CRASHES,
     (Members(3), "members_serve_without_the_api", |s| Box::pin(outages::outage_idle(s))),
     (Members(3), "all_pods_killed_at_once_return_as_the_same_members", |s| Box::pin(returns::all_pods_killed(s))),
-    (Members(3), "pause_holds_a_rollout", |s| Box::pin(operations::pause_holds_a_rollout(s))),
-    (Members(3), "stopped_cluster_starts_as_the_same_members", |s| Box::pin(operations::stop_and_start(s))),
+    (Members(3), "pause_holds_a_rollout", |s| Box::pin(voters::operations::pause_holds_a_rollout::<Etcd>(s))),
+    (Members(3), "stopped_cluster_starts_as_the_same_members", |s| {
+        Box::pin(voters::operations::stop_and_start::<Etcd>(s))
+    }),
     EPOCHS,
     (Members(3), "deleted_cluster_state_is_recreated", |s| Box::pin(founding::record_written_anew(s))),
     (Members(3), "passwords_are_added_to_an_open_cluster", |s| Box::pin(security::passwords_are_added(s))),
@@ -101,7 +108,9 @@ pub const SECURITY: &[Story] = &[
     (Setup, "cluster_is_never_open_while_it_forms", |s| Box::pin(security::form_closed(s))),
     WRITE,
     (Members(3), "access_needs_tls_and_a_password", |s| Box::pin(security::access_is_restricted(s))),
-    (Members(3), "renewed_certificate_needs_no_restart", |s| Box::pin(security::certificate_is_reloaded(s))),
+    (Members(3), "renewed_certificate_needs_no_restart", |s| {
+        Box::pin(voters::certificates::certificate_is_reloaded::<Etcd>(s))
+    }),
     (Members(3), "new_ca_takes_two_rolling_restarts", |s| Box::pin(security::authority_is_changed(s))),
     SCALE_OUT,
     SCALE_IN,
@@ -116,12 +125,16 @@ pub const SECURITY: &[Story] = &[
 pub const BACKUP: &[Story] = &[
     FORM,
     WRITE,
-    (Members(3), "backup_is_verified", |s| Box::pin(backup::is_verified(s))),
+    (Members(3), "backup_is_verified", |s| Box::pin(voters::backup::is_verified::<Etcd>(s))),
     (Members(3), "export_is_restored_by_etcdutl", |s| Box::pin(backup::export_is_restored_by_etcdutl(s))),
-    (Members(3), "restore_over_keys_needs_replace", |s| Box::pin(backup::restore_needs_replace(s))),
-    (Members(3), "damaged_backup_leaves_the_keys_alone", |s| Box::pin(backup::damaged_backup_is_refused(s))),
+    (Members(3), "restore_over_keys_needs_replace", |s| Box::pin(voters::backup::restore_needs_replace::<Etcd>(s))),
+    (Members(3), "damaged_backup_leaves_the_keys_alone", |s| {
+        Box::pin(voters::backup::damaged_backup_is_refused::<Etcd>(s))
+    }),
     REPLACE,
-    (Members(3), "restore_survives_killed_pilots", |s| Box::pin(backup::restore_survives_killed_pilots(s))),
+    (Members(3), "restore_survives_killed_pilots", |s| {
+        Box::pin(voters::backup::restore_survives_killed_pilots::<Etcd>(s))
+    }),
     RESTORE_FROM,
     READ,
 ];

@@ -2,13 +2,13 @@
 
 use super::faults;
 use super::{
-    WITHIN, admin, ask, await_clean, await_condition, await_no_condition, condition, contacts, eventually, items, keys,
-    leader, operations, revision, statuses,
+    Etcd, WITHIN, admin, ask, await_clean, await_condition, await_no_condition, condition, contacts, eventually, items,
+    keys, leader, revision, statuses,
 };
 use crate::database::etcd::etcdctl::{command, etcdctl, run};
 use crate::database::etcd::gateway::{DELETE, Gateway, GatewayError, PATIENT, PUT, below, pair};
 use crate::database::etcd::servers::{DATA, SMALL_QUOTA};
-use crate::scenario::sandbox::{Stage, StoryError, failed, must};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must, voters};
 use policies::database::etcd::{DATA_INCONSISTENT, QUOTA_EXCEEDED};
 use std::time::{Duration, Instant};
 
@@ -117,6 +117,6 @@ pub(super) async fn altered_file(stage: &mut Stage) -> Result<(), StoryError> {
     let message = await_condition(stage, DATA_INCONSISTENT).await?;
     must(message.contains(&pod), format!("the condition does not name {pod}: {message}"))?;
     stage.evidence.step("a value altered in one member's file", begun.elapsed(), None, message);
-    operations::replace(stage, &pod).await?;
+    voters::operations::replace::<Etcd>(stage, &pod).await?;
     await_no_condition(stage, DATA_INCONSISTENT).await
 }

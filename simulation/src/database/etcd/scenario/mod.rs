@@ -3,28 +3,43 @@
 mod adoption;
 mod api_server;
 mod backup;
-mod faults;
-mod keys;
 pub mod lines;
 mod maintenance;
-pub(super) mod operations;
+mod operations;
 mod recovery;
 mod security;
 mod upgrade;
 
 use super::etcdctl::etcdctl;
-use super::gateway::{Gateway, PATIENT};
-use crate::sandbox::client::WriterSettings;
-use crate::scenario::sandbox::{Snapshot, Stage, StoryError, backup as cli, failed, must};
+use super::gateway::{Gateway, PATIENT, PUT, RANGE, number, only, pair};
+use crate::scenario::sandbox::voters::{
+    HELD_FOR, Inspector, WITHIN, admin, approve, await_approval, await_condition, await_no_condition, condition,
+    contacts, eventually, faults, items, writer as keys,
+};
+use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use serde_json::Value;
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
-use std::time::{Duration, Instant};
 
-/// How long a scenario waits for something. It only ends a hung one.
-const WITHIN: Duration = Duration::from_secs(180);
-/// How long a scenario watches that the pilots leave something alone.
-const HELD_FOR: Duration = Duration::from_secs(8);
+/// etcd in the shared scenarios.
+pub(super) struct Etcd;
+
+impl Inspector for Etcd {
+    async fn await_clean(stage: &Stage) -> Result<Snapshot, StoryError> {
+        await_clean(stage).await
+    }
+
+    async fn leader(stage: &Stage) -> Result<String, StoryError> {
+        leader(stage).await
+    }
+
+    async fn mark(stage: &Stage, name: &str) -> Result<(), StoryError> {
+        ask(stage, PUT, pair(name, "yes")).await.map(drop)
+    }
+
+    async fn is_marked(stage: &Stage, name: &str) -> Result<bool, StoryError> {
+        Ok(number(&ask(stage, RANGE, only(name)).await?["count"]) == 1)
+    }
+}
 
 /// Waits until the pods are exactly etcd's voters, follow one leader and have the same data. It writes a key.
 async fn await_clean(stage: &Stage) -> Result<Snapshot, StoryError> {
@@ -52,21 +67,6 @@ fn agree(endpoints: &Value, pointer: &str) -> bool {
     values.len() == 1 && !values.contains(&None)
 }
 
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map(Vec::as_slice).unwrap_or_default()
-}
-
-/// Repeats a check until it passes. If it does not in time, its last error is returned.
-async fn eventually<T>(check: impl AsyncFn() -> Result<T, StoryError>) -> Result<T, StoryError> {
-    let begun = Instant::now();
-    loop {
-        match check().await {
-            Err(_) if begun.elapsed() < WITHIN => tokio::time::sleep(Duration::from_millis(500)).await,
-            result => return result,
-        }
-    }
-}
-
 /// The `Status` of every member.
 async fn statuses(stage: &Stage) -> Result<Vec<Value>, StoryError> {
     let endpoints = etcdctl(&stage.sandbox, "endpoint status").await?;
@@ -88,47 +88,8 @@ async fn revision(stage: &Stage) -> Result<u64, StoryError> {
     answer["header"]["revision"].as_u64().ok_or_else(|| failed(format!("no revision in {answer}")))
 }
 
-/// The settings of a client with all privileges.
-fn admin(stage: &Stage) -> Result<WriterSettings, StoryError> {
-    stage.sandbox.database().writer_settings(&stage.sandbox.options().layout).map_err(failed)
-}
-
-fn contacts(stage: &Stage) -> Vec<SocketAddr> {
-    stage.sandbox.contacts().borrow().clone()
-}
-
 /// Sends a request as the administrator, until a member accepts it.
 async fn ask(stage: &Stage, path: &str, body: Value) -> Result<Value, StoryError> {
     let answer = Gateway::new(&contacts(stage), &admin(stage)?).ask(path, &body, PATIENT).await;
     answer.map_err(|error| failed(format!("{path}: {error}")))
-}
-
-/// The message of a condition that holds.
-fn condition(seen: &Snapshot, kind: &str) -> Option<String> {
-    let condition = seen.record.as_ref()?.condition(kind)?;
-    condition.status.then(|| condition.message.clone())
-}
-
-async fn await_condition(stage: &Stage, kind: &str) -> Result<String, StoryError> {
-    let seen = stage.until(&format!("the condition {kind}"), WITHIN, |seen| condition(seen, kind).is_some()).await?;
-    Ok(condition(&seen, kind).unwrap_or_default())
-}
-
-async fn await_no_condition(stage: &Stage, kind: &str) -> Result<(), StoryError> {
-    let has_ended = |seen: &Snapshot| condition(seen, kind).is_none();
-    stage.until(&format!("the condition {kind} to end"), WITHIN, has_ended).await.map(drop)
-}
-
-/// Waits until this condition asks for an approval, and returns the operation.
-async fn await_approval(stage: &Stage, kind: &str) -> Result<String, StoryError> {
-    let operation = |seen: &Snapshot| {
-        let (_, approval) = seen.record.as_ref()?.awaited().find(|(condition, _)| condition.kind == kind)?;
-        Some(approval.operation.to_string())
-    };
-    let seen = stage.until(&format!("an approval for {kind}"), WITHIN, |seen| operation(seen).is_some()).await?;
-    Ok(operation(&seen).unwrap_or_default())
-}
-
-async fn approve(stage: &Stage, operation: &str) -> Result<(), StoryError> {
-    cli::pilot(stage, &["approve", operation]).await.map(drop)
 }

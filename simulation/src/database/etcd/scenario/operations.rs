@@ -1,16 +1,8 @@
-//! Scaling, restarts, switchovers, pausing, stopping and the loss of one volume.
+//! Forming and scaling.
 
-use super::{HELD_FOR, WITHIN, await_clean, await_condition, await_no_condition, eventually, keys, leader};
-use crate::kubernetes::Request;
-use crate::sandbox::manifests::NAMESPACE;
-use crate::scenario::sandbox::command::pilot;
-use crate::scenario::sandbox::replacement::lose_volume;
-use crate::scenario::sandbox::{Snapshot, Stage, StoryError, audit, must, roll, steps};
-use crate::scenario::steps as shared;
+use super::{await_clean, await_condition, await_no_condition};
+use crate::scenario::sandbox::{Stage, StoryError, must, steps};
 use policies::database::etcd::EVEN_SIZE;
-use policies::plan::condition::PAUSED;
-use protocol::primary::{ROLE_LABEL, RoleLabel};
-use std::time::Instant;
 
 pub(super) async fn form(stage: &mut Stage) -> Result<(), StoryError> {
     steps::form(stage, 3).await?;
@@ -36,109 +28,5 @@ pub(super) async fn scale_to_one_and_back(stage: &mut Stage) -> Result<(), Story
     for pod in [stage.pod_name(1), stage.pod_name(2)] {
         must(stage.seen().identity(&pod) != before.identity(&pod), format!("{pod} returned with its removed ID"))?;
     }
-    Ok(())
-}
-
-/// The leader is the member that a scale-in removes. Its etcd then exits, which must not count as a crash.
-pub(super) async fn remove_the_leader(stage: &mut Stage) -> Result<(), StoryError> {
-    let pod = stage.pod_name(3);
-    switch_to(stage, &pod).await?;
-    let crashes = |seen: &Snapshot| seen.unintended_ends().get(&pod).copied().unwrap_or(0);
-    let before = crashes(&stage.seen());
-    let mut most = before;
-    let request = || stage.sandbox.scale(3).map_err(StoryError::from);
-    let change = shared::scale(&*stage, 3, request, |seen: &Snapshot| most = most.max(crashes(seen))).await?;
-    must(most == before, format!("the exit of {pod} was counted as a crash"))?;
-    await_clean(stage).await?;
-    stage.evidence.step("scale in, removing the leader", change.took, None, "its exit was not counted as a crash");
-    Ok(())
-}
-
-pub(super) async fn switchover(stage: &mut Stage) -> Result<(), StoryError> {
-    let before = await_clean(stage).await?;
-    let target = stage.pod_name(usize::from(leader(stage).await? == stage.pod_name(0)));
-    let begun = Instant::now();
-    switch_to(stage, &target).await?;
-    stage.seen().must_run(&before.pids_but(""), "by the switchover")?;
-    stage.evidence.step("pilot switchover", begun.elapsed(), None, format!("{target} leads and has the label"));
-    Ok(())
-}
-
-/// Makes this pod the leader, and waits for its label.
-async fn switch_to(stage: &Stage, pod: &str) -> Result<(), StoryError> {
-    await_clean(stage).await?;
-    if leader(stage).await? != pod {
-        pilot(stage, &format!("switchover {pod}")).await?;
-    }
-    let found = leader(stage).await?;
-    must(found == pod, format!("{pod} was requested, and the leader is {found}"))?;
-    eventually(async || {
-        let object = stage.sandbox.ask(Request::get("admin", &format!("/api/v1/namespaces/{NAMESPACE}/pods/{pod}")))?;
-        let label = &object["metadata"]["labels"][ROLE_LABEL];
-        must(label.as_str() == Some(RoleLabel::Primary.as_str()), format!("the leader {pod} has the label {label}"))
-    })
-    .await
-}
-
-/// The leader restarts last, although it would be the first by its ordinal.
-pub(super) async fn rolling_restart(stage: &mut Stage) -> Result<(), StoryError> {
-    let leader = stage.pod_name(2);
-    switch_to(stage, &leader).await?;
-    let since = audit::next(stage);
-    let value = since.to_string();
-    roll::roll_by(stage, "rolling restart", |sandbox| sandbox.set_database_env("RESTART", &value)).await?;
-    let entries = audit::entries(stage, since).into_iter();
-    let evictions = entries.filter(|entry| entry.subresource == "eviction" && entry.status < 300);
-    let order: Vec<String> = evictions.map(|entry| entry.name).collect();
-    must(order.last() == Some(&leader), format!("the leader {leader} was not restarted last: {order:?}"))?;
-    await_clean(stage).await.map(drop)
-}
-
-/// A changed template restarts no member until `pilot resume`.
-pub(super) async fn pause_holds_a_rollout(stage: &mut Stage) -> Result<(), StoryError> {
-    let (before, begun) = (await_clean(stage).await?, Instant::now());
-    let (cluster, pids) = (stage.sandbox.set_name(), before.pids_but(""));
-    pilot(stage, &format!("pause {cluster}")).await?;
-    await_condition(stage, PAUSED.name).await?;
-    stage.sandbox.set_database_env("CHANGED_IN_PAUSE", "yes")?;
-    stage.watch_for(HELD_FOR, |seen| seen.must_run(&pids, "during the pause")).await?;
-    pilot(stage, &format!("resume {cluster}")).await?;
-    shared::await_rollout(&*stage, &before, before.pods.len()).await?;
-    await_no_condition(stage, PAUSED.name).await?;
-    await_clean(stage).await?;
-    stage.evidence.step("pause and resume", begun.elapsed(), None, "the members restarted only after the resume");
-    Ok(())
-}
-
-/// The cluster is scaled to zero and back while the client writes.
-pub(super) async fn stop_and_start(stage: &mut Stage) -> Result<(), StoryError> {
-    await_clean(stage).await?;
-    let (begun, at) = (Instant::now(), keys::clock(stage));
-    steps::stop_and_start(stage, || Ok(())).await?;
-    stage.excuse_since(at, WITHIN).await?;
-    await_clean(stage).await?;
-    stage.evidence.step("stop and start", begun.elapsed(), None, "the same member IDs, with the same hash");
-    // This reads back the keys that were acknowledged before the stop.
-    keys::write(stage).await
-}
-
-pub(in crate::database::etcd) async fn lost_volume(stage: &mut Stage) -> Result<(), StoryError> {
-    let pod = stage.pod_name(0);
-    await_clean(stage).await?;
-    replace(stage, &pod).await
-}
-
-/// Deletes a member's volume. The others have a quorum, so it is replaced without an approval.
-pub(super) async fn replace(stage: &mut Stage, pod: &str) -> Result<(), StoryError> {
-    let (before, begun, at) = (stage.seen(), Instant::now(), keys::clock(stage));
-    let lost = before.identity(pod).ok_or_else(|| format!("{pod} has no member ID"))?;
-    lose_volume(stage, pod).await?;
-    // If it was the leader, writes pause for an election.
-    stage.excuse_since(at, WITHIN).await?;
-    let is_replaced = |seen: &Snapshot| seen.is_settled(before.pods.len()) && shared::is_retired(seen, &lost);
-    stage.until("the replacement", WITHIN, is_replaced).await?;
-    await_clean(stage).await?.must_run(&before.pids_but(pod), "by the replacement")?;
-    let seen = "replaced without approval; all members have the same hash";
-    stage.evidence.step(&format!("volume of {pod} lost"), begun.elapsed(), None, seen);
     Ok(())
 }

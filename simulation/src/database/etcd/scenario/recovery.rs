@@ -2,16 +2,16 @@
 
 use super::faults::{self, Loss};
 use super::keys::{self, Written};
-use super::{HELD_FOR, WITHIN, admin, approve, await_approval, await_clean, await_no_condition, revision};
+use super::{admin, await_clean, await_no_condition, revision};
 use crate::database::etcd::ENTRY;
 use crate::database::etcd::gateway::{Gateway, RANGE, below, number};
 use crate::sandbox::client::RowWriter;
-use crate::scenario::sandbox::{Snapshot, Stage, StoryError, must, steps};
-use crate::scenario::steps as shared;
+use crate::scenario::sandbox::voters::recovery::approve_recovery;
+use crate::scenario::sandbox::{Stage, StoryError, must, steps};
 use policies::replace::DATA_LOST;
 use serde_json::json;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const PROBE_EVERY: Duration = Duration::from_millis(200);
 
@@ -74,46 +74,9 @@ async fn recover(
 
 /// Writes keys, and makes sure that this member has them all.
 async fn write_through(stage: &mut Stage, pod: &str) -> Result<Written, StoryError> {
-    let directory = keys::start(stage).await?;
-    steps::first_rows(stage).await?;
-    let written = Written::so_far(stage, directory);
-    keys::stop(stage).await?;
+    let written = keys::write_some(stage).await?;
     written.check_on(stage, &[SocketAddr::new(stage.pod(pod)?.address, ENTRY.client_port)]).await?;
     Ok(written)
-}
-
-/// Starts the wiped members, then the survivors, and approves the recovery. Returns its operation and when it began.
-async fn approve_recovery(
-    stage: &Stage,
-    before: &Snapshot,
-    wiped: &[String],
-    best: &str,
-) -> Result<(String, Instant), StoryError> {
-    let stays_untouched = |seen: &Snapshot| {
-        let started: Vec<&String> = wiped.iter().filter(|pod| seen.database_pid(pod).is_some()).collect();
-        must(started.is_empty(), format!("{started:?} started on empty volumes without an approval"))?;
-        let mut identities = before.pods.iter().filter_map(|pod| before.identity(&pod.name));
-        must(!identities.any(|id| shared::is_retired(seen, &id)), "a member was retired without an approval")?;
-        must(stage.writer.as_ref().is_some_and(|writer| writer.acknowledged() == 0), "a minority accepted a write")
-    };
-    let survivors: Vec<String> =
-        before.pods.iter().map(|pod| pod.name.clone()).filter(|pod| !wiped.contains(pod)).collect();
-    stage.sandbox.hold_pods(&survivors);
-    let are_up = |seen: &Snapshot| wiped.iter().all(|pod| seen.states.contains_key(pod));
-    stage.until("the pilots of the wiped members", WITHIN, are_up).await?;
-    stage.watch_for(HELD_FOR, &stays_untouched).await?;
-    faults::release(stage);
-    let operation = await_approval(stage, DATA_LOST).await?;
-    must(operation.ends_with(&format!("-recover-{best}")), format!("{operation} does not recover from {best}"))?;
-    stage.watch_for(HELD_FOR, &stays_untouched).await?;
-
-    let begun = Instant::now();
-    approve(stage, &operation).await?;
-    let lost: Vec<String> = wiped.iter().filter_map(|pod| before.identity(pod)).collect();
-    let is_recovered =
-        |seen: &Snapshot| seen.is_settled(before.pods.len()) && lost.iter().all(|id| shared::is_retired(seen, id));
-    stage.until("the recovered cluster", WITHIN, is_recovered).await?;
-    Ok((operation, begun))
 }
 
 /// Returns only if a member serves a keyspace without the written keys.

@@ -1,17 +1,14 @@
 //! Passwords and TLS.
 
-use super::keys::Written;
-use super::{admin, await_clean, contacts, eventually, items, keys, operations};
+use super::{Etcd, admin, await_clean, contacts, eventually, items, keys};
 use crate::database::etcd::etcdctl::etcdctl;
 use crate::database::etcd::gateway::{Gateway, GatewayError, PATIENT, RANGE, everything};
-use crate::database::etcd::secrets::{RENEWED_TLS, TLS, certificate, create_passwords, of_new_authority};
 use crate::sandbox::certificates::Secret;
-use crate::sandbox::client::{Rest, WriterSettings};
-use crate::sandbox::secrets::secret;
-use crate::scenario::sandbox::{Stage, StoryError, failed, must, roll, steps};
+use crate::sandbox::client::WriterSettings;
+use crate::sandbox::secrets::{TLS, certificate, create_passwords, of_new_authority};
+use crate::scenario::sandbox::voters::certificates::{await_served, mount};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must, roll, voters};
 use crate::scenario::steps as shared;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
@@ -79,10 +76,7 @@ pub(super) async fn passwords_are_added(stage: &mut Stage) -> Result<(), StoryEr
     await_clean(stage).await?;
     let anonymous = admin(stage)?;
     must(anonymous.role.is_none(), "the cluster has passwords already")?;
-    let directory = keys::start(stage).await?;
-    steps::first_rows(stage).await?;
-    let written = Written::so_far(stage, directory);
-    keys::stop(stage).await?;
+    let written = keys::write_some(stage).await?;
 
     let begun = Instant::now();
     create_passwords(&stage.sandbox.options().layout).map_err(failed)?;
@@ -102,16 +96,6 @@ pub(super) async fn passwords_are_added(stage: &mut Stage) -> Result<(), StoryEr
     keys::write(stage).await
 }
 
-pub(super) async fn certificate_is_reloaded(stage: &mut Stage) -> Result<(), StoryError> {
-    let (before, begun) = (await_clean(stage).await?, Instant::now());
-    let renewed = certificate(&stage.sandbox.options().layout, RENEWED_TLS).map_err(failed)?;
-    mount(stage, &renewed)?;
-    await_served(stage, &renewed).await?;
-    await_clean(stage).await?.must_run(&before.pids_but(""), "by the new certificate")?;
-    stage.evidence.step("certificate renewed", begun.elapsed(), None, "served by every member, without a restart");
-    Ok(())
-}
-
 /// The manual's procedure for a new CA, which etcd reads only when it starts.
 pub(super) async fn authority_is_changed(stage: &mut Stage) -> Result<(), StoryError> {
     let (before, begun) = (await_clean(stage).await?, Instant::now());
@@ -122,33 +106,15 @@ pub(super) async fn authority_is_changed(stage: &mut Stage) -> Result<(), StoryE
     mount(stage, &Secret { authority: both.clone(), ..old })?;
     // The client reads `ca.crt` when it starts, too.
     keys::write(stage).await?;
-    operations::rolling_restart(stage).await?;
+    voters::operations::rolling_restart::<Etcd>(stage).await?;
 
     mount(stage, &Secret { authority: both, ..new.clone() })?;
     await_served(stage, &new).await?;
 
     mount(stage, &new)?;
-    operations::rolling_restart(stage).await?;
+    voters::operations::rolling_restart::<Etcd>(stage).await?;
     shared::check_same_members(&before, &await_clean(stage).await?)?;
     keys::write(stage).await?;
     stage.evidence.step("CA changed", begun.elapsed(), None, "two rolling restarts; the same members, and all keys");
-    Ok(())
-}
-
-fn mount(stage: &Stage, entries: &Secret) -> Result<(), StoryError> {
-    entries.mount(&secret(&stage.sandbox.options().layout, TLS)).map_err(failed)
-}
-
-/// Waits until every member presents this Secret's certificate.
-async fn await_served(stage: &Stage, entries: &Secret) -> Result<(), StoryError> {
-    let expected = CertificateDer::from_pem_slice(entries.certificate.as_bytes()).map_err(failed)?;
-    let settings = admin(stage)?;
-    for member in contacts(stage) {
-        eventually(async || {
-            let served = Rest::new(&[member], &settings).server_certificate().await?;
-            must(served == *expected, format!("{member} serves the old certificate"))
-        })
-        .await?;
-    }
     Ok(())
 }

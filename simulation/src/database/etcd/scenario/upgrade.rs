@@ -1,17 +1,14 @@
 //! An upgrade to the next minor version, with its pause before the point of no return.
 
 use super::{
-    HELD_FOR, admin, approve, await_approval, await_clean, await_condition, await_no_condition, contacts, eventually,
-    statuses,
+    Etcd, HELD_FOR, admin, approve, await_approval, await_clean, await_no_condition, contacts, eventually, statuses,
 };
 use crate::database::etcd::etcdctl::servers;
 use crate::database::etcd::gateway::Gateway;
-use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
+use crate::scenario::sandbox::voters::upgrade::{self, UPGRADE_PAUSED};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use crate::scenario::steps as shared;
-use policies::upgrade::VERSION_REFUSED;
 use std::time::Instant;
-
-const UPGRADE_PAUSED: &str = "UpgradePaused";
 
 /// The older and the newer version.
 fn versions(stage: &Stage) -> Result<(String, String), StoryError> {
@@ -74,21 +71,7 @@ pub(super) async fn approved(stage: &mut Stage) -> Result<(), StoryError> {
     Ok(())
 }
 
-/// No member starts on the older version, and at most one stops.
 pub(super) async fn downgrade_is_refused(stage: &mut Stage) -> Result<(), StoryError> {
-    let (before, begun) = (await_clean(stage).await?, Instant::now());
     let (older, newer) = versions(stage)?;
-    stage.sandbox.set_database_version(&older)?;
-    let message = await_condition(stage, VERSION_REFUSED).await?;
-    let at_most_one_stops = |seen: &Snapshot| {
-        let changed = seen.states.keys().filter(|pod| seen.database_pid(pod) != before.database_pid(pod));
-        let pids: Vec<Option<u32>> = changed.map(|pod| seen.database_pid(pod)).collect();
-        must(pids.len() <= 1 && pids.iter().all(Option::is_none), format!("the changed processes are {pids:?}"))
-    };
-    stage.watch_for(HELD_FOR, at_most_one_stops).await?;
-    stage.sandbox.set_database_version(&newer)?;
-    await_no_condition(stage, VERSION_REFUSED).await?;
-    shared::check_same_members(&before, &await_clean(stage).await?)?;
-    stage.evidence.step(&format!("downgrade to {older} refused"), begun.elapsed(), None, message);
-    Ok(())
+    upgrade::downgrade_is_refused::<Etcd>(stage, &older, &newer).await
 }

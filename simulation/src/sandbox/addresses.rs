@@ -2,25 +2,25 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-/// The address for the peer traffic of this pod. It depends only on the name, so a recreated pod has the same peer URL.
-pub(super) fn peer(pod: &str, pod_address: IpAddr) -> Option<IpAddr> {
+/// The address for the peer traffic of this pod. It depends only on the name, so a recreated pod has the same one.
+pub(crate) fn peer(pod: &str, pod_address: IpAddr) -> Option<IpAddr> {
     let IpAddr::V4(pod_address) = pod_address else { return None };
     let (_, ordinal) = pod.rsplit_once('-')?;
     Some(peer_of_ordinal(pod_address.octets()[1], ordinal.parse().ok()?))
 }
 
-pub(super) fn peer_of_ordinal(octet: u8, ordinal: u8) -> IpAddr {
+pub(crate) fn peer_of_ordinal(octet: u8, ordinal: u8) -> IpAddr {
     Ipv4Addr::new(127, octet, 254, ordinal).into()
 }
 
 /// An address for a process that runs beside the pods.
-pub(super) fn spare(octet: u8, number: u8) -> IpAddr {
+pub(crate) fn spare(octet: u8, number: u8) -> IpAddr {
     Ipv4Addr::new(127, octet, 255, number).into()
 }
 
 /// The addresses that the members' certificate covers: those of the first pods, and their peer addresses.
-pub(super) fn certified(octet: u8) -> Vec<IpAddr> {
-    // etcd compares a peer's certificate with the source of its connection, which on loopback is 127.0.0.1.
+pub(crate) fn certified(octet: u8) -> Vec<IpAddr> {
+    // A server may compare a peer's certificate with the source of its connection, which on loopback is 127.0.0.1.
     let mut addresses = vec![IpAddr::from(Ipv4Addr::LOCALHOST)];
     addresses.extend((0..16).map(|ordinal| peer_of_ordinal(octet, ordinal)));
     addresses.extend((2..=u8::MAX).map(|number| IpAddr::from([127, octet, 0, number])));
@@ -34,9 +34,9 @@ mod tests {
     #[test]
     fn a_peer_address_depends_on_the_name_and_the_sandbox() {
         let address = |pod, of_pod: [u8; 4]| peer(pod, of_pod.into());
-        assert_eq!(address("etcd-1", [127, 70, 0, 3]), address("etcd-1", [127, 70, 1, 9]));
-        assert_ne!(address("etcd-1", [127, 70, 0, 3]), address("etcd-2", [127, 70, 0, 3]));
-        assert_ne!(address("etcd-1", [127, 70, 0, 3]), address("etcd-1", [127, 71, 0, 3]));
-        assert_eq!(address("etcd-256", [127, 70, 0, 3]), None);
+        assert_eq!(address("orders-1", [127, 70, 0, 3]), address("orders-1", [127, 70, 1, 9]));
+        assert_ne!(address("orders-1", [127, 70, 0, 3]), address("orders-2", [127, 70, 0, 3]));
+        assert_ne!(address("orders-1", [127, 70, 0, 3]), address("orders-1", [127, 71, 0, 3]));
+        assert_eq!(address("orders-256", [127, 70, 0, 3]), None);
     }
 }

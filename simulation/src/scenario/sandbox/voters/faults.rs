@@ -9,8 +9,8 @@ use serde_json::Value;
 
 /// What a member loses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Loss {
-    /// etcd's files. The pilot keeps its own.
+pub(crate) enum Loss {
+    /// The database's files. The pilot keeps its own.
     Data,
     /// Everything on the volume.
     Volume,
@@ -19,7 +19,7 @@ pub(super) enum Loss {
 }
 
 /// Kills and deletes those of these pods that run. Their successors start after [`release`], and any other pod starts now.
-pub(super) async fn take_down(stage: &Stage, pods: &[String]) -> Result<(), StoryError> {
+pub(crate) async fn take_down(stage: &Stage, pods: &[String]) -> Result<(), StoryError> {
     let before = stage.seen();
     stage.sandbox.hold_pods(pods);
     let mut old = stage.sandbox.pods();
@@ -40,7 +40,7 @@ pub(super) async fn take_down(stage: &Stage, pods: &[String]) -> Result<(), Stor
 }
 
 /// Destroys the data of a pod that is down.
-pub(super) fn destroy(stage: &Stage, pod: &str, loss: Loss) -> Result<(), StoryError> {
+pub(crate) fn destroy(stage: &Stage, pod: &str, loss: Loss) -> Result<(), StoryError> {
     let claim = format!("{CLAIM}-{pod}");
     let directory = match loss {
         Loss::Data => stage.sandbox.data_directory(pod),
@@ -50,12 +50,12 @@ pub(super) fn destroy(stage: &Stage, pod: &str, loss: Loss) -> Result<(), StoryE
 }
 
 /// Deletes a pod's PVC. The StatefulSet creates another when the pod is deleted next.
-pub(super) fn delete_claim(stage: &Stage, pod: &str) -> Result<(), StoryError> {
+pub(crate) fn delete_claim(stage: &Stage, pod: &str) -> Result<(), StoryError> {
     let path = format!("/api/v1/namespaces/{NAMESPACE}/persistentvolumeclaims/{CLAIM}-{pod}");
     stage.sandbox.ask(Request::delete("admin", &path, Value::Null))?;
     Ok(())
 }
 
-pub(super) fn release(stage: &Stage) {
+pub(crate) fn release(stage: &Stage) {
     stage.sandbox.hold_pods(&[]);
 }
