@@ -266,9 +266,19 @@ pub(crate) const SUITES: &[Suite] = &[
     stories!("etcd-backup", "real etcd: backups, and refused, interrupted and complete restores"),
     stories!("etcd-adopt", "real etcd: adopting members that ran without pilots"),
     stories!("etcd-apiserver", "a real kube-apiserver on real etcd loses no object; needs PILOT_E2E_KUBE_APISERVER"),
+    stories!("mongodb-operations", "real MongoDB: an interrupted formation, switchovers, restarts, scaling to one member and back"),
+    stories!("mongodb-large", "real MongoDB: eight members, of which seven vote"),
+    stories!("mongodb-recovery", "real MongoDB: an empty voter without and with pilots, and a lost majority"),
+    stories!("mongodb-sync", "real MongoDB: a long initial sync, and a member outside the oplog window"),
+    stories!("mongodb-upgrade", "real MongoDB: 7.0 to 8.0, the approval of the FCV, a rollback, a refused downgrade"),
+    stories!("mongodb-adopt", "real MongoDB: adopting a replica set that ran without pilots"),
+    stories!("mongodb-security", "real MongoDB: passwords, TLS, certificate renewal, and a restore with them"),
+    stories!("mongodb-backup", "real MongoDB: incremental backups, the lock, and refused, partial and interrupted restores"),
+    stories!("mongodb-archive", "real MongoDB: point-in-time restore across a failover and a storage outage, and a gap"),
     chaos!("cassandra", "real Cassandra under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("opensearch", "real OpenSearch under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("etcd", "real etcd under 20 minutes of faults: no lost write, and linearizable reads and compare-and-set"),
+    chaos!("mongodb", "real MongoDB under 20 minutes of faults: no lost write, and linearizable reads and updates"),
     Suite {
         name: "chaos-guard",
         tier: Tier::E2e,
@@ -300,6 +310,13 @@ pub(crate) const SUITES: &[Suite] = &[
         about: "etcd on Kubernetes: the Helm chart with TLS, power cuts, a lost majority, a restore, and adoption",
         inputs: REAL_AND_PAGES,
         command: ".ci/kubernetes-etcd",
+    },
+    Suite {
+        name: "kubernetes-mongodb",
+        tier: Tier::E2e,
+        about: "MongoDB on Kubernetes: the Helm chart with TLS, power cuts, a restore, and adoption",
+        inputs: REAL_AND_PAGES,
+        command: ".ci/kubernetes-mongodb",
     },
     Suite {
         name: "kubernetes-cli",
@@ -366,7 +383,8 @@ pub(crate) const SUITES: &[Suite] = &[
         inputs: REAL,
         command: "cargo run --release --bin sandbox && cargo run --release --bin sandbox -- --database opensearch && \
                   cargo run --release --bin sandbox -- --database elasticsearch && \
-                  cargo run --release --bin sandbox -- --database etcd",
+                  cargo run --release --bin sandbox -- --database etcd && \
+                  cargo run --release --bin sandbox -- --database mongodb",
     },
     Suite {
         name: "pages",
@@ -448,9 +466,7 @@ impl Suite {
             Some("conformance") => vec!["conformance"],
             Some(_) => vec!["kubernetes_story"],
             // It includes a file of the other target.
-            None if matches!(self.command, ".ci/kubernetes-search" | ".ci/kubernetes-etcd") => {
-                vec!["kubernetes_search", "kubernetes_story"]
-            }
+            None if self.command.starts_with(".ci/kubernetes-") => vec!["kubernetes_search", "kubernetes_story"],
             None => self.command.split(" --test ").skip(1).filter_map(|rest| rest.split(' ').next()).collect(),
         }
     }

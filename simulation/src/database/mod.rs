@@ -6,6 +6,7 @@
 pub(crate) mod cassandra;
 pub mod etcd;
 pub(crate) mod model;
+pub mod mongodb;
 pub(crate) mod search;
 
 mod client;
@@ -28,6 +29,7 @@ pub static ALL: &[&Entry] = &[
     &search::OPENSEARCH,
     &search::ELASTICSEARCH,
     &etcd::ENTRY,
+    &mongodb::ENTRY,
 ];
 
 /// What `sandbox` runs without `--database`.

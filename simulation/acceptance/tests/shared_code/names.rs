@@ -10,7 +10,7 @@ const NAMES: &[&str] = &[
     "cassandra", "nodetool", "cql", "sstable", "keyspace", "scylla", "medusa",
     "opensearch", "elasticsearch", "search", "shard", "_cat/", "_cluster/",
     "etcd", "hashkv", "bbolt",
-    "mongo", "oplog",
+    "mongo", "pymongo", "oplog", "wiredtiger", "replset",
     "mysql", "binlog", "innodb",
     "postgres", "psql", "pg_",
 ];

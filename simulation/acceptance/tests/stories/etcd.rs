@@ -20,7 +20,7 @@ pub(super) const LINES: &[Line] = &[
 
 const API_SERVER: &str = "etcd-apiserver";
 
-const fn line(name: &'static str, stories: &'static [Story], octet: u8, server: super::FindServer) -> Line {
+pub(super) const fn line(name: &'static str, stories: &'static [Story], octet: u8, server: super::FindServer) -> Line {
     Line { name, stories, database: || Ok(Database::Model), configured_server: Some(server), octet, ..SMOKE_LINE }
 }
 

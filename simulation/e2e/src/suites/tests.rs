@@ -63,6 +63,7 @@ fn prefix_prefers_the_suites_of_the_running_command() {
             "kubernetes-disruptive",
             "kubernetes-search",
             "kubernetes-etcd",
+            "kubernetes-mongodb",
             "kubernetes-cli",
             "kubernetes-maintenance"
         ]

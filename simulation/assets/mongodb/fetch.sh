@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# Usage: fetch.sh DIRECTORY PACKAGE=VERSION...
+# Installs pinned packages from conda-forge into DIRECTORY/bin. pymongo, ruff and mypy come from PyPI, and need `python` and `pip`
+# among the others. It changes nothing outside DIRECTORY and the package managers' caches, and needs no root.
+set -euo pipefail
+directory=$1
+shift
+# The programs contain their own path, so the directory cannot be moved into place. This file marks it as complete.
+complete=$directory/complete
+[ ! -f "$complete" ] || exit 0
+if ! command -v micromamba >/dev/null; then
+  echo "micromamba is not in PATH" >&2
+  exit 1
+fi
+mkdir -p "$(dirname "$directory")"
+exec 9>"$directory.lock"
+flock 9
+[ ! -f "$complete" ] || exit 0
+
+from_conda=() from_pypi=()
+for package in "$@"; do
+  case $package in
+    pymongo=* | ruff=* | mypy=*) from_pypi+=("${package/=/==}") ;;
+    *) from_conda+=("$package") ;;
+  esac
+done
+rm -rf "$directory"
+micromamba create --quiet --yes --prefix "$directory" --override-channels --channel conda-forge "${from_conda[@]}" >&2
+if [ ${#from_pypi[@]} -gt 0 ]; then
+  "$directory/bin/python" -m pip install --quiet --only-binary :all: --root-user-action ignore "${from_pypi[@]}" >&2
+fi
+touch "$complete"

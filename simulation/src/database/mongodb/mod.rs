@@ -1,0 +1,28 @@
+//! MongoDB replica sets.
+
+mod bench;
+mod chaos;
+mod client;
+mod distribution;
+mod plain;
+mod pymongo;
+mod scenario;
+mod servers;
+mod tour;
+
+pub use scenario::lines;
+pub use servers::Setup;
+
+use super::Entry;
+use crate::sandbox::chapters::Tour;
+
+pub(crate) static ENTRY: Entry = Entry {
+    name: "mongodb",
+    client_port: 27017,
+    help: "MongoDB, fetched on first use",
+    acknowledged: "documents acknowledged by a majority",
+    find_server: |progress| Setup::Plain.server(progress),
+    connect: client::connect,
+    tour: Tour { subject: "real MongoDB", chapters: tour::CHAPTERS },
+    benchmarks: Some(bench::BENCHMARKS),
+};
