@@ -15,6 +15,7 @@ mod leading;
 mod maintenance;
 mod membership;
 mod models;
+mod mongodb;
 mod network;
 mod pairs;
 mod pilots;

@@ -11,6 +11,7 @@ pub(super) mod jobs;
 pub(super) mod kind;
 pub(crate) mod maintenance;
 pub(super) mod model;
+mod mongodb;
 pub(super) mod plain;
 pub(super) mod registry;
 mod ring;

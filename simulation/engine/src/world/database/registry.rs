@@ -21,6 +21,7 @@ register! {
     ring,
     etcd,
     elasticsearch,
+    mongodb,
 }
 
 /// A registered database model. It displays as its capitalized name.

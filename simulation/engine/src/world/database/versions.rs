@@ -38,6 +38,11 @@ fn said(template: u32) -> String {
     format!("{}.0.{}", FIRST + template / OF_ONE, template % OF_ONE)
 }
 
+/// The first version of this release.
+pub(crate) fn first_version(release: u32) -> String {
+    said(holding(release))
+}
+
 impl World {
     /// What a driver says of the versions of this pod's program and data.
     pub(crate) fn versions_of(&self, name: &PilotName, claim: &Uid) -> Versions {
@@ -101,6 +106,14 @@ impl World {
         };
         if let Some(data) = self.volumes.get_mut(&claim).and_then(|v| v.data.as_mut()) {
             data.written.form = release;
+        }
+    }
+
+    /// This pod's database keeps its data in the form of this release, whichever it runs itself.
+    pub(crate) fn writes_in_form(&mut self, name: &PilotName, form: u32) {
+        let Some(pod) = self.pods.get(name) else { return };
+        if let Some(data) = self.volumes.get_mut(&pod.claim).and_then(|v| v.data.as_mut()) {
+            data.written = Written { last: pod.template / OF_ONE, form };
         }
     }
 

@@ -3,11 +3,12 @@
 
 use super::log::Peer;
 use super::{Failed, Request};
-use crate::world::agents::Life;
+use crate::world::agents::{Life, database_program};
 use crate::world::database::{Seed, Stage};
 use crate::world::{Happening, World};
 use protocol::admin::Goal;
-use protocol::id::{DatabaseIdentity, PilotName};
+use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::launcher::{Ask, StartPermission};
 use steps::event::Event;
 use steps::launch::machine::Job;
 
@@ -150,6 +151,13 @@ impl World {
                 self.leave_fails(&pod, failed.word());
             }
         }
+    }
+
+    /// The driver asks the launcher to start the new member.
+    pub(crate) fn start_joiner(&mut self, life: Life, local: u64, pod: Uid, argv: Vec<String>) {
+        let permission = StartPermission { pod, identity: None, begun_under: None };
+        let ask = Ask::Start { program: database_program(argv), permission };
+        self.after(2, Happening::Ask(life, Some(local), Box::new(ask)));
     }
 
     /// The act that waits for a join is told how it went.

@@ -3,9 +3,25 @@
 use super::{Configuration, quorum};
 use crate::world::World;
 use crate::world::invariant::oracle::Rule;
-use protocol::id::{PilotName, Uid};
+use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use std::fmt::Display;
+
+/// Whoever decides may not have noticed yet that a voter is away which is so for less than this.
+const NOTICED: u64 = 15_000;
 
 impl World {
+    /// D-QUORUM: enough of the voters that this change leaves are well.
+    pub(crate) fn judge_healthy_voters(&mut self, change: &dyn Display, after: &Configuration, needed: usize) {
+        let well = |identity: &&DatabaseIdentity| {
+            self.consensus.away.get(*identity).is_none_or(|since| self.now < since + NOTICED)
+        };
+        let healthy = after.voters().filter(well).count();
+        if healthy < needed {
+            let why = format!("{change} while {healthy} of {} voters are well and {needed} are needed", after.votes());
+            self.oracle.broken(Rule::VoterQuorum, why);
+        }
+    }
+
     /// D-QUORUM: a member that serves is evicted while so many others have been away for longer than anybody may fail to
     /// notice. Of one or two voters none can be spared, and they are restarted all the same.
     pub(crate) fn judge_eviction_of_voter(&mut self, pod: &str, away: usize) {

@@ -10,6 +10,7 @@
 mod calls;
 mod errands;
 mod judge;
+mod leader;
 mod log;
 mod process;
 mod recovery;
@@ -244,5 +245,11 @@ impl World {
     pub(crate) fn agreement_is_gone(&mut self) {
         self.consensus.is_gone();
         self.model.reset(self);
+    }
+
+    /// The members of the committed configuration, each with its pod, its identity and whether it votes.
+    pub fn listed_members(&self) -> Vec<(String, String, bool)> {
+        let members = self.consensus.committed_configuration().into_iter().flat_map(Configuration::members);
+        members.map(|(identity, member)| (member.pod.to_string(), identity.to_string(), member.votes)).collect()
     }
 }

@@ -166,7 +166,7 @@ impl World {
         }
         let configuration = self.consensus.committed_configuration()?;
         let data = self.volumes.values().filter_map(|volume| volume.data.as_ref());
-        let intact = data.filter(|data| configuration.is_voter(&data.identity)).count();
+        let intact = data.filter(|data| configuration.is_voter(&data.identity) && !data.handed_over).count();
         if intact * 2 > configuration.votes() {
             return Some(format!("{intact} of {} voters still have their data", configuration.votes()));
         }

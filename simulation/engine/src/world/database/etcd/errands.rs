@@ -1,14 +1,13 @@
 //! The driver's and the leave program's changes of the member list. `steps::database::etcd::membership` decides each call.
 
 use super::Call;
-use crate::world::agents::{Life, database_program};
+use crate::world::World;
+use crate::world::agents::Life;
 use crate::world::database::consensus::Errand;
 use crate::world::database::{Seed, seed};
 use crate::world::fault::planted::Planted;
-use crate::world::{Happening, World};
 use protocol::admin::Goal;
-use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::launcher::{Ask, StartPermission};
+use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::named_call::NamedCall;
 use steps::database::etcd::membership::{self, Member, Next};
 
@@ -70,12 +69,6 @@ impl World {
             (Ok(None), None) => self.end_join(life, local, Err(format!("the join is done, but {pod} is not listed"))),
             (Err(why), _) => self.end_join(life, local, Err(why)),
         }
-    }
-
-    fn start_joiner(&mut self, life: Life, local: u64, pod: Uid, argv: Vec<String>) {
-        let permission = StartPermission { pod, identity: None, begun_under: None };
-        let ask = Ask::Start { program: database_program(argv), permission };
-        self.after(2, Happening::Ask(life, Some(local), Box::new(ask)));
     }
 
     /// The call for [`Goal::Admit`]. A learner refuses it, so it goes through another member.

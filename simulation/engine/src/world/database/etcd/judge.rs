@@ -8,29 +8,19 @@ use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
 use protocol::record::ClusterRecord;
 
-/// Whoever decides may not have noticed yet that a voter is away which is so for less than this.
-const NOTICED: u64 = 15_000;
 /// A process whose member was removed may be started by its launcher until somebody has heard of that.
 const HEARD: u64 = 60_000;
 
 impl World {
     /// D-QUORUM and D-ONE, before a change of the members is carried out.
     pub(super) fn judge_change(&mut self, call: &Call, before: &Configuration, after: &Configuration) {
-        let well = |identity: &&DatabaseIdentity| {
-            self.consensus.away.get(*identity).is_none_or(|since| self.now < since + NOTICED)
-        };
-        let healthy = after.voters().filter(well).count();
-        let voters = after.votes();
         // What takes place for a learner changes no quorum, until it is promoted: that is when one more is needed.
         let needed = match call {
             Call::Add(_) if before.votes() > 1 => quorum(before.votes() + 1),
             Call::Add(_) => 1,
-            Call::Promote(_) | Call::Remove(_) => quorum(voters),
+            Call::Promote(_) | Call::Remove(_) => quorum(after.votes()),
         };
-        if healthy < needed {
-            let why = format!("{call} while {healthy} of {voters} voters are well and {needed} are needed");
-            self.oracle.broken(Rule::VoterQuorum, why);
-        }
+        self.judge_healthy_voters(call, after, needed);
         let joins = before.learner().filter(|(identity, _)| self.is_heard(identity));
         let another = match call {
             Call::Add(pod) => {
@@ -92,7 +82,6 @@ impl World {
 
     /// The members of etcd as they are, each with its pod and whether it counts.
     pub fn members_of_etcd(&self) -> Vec<(String, String, bool)> {
-        let members = self.consensus.committed_configuration().into_iter().flat_map(Configuration::members);
-        members.map(|(identity, member)| (member.pod.to_string(), identity.to_string(), member.votes)).collect()
+        self.listed_members()
     }
 }
