@@ -12,14 +12,13 @@ use crate::scenario::sandbox::voters::{
     Inspector, admin, approve, await_condition, await_no_condition, contacts, eventually, items, writer,
 };
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
-use policies::job::backup::time;
+use policies::job::backup::{LOG_ARCHIVE_FAILING, time};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-const ARCHIVE_FAILING: &str = "LogArchiveFailing";
 /// How long the client writes on each side of a target.
 const AROUND_TARGET: Duration = Duration::from_secs(2);
 
@@ -102,7 +101,7 @@ async fn fail_over_in_an_outage(stage: &mut Stage) -> Result<Targets, StoryError
     let in_outage = fail_over(stage).await;
     swap()?;
     let in_outage = in_outage?;
-    await_no_condition(stage, ARCHIVE_FAILING).await?;
+    await_no_condition(stage, LOG_ARCHIVE_FAILING).await?;
     Ok(Targets { before_faults, in_outage })
 }
 
@@ -110,7 +109,7 @@ async fn fail_over_in_an_outage(stage: &mut Stage) -> Result<Targets, StoryError
 async fn fail_over(stage: &mut Stage) -> Result<u64, StoryError> {
     kill_primary(stage).await?;
     let target = choose_target().await;
-    await_condition(stage, ARCHIVE_FAILING).await?;
+    await_condition(stage, LOG_ARCHIVE_FAILING).await?;
     Ok(target)
 }
 
