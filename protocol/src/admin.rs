@@ -6,6 +6,7 @@
 use crate::report::DatabaseReport;
 use crate::search::SearchReport;
 
+use crate::archive::ArchiveStatus;
 use crate::id::{OperationId, PilotName};
 use crate::named_call::Maintenance;
 use crate::primary::HandOverStatus;
@@ -81,6 +82,9 @@ pub struct AdminReport {
     /// The recovery for which the member has staged its data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub staged: Option<OperationId>,
+    /// The state of the log archive, on the primary. Its pilot fills this in, not its driver.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub archive: Option<ArchiveStatus>,
     /// The conditions that the member raises, by type, with their messages.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub conditions: BTreeMap<String, String>,

@@ -4,6 +4,7 @@
 //! Types that carry a rule can only be built in a way that keeps it.
 
 pub mod admin;
+pub mod archive;
 pub mod backup;
 pub mod codec;
 pub mod coverage;

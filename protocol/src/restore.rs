@@ -5,6 +5,7 @@
 //! The types of [`crate::backup`] are released and cannot grow, so this module encodes what is new in their text fields. An
 //! older pilot finds no such backup or table, and fails instead of restoring something else.
 
+use crate::archive::{AT, GapBackup};
 use crate::backup::{Assignment, Step, Summary, Work};
 use crate::id::OperationId;
 use crate::job::JobsRecord;
@@ -165,6 +166,8 @@ impl Selection {
 }
 
 /// The cluster that took a backup: [`Work::from`], which is `NAME`, `NAME/ID` or, for this cluster's name, `/ID`.
+///
+/// A restore to a point in time has `@TARGET` after the name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Source<'a> {
@@ -172,6 +175,8 @@ pub struct Source<'a> {
     pub cluster: Option<&'a str>,
     /// Its cluster ID, if the user gave one or the backup is pinned.
     pub id: Option<&'a str>,
+    /// The target of the restore. [`crate::archive::target_time`] reads it.
+    pub target: Option<&'a str>,
 }
 
 impl<'a> Source<'a> {
@@ -179,13 +184,15 @@ impl<'a> Source<'a> {
     pub fn of(work: &'a Work) -> Self {
         let from = work.from.as_deref().unwrap_or_default();
         let (cluster, id) = from.split_once('/').unwrap_or((from, ""));
+        let (cluster, target) = cluster.split_once(AT).map_or((cluster, None), |(name, target)| (name, Some(target)));
         let present = |text: &'a str| (!text.is_empty()).then_some(text);
-        Self { cluster: present(cluster), id: present(id) }
+        Self { cluster: present(cluster), id: present(id), target }
     }
 
-    /// The [`Work::from`] for this cluster name and that ID.
+    /// The [`Work::from`] for this cluster name and target, and that ID.
     pub fn pinned_to(self, id: &str) -> String {
-        format!("{}/{id}", self.cluster.unwrap_or_default())
+        let target = self.target.map(|target| format!("{AT}{target}")).unwrap_or_default();
+        format!("{}{target}/{id}", self.cluster.unwrap_or_default())
     }
 }
 
@@ -279,6 +286,12 @@ pub struct BackupDetails {
     pub restore_requests: Vec<String>,
     /// The same for other requests, which therefore never displace a restore.
     pub other_requests: Vec<String>,
+    /// True once a pilot has reported on a log archive.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub archives_log: bool,
+    /// The backup that was started for a gap in the log archive, until that gap is closed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gap_backup: Option<GapBackup>,
 }
 
 impl BackupDetails {
@@ -296,6 +309,8 @@ impl BackupDetails {
             warnings: part(details, "warnings"),
             restore_requests: part(details, "restoreRequests"),
             other_requests: part(details, "otherRequests"),
+            archives_log: part(details, "archivesLog"),
+            gap_backup: part(details, "gapBackup"),
         }
     }
 

@@ -46,6 +46,9 @@ fn shorten(report: &mut AdminReport) -> bool {
     if let Some(hand_over) = &mut report.hand_over {
         texts.extend(&mut hand_over.error);
     }
+    if let Some(archive) = &mut report.archive {
+        texts.extend(&mut archive.error);
+    }
     if let Some(health) = &mut report.health {
         texts.extend([&mut health.summary, &mut health.problem, &mut health.remedy]);
     }

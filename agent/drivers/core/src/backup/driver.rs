@@ -1,10 +1,12 @@
 //! The part of a driver that runs the steps of backups and restores.
 
 use crate::JobContext;
+use crate::backup::log::LogSource;
 use crate::backup::{BackupSettings, Meter, Result};
 use futures_util::future::LocalBoxFuture;
 use protocol::backup::Summary;
 use protocol::restore::RestoreStep;
+use std::net::IpAddr;
 use steps::backup::StepRun;
 
 /// Runs backup steps. The calls may block: they have a thread of their own.
@@ -37,6 +39,13 @@ pub trait BackupDriver {
             Pin | Fetch | Prepare | Load | Finish | Confirm => self.run(run, context, meter),
             Plan | Reconcile | Seal | Unstage | Approval | Recheck => Box::pin(async { Ok(Summary::default()) }),
         }
+    }
+
+    /// The log of the member at `address`, for a database that restores to a point in time. Must not block.
+    ///
+    /// The primary's pilot archives it. Without one, the pilot refuses a restore that has a target time.
+    fn log_source(&self, _address: IpAddr) -> Option<Box<dyn LogSource + '_>> {
+        None
     }
 
     /// Removes what the last task left on this member, however it ended.

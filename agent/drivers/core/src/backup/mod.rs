@@ -8,6 +8,7 @@ pub(crate) mod driver;
 pub mod format;
 mod http;
 mod keys;
+pub mod log;
 mod meter;
 pub mod offline;
 mod prune;

@@ -1,4 +1,4 @@
-//! Deletes a backup, and the chunks that no backup needs any more.
+//! Deletes a backup, and the chunks and the log that no backup needs any more.
 
 use super::format::{Chunk, DAMAGED};
 use super::{Repository, Result};
@@ -44,6 +44,6 @@ impl Repository {
             self.store.list(&folder, visit).await?;
             self.store.delete(folder, unused).await?;
         }
-        Ok(())
+        self.prune_log(home, &kept).await
     }
 }

@@ -5,6 +5,7 @@ use super::keys::{Cipher, Keys};
 use super::store::Store;
 use super::{Result, StorageArgs};
 use policies::job::backup::request::check_name;
+use protocol::archive::target_time;
 use protocol::backup::{Assignment, Failure, LATEST};
 use protocol::restore::Source;
 use std::collections::BTreeMap;
@@ -108,7 +109,7 @@ impl Repository {
     /// The backup that a task of the cluster with this name is about. A name may be that of an earlier cluster's backup.
     ///
     /// # Errors
-    /// As [`Self::find`], or if its key is not configured.
+    /// As [`Self::find`], if its key is not configured, or if the log archive does not lead to the task's target time.
     pub async fn find_for(&self, own_cluster: &str, task: &Assignment) -> Result<Backup> {
         let work = &task.work;
         let source = Source::of(work);
@@ -119,6 +120,9 @@ impl Repository {
             None => self.homes(cluster).await?,
         };
         let backup = self.find(&homes, &work.backup).await?;
+        if let Some(target) = target_time(work)? {
+            return self.find_base(&backup.home, &work.backup, target).await;
+        }
         self.check_key(&backup).map(|()| backup)
     }
 

@@ -2,6 +2,8 @@
 
 use bootstrap::backup::WriteOptions;
 use policies::job::backup::request::check_name;
+use policies::job::backup::time;
+use protocol::archive::{AT, with_target_time};
 use protocol::backup::LATEST;
 use std::fmt;
 use std::path::PathBuf;
@@ -66,11 +68,19 @@ pub struct BackupSettings {
 
 /// Validates `CLUSTER` or `CLUSTER/BACKUP`, and returns the second form.
 ///
+/// Either may end with `@TIME`. The result then has the time after the cluster, as a task has it.
+///
 /// # Errors
-/// If a name is invalid.
+/// If a name or the time is invalid.
 pub fn parse_source(text: &str) -> Result<String, String> {
-    let (cluster, backup) = text.split_once('/').unwrap_or((text, LATEST));
-    check_name(cluster).and(check_name(backup)).map(|()| format!("{cluster}/{backup}"))
+    let (names, target) = match text.split_once(AT) {
+        Some((names, target)) => (names, Some(time::parse(target)?)),
+        None => (text, None),
+    };
+    let (cluster, backup) = names.split_once('/').unwrap_or((names, LATEST));
+    check_name(cluster).and(check_name(backup))?;
+    let from = target.map_or_else(|| cluster.to_owned(), |target| with_target_time(Some(cluster), target));
+    Ok(format!("{from}/{backup}"))
 }
 
 /// A kind of storage.

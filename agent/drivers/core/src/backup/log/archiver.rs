@@ -1,0 +1,204 @@
+//! Keeps a member's log archived, and reports the state of the archive.
+
+use super::LogSource;
+use super::inventory::Inventory;
+use super::writer::{Progress, Writer};
+use crate::backup::{Repository, Result, StorageArgs};
+use protocol::archive::ArchiveStatus;
+use protocol::backup::Failure;
+use std::convert::Infallible;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The pause between two passes, which is most of the archive's lag.
+const PASS_EVERY: Duration = Duration::from_secs(3);
+const PASS_WITHIN: Duration = Duration::from_secs(120);
+/// A *survey* lists the whole archive, which finds segments that have vanished. One also follows each backup task.
+const SURVEY_EVERY: Duration = Duration::from_secs(3600);
+const SURVEY_RETRY: Duration = Duration::from_secs(15);
+const SURVEY_WITHIN: Duration = Duration::from_secs(1800);
+/// How often the credentials and keys are read again.
+const REOPEN_EVERY: Duration = Duration::from_secs(60);
+/// A failover or a restart of the object store is over sooner.
+const REPORT_FAILURE_AFTER: Duration = Duration::from_secs(30);
+/// The status must fit into a gossip value, beside the rest of the admin report.
+const MOST_RANGES: usize = 3;
+const LONGEST_ERROR: usize = 300;
+
+/// The state of the cluster's backup tasks.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Tasks {
+    /// The number of steps so far.
+    pub sequence: u64,
+    /// Whether a task is unfinished.
+    pub is_running: bool,
+}
+
+impl Tasks {
+    /// The state after this many steps.
+    pub fn new(sequence: u64, is_running: bool) -> Self {
+        Self { sequence, is_running }
+    }
+}
+
+/// Failures in a row. The first message is kept, because each new one would rewrite a condition.
+#[derive(Default)]
+struct Failing(Option<(Instant, String)>);
+
+impl Failing {
+    fn note<T>(&mut self, what: &str, result: Result<T>) -> Option<T> {
+        match &result {
+            Ok(_) if self.0.is_some() => {
+                tracing::info!("can {what} again");
+                self.0 = None;
+            }
+            Err(error) if self.0.is_none() => {
+                tracing::warn!(%error, "cannot {what}, retrying");
+                self.0 = Some((Instant::now(), shorten(&error.message)));
+            }
+            Ok(_) | Err(_) => {}
+        }
+        result.ok()
+    }
+
+    fn lasting(&self) -> Option<String> {
+        let (since, message) = self.0.as_ref()?;
+        (since.elapsed() >= REPORT_FAILURE_AFTER).then(|| message.clone())
+    }
+}
+
+fn shorten(message: &str) -> String {
+    message[..message.floor_char_boundary(LONGEST_ERROR)].to_owned()
+}
+
+/// Archives one member's log. Any number may run at once for a cluster, and each may be dropped at any time.
+pub struct Archiver<'a> {
+    storage: &'a StorageArgs,
+    repository: Option<(Repository, Instant)>,
+    writer: Writer<'a>,
+    inventory: Inventory,
+    /// The number of backup steps that the inventory reflects.
+    surveyed: Option<u64>,
+    /// When the last survey ended.
+    surveyed_at: Option<Instant>,
+    failing_passes: Failing,
+    failing_surveys: Failing,
+}
+
+impl<'a> Archiver<'a> {
+    /// An archiver for the cluster with this folder in the destination. It makes no request yet.
+    pub fn new(storage: &'a StorageArgs, home: String, source: Box<dyn LogSource + 'a>) -> Self {
+        Self {
+            storage,
+            repository: None,
+            writer: Writer::new(home, source),
+            inventory: Inventory::default(),
+            surveyed: None,
+            surveyed_at: None,
+            failing_passes: Failing::default(),
+            failing_surveys: Failing::default(),
+        }
+    }
+
+    /// Archives until it is dropped, and reports after each pass. It retries every failure, while the database keeps the log.
+    pub async fn run(mut self, tasks: impl Fn() -> Tasks, report: impl Fn(ArchiveStatus)) -> Infallible {
+        loop {
+            let known = tasks();
+            let progress = self.pass(known).await;
+            // The pass came first, so it has seen every backup that the survey will find.
+            if progress.is_some_and(|progress| progress != Progress::Waiting) && self.survey_is_due(known) {
+                let survey = self.begin_survey();
+                let meanwhile = async {
+                    loop {
+                        report(self.status());
+                        sleep(PASS_EVERY).await;
+                        while self.pass(tasks()).await == Some(Progress::Behind) {
+                            report(self.status());
+                        }
+                    }
+                };
+                let result = tokio::select! {
+                    result = survey => result,
+                    never = meanwhile => never,
+                };
+                self.end_survey(known, result);
+            }
+            report(self.status());
+            if progress != Some(Progress::Behind) {
+                sleep(PASS_EVERY).await;
+            }
+        }
+    }
+
+    /// Stores some of what the archive lacks. `None` if that failed.
+    pub(super) async fn pass(&mut self, tasks: Tasks) -> Option<Progress> {
+        let result = within(PASS_WITHIN, self.write(tasks)).await;
+        self.failing_passes.note("archive the log", result)
+    }
+
+    async fn write(&mut self, tasks: Tasks) -> Result<Progress> {
+        let (repository, opened) = match self.repository.take() {
+            Some((repository, opened)) if opened.elapsed() < REOPEN_EVERY => (repository, opened),
+            Some(_) | None => (Repository::open(self.storage)?, Instant::now()),
+        };
+        let progress = self.writer.pass(&repository, tasks).await?;
+        self.repository = Some((repository, opened));
+        Ok(progress)
+    }
+
+    fn survey_is_due(&self, tasks: Tasks) -> bool {
+        let Some(age) = self.surveyed_at.map(|at| at.elapsed()) else { return true };
+        if self.failing_surveys.0.is_some() {
+            return age >= SURVEY_RETRY;
+        }
+        let task_has_ended = !tasks.is_running && self.surveyed != Some(tasks.sequence);
+        self.writer.has_moved || task_has_ended || age >= SURVEY_EVERY
+    }
+
+    /// A survey that borrows nothing from the archiver, because listing a large archive must not hold up the passes.
+    pub(super) fn begin_survey(&mut self) -> impl Future<Output = Result<Inventory>> + use<'a> {
+        self.inventory.spans.add_all(&std::mem::take(&mut self.writer.written));
+        if std::mem::take(&mut self.writer.has_moved) {
+            self.surveyed = None;
+        }
+        let storage = self.storage;
+        let home = self.writer.home.clone();
+        within(SURVEY_WITHIN, async move { Repository::open(storage)?.inventory(&home).await })
+    }
+
+    pub(super) fn end_survey(&mut self, tasks: Tasks, result: Result<Inventory>) {
+        self.surveyed_at = Some(Instant::now());
+        if let Some(inventory) = self.failing_surveys.note("list the log archive", result) {
+            self.inventory = inventory;
+            self.surveyed = Some(tasks.sequence);
+        }
+    }
+
+    pub(super) fn status(&self) -> ArchiveStatus {
+        let writer = &self.writer;
+        let mut inventory = self.inventory.clone();
+        inventory.spans.add_all(&writer.written);
+        let mut ranges = inventory.ranges();
+        let older_ranges = ranges.len().saturating_sub(MOST_RANGES);
+
+        let mut status = ArchiveStatus::default();
+        status.history.clone_from(&writer.history);
+        status.complete_until = writer.complete_until;
+        status.restorable = ranges.split_off(older_ranges);
+        status.older_ranges = older_ranges;
+        status.error = self.failing_passes.lasting().or_else(|| self.failing_surveys.lasting());
+        let is_settled = !writer.has_moved && (writer.position().is_some() || writer.is_stranded());
+        if is_settled && self.surveyed.is_some() {
+            status.surveyed = self.surveyed;
+            status.needs_backup = writer.position().is_none_or(|at| !inventory.has_base_for(&writer.history, at));
+        }
+        status
+    }
+}
+
+async fn within<T>(limit: Duration, work: impl Future<Output = Result<T>>) -> Result<T> {
+    timeout(limit, work).await.unwrap_or_else(|_| {
+        Err(Failure::transient(format!("the destination did not answer within {} seconds", limit.as_secs())))
+    })
+}

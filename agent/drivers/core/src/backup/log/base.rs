@@ -1,0 +1,74 @@
+//! Ties a backup to its place in the log.
+
+use super::Point;
+use crate::backup::{Backup, Repository, Result};
+use policies::job::backup::request::check_name;
+use protocol::backup::Failure;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Where in the log a backup ends. Like the backup's marker, it is never encrypted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Base {
+    /// The log's history.
+    pub history: String,
+    /// The entry after which a restore replays the log. Its time is the earliest to which the backup can be restored.
+    pub point: Point,
+}
+
+impl Base {
+    /// A backup that ends at this point of that history.
+    pub fn new(history: String, point: Point) -> Self {
+        Self { history, point }
+    }
+}
+
+pub(super) fn bases_folder(home: &str) -> String {
+    format!("{home}/log/bases")
+}
+
+impl Repository {
+    /// Records where a backup ends. Call it before the upload, because archiving starts from there.
+    ///
+    /// # Errors
+    /// If the history is not a plain name, or the destination fails.
+    pub async fn record_base(&self, home: &str, name: &str, base: &Base) -> Result<()> {
+        check_name(&base.history).map_err(Failure::permanent)?;
+        let json = serde_json::to_vec_pretty(base).map_err(Failure::permanent)?;
+        self.store.put(&format!("{}/{name}.json", bases_folder(home)), json).await
+    }
+
+    /// Where a backup ends, if its database has a log archive.
+    ///
+    /// # Errors
+    /// If that cannot be read.
+    pub async fn base(&self, backup: &Backup) -> Result<Option<Base>> {
+        self.read_base(&backup.home, &backup.marker.name).await
+    }
+
+    /// The bases by the names of their backups, which may be running, failed or deleted.
+    pub(super) async fn bases(&self, home: &str) -> Result<BTreeMap<String, Base>> {
+        let mut bases = BTreeMap::new();
+        for file in self.store.names(&bases_folder(home)).await? {
+            let Some(name) = file.strip_suffix(".json") else { continue };
+            if let Some(base) = self.read_base(home, name).await? {
+                bases.insert(name.to_owned(), base);
+            }
+        }
+        Ok(bases)
+    }
+
+    async fn read_base(&self, home: &str, name: &str) -> Result<Option<Base>> {
+        let key = format!("{}/{name}.json", bases_folder(home));
+        let Some(json) = self.store.get(&key).await? else { return Ok(None) };
+        match serde_json::from_slice::<Base>(&json) {
+            Ok(base) if check_name(&base.history).is_ok() => Ok(Some(base)),
+            Ok(_) | Err(_) => Err(Failure::permanent(format!(
+                "{key} is corrupt: recover it, or remove it from {}. Without it, backup {name} can only be restored as it \
+                 was taken",
+                self.store.destination
+            ))),
+        }
+    }
+}

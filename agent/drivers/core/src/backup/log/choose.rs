@@ -1,0 +1,64 @@
+//! Chooses the backup from which a restore reaches its target time.
+
+use super::inventory::Inventory;
+use super::now;
+use crate::backup::{Backup, Meter, Repository, Result};
+use policies::job::backup::time;
+use protocol::backup::{Failure, LATEST};
+
+/// A target this close to now, in milliseconds, may be on its way into the archive.
+const RECENT: u64 = 60_000;
+
+impl Repository {
+    /// The backup with this name, or else the newest, from which the log leads to the target.
+    pub(in crate::backup) async fn find_base(&self, home: &str, name: &str, target: u64) -> Result<Backup> {
+        let mut inventory = self.inventory(home).await?;
+        inventory.bases.retain(|(other, _)| name == LATEST || other == name);
+        let mut first_failure = None;
+        for (candidate, base) in inventory.bases.iter().rev() {
+            if inventory.reach(base).is_none_or(|range| target < range.from || range.to < target) {
+                continue;
+            }
+            match self.check_base(home, candidate, target).await {
+                Err(failure) if failure.permanent => first_failure = first_failure.or(Some(failure)),
+                result => return result,
+            }
+        }
+        Err(first_failure.unwrap_or_else(|| refusal(&inventory, name, target)))
+    }
+
+    /// Listings do not tell whether a failover has undone the entry at which a backup ends.
+    async fn check_base(&self, home: &str, name: &str, target: u64) -> Result<Backup> {
+        let backup = self.find(&[home.to_owned()], name).await?;
+        self.check_key(&backup)?;
+        self.replay(&backup, target).await?.next_entries(&Meter::new(None)).await?;
+        Ok(backup)
+    }
+}
+
+fn refusal(inventory: &Inventory, name: &str, target: u64) -> Failure {
+    let what = if name == LATEST { String::new() } else { format!(" backup {name}") };
+    let message = |problem: &str| format!("cannot restore{what} to {}: {problem}", time::format(target));
+    let may_arrive = !inventory.bases.is_empty() && now().abs_diff(target) < RECENT;
+    let ranges = inventory.ranges();
+    let next = ranges.iter().map(|range| range.from).find(|from| *from > target);
+    let Some(end) = ranges.iter().map(|range| range.to).rfind(|to| *to < target) else {
+        if let Some(earliest) = next.map(time::format) {
+            let problem =
+                format!("the earliest time that can be restored is {earliest}. Choose that time or a later one");
+            return Failure::permanent(message(&problem));
+        }
+        let message = message("no log is archived after it. Restore the backup without a time");
+        return Failure { message, permanent: !may_arrive };
+    };
+    let later = inventory.spans.all().filter(|span| span.first.time >= end && span.last.time > end);
+    let resumed = later.map(|span| span.first.time).min();
+    let end = time::format(end);
+    if let Some(resumed) = next.or(resumed).map(time::format) {
+        return Failure::permanent(message(&format!(
+            "the log archive has a gap from {end} to {resumed}. Choose a time that `pilot backup list` shows as restorable"
+        )));
+    }
+    let message = message(&format!("the log archive ends at {end}. Choose that time or an earlier one"));
+    Failure { message, permanent: !may_arrive }
+}

@@ -1,0 +1,91 @@
+//! The log archive: a database's log of changes, stored beside its backups so that a restore can go on to any later time.
+//!
+//! ```text
+//! HOME/log/bases/BACKUP.json                  where in the log a backup ends
+//! HOME/log/segments/HISTORY/FOLDER/SEGMENT    consecutive entries
+//! ```
+//!
+//! A segment starts with the last entry of the one before, which proves that nothing lies between them. Its name states all
+//! that it holds, and only committed entries are archived. So two writers of one name write the same entries, writers of
+//! different names merely overlap, and no lock or fence is needed.
+//!
+//! Pilots that predate the archive never look into `log`. If one deletes a backup, the next deletion prunes its log.
+//!
+//! All times are in Unix milliseconds.
+
+mod archiver;
+mod base;
+mod choose;
+mod inventory;
+mod prune;
+mod replay;
+mod segment;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+pub use archiver::{Archiver, Tasks};
+pub use base::Base;
+pub use replay::Replay;
+
+use super::Result;
+use futures_util::future::LocalBoxFuture;
+use serde::{Deserialize, Serialize};
+use std::time::UNIX_EPOCH;
+
+/// The place of an entry in a log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Point {
+    /// Rises with every entry of one history, by any amount.
+    pub position: u64,
+    /// Tells the entry from one that another primary wrote at the same position. Zero if there can be none.
+    pub term: u64,
+    /// When the primary wrote it, by its own clock. It need not rise.
+    pub time: u64,
+}
+
+impl Point {
+    /// The place with this position, term and time.
+    pub fn new(position: u64, term: u64, time: u64) -> Self {
+        Self { position, term, time }
+    }
+
+    fn is_same_entry(self, other: Self) -> bool {
+        self.position == other.position && self.term == other.term
+    }
+}
+
+/// The smallest part of a log, such as one change or one transaction.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Entry {
+    /// Its place.
+    pub point: Point,
+    /// The entry in the database's own format, at most 24 MiB.
+    pub content: Vec<u8>,
+}
+
+impl Entry {
+    /// An entry at this place.
+    pub fn new(point: Point, content: Vec<u8>) -> Self {
+        Self { point, content }
+    }
+}
+
+/// Reads a member's log. Any call may be cancelled.
+pub trait LogSource {
+    /// The database's ID for its log, as a plain name. It is the same on all members and after a failover, and changes when the
+    /// log starts over.
+    fn history(&mut self) -> LocalBoxFuture<'_, Result<String>>;
+
+    /// Consecutive entries that no failover can undo, starting with the first at or after the position `from`.
+    ///
+    /// Unless the log ends before, the entries after the first have at least `bytes` bytes.
+    fn read(&mut self, from: u64, bytes: usize) -> LocalBoxFuture<'_, Result<Vec<Entry>>>;
+}
+
+/// The wall clock.
+fn now() -> u64 {
+    u64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,39 @@
+//! Deletes the log that no backup needs any more.
+
+use super::base::bases_folder;
+use super::segment::{Log, Segment, histories_folder};
+use crate::backup::format::DAMAGED;
+use crate::backup::{Backup, Repository, Result};
+
+impl Repository {
+    /// Keeps the log back to the oldest of these backups, which are sorted. It can be repeated.
+    ///
+    /// It deletes only what is older than one of them, so it is safe on a member that was frozen while others went on.
+    pub(in crate::backup) async fn prune_log(&self, home: &str, kept: &[Backup]) -> Result<()> {
+        let bases = self.bases(home).await?;
+        let Some(newest) = kept.last().filter(|_| !bases.is_empty()) else { return Ok(()) };
+        let newest = &newest.marker;
+        // Names start with the time. Those after the newest backup's may belong to a running one.
+        let is_needed =
+            |name: &str| name > newest.name.as_str() || kept.iter().any(|backup| backup.marker.name == name);
+        for history in self.store.folders(&histories_folder(home)).await? {
+            let needed = bases.iter().filter(|(name, base)| base.history == history && is_needed(name));
+            let oldest = needed.map(|(_, base)| base.point.position).min();
+            let is_unused = |segment: Segment| match oldest {
+                Some(oldest) => segment.last.position < oldest,
+                None => segment.last.time / 1000 < newest.created,
+            };
+            let log = Log { repository: self, home, history: &history };
+            for folder in log.folders().await? {
+                if oldest.is_some_and(|oldest| folder >= oldest) {
+                    break;
+                }
+                let mut names = self.store.names(&log.folder_key(folder)).await?;
+                names.retain(|name| Segment::parse(folder, name.trim_end_matches(DAMAGED)).is_some_and(is_unused));
+                self.store.delete(log.folder_key(folder), names).await?;
+            }
+        }
+        let unused = bases.keys().filter(|name| !is_needed(name)).map(|name| format!("{name}.json"));
+        self.store.delete(bases_folder(home), unused.collect()).await
+    }
+}
