@@ -23,6 +23,8 @@ pub struct DatabaseTraits {
     pub replacement: Replacement,
     /// Who takes a backup.
     pub backup: BackupBy,
+    /// The one member that takes a backup stops replicating meanwhile, so it is a secondary unless it is alone.
+    pub backs_up_secondary: bool,
     /// Pools give their members different roles. They are not balanced against each other, and not every member holds data.
     pub has_roles: bool,
     /// Writes go through one member.
@@ -53,6 +55,7 @@ impl DatabaseTraits {
             quorum: Quorum::Voters,
             replacement: Replacement::RemoveThenAdd,
             backup: BackupBy::OneMember,
+            backs_up_secondary: false,
             has_roles: false,
             has_primary: false,
             drains: true,

@@ -10,6 +10,7 @@ mod etcd;
 mod failing_joins;
 mod joins;
 mod leaves;
+mod log_archive;
 mod losses;
 mod maintenance;
 mod mongodb;

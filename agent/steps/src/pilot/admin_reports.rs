@@ -78,6 +78,10 @@ fn without_figures(report: &AdminReport) -> AdminReport {
     report.notes.clear();
     report.health = None;
     report.shards = None;
+    if let Some(archive) = &mut report.archive {
+        archive.complete_until = None;
+        archive.restorable.clear();
+    }
     if let Some(lag) = &mut report.lag {
         lag.behind = 0;
         lag.millis = None;

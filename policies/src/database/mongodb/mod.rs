@@ -24,6 +24,7 @@ pub const MOST_VOTERS: usize = 7;
 
 /// The family's traits.
 pub static TRAITS: DatabaseTraits = DatabaseTraits {
+    backs_up_secondary: true,
     has_primary: true,
     drains: false,
     reseeds: true,

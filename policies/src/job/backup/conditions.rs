@@ -1,8 +1,10 @@
 //! The conditions about backups. Each is derived from the cluster state.
 
-use super::{Backups, describe, progress, task};
+use super::archive::{self, LOG_ARCHIVE_FAILING, LOG_ARCHIVE_GAP};
+use super::{Backups, describe, progress, task, time};
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::Schedule;
+use protocol::archive::target_time;
 use protocol::backup::{Action, Step};
 use protocol::record::{Approval, Condition};
 
@@ -30,6 +32,8 @@ pub(super) fn update(backups: &Backups<'_>, plan: Plan) -> Decision {
         (RESTORE_INCOMPLETE, Rule::Restore, incomplete(backups), None),
         (BACKUP_FAILED, Rule::Backup, backup_failure(backups), None),
         (BACKUP_OVERDUE, Rule::Backup, overdue(backups), None),
+        (LOG_ARCHIVE_GAP, Rule::Backup, archive::gap(backups), None),
+        (LOG_ARCHIVE_FAILING, Rule::Backup, archive::failure(backups), None),
     ];
     for (kind, rule, message, approval) in wanted {
         if cx.record.condition(kind).map(|condition| &condition.message) == message.as_ref() {
@@ -50,8 +54,9 @@ fn pending_approval(backups: &Backups<'_>) -> Option<(String, Approval)> {
     let claim = task::approval_claim(backups.cx.world, task)?.object.name.clone();
     let what =
         if task.work.only.is_empty() { "everything that it contains".to_owned() } else { task.work.only.join(", ") };
+    let since = target_time(&task.work).ok().flatten().map_or_else(|| "that backup".to_owned(), time::format);
     let message = format!(
-        "backup {} passed its checks and will replace {what}. Writes since that backup will be lost. Stop the clients and \
+        "backup {} passed its checks and will replace {what}. Writes since {since} will be lost. Stop the clients and \
          run `pilot approve {}`, or run `pilot backup cancel`",
         task.work.backup, task.id
     );

@@ -2,6 +2,7 @@
 //!
 //! One task runs at a time, so retention never runs beside a backup or a restore.
 
+mod archive;
 mod conditions;
 mod incomplete;
 mod intake;
@@ -10,12 +11,16 @@ mod progress;
 pub mod request;
 mod reseed;
 mod schedule;
+mod secondary;
 mod task;
+pub mod time;
 
+pub use archive::{LOG_ARCHIVE_FAILING, LOG_ARCHIVE_GAP};
 pub use conditions::{BACKUP_FAILED, BACKUP_OVERDUE, RESTORE_FAILED, RESTORE_INCOMPLETE, RESTORE_PENDING};
 
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::{Context, Outranked, World};
+use protocol::archive::target_time;
 use protocol::backup::{Action, Assignment, BackupReport, BackupsRecord, Outcome, Overview, Step, Task, Work};
 use protocol::id::{OperationId, PilotName};
 use protocol::record::ClusterRecord;
@@ -115,6 +120,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
     };
     let backups = Backups { cx, state, details: &BackupDetails::of(&cx.record.jobs), now };
     let plan = conditions::update(&backups, plan)?;
+    let plan = archive::note_archive(&backups, plan)?;
     if plan.act.is_some() {
         return Ok(plan);
     }
@@ -156,6 +162,9 @@ fn rule(action: Action) -> Rule {
 /// For example "verification of backup 20300101-020000-4".
 pub fn describe(work: &Work) -> String {
     let Work { action, backup, .. } = work;
+    if let Ok(Some(target)) = target_time(work) {
+        return format!("{action} of backup {backup} to {}", time::format(target));
+    }
     if *action == Action::Create { format!("backup {backup}") } else { format!("{action} of backup {backup}") }
 }
 
@@ -176,13 +185,23 @@ impl Backups<'_> {
         Next { state, details: self.details.clone() }
     }
 
+    /// The recorded state, for a change that is no step of a task.
+    fn next_without_step(&self) -> Next {
+        Next { state: self.state.clone(), details: self.details.clone() }
+    }
+
+    /// The name of the task that this write opens, which is also that of its backup.
+    fn new_name(&self, next: &Next) -> String {
+        let time = i64::try_from(self.now).ok().and_then(|now| jiff::Timestamp::from_second(now).ok());
+        format!("{}-{}", time.unwrap_or_default().strftime("%Y%m%d-%H%M%S"), next.state.sequence)
+    }
+
     fn write(&self, plan: Plan, next: Next, action: Action, fact: String) -> Decision {
         self.cx.write(plan, |record| next.store(record), rule(action), fact)
     }
 
     fn open(&self, plan: Plan, mut next: Next, mut work: Work, origin: Origin<'_>) -> Decision {
-        let time = i64::try_from(self.now).ok().and_then(|now| jiff::Timestamp::from_second(now).ok());
-        let name = format!("{}-{}", time.unwrap_or_default().strftime("%Y%m%d-%H%M%S"), next.state.sequence);
+        let name = self.new_name(&next);
         let action = work.action;
         let id = OperationId::new(format!("{action}-{name}"));
         if action == Action::Create {

@@ -1,5 +1,7 @@
 //! Requests for backup tasks, which users write as annotations of the StatefulSet.
 
+use super::time;
+use protocol::archive::with_target_time;
 use protocol::backup::{Action, BackupsRecord, LATEST, Work};
 use protocol::restore::Selection;
 use serde::{Deserialize, Serialize};
@@ -85,6 +87,13 @@ pub struct ExtendedRequest {
     /// Check the restore and describe the backup, but change nothing.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
+    /// The time to restore to, in Unix milliseconds. The annotation has it in RFC 3339.
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "write_time")]
+    pub to: Option<u64>,
+}
+
+fn write_time<S: serde::Serializer>(millis: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
+    millis.map(time::format).serialize(serializer)
 }
 
 impl From<Request> for ExtendedRequest {
@@ -106,11 +115,13 @@ impl ExtendedRequest {
             rename: Option<String>,
             #[serde(default)]
             dry_run: bool,
+            to: Option<String>,
             #[serde(flatten)]
             rest: serde_json::Value,
         }
-        let Fields { rename, dry_run, rest } = read_json(text)?;
-        let request = Self { request: Request::parse(&rest.to_string())?, rename, dry_run };
+        let Fields { rename, dry_run, to, rest } = read_json(text)?;
+        let to = to.as_deref().map(time::parse).transpose()?;
+        let request = Self { request: Request::parse(&rest.to_string())?, rename, dry_run, to };
         match request.problem() {
             Some(problem) => Err(problem.to_owned()),
             None => Ok(request),
@@ -121,6 +132,9 @@ impl ExtendedRequest {
         let Request { action, only, .. } = &self.request;
         if !action.restores() && (self.dry_run || self.rename.is_some()) {
             return Some("`as` and `dryRun` apply only to a restore");
+        }
+        if !action.restores() && self.to.is_some() {
+            return Some("`to` applies only to a restore");
         }
         let rename = self.rename.as_ref()?;
         if *action == Action::Replace {
@@ -143,6 +157,10 @@ impl ExtendedRequest {
         let only = match &self.rename {
             Some(rename) => only.iter().map(|name| Selection::renaming(name, rename)).collect(),
             None => only,
+        };
+        let from = match self.to {
+            Some(time) => Some(with_target_time(from.as_deref(), time)),
+            None => from,
         };
         Work { action, backup: backup.unwrap_or_else(|| LATEST.to_owned()), from, only }
     }
@@ -196,6 +214,15 @@ mod tests {
     }
 
     #[test]
+    fn target_time_reaches_the_members_and_is_refused_by_an_older_coordinator() {
+        let request = parse(r#""action": "replace", "to": "1970-01-01T01:00:02.5+01:00""#).expect("valid");
+        assert_eq!(protocol::archive::target_time(&request.work()), Ok(Some(2_500)));
+        let text = serde_json::json!(request).to_string();
+        assert_eq!(ExtendedRequest::parse(&text), Ok(request));
+        assert!(Request::parse(&text).is_err_and(|error| error.contains("unknown field `to`")));
+    }
+
+    #[test]
     fn unclear_restore_is_refused() {
         for (fields, error) in [
             (r#""action": "replace", "only": ["a"], "as": "b""#, "replaces nothing"),
@@ -204,6 +231,9 @@ mod tests {
             (r#""action": "restore", "only": ["a"], "as": "a""#, "another name"),
             (r#""action": "replace", "only": ["a as b"]"#, "white space"),
             (r#""action": "restore", "from": "a/../b""#, "not a valid name"),
+            (r#""action": "restore", "from": "a@5""#, "not a valid name"),
+            (r#""action": "restore", "to": "2030-01-01T00:00:00""#, "a zone"),
+            (r#""action": "verify", "to": "2030-01-01T00:00:00Z""#, "only to a restore"),
             (r#""action": "create", "dryRun": true"#, "only to a restore"),
             (r#""action": "restore", "dryrun": true"#, "unknown field"),
         ] {

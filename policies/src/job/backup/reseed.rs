@@ -13,9 +13,14 @@ use protocol::restore::RestoreStep;
 /// For how many seconds a check that the cluster is empty counts.
 const EMPTY_FOR: u64 = 30;
 
+/// A restore of a part loads into the running cluster, because a reseed would lose the rest.
+fn reseeds(cx: &Context<'_>, task: &Task) -> bool {
+    cx.world.traits().reseeds && task.work.only.is_empty()
+}
+
 /// The stage of a restore whose reseed has been opened. Its member is retired then, and it cannot be cancelled.
 pub(super) fn stage(cx: &Context<'_>, current: Current<'_>) -> Option<Stage> {
-    if !cx.world.traits().reseeds || current.restore_step() != Some(RestoreStep::Prepare) {
+    if !reseeds(cx, current.task) || current.restore_step() != Some(RestoreStep::Prepare) {
         return None;
     }
     let (name, _) = current.task.members.first_key_value()?;
@@ -30,7 +35,7 @@ pub(super) fn stage(cx: &Context<'_>, current: Current<'_>) -> Option<Stage> {
 pub(super) fn check_before_switch(backups: &Backups<'_>, current: Current<'_>, stage: Stage) -> Stage {
     let Context { world, record, .. } = *backups.cx;
     let is_last_check = current.restore_step() == Some(RestoreStep::Recheck) && matches!(stage, Stage::StepDone(_));
-    if !world.traits().reseeds || !is_last_check {
+    if !reseeds(backups.cx, current.task) || !is_last_check {
         return stage;
     }
     let operation = record.intent.as_ref().map(|intent| format!("operation {} is running", intent.operation));
@@ -46,7 +51,7 @@ pub(super) fn check_before_switch(backups: &Backups<'_>, current: Current<'_>, s
 
 /// The member to reseed the cluster from, if the restore now goes to this step.
 pub(super) fn first_member(cx: &Context<'_>, task: &Task, step: Option<RestoreStep>) -> Option<Voter> {
-    if !cx.world.traits().reseeds || step != Some(RestoreStep::Prepare) {
+    if !reseeds(cx, task) || step != Some(RestoreStep::Prepare) {
         return None;
     }
     let (name, _) = task.members.first_key_value()?;

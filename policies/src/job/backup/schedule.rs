@@ -1,10 +1,11 @@
 //! The tasks that the pilots start by themselves: `restoreFrom`, the schedules and retention.
 
-use super::{Backups, Origin, reports};
+use super::{Backups, Origin, archive, reports};
 use crate::assess::upgrade_pause;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::Schedule;
 use protocol::backup::{Action, LATEST, Summary, Work};
+use protocol::restore::Source;
 
 /// The most backups that are kept, because the cluster state lists them all.
 const MOST_KEPT: usize = 1000;
@@ -32,6 +33,10 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
             "before the last step of an upgrade"
         });
         return backups.open(plan, backups.next(), work(Action::Create, ""), origin);
+    }
+    let plan = archive::close_gap(backups, plan)?;
+    if plan.act.is_some() {
+        return Ok(plan);
     }
     let is_due = |schedule: Option<Schedule>, last: u64| {
         let next = schedule.and_then(|schedule| schedule.next_after(last));
@@ -77,16 +82,20 @@ fn restore_new_cluster(backups: &Backups<'_>, plan: Plan) -> Decision {
     let fresh =
         Work { action: Action::Restore, backup: backup.to_owned(), from: Some(cluster.to_owned()), only: Vec::new() };
     let mut begun = backups.details.incomplete.iter().flat_map(|incomplete| &incomplete.works);
-    let work = match begun.rfind(|begun| begun.only.is_empty() && begun.from == fresh.from) {
+    let is_same_source =
+        |begun: &Work| Source::of(begun).cluster == Source::of(&fresh).cluster && Source::of(begun).id.is_none();
+    let work = match begun.rfind(|begun| begun.only.is_empty() && is_same_source(begun)) {
         // What an earlier attempt has left is replaced, after an approval, and with the same backup.
-        Some(begun) if backup == LATEST => Work { action: Action::Replace, ..begun.clone() },
+        Some(begun) if backup == LATEST && begun.from == fresh.from => {
+            Work { action: Action::Replace, ..begun.clone() }
+        }
         Some(_) => Work { action: Action::Replace, ..fresh },
         None => fresh,
     };
     backups.open(plan, next, work, Origin::Automatic("by `restoreFrom`"))
 }
 
-fn failed_lately(backups: &Backups<'_>, action: Action, pause: u64) -> bool {
+pub(super) fn failed_lately(backups: &Backups<'_>, action: Action, pause: u64) -> bool {
     let last = backups.last_outcome(&[action]).filter(|outcome| outcome.request.is_none());
     last.is_some_and(|outcome| outcome.error.is_some() && backups.now.abs_diff(outcome.ended) < pause)
 }

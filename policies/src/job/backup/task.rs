@@ -1,6 +1,6 @@
 //! Takes the open task through its steps.
 
-use super::{Backups, Next, describe, outcome, progress, report, request, reseed, rule};
+use super::{Backups, Next, describe, outcome, progress, report, request, reseed, rule, secondary};
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::restore::missing_members;
@@ -199,6 +199,10 @@ fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
     // A reseed from one member would finish an upgrade, or undo it.
     wait_if(upgrade::mixed(world, record).filter(|_| world.traits().reseeds && task.work.action.restores()))?;
     let mut members = record.members.iter().map(|(name, member)| (name.clone(), member.identity.clone()));
+    if world.traits().backs_up_secondary && task.work.action == Action::Create && record.members.len() > 1 {
+        let chosen = secondary::choose(backups.cx)?;
+        return Ok(members.filter(|(name, _)| name == chosen).collect());
+    }
     if world.traits().backup == BackupBy::OneMember || task.work.action == Action::Delete {
         let serves =
             |name: &PilotName| world.live_report(name).is_some_and(|r| r.database.phase == DatabasePhase::Serving);
@@ -308,8 +312,7 @@ fn record_progress(backups: &Backups<'_>, plan: Plan, task: &Task, progress: Str
     if task.progress == progress || is_too_soon {
         return Ok(plan);
     }
-    let mut next = backups.next();
-    next.state.sequence = backups.state.sequence;
+    let mut next = backups.next_without_step();
     next.state.task = Some(Task { progress, progress_at: backups.now, ..task.clone() });
     let mut plan = backups.write(plan, next, task.work.action, String::new())?;
     plan.reasons.pop();

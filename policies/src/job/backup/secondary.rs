@@ -1,0 +1,27 @@
+//! Chooses the secondary that takes a backup, for a database whose member stops replicating meanwhile.
+
+use crate::assess::primary;
+use crate::world::Context;
+use protocol::id::PilotName;
+
+/// The secondary, or what the backup waits for.
+pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
+    let leader = primary::current(cx).ok_or("no member is the primary")?;
+    let is_fit = |name: &PilotName| {
+        let is_busy = cx.world.admin(name).is_some_and(|report| report.busy);
+        primary::is_caught_up(cx, name) && !is_busy && !primary::is_terminating(cx, name)
+    };
+    let voters = cx.world.database_rules().voters(cx.world, cx.record);
+    // Hand-overs prefer low ordinals. So the choice seldom changes, and the next backup reuses this member's chunks.
+    let fit = cx.record.members.keys().filter(|name| is_fit(name));
+    let chosen = fit.max_by_key(|name| (!voters.contains(name), name.ordinal())).ok_or("no secondary has caught up")?;
+
+    let others = voters.iter().copied().filter(|name| *name != chosen);
+    let acknowledging = others.filter(|name| *name == leader || is_fit(name)).count();
+    // Two voters never have one to spare, and must still get backups.
+    let all_voters_serve = acknowledging + 1 == voters.len();
+    if !voters.contains(&chosen) || acknowledging * 2 > voters.len() || all_voters_serve {
+        return Ok(chosen);
+    }
+    Err(format!("writes would stop while {chosen} takes it: waiting until more members have caught up"))
+}

@@ -1,0 +1,164 @@
+//! The log archive: its conditions, the backup that closes a gap, and the secondary that takes backups.
+
+use crate::voters::Cluster;
+use crate::world::*;
+use policies::database::mongodb::{CAPABILITIES, TRAITS, VERSION_RULES};
+use policies::job::backup::{LOG_ARCHIVE_FAILING, LOG_ARCHIVE_GAP};
+use protocol::admin::Lag;
+use protocol::archive::{ArchiveStatus, target_time};
+use protocol::backup::{Action, BackupReport, BackupsRecord, Outcome, Step, Summary, Task};
+use protocol::id::PilotName;
+use protocol::restore::Source;
+
+const NOW: u64 = 1_000;
+
+/// A cluster with one backup.
+fn backed_up(members: &[u32]) -> Cluster {
+    let size = u32::try_from(members.len()).expect("a small cluster");
+    let mut cluster = Cluster::new(healthy(members, size), &TRAITS, CAPABILITIES, VERSION_RULES);
+    cluster.world.clock = Some(NOW);
+    for member in members {
+        pilot(&mut cluster.world, *member).jobs.backup = Some(BackupReport::default().into());
+    }
+    let complete = vec![Summary { name: "first".to_owned(), ..Summary::default() }];
+    cluster.record().jobs.backups = Some(Box::new(BackupsRecord { complete, since: NOW, ..BackupsRecord::default() }));
+    cluster
+}
+
+fn backups(cluster: &mut Cluster) -> &mut BackupsRecord {
+    cluster.record().jobs.backups.as_deref_mut().expect("a destination")
+}
+
+/// The primary has listed the destination after the last task.
+fn surveys(cluster: &mut Cluster, needs_backup: bool) -> &mut ArchiveStatus {
+    let mut status = ArchiveStatus::default();
+    status.history = "h".to_owned();
+    status.surveyed = Some(backups(cluster).sequence);
+    status.needs_backup = needs_backup;
+    cluster.admin(0).archive.insert(status)
+}
+
+fn task(cluster: &mut Cluster) -> Option<Task> {
+    cluster.settle();
+    backups(cluster).task.clone()
+}
+
+#[track_caller]
+fn backup_ends(cluster: &mut Cluster, error: Option<&str>) {
+    let work = task(cluster).expect("a backup").work;
+    assert_eq!(work.action, Action::Create);
+    let state = backups(cluster);
+    state.task = None;
+    state.sequence += 1;
+    if error.is_none() {
+        state.complete.push(Summary { name: work.backup.clone(), ..Summary::default() });
+    }
+    state.outcomes.push(Outcome { request: None, work, ended: NOW, error: error.map(str::to_owned) });
+}
+
+fn has_condition(cluster: &mut Cluster, kind: &str) -> bool {
+    cluster.settle();
+    cluster.record().condition(kind).is_some()
+}
+
+/// The members that take the backup for a gap, or `None` while it is queued.
+fn takers(cluster: &mut Cluster) -> Option<Vec<PilotName>> {
+    surveys(cluster, true);
+    let task = task(cluster).expect("a backup");
+    (task.step != Step::Queued).then(|| task.members.into_keys().collect())
+}
+
+#[test]
+fn gap_is_reported_until_a_new_backup_has_closed_it() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    surveys(&mut cluster, true);
+    assert!(has_condition(&mut cluster, LOG_ARCHIVE_GAP));
+    backup_ends(&mut cluster, None);
+    assert!(has_condition(&mut cluster, LOG_ARCHIVE_GAP));
+
+    surveys(&mut cluster, false);
+    assert!(!has_condition(&mut cluster, LOG_ARCHIVE_GAP));
+    assert_eq!(task(&mut cluster), None);
+    surveys(&mut cluster, true);
+    assert!(task(&mut cluster).is_some(), "the next gap gets its own backup");
+}
+
+#[test]
+fn gap_that_a_backup_does_not_close_gets_no_second_one() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    surveys(&mut cluster, true);
+    backup_ends(&mut cluster, None);
+    surveys(&mut cluster, true);
+    assert_eq!(task(&mut cluster), None);
+    assert!(has_condition(&mut cluster, LOG_ARCHIVE_GAP));
+
+    surveys(&mut cluster, true).history = "restored".to_owned();
+    assert!(task(&mut cluster).is_some());
+}
+
+#[test]
+fn failed_backup_for_a_gap_is_repeated_after_a_pause() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    surveys(&mut cluster, true);
+    backup_ends(&mut cluster, Some("the destination is full"));
+    surveys(&mut cluster, true);
+    assert_eq!(task(&mut cluster), None);
+    cluster.world.clock = Some(NOW + 300);
+    assert!(task(&mut cluster).is_some());
+}
+
+#[test]
+fn report_from_before_the_last_task_starts_no_backup() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    surveys(&mut cluster, true);
+    backups(&mut cluster).sequence += 1;
+    assert_eq!(task(&mut cluster), None);
+    assert!(!has_condition(&mut cluster, LOG_ARCHIVE_GAP));
+}
+
+#[test]
+fn cluster_without_any_backup_has_no_gap() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    backups(&mut cluster).complete.clear();
+    surveys(&mut cluster, true);
+    assert_eq!(task(&mut cluster), None);
+    assert!(!has_condition(&mut cluster, LOG_ARCHIVE_GAP));
+}
+
+#[test]
+fn failing_archive_is_reported_with_its_error() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    surveys(&mut cluster, false).error = Some("access was denied".to_owned());
+    assert!(cluster.condition(LOG_ARCHIVE_FAILING).message.ends_with("access was denied"));
+    cluster.admin(0).archive = None;
+    assert!(has_condition(&mut cluster, LOG_ARCHIVE_FAILING), "a failover proves nothing");
+    surveys(&mut cluster, false);
+    assert!(!has_condition(&mut cluster, LOG_ARCHIVE_FAILING));
+}
+
+#[test]
+fn last_secondary_takes_the_backup_unless_the_primary_is_alone() {
+    assert_eq!(takers(&mut backed_up(&[0, 1, 2])), Some(vec![name(2)]));
+    assert_eq!(takers(&mut backed_up(&[0, 1])), Some(vec![name(1)]));
+    assert_eq!(takers(&mut backed_up(&[0])), Some(vec![name(0)]));
+}
+
+#[test]
+fn backup_waits_while_writes_need_its_secondary() {
+    for (members, expected) in [(&[0, 1, 2][..], None), (&[0, 1, 2, 3, 4][..], Some(vec![name(4)]))] {
+        let mut cluster = backed_up(members);
+        cluster.admin(1).lag = Some(Lag::new(900, false));
+        assert_eq!(takers(&mut cluster), expected);
+    }
+}
+
+#[test]
+fn restore_from_keeps_its_time() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    backups(&mut cluster).awaits_restore = true;
+    let report = BackupReport { restore_from: Some("old@2500/latest".to_owned()), ..BackupReport::default() };
+    pilot(&mut cluster.world, 0).jobs.backup = Some(report.into());
+    let work = task(&mut cluster).expect("a restore").work;
+    assert_eq!(Source::of(&work).cluster, Some("old"));
+    assert_eq!(target_time(&work), Ok(Some(2_500)));
+}
