@@ -3,9 +3,11 @@
 //! The comments on the fields are the reference that people read.
 
 mod options;
+mod time;
 
 pub(crate) use options::BackupSection;
 pub use options::{WriteOptions, is_archive_class};
+pub(crate) use time::{RestoreSection, time_problem};
 
 use crate::manifest::digest::digest;
 use crate::manifest::tree::{Map, map};
@@ -167,8 +169,16 @@ impl Backup {
     }
 
     /// Adds the variables and mounts to the pilot container.
-    pub(crate) fn add_to_pilot(&self, pilot: &mut Map, profile: &Profile, restore: Option<&RestoreFrom>) {
-        let source = restore.map(|from| format!("{}/{}", from.cluster, from.backup.as_deref().unwrap_or("latest")));
+    pub(crate) fn add_to_pilot(
+        &self,
+        pilot: &mut Map,
+        profile: &Profile,
+        restore: Option<&RestoreFrom>,
+        time: Option<&str>,
+    ) {
+        let time = time.map(|time| format!("@{time}")).unwrap_or_default();
+        let source =
+            restore.map(|from| format!("{}/{}{time}", from.cluster, from.backup.as_deref().unwrap_or("latest")));
         let variables = [
             ("PILOT_BACKUP_DESTINATION", Some(self.destination.as_str())),
             ("PILOT_BACKUP_ENDPOINT", self.endpoint.as_deref()),
@@ -242,6 +252,7 @@ pub(crate) fn add_validations(spec: &mut Value, profile: &Profile) {
     if let Some(rules) = spec["properties"]["backup"]["x-kubernetes-validations"].as_array_mut() {
         rules.extend(options::validations(profile));
     }
+    time::add_validation(spec, profile);
     if let Some(rules) = spec["x-kubernetes-validations"].as_array_mut() {
         rules.push(json!({
             "rule": "!has(self.restoreFrom) || has(self.backup)",

@@ -128,7 +128,7 @@ pub struct AgentArgs {
     #[command(flatten)]
     pub storage: StorageArgs,
     /// Restore this backup from --backup-destination when the cluster is created. An existing cluster ignores it.
-    #[arg(long, env = "PILOT_RESTORE_FROM", value_name = "CLUSTER[/BACKUP]", value_parser = parse_source, requires = "destination")]
+    #[arg(long, env = "PILOT_RESTORE_FROM", value_name = "CLUSTER[/BACKUP][@TIME]", value_parser = parse_source, requires = "destination")]
     pub restore_from: Option<String>,
     /// A kubeconfig file. Default: the pod's ServiceAccount.
     #[arg(long, env = "KUBECONFIG", value_name = "FILE")]

@@ -350,6 +350,7 @@ fn inject_with_pools(args: &InjectArgs, pools: Vec<String>, text: &str, source: 
         extras.backup = args.backup.backup();
         extras.backup_options = args.backup.options();
         extras.restore_from = args.backup.restore_from();
+        extras.restore_time = args.backup.restore_time();
         extras.platform_ids = args.platform_ids;
         extras.pools = pools;
         extras.companions = match args.output {

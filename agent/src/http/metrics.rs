@@ -15,6 +15,7 @@ use crate::pilot::state::StateDocument;
 use crate::stream::StreamCounters;
 use encode::{Kind, Metrics};
 use policies::plan::Verdict;
+use protocol::archive::ArchiveStatus;
 use protocol::database::DatabasePhase;
 use protocol::report::{ApiReach, DatabaseReport, Role};
 use protocol::view::Liveness;
@@ -26,6 +27,8 @@ pub(super) fn render(board: &Board) -> String {
     if let Some(published) = &latest {
         mesh(&mut metrics, &published.document);
         backups(&mut metrics, &published.document);
+        let own = published.admin.get(&published.document.me.name);
+        log_archive(&mut metrics, own.and_then(|report| report.archive.as_ref()));
         health::render(&mut metrics, &published.document, &published.admin);
     }
     happened(&mut metrics, &board.counters());
@@ -55,6 +58,15 @@ fn backups(metrics: &mut Metrics, state: &StateDocument) {
         if let Some(started) = started {
             family.sample("", &[], now.saturating_sub(started));
         }
+    }
+}
+
+fn log_archive(metrics: &mut Metrics, status: Option<&ArchiveStatus>) {
+    let help = "The time since the log archive last had every committed write; present only on the primary.";
+    let mut family = metrics.family("pilot_log_archive_lag_seconds", Kind::Gauge, "seconds", help);
+    if let Some(until) = status.and_then(|status| status.complete_until) {
+        let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+        family.sample("", &[], now.saturating_sub(std::time::Duration::from_millis(until)).as_secs_f64());
     }
 }
 

@@ -5,6 +5,7 @@ use crate::backup::{Meter, Result};
 use crate::caught::caught;
 use crate::driver::{Driver, JobContext};
 use crate::event::Event;
+use protocol::archive::target_time;
 use protocol::backup::{Failure, Summary};
 use protocol::restore::{RestoreStep, describe_step, task_name};
 use std::net::IpAddr;
@@ -51,6 +52,12 @@ impl Worker {
         let driver = self.driver.backups().ok_or_else(|| Failure::permanent("no backup destination is configured"))?;
         let context = JobContext { address: self.address, tools: &self.tools };
         let Some(run) = run else { return driver.clean_up(context).await.map(|()| Summary::default()) };
+        if target_time(&run.task.work)?.is_some() && driver.log_source(self.address).is_none() {
+            return Err(Failure::permanent(format!(
+                "{} has no log archive, so it cannot be restored to a time: restore a backup without one",
+                self.driver.name()
+            )));
+        }
         tracing::info!(step = describe(run), "backup step started");
         let meter = Meter::new(run.bandwidth);
         // If the queue is full, the next report replaces this one.

@@ -1,6 +1,7 @@
 //! The agent's main loop: wait for an event, pass it to the state machine, perform the effects, publish the result.
 
 use super::applied::{gossip_settings, rules};
+use super::archive::Archive;
 use super::cuts::CutFile;
 use super::executor::Executor;
 use super::health::health;
@@ -62,6 +63,7 @@ pub(super) struct Agent<M: Machine> {
     pub(super) cut_file: Option<CutFile>,
     /// Tells the task that probes the database what to expect.
     pub(super) probe_target: watch::Sender<Watched>,
+    pub(super) archive: Archive,
     /// Tells the task that annotates the pod whether the member transfers data.
     pub(super) transfers_data: watch::Sender<bool>,
     /// The `--seed` arguments.
@@ -145,7 +147,10 @@ impl<M: Machine> Agent<M> {
     /// Adds the admin reports that belong to a probe or a view.
     fn with_admin_reports(&self, event: Event) -> Input {
         if let Event::Database(state) = event {
-            let admin = self.executor.driver.admin().and_then(|admin| admin.report());
+            let mut admin = self.executor.driver.admin().and_then(|admin| admin.report());
+            if let Some(report) = &mut admin {
+                self.archive.add_status(report);
+            }
             return Input::Probe(state, admin.map(Box::new));
         }
         if let Event::View(view) = event {
@@ -357,7 +362,13 @@ impl<M: Machine> Agent<M> {
         let transfers =
             own.and_then(|member| member.report.as_deref()).is_some_and(super::consolidation::transfers_data);
         self.transfers_data.send_if_modified(|known| std::mem::replace(known, transfers) != transfers);
-        board.set_with_admin(state, self.pilot.admin_reports(self.now()), self.pilot.decisions(), health);
+        self.archive.follow(&state, self.last_admin_report.as_ref().and_then(|report| report.role));
+        let mut admin = self.pilot.admin_reports(self.now());
+        // The status in the report is as old as the last probe, which would add to the archive's lag.
+        if let Some(own) = admin.get_mut(&state.me.name) {
+            self.archive.add_status(Arc::make_mut(own));
+        }
+        board.set_with_admin(state, admin, self.pilot.decisions(), health);
     }
 
     fn now(&self) -> Timestamp {

@@ -2,6 +2,7 @@
 
 pub mod api;
 mod applied;
+mod archive;
 mod backups;
 mod consolidation;
 mod cuts;

@@ -3,6 +3,7 @@
 use super::AgentError;
 use super::api::Api;
 use super::applied::{gossip_settings, rules};
+use super::archive::Archive;
 use super::cuts::CutFile;
 use super::event_loop::{Agent, Sources};
 use super::executor::{Executor, Peers};
@@ -138,6 +139,7 @@ pub(super) async fn start<M: Machine>(
         policy_file,
         cut_file: settings.cuts.clone().map(CutFile::new),
         probe_target,
+        archive: Archive::new(settings.driver.clone(), settings.address),
         transfers_data,
         seed_names: settings.seeds.clone(),
         launcher_status: None,

@@ -19,7 +19,9 @@
 {{- end -}}
 {{- end -}}
 {{- with $.Values.restoreFrom -}}
-{{- $env = append $env (dict "name" "PILOT_RESTORE_FROM" "value" (printf "%s/%s" .cluster (.backup | default "latest"))) -}}
+{{- $source := printf "%s/%s" .cluster (.backup | default "latest") -}}
+{{- with .time }}{{ $source = printf "%s@%s" $source . }}{{ end -}}
+{{- $env = append $env (dict "name" "PILOT_RESTORE_FROM" "value" $source) -}}
 {{- end -}}
 {{- with .kmsKey }}{{ $env = append $env (dict "name" "PILOT_BACKUP_KMS_KEY" "value" .) }}{{ end -}}
 {{- with .storageClass }}{{ $env = append $env (dict "name" "PILOT_BACKUP_STORAGE_CLASS" "value" .) }}{{ end -}}
@@ -47,6 +49,9 @@ spec:
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- if and .Values.restoreFrom (not .Values.backup) -}}
 {{- fail "restoreFrom needs backup.destination, where the backup is stored: set it" -}}
+{{- end -}}
+{{- if and (.Values.restoreFrom).time (not ($db.rendering).archivesLog) -}}
+{{- fail "restoreFrom.time must be omitted, because this database has no log archive: remove the time, and name a backup" -}}
 {{- end -}}
 {{- with $backup := .Values.backup -}}
 {{- if and $db.backsUpItself .credentialsSecret -}}

@@ -3,7 +3,7 @@
 use super::edit::{Step, find, keys};
 use super::facts::{Facts, Judge, in_container};
 use super::{Extras, Options, Work};
-use crate::backup::{Backup, DIGEST, Problem, WriteOptions};
+use crate::backup::{Backup, DIGEST, Problem, WriteOptions, time_problem};
 use crate::manifest::{Map, Value};
 use policies::fault::FaultKind;
 
@@ -20,6 +20,15 @@ impl Judge<'_> {
     pub(super) fn backup(&mut self, facts: &Facts, options: &Options, extras: &Extras) {
         for Problem { rule, remedy, .. } in extras.restore_from.iter().flat_map(|from| from.problems()) {
             self.refuse(&keys(&["--restore-from"]), FaultKind::Unsupported, "invalid", rule, remedy);
+        }
+        if let Some(problem) = extras.restore_time.as_deref().and_then(|time| time_problem(time, self.profile)) {
+            self.refuse(
+                &keys(&["--restore-from", "time"]),
+                FaultKind::Unsupported,
+                "set",
+                problem.rule,
+                problem.remedy,
+            );
         }
         let Some(backup) = &extras.backup else { return };
         let mut problems = backup.problems(self.profile, &facts.data.path);

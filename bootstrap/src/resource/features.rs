@@ -1,7 +1,7 @@
 //! The optional fields that the spec of every database has. The comments on them are the reference that people read.
 
 use super::reader::{Found, Reader, Section};
-use crate::backup::{Backup, BackupSection, Problem, RestoreFrom, WriteOptions};
+use crate::backup::{Backup, BackupSection, Problem, RestoreFrom, RestoreSection, WriteOptions, time_problem};
 use crate::manifest::Map;
 use crate::profile::rules::matches;
 use policies::fault::FaultKind;
@@ -39,7 +39,11 @@ pub struct Features {
     #[schemars(skip)]
     pub backup_options: WriteOptions,
     /// The backup from which a new cluster gets its data. Requires `backup`.
+    #[schemars(with = "Option<RestoreSection>")]
     pub restore_from: Option<RestoreFrom>,
+    /// The field `time` of `restoreFrom`, in RFC 3339.
+    #[schemars(skip)]
+    pub restore_time: Option<String>,
     /// The start of the database's own cluster name, to which the pilots append a unique ID. Up to 53 letters, digits,
     /// spaces and `-_.`. Choose it at creation: members do not start under another. Default: the cluster's name.
     #[schemars(regex(pattern = CLUSTER_NAME))]
@@ -113,10 +117,12 @@ impl Reader {
             self.needed(spec, "backup", "restoreFrom reads from backup.destination");
         }
         let (backup, backup_options) = spec.get("backup").and_then(|found| self.backup(&found)).unzip();
+        let (restore_from, restore_time) = spec.get("restoreFrom").and_then(|found| self.restore_from(&found)).unzip();
         Features {
             backup,
             backup_options: backup_options.unwrap_or_default(),
-            restore_from: spec.get("restoreFrom").and_then(|found| self.restore_from(&found)),
+            restore_from,
+            restore_time: restore_time.flatten(),
             cluster_name: spec.get("clusterName").and_then(|found| {
                 let rule = "be up to 53 letters, digits, spaces and `-_.`";
                 self.text_like(&found, |name| matches(CLUSTER_NAME, name), rule, "choose another name")
@@ -193,13 +199,16 @@ impl Reader {
         Some((backup, options))
     }
 
-    fn restore_from(&mut self, found: &Found<'_>) -> Option<RestoreFrom> {
-        let s = self.section(found, &["cluster", "backup"])?;
+    fn restore_from(&mut self, found: &Found<'_>) -> Option<(RestoreFrom, Option<String>)> {
+        let s = self.section(found, &["cluster", "backup", "time"])?;
+        let time = s.get("time").and_then(|found| self.text(&found));
+        let problem = time.as_deref().and_then(|time| time_problem(time, self.profile));
+        self.report(found, &s, Vec::from_iter(problem));
         let backup = s.get("backup").and_then(|found| self.text(&found));
         let cluster = self.needed(&s, "cluster", "name the cluster that wrote the backup")?;
         let from = RestoreFrom { cluster: self.text(&cluster)?, backup };
         self.report(found, &s, from.problems());
-        Some(from)
+        Some((from, time))
     }
 
     fn report(&mut self, parent: &Found<'_>, section: &Section<'_>, problems: Vec<Problem>) {

@@ -94,3 +94,14 @@ fn invalid_backup_fields_are_refused_by_name() {
     }
     refused(CASSANDRA, "restoreFrom: {cluster: old}", "backup.destination");
 }
+
+#[test]
+fn restore_time_reaches_the_pilot_or_is_refused() {
+    let spec = |time: &str| format!("{S3}\nrestoreFrom: {{cluster: old, time: '{time}'}}");
+    let mongodb = bootstrap::database::named("mongodb").expect("a profile");
+    let pod = &pod_template(mongodb, &spec("2030-01-31T14:05:00.25+01:00"))["spec"];
+    let source = &item(&item(&pod["initContainers"], "pilot")["env"], "PILOT_RESTORE_FROM")["value"];
+    assert_eq!(source, "old/latest@2030-01-31T14:05:00.25+01:00");
+    refused(mongodb, &spec("2030-01-31T14:05:00"), "time");
+    refused(CASSANDRA, &spec("2030-01-31T14:05:00Z"), "no log archive");
+}

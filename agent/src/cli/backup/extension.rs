@@ -3,12 +3,14 @@
 use super::{BackupCommand, Target, requests, run_with};
 use crate::cli::Done;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
+use policies::job::backup::time;
 
 const RENAME: &str = "as";
 const DRY_RUN: &str = "dry-run";
+pub(super) const TO: &str = "to";
 const RELEASE: &str = "release";
 
-pub(super) fn restore_flags() -> [Arg; 2] {
+pub(super) fn restore_flags() -> [Arg; 3] {
     let rename = Arg::new(RENAME)
         .long(RENAME)
         .value_name("NAME")
@@ -19,7 +21,12 @@ pub(super) fn restore_flags() -> [Arg; 2] {
         .long(DRY_RUN)
         .action(ArgAction::SetTrue)
         .help("Describe the backup and check the restore, but download and change nothing");
-    [rename, dry_run]
+    let to = Arg::new(TO)
+        .long(TO)
+        .value_name("TIME")
+        .value_parser(time::parse)
+        .help("Replay the log archive up to this time, such as 2030-01-31T14:05:00Z. Not every database has one");
+    [rename, dry_run, to]
 }
 
 pub(super) fn release_command() -> Command {
@@ -31,6 +38,7 @@ pub(super) fn release_command() -> Command {
 pub(in crate::cli) struct RestoreOptions {
     pub(super) rename: Option<String>,
     pub(super) dry_run: bool,
+    pub(super) to: Option<u64>,
 }
 
 /// A command line that needs more than a [`BackupCommand`].
@@ -48,7 +56,11 @@ impl Extension {
             return Some(Self::Release(Box::new(target)));
         }
         let restore = backup.subcommand_matches("restore")?;
-        let options = RestoreOptions { rename: restore.get_one(RENAME).cloned(), dry_run: restore.get_flag(DRY_RUN) };
+        let options = RestoreOptions {
+            rename: restore.get_one(RENAME).cloned(),
+            dry_run: restore.get_flag(DRY_RUN),
+            to: restore.get_one(TO).copied(),
+        };
         let command = BackupCommand::from_arg_matches(backup).unwrap_or_else(|error| error.exit());
         Some(Self::Restore(Box::new(command), options))
     }

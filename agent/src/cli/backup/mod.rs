@@ -3,6 +3,7 @@
 mod extension;
 mod offline;
 mod requests;
+mod restorable;
 mod view;
 
 pub(super) use extension::Extension;
@@ -10,9 +11,11 @@ pub(super) use extension::Extension;
 use super::cluster::Cluster;
 use super::{Done, KubeArgs, Output};
 use crate::backup::StorageArgs;
+use clap::builder::ArgPredicate;
 use clap::{Args, Subcommand};
 use policies::job::backup::request::{ExtendedRequest, Request};
 use protocol::backup::{Action, LATEST};
+use restorable::Restorable;
 use std::path::PathBuf;
 
 /// What `pilot backup` can do.
@@ -65,7 +68,9 @@ pub enum BackupCommand {
         /// The cluster.
         #[command(flatten)]
         target: Target,
-        /// The backup's name, or `latest`.
+        /// The backup's name, or `latest`. With --to, the default is the newest backup before that time.
+        #[arg(required = false, required_unless_present = extension::TO)]
+        #[arg(default_value_if(extension::TO, ArgPredicate::IsPresent, LATEST))]
         backup: String,
         /// Restore only these keyspaces, tables (`KEYSPACE.TABLE`) or indices. A name may end with `*`.
         #[arg(long, value_name = "NAMES", value_delimiter = ',')]
@@ -149,8 +154,10 @@ async fn run_with(command: BackupCommand, options: extension::RestoreOptions) ->
         BackupCommand::Verify { selection, .. } if is_offline(&selection.storage) => offline::verify(&selection).await,
         BackupCommand::Export { selection, to } => offline::export(&selection, &to).await,
         BackupCommand::List { target, .. } => {
-            let state = requests::state(&target.connect().await?).await?;
-            view::list(&state.record, &state.details, target.output)
+            let cluster = target.connect().await?;
+            let state = requests::state(&cluster).await?;
+            let restorable = Restorable::of_cluster(&cluster, &state.details).await;
+            view::list(&state.record, &state.details, &restorable, target.output)
         }
         BackupCommand::Show(Selection { target, backup, .. }) => {
             let state = requests::state(&target.connect().await?).await?;
@@ -171,6 +178,7 @@ async fn run_with(command: BackupCommand, options: extension::RestoreOptions) ->
             request.request.from = from;
             request.rename = options.rename;
             request.dry_run = options.dry_run;
+            request.to = options.to;
             requests::submit(&target, request, &wait).await
         }
         BackupCommand::Wait(target) => requests::wait(&target).await,

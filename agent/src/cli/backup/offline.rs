@@ -1,5 +1,6 @@
 //! Reads a backup destination without a cluster.
 
+use super::restorable::Restorable;
 use super::{Selection, Target, view};
 use crate::backup::download::Reader;
 use crate::backup::{self, Backup, Meter, Repository, StorageArgs};
@@ -51,17 +52,20 @@ pub(super) async fn list(target: &Target, storage: &StorageArgs) -> Done {
     let (repository, homes) = open(target, storage).await?;
     let mut state = BackupsRecord::default();
     let mut clusters = Vec::new();
+    let mut restorable = Restorable::default();
     for home in homes {
         let backups = repository.list(&home).await.map_err(message)?;
         state.complete.extend(backups.iter().map(|backup| backup.marker.summary()));
         clusters.extend(backups.last().map(Backup::describe_as_newest));
+        restorable.ranges.extend(repository.restorable(&home).await.map_err(message)?);
     }
     if clusters.len() > 1 {
         eprintln!("warning: these backups are of {} clusters:", clusters.len());
         clusters.iter().for_each(|cluster| eprintln!("  {}", quiet(cluster)));
     }
     state.complete.sort_by_key(|backup| backup.created);
-    view::list(&state, &BackupDetails::default(), target.output)
+    restorable.ranges.sort();
+    view::list(&state, &BackupDetails::default(), &restorable, target.output)
 }
 
 pub(super) async fn show(selection: &Selection) -> Done {
@@ -77,7 +81,7 @@ pub(super) async fn verify(selection: &Selection) -> Done {
         for host in backup.marker.members.keys() {
             Reader { repository, backup, host, meter }.verify(&repository.manifest(backup, host).await?.files).await?;
         }
-        Ok(())
+        repository.verify_log(backup, meter).await
     };
     with_progress(meter, work).await?;
     let name = &backup.marker.name;

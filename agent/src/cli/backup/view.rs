@@ -1,6 +1,7 @@
 //! Prints backups and their tasks.
 
 use super::requests::State;
+use super::restorable::Restorable;
 use crate::backup::format::Marker;
 use crate::cli::cluster::Cluster;
 use crate::cli::paint::{Paint, Tone};
@@ -8,8 +9,9 @@ use crate::cli::table::{self, Cell};
 use crate::cli::text::{bytes, quiet};
 use crate::cli::{Done, Output, document, say};
 use driver_core::backup::offline::Detail;
-use policies::job::backup::describe;
+use policies::job::backup::{describe, time};
 use policies::policy::schedule::rfc3339;
+use protocol::archive::target_time;
 use protocol::backup::{Action, BackupsRecord, Outcome, Summary, Task};
 use protocol::restore::{BackupDetails, Restore, Source};
 use serde_json::{Value, json};
@@ -85,9 +87,10 @@ fn table(backups: &[Summary]) -> String {
     table::render(Paint::for_stdout(), &["NAME", "STARTED", "SIZE", "ADDED", "VERIFIED"], &rows)
 }
 
-pub(super) fn list(state: &BackupsRecord, details: &BackupDetails, output: Output) -> Done {
+pub(super) fn list(state: &BackupsRecord, details: &BackupDetails, restorable: &Restorable, output: Output) -> Done {
     let mut lines =
         vec![if state.complete.is_empty() { "no complete backups".to_owned() } else { table(&state.complete) }];
+    lines.extend(restorable.lines());
     for (backup, warnings) in &details.warnings {
         lines.push(quiet(&format!("warning: backup {backup}: {}", warnings.join("; "))));
     }
@@ -101,6 +104,7 @@ pub(super) fn list(state: &BackupsRecord, details: &BackupDetails, output: Outpu
         "warnings": details.warnings,
         "restore": details.restore,
         "incompleteRestore": details.incomplete,
+        "restorable": restorable.json(),
     });
     print(output, &json, &lines.join("\n"))
 }
@@ -168,8 +172,9 @@ pub(super) fn approval(cluster: &Cluster, state: &State, task: &Task, output: Ou
     let Cluster { namespace, name, .. } = cluster;
     let id = quiet(task.id.as_str());
     let backup = quiet(&task.work.backup);
+    let since = target_time(&task.work).ok().flatten().map_or_else(|| "that backup".to_owned(), time::format);
     let text = format!(
-        "backup {backup} is staged, and no data has changed yet. Writes since that backup will be lost.\n\
+        "backup {backup} is staged, and no data has changed yet. Writes since {since} will be lost.\n\
          Stop the clients, then run:\n  pilot approve -n {namespace} {id}\n  pilot backup wait -n {namespace} {name}"
     );
     let restore = state.details.restore_of(&task.id);

@@ -33,8 +33,9 @@ pub struct BackupFlags {
     /// The shared PVC to mount at the path of a `file://` destination.
     #[arg(long, value_name = "NAME", requires = "backup_destination")]
     backup_claim: Option<String>,
-    /// Fill a new cluster from this cluster's backup in the same destination. Default backup: `latest`.
-    #[arg(long, value_name = "CLUSTER[/BACKUP]", requires = "backup_destination", conflicts_with = "adopt")]
+    /// Fill a new cluster from this cluster's backup in the same destination. Default backup: `latest`. With a time,
+    /// the log archive is replayed up to it.
+    #[arg(long, value_name = "CLUSTER[/BACKUP][@TIME]", requires = "backup_destination", conflicts_with = "adopt")]
     restore_from: Option<String>,
 }
 
@@ -56,7 +57,12 @@ impl BackupFlags {
     }
 
     pub(super) fn restore_from(&self) -> Option<RestoreFrom> {
-        let mut parts = self.restore_from.as_ref()?.splitn(2, '/').map(str::to_owned);
+        let names = self.restore_from.as_ref()?.split('@').next()?;
+        let mut parts = names.splitn(2, '/').map(str::to_owned);
         Some(RestoreFrom { cluster: parts.next()?, backup: parts.next() })
+    }
+
+    pub(super) fn restore_time(&self) -> Option<String> {
+        self.restore_from.as_ref()?.split_once('@').map(|(_, time)| time.to_owned())
     }
 }
