@@ -27,6 +27,8 @@ pub const KEYS: &str = "pilot-keys";
 pub const CREDENTIALS: &str = "pilot-credentials";
 /// The superuser that pilots make in a new cluster.
 pub const SUPERUSER: &str = "pilot-superuser";
+/// The key with which members authenticate each other.
+pub(crate) const KEY_FILE: &str = "pilot-key-file";
 /// The certificate that clients are shown.
 pub const CLIENT_TLS: &str = "pilot-client-tls";
 /// The certificate that members show each other.
@@ -198,6 +200,11 @@ fn mount(name: &str, path: &str) -> Map {
 
 pub(crate) fn reads(name: &str, path: &str) -> Map {
     map! { "name": name, "mountPath": path, "readOnly": true }
+}
+
+/// The mount of [`KEY_FILE`], in the pilot's container and in the database's.
+pub(crate) fn key_file_mount() -> Map {
+    reads(KEY_FILE, "/etc/pilot/key-file")
 }
 
 /// A Secret's volume with mode 0440, so that only its owner and group can read it.

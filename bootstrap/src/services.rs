@@ -9,14 +9,14 @@ use protocol::primary::{ROLE_LABEL, RoleLabel};
 
 /// Every port on which members reach each other. A service mesh passes only those that a Service declares.
 pub(crate) fn member_ports(profile: &Profile) -> Vec<Map> {
-    let (client, peer) = (profile.client_port, profile.peer_port);
-    vec![
-        map! { "name": client.name, "port": client.number },
-        map! { "name": "pilot", "port": HTTP_PORT },
-        map! { "name": peer.name, "port": peer.number, "appProtocol": "tcp" },
-        map! { "name": "stream", "port": STREAM_PORT, "appProtocol": "tcp" },
-        map! { "name": "gossip", "port": GOSSIP_PORT, "protocol": "UDP" },
-    ]
+    let client = profile.client_port;
+    let peer = profile.separate_peer_port();
+    let mut ports =
+        vec![map! { "name": client.name, "port": client.number }, map! { "name": "pilot", "port": HTTP_PORT }];
+    ports.extend(peer.map(|peer| map! { "name": peer.name, "port": peer.number, "appProtocol": "tcp" }));
+    ports.push(map! { "name": "stream", "port": STREAM_PORT, "appProtocol": "tcp" });
+    ports.push(map! { "name": "gossip", "port": GOSSIP_PORT, "protocol": "UDP" });
+    ports
 }
 
 /// Those of the cluster of this name.

@@ -47,8 +47,15 @@ impl<'a> Setup<'a> {
         self.job("keys", rule, list!["setup", "keys", names::keys(self.name), labels], Vec::new())
     }
 
-    /// The Service Binding Secret, and the objects that copy the credentials and the CA into it.
-    pub(crate) fn binding(&self, credentials: Option<&String>, tls: Option<&String>, members: u32) -> Vec<Map> {
+    /// The Service Binding Secret, and the objects that copy the credentials and the CA into it. `cluster` is the name
+    /// that the database itself has for the cluster.
+    pub(crate) fn binding(
+        &self,
+        credentials: Option<&String>,
+        tls: Option<&String>,
+        members: u32,
+        cluster: &str,
+    ) -> Vec<Map> {
         let (name, kind) = (format!("{}-binding", self.name), self.profile.name);
         let host = names::service_host(self.name, self.namespace);
         let port = self.profile.client_port;
@@ -64,14 +71,20 @@ impl<'a> Setup<'a> {
         let mut secret = self.object("v1", "Secret", &name);
         secret.set("type", format!("servicebinding.io/{kind}"));
         // Spring Cloud Bindings reads `uris` and `contact-points`.
-        let entries = match port.name {
+        let domain = names::service_host(&names::members(self.name), self.namespace);
+        let hosts = (0..members).map(|ordinal| format!("{}-{ordinal}.{domain}", self.name));
+        let entries = match (port.name, self.profile.rendering.cluster_parameter) {
+            (_, Some(parameter)) => {
+                let addresses: Vec<String> = hosts.map(|host| format!("{host}:{}", port.number)).collect();
+                let encryption = if tls.is_some() { "&tls=true" } else { "" };
+                entries
+                    .with("uri", Some(format!("{kind}://{}/?{parameter}={cluster}{encryption}", addresses.join(","))))
+            }
             _ if self.profile.rendering.binding_lists_members => {
-                let domain = names::service_host(&names::members(self.name), self.namespace);
-                let urls: Vec<String> =
-                    (0..members).map(|ordinal| url(&format!("{}-{ordinal}.{domain}", self.name))).collect();
+                let urls: Vec<String> = hosts.map(|host| url(&host)).collect();
                 entries.with("uri", Some(&uri)).with("endpoints", Some(urls.join(",")))
             }
-            "http" => entries.with("uri", Some(&uri)).with("uris", Some(&uri)),
+            ("http", None) => entries.with("uri", Some(&uri)).with("uris", Some(&uri)),
             _ => entries.with("contact-points", Some(&host)),
         };
         secret.set("stringData", entries);

@@ -26,6 +26,8 @@ mod checks;
 mod customize;
 #[path = "chart/etcd.rs"]
 mod etcd;
+#[path = "chart/mongodb.rs"]
+mod mongodb;
 #[path = "chart/pools.rs"]
 mod pools;
 #[path = "chart/requests.rs"]

@@ -10,7 +10,11 @@ use proptest::prelude::*;
 
 #[path = "inject/etcd.rs"]
 mod etcd;
+#[path = "inject/mongodb.rs"]
+mod mongodb;
 mod support;
+#[path = "inject/translated.rs"]
+mod translated;
 use support::golden;
 
 const BEFORE: &str = include_str!("../../docs/examples/orders.yaml");

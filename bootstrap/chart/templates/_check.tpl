@@ -12,7 +12,7 @@
 {{- $tag := regexFind ":[^/]*$" $image -}}
 {{- $version := regexFind "^[^-_]*" (trimPrefix ":" $tag) -}}
 repository: {{ trimSuffix $tag $image | quote }}
-{{- if and (eq (trimSuffix $tag $image | base) $db.name) (regexMatch "^([0-9]{1,2}|v?[0-9]{1,2}(\\.[0-9]+)+)$" $version) }}
+{{- if and (has (trimSuffix $tag $image | base) (list $db.name (base $db.image))) (regexMatch "^([0-9]{1,2}|v?[0-9]{1,2}(\\.[0-9]+)+)$" $version) }}
 {{ if not (include "pilotmesh.matches" (list $db.rules.tags (trimPrefix "v" $version))) }}un{{ end }}supported: {{ trimPrefix "v" $version | quote }}
 {{- end }}
 {{- end -}}

@@ -379,4 +379,7 @@ tolerations:
     - { name: pilot-tls, mountPath: /var/run/pilot-tls }
     {{- end }}
     - { name: pilot-token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true }
+    {{- if (.Values.authentication).keyFile }}
+    - { name: pilot-key-file, mountPath: /etc/pilot/key-file, readOnly: true }
+    {{- end }}
 {{- end -}}

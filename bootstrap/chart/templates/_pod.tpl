@@ -148,7 +148,9 @@ spec:
           valueFrom: { fieldRef: { fieldPath: metadata.uid } }
       ports:
         - { name: {{ $db.clientPort.name }}, containerPort: {{ $db.clientPort.number }} }
+        {{- if ne $db.peerPort.number $db.clientPort.number }}
         - { name: {{ $db.peerPort.name }}, containerPort: {{ $db.peerPort.number }} }
+        {{- end }}
         {{- with ($db.rendering).metricsPort }}
         - { name: {{ .name }}, containerPort: {{ .number }} }
         {{- end }}
@@ -167,6 +169,9 @@ spec:
         {{- end }}
         - { name: data, mountPath: {{ $db.dataDir }} }
         - { name: tmp, mountPath: /tmp }
+        {{- if (.Values.authentication).keyFile }}
+        - { name: pilot-key-file, mountPath: /etc/pilot/key-file, readOnly: true }
+        {{- end }}
         {{- range $number, $secret := .Values.keystore }}
         - { name: pilot-keystore-{{ $number }}, mountPath: {{ printf "/etc/pilot/keystore/%s" $secret | quote }}, readOnly: true }
         {{- end }}
@@ -219,6 +224,10 @@ spec:
                   fieldRef: { fieldPath: metadata.namespace }
     - name: tmp
       emptyDir: {}
+    {{- with (.Values.authentication).keyFile }}
+    - name: pilot-key-file
+      secret: { secretName: {{ quote . }}, defaultMode: 288 }
+    {{- end }}
     {{- range $number, $secret := .Values.keystore }}
     - name: pilot-keystore-{{ $number }}
       secret: { secretName: {{ $secret | quote }}, defaultMode: 288 }

@@ -21,7 +21,14 @@ stringData:
   host: {{ $host }}
   port: {{ $db.clientPort.number | quote }}
   ssl: {{ empty $tls | not | quote }}
-  {{- if ($db.rendering).bindingListsMembers }}
+  {{- if ($db.rendering).clusterParameter }}
+  {{- $addresses := list }}
+  {{- range until (int .Values.members) }}
+  {{- $addresses = append $addresses (printf "%s-%d.%[1]s-members.%[3]s.svc:%[4]v" (include "pilotmesh.name" $) . $.Release.Namespace $db.clientPort.number) }}
+  {{- end }}
+  {{- $cluster := .Values.clusterName | default (include "pilotmesh.name" .) }}
+  uri: {{ printf "%s://%s/?%s=%s%s" $db.name (join "," $addresses) $db.rendering.clusterParameter $cluster (empty $tls | ternary "" "&tls=true") | quote }}
+  {{- else if ($db.rendering).bindingListsMembers }}
   {{- $scheme := empty $tls | ternary "http" "https" }}
   {{- $urls := list }}
   {{- range until (int .Values.members) }}

@@ -21,8 +21,10 @@ spec:
             matchLabels:
               {{- include "pilotmesh.selector" . | nindent 14 }}
       ports:
+        {{- if ne $db.peerPort.number $db.clientPort.number }}
         - port: {{ $db.peerPort.number }}
           protocol: TCP
+        {{- end }}
         - port: {{ $db.clientPort.number }}
           protocol: TCP
         - port: 7301

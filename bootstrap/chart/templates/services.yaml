@@ -17,7 +17,9 @@ spec:
     - name: pilot
       port: 7300
     # A service mesh passes only the ports that a Service declares.
+    {{- if ne $db.peerPort.number $db.clientPort.number }}
     - { name: {{ $db.peerPort.name }}, port: {{ $db.peerPort.number }}, appProtocol: tcp }
+    {{- end }}
     - { name: stream, port: 7301, appProtocol: tcp }
     - { name: gossip, port: 7302, protocol: UDP }
 ---

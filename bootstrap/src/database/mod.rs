@@ -5,6 +5,7 @@
 pub mod cassandra;
 pub mod etcd;
 pub(crate) mod input;
+pub mod mongodb;
 pub mod search;
 
 pub use crate::profile::{Port, Profile, Protection, Versions};
@@ -26,7 +27,13 @@ macro_rules! register {
 }
 
 // Messages and generated files list the databases in this order.
-register![cassandra::DATABASE, search::OPENSEARCH_DATABASE, search::ELASTICSEARCH_DATABASE, etcd::DATABASE];
+register![
+    cassandra::DATABASE,
+    search::OPENSEARCH_DATABASE,
+    search::ELASTICSEARCH_DATABASE,
+    etcd::DATABASE,
+    mongodb::DATABASE,
+];
 
 /// A database's profile and the code that goes with it.
 pub(crate) struct Database {

@@ -238,10 +238,12 @@ impl Judge<'_> {
         };
         let at = in_container(container, &["securityContext", "runAsUser"]);
         let remedy = format!("set it to the image's user, which is {} in the official image", self.profile.user);
-        let stays_root = options.adopt && self.injection.adopts_as_root();
+        let stays_root = options.adopt && self.injection.runs_as_root(self, container);
         match user.map(Value::whole) {
             Some(Some(0)) if !stays_root => {
-                let rule = if self.injection.adopts_as_root() {
+                let rule = if self.injection.adopts_as_root() && options.adopt {
+                    "not be root, because the image's entry point gave the data to its own user".to_owned()
+                } else if self.injection.adopts_as_root() {
                     "not be root in a new cluster".to_owned()
                 } else {
                     format!("not be root, because {} refuses to run as root", self.profile.title)

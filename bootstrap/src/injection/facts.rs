@@ -275,6 +275,7 @@ impl Judge<'_> {
             pod::KEYS,
             pod::CREDENTIALS,
             pod::SUPERUSER,
+            pod::KEY_FILE,
             pod::CLIENT_TLS,
             pod::INTERNODE_TLS,
             pod::TLS,

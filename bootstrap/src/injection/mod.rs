@@ -13,8 +13,11 @@ mod environment;
 pub(crate) mod facts;
 pub(crate) mod pools;
 mod requests;
+pub(crate) mod shell;
+pub(crate) mod start;
 mod traits;
 pub(crate) mod translation;
+pub(crate) mod voters;
 pub(crate) mod warnings;
 
 pub use companions::Companions;
@@ -83,6 +86,8 @@ pub struct Extras {
     pub backup_options: WriteOptions,
     /// The backup that a new cluster restores. It needs `backup`.
     pub restore_from: Option<RestoreFrom>,
+    /// The time to which `restore_from` is restored, in RFC 3339.
+    pub restore_time: Option<String>,
     /// Which objects to add to a file beside the StatefulSet.
     pub companions: Companions,
     /// Whether to leave the user and group IDs to the platform.
@@ -343,8 +348,11 @@ impl Work {
         }
         self.inherit(names, &mut agent);
         self.mount_parent(&facts.data, &mut agent);
+        if let Some(translation) = &facts.translation {
+            self.bring_key_file(translation, &mut agent);
+        }
         if let Some(backup) = &extras.backup {
-            backup.add_to_pilot(&mut agent, profile, extras.restore_from.as_ref());
+            backup.add_to_pilot(&mut agent, profile, extras.restore_from.as_ref(), extras.restore_time.as_deref());
             extras.backup_options.add_to_pilot(&mut agent);
             self.bring_backup(backup, &extras.backup_options);
         }

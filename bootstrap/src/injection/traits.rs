@@ -87,6 +87,11 @@ pub(crate) trait Injection: Sync {
         false
     }
 
+    /// Whether this container does so. An entry point may switch the user, unless the container's command replaces it.
+    fn runs_as_root(&self, _judge: &Judge<'_>, _container: &str) -> bool {
+        self.adopts_as_root()
+    }
+
     /// Whether Kubernetes may roll the pilots into a running cluster, which is safe only if a ready pod lets the next one stop.
     fn adopts_by_rolling_update(&self) -> bool {
         true

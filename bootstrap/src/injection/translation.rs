@@ -3,10 +3,12 @@
 //! It travels in an annotation of the pod template, which the pilot reads as a file. So it needs no other object, it goes away with
 //! the pilots, and a change to it replaces the pods.
 
-use super::Work;
 use super::edit::keys;
+use super::facts::{Judge, in_container};
+use super::{Options, Work};
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::pod::{self, PilotParts};
+use policies::fault::quiet;
 
 /// The annotation with the content of `driver.yaml`.
 const DRIVER: &str = "pilotmesh.io/driver";
@@ -19,6 +21,8 @@ pub(crate) struct Translation {
     pub(crate) client_tls: Option<Map>,
     /// The volume [`pod::INTERNODE_TLS`], if members use TLS.
     pub(crate) internode_tls: Option<Map>,
+    /// The volume [`pod::KEY_FILE`], if members authenticate each other with a shared key.
+    pub(crate) key_file: Option<Map>,
 }
 
 impl Translation {
@@ -44,7 +48,35 @@ impl Translation {
     }
 }
 
+impl Judge<'_> {
+    /// Rejects configuration that a translation would miss.
+    pub(crate) fn check_translatable(&mut self, container: &str, options: &Options) {
+        for source in self.environment(container).unseen {
+            let found = format!("taking variables from {source}, which is not in the input,");
+            let rule = "show all of them, because they may set URLs, passwords or TLS";
+            self.object(&in_container(container, &["envFrom"]), &found, rule, "add that object to the input");
+        }
+        if let Some(name) = &options.settings {
+            if self.other("ConfigMap", name).is_some() {
+                let rule =
+                    format!("be absent, because {}'s driver.yaml is derived from the container", self.profile.title);
+                let remedy = "remove it from the input, and set its flags in the container";
+                self.conflict(&keys(&["--settings-configmap"]), "a ConfigMap of the input", &rule, remedy);
+            }
+            let note = format!("ConfigMap {} is not used: driver.yaml is derived from the container", quiet(name));
+            self.notes.push(note);
+        }
+    }
+}
+
 impl Work {
+    pub(super) fn bring_key_file(&mut self, translation: &Translation, agent: &mut Map) {
+        let Some(volume) = &translation.key_file else { return };
+        agent.append("volumeMounts", [pod::key_file_mount()]);
+        self.editor.append(&in_container(&self.container, &["volumeMounts"]), "mountPath", pod::key_file_mount());
+        self.bring_volume(volume.clone());
+    }
+
     pub(super) fn annotate_with_driver_settings(&mut self, translation: &Translation, parts: &PilotParts) {
         let mut settings = self.injection.driver_settings(parts);
         for entry in translation.settings.entries() {

@@ -100,11 +100,23 @@ pub(crate) struct Rendering {
     pub(crate) metrics_port: Option<Port>,
     /// Whether clients take a list of all members' URLs, which the Service Binding Secret then has as `endpoints`.
     pub(crate) binding_lists_members: bool,
+    /// The parameter that names the cluster, if clients take one URI with all members. The binding's `uri` is then that one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cluster_parameter: Option<&'static str>,
+    /// Whether the database has a log archive, without which `restoreFrom.time` is refused.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) archives_log: bool,
 }
 
 impl Rendering {
     /// None of it.
-    pub(crate) const PLAIN: Self = Self { tag_prefix: "", metrics_port: None, binding_lists_members: false };
+    pub(crate) const PLAIN: Self = Self {
+        tag_prefix: "",
+        metrics_port: None,
+        binding_lists_members: false,
+        cluster_parameter: None,
+        archives_log: false,
+    };
 
     fn is_plain(&self) -> bool {
         *self == Self::PLAIN
@@ -166,6 +178,11 @@ impl Profile {
     /// What selects this database in a suggested `pilot rbac` command, with a leading space. Empty for the default database.
     pub fn rbac_argument(&self) -> String {
         if self.is_default() { String::new() } else { format!(" --database={}", self.name) }
+    }
+
+    /// The port for traffic between members, unless they use that of the clients.
+    pub(crate) fn separate_peer_port(&self) -> Option<Port> {
+        Some(self.peer_port).filter(|port| *port != self.client_port)
     }
 
     /// Whether this is the database of a command or StatefulSet that names none.

@@ -12,6 +12,7 @@ pub(crate) mod reader;
 pub(crate) mod render;
 pub(crate) mod spec;
 mod traits;
+pub(crate) mod voters;
 
 pub(crate) use desired::AWARENESS;
 pub use desired::{Cluster, Pool, SharedSpec, pool_fields};

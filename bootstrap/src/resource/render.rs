@@ -131,7 +131,8 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
     if let Some(binding) = &cluster.spec.features.binding {
         let tls = render.parts().client_tls;
         let setup = Setup::of(cluster.profile, &set);
-        objects.extend(setup.binding(binding.credentials_secret.as_ref(), tls.as_ref(), cluster.spec.members));
+        let name = cluster.spec.features.cluster_name.as_ref().unwrap_or(&cluster.metadata.name);
+        objects.extend(setup.binding(binding.credentials_secret.as_ref(), tls.as_ref(), cluster.spec.members, name));
     }
     objects.push(set);
     objects.iter_mut().for_each(|object| customize::object(object, cluster));
@@ -238,6 +239,8 @@ impl Render<'_> {
                 }
             }
         };
+        let mut member_ports = Vec::from_iter(profile.separate_peer_port().map(|port| tcp(port.number)));
+        member_ports.extend([tcp(client_port), tcp(STREAM_PORT), map! { "port": GOSSIP_PORT, "protocol": "UDP" }]);
         let mut read_only_ports = vec![tcp(HTTP_PORT)];
         read_only_ports.extend(profile.rendering.metrics_port.map(|port| tcp(port.number)));
         self.object("networking.k8s.io/v1", "NetworkPolicy", self.name()).with(
@@ -248,12 +251,7 @@ impl Render<'_> {
                 "ingress": list![
                     map! {
                         "from": list![own],
-                        "ports": list![
-                            tcp(profile.peer_port.number),
-                            tcp(client_port),
-                            tcp(STREAM_PORT),
-                            map! { "port": GOSSIP_PORT, "protocol": "UDP" },
-                        ],
+                        "ports": member_ports,
                     }
                     .about(&format!("Between members: {}, and the pilots' control connections and gossip.", profile.title)),
                     clients.about(&format!("{} clients.", profile.client_protocol)),
@@ -369,6 +367,7 @@ impl Render<'_> {
         }
         let mut volumes = parts.volumes_for(profile);
         volumes.push(map! { "name": "tmp", "emptyDir": map! {} });
+        volumes.extend(self.cluster.database.key_file().map(|secret| pod::secret_volume(pod::KEY_FILE, secret)));
         volumes.extend(self.keystore().map(|(volume, secret)| pod::secret_volume(&volume, secret)));
         volumes.extend(spec.features.backup.iter().flat_map(Backup::volumes));
         let (mut before, mut beside) = (vec![parts.install()], vec![self.database(parts)]);
@@ -411,9 +410,11 @@ impl Render<'_> {
         if let (Some(pool), Some(Value::List(args))) = (self.first_pool(), agent.get_mut("args")) {
             args.extend(pool.arguments(self.cluster.profile).into_iter().map(Value::from));
         }
+        agent.append("volumeMounts", self.cluster.database.key_file().map(|_| pod::key_file_mount()));
         let features = &self.spec().features;
         if let Some(backup) = &features.backup {
-            backup.add_to_pilot(&mut agent, self.cluster.profile, features.restore_from.as_ref());
+            let time = features.restore_time.as_deref();
+            backup.add_to_pilot(&mut agent, self.cluster.profile, features.restore_from.as_ref(), time);
             features.backup_options.add_to_pilot(&mut agent);
         }
         agent
@@ -464,11 +465,13 @@ impl Render<'_> {
         let official = || format!("{}:{}{}", profile.image, profile.rendering.tag_prefix, self.version());
         let image = spec.image.clone().unwrap_or_else(official);
         let amounts = self.first_pool().and_then(|pool| pool.resources.as_ref()).unwrap_or(&spec.resources);
-        let ports = [profile.client_port, profile.peer_port].into_iter().chain(profile.rendering.metrics_port);
-        let ports: Vec<Map> = ports.map(|port| map! { "name": port.name, "containerPort": port.number }).collect();
+        let ports = [Some(profile.client_port), profile.separate_peer_port(), profile.rendering.metrics_port];
+        let ports: Vec<Map> =
+            ports.into_iter().flatten().map(|port| map! { "name": port.name, "containerPort": port.number }).collect();
         let mut mounts = parts.launch_mounts_for(self.cluster.profile);
         mounts.push(map! { "name": DATA, "mountPath": profile.data_dir });
         mounts.push(map! { "name": "tmp", "mountPath": "/tmp" });
+        mounts.extend(self.cluster.database.key_file().map(|_| pod::key_file_mount()));
         mounts.extend(
             self.keystore().map(|(volume, secret)| pod::reads(&volume, &format!("{}/{secret}", pod::KEYSTORE_AT))),
         );

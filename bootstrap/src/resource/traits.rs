@@ -68,6 +68,11 @@ pub(crate) trait DatabaseSpec: fmt::Debug + Send + Sync {
         PoolPod::default()
     }
 
+    /// The Secret with the key with which members authenticate each other. Both containers mount it.
+    fn key_file(&self) -> Option<&str> {
+        None
+    }
+
     /// The Secrets with the entries of the database's keystore. Only the database container mounts them.
     fn keystore(&self) -> &[String] {
         &[]

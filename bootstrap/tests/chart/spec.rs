@@ -10,7 +10,8 @@ pub(super) fn resource(profile: &Profile, fields: &str) -> String {
     let least = ["members: 3", "pilot: {image: p}", "storage: {size: 1Gi}", "resources: {limits: {memory: 4Gi}}"];
     let is_kept = |line: &&str| fields.lines().all(|own| own.split(':').next() != line.split(':').next());
     let spec: Vec<&str> = least.into_iter().filter(is_kept).chain(fields.lines()).collect();
-    let metadata = if profile.name == "etcd" { "{name: orders, namespace: shop}" } else { "{name: orders}" };
+    let needs_namespace = ["etcd", "mongodb"].contains(&profile.name);
+    let metadata = if needs_namespace { "{name: orders, namespace: shop}" } else { "{name: orders}" };
     let head = format!("apiVersion: pilotmesh.io/v1alpha1\nkind: {}\nmetadata: {metadata}", profile.kind);
     format!("{head}\nspec:\n  {}\n", spec.join("\n  "))
 }

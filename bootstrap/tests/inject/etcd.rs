@@ -1,31 +1,13 @@
 //! Injection into etcd StatefulSets, and their adoption.
 
-use super::{adopting, injected, options, refused, set};
+use super::translated::{assert_refused, driver, overrides, pod, volume};
+use super::{adopting, injected, options, set};
 use bootstrap::inject::{Extras, Options, inject_file, inject_file_with, remove_file};
-use serde_json::{Value, json};
+use serde_json::json;
 
 const PLAIN: &str = include_str!("../../../docs/examples/etcd-statefulset.yaml");
 const CHART: &str = include_str!("../golden/etcd-chart.yaml");
 const LAST_FLAG: &str = "            - --snapshot-count=20000\n";
-
-/// The `driver.yaml` of an injected manifest.
-fn driver(text: &str) -> Value {
-    let set = set(text);
-    let file = set.text_at(&["spec", "template", "metadata", "annotations", "pilotmesh.io/driver"]);
-    serde_saphyr::from_str(file.unwrap()).unwrap()
-}
-
-fn overrides(text: &str) -> Value {
-    serde_json::from_str(driver(text)["overrides"].as_str().unwrap()).unwrap()
-}
-
-fn pod(text: &str) -> Value {
-    json!(set(text))["spec"]["template"]["spec"].clone()
-}
-
-fn volume(text: &str, name: &str) -> Value {
-    pod(text)["volumes"].as_array().unwrap().iter().find(|volume| volume["name"] == name).unwrap().clone()
-}
 
 fn with_flags(flags: &str) -> String {
     let lines: Vec<String> = flags.split(' ').map(|flag| format!("            - {flag}\n")).collect();
@@ -40,12 +22,6 @@ fn with_script(script: &str) -> String {
 
 fn with_user() -> Options {
     Options { credentials: Some("orders-root".into()), ..adopting() }
-}
-
-#[track_caller]
-fn assert_refused(text: &str, options: &Options, expected: &str) {
-    let errors = refused(text, options);
-    assert!(errors.contains(expected), "`{expected}` is missing from:\n{errors}");
 }
 
 #[test]

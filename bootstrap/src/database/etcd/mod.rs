@@ -60,6 +60,8 @@ pub static PROFILE: Profile = Profile {
         tag_prefix: "v",
         metrics_port: Some(Port { name: "metrics", number: METRICS_PORT }),
         binding_lists_members: true,
+        cluster_parameter: None,
+        archives_log: false,
     },
     rules: rules::RULES,
     pool_kind: PoolKind::Racks,

@@ -1,6 +1,6 @@
 //! Parsing, validation and schemas of an `EtcdCluster`.
 
-use super::spec::{Authentication, Certificate, EtcdCluster, Spec, Spread, Tls};
+use super::spec::{Authentication, EtcdCluster, Spec, Tls};
 use super::{Etcd, PROFILE, check, is_flag_name, is_owned};
 use crate::manifest::Map;
 use crate::manifest::node::NodeExt;
@@ -8,6 +8,7 @@ use crate::profile::Profile;
 use crate::profile::rules::matches;
 use crate::resource::read::{all, parse};
 use crate::resource::reader::{Found, Reader};
+use crate::resource::voters::{read_certificate, read_spread, require_namespace};
 use crate::resource::{Cluster, Resource, Resources, features};
 use policies::fault::{FaultKind, Faults, quiet};
 use policies::file::{Node, Written};
@@ -39,7 +40,7 @@ const ADD_MEMORY_LIMIT: &str = "add the line \"resources: { limits: { memory: 2G
 impl Resource for Etcd {
     fn parse(&self, profile: &'static Profile, root: &Node, source: &str) -> Result<Cluster, Faults> {
         let (metadata, spec) = parse(profile, root, source, |reader, found, _| {
-            require_namespace(reader, root);
+            require_namespace(reader, root, "be set, because it is part of the members' URLs");
             read_spec(reader, found)
         })?;
         Ok(EtcdCluster { metadata, spec }.into_cluster())
@@ -72,13 +73,6 @@ impl Resource for Etcd {
                         into a new cluster",
         }]);
     }
-}
-
-fn require_namespace(reader: &mut Reader, root: &Node) {
-    let Some(metadata) = root.find("metadata").filter(|metadata| metadata.find("namespace").is_none()) else { return };
-    let rule = "be set, because it is part of the members' URLs";
-    let remedy = "add the namespace that you install into";
-    reader.fault(metadata.at, "metadata.namespace", FaultKind::Missing, "missing".into(), rule, remedy);
 }
 
 fn read_spec(reader: &mut Reader, found: &Found<'_>) -> Option<Spec> {
@@ -187,15 +181,4 @@ fn read_tls(reader: &mut Reader, found: &Found<'_>) -> Option<Tls> {
     let client = s.get("client").map(|found| read_certificate(reader, &found));
     let internode = s.get("internode").map(|found| read_certificate(reader, &found));
     Some(Tls { client: all(client)?, internode: all(internode)? })
-}
-
-fn read_certificate(reader: &mut Reader, found: &Found<'_>) -> Option<Certificate> {
-    Some(Certificate { secret: reader.secret(found)? })
-}
-
-fn read_spread(reader: &mut Reader, found: &Found<'_>) -> Option<Spread> {
-    let s = reader.section(found, &["nodes", "zones"])?;
-    let nodes = s.get("nodes").map(|found| reader.apart(&found));
-    let zones = s.get("zones").map(|found| reader.apart(&found));
-    Some(Spread { nodes: all(nodes)?, zones: all(zones)? })
 }

@@ -1,7 +1,8 @@
 //! The `EtcdCluster` resource. The comments here are the reference that people read.
 
 use crate::manifest::Map;
-use crate::resource::{Apart, Features, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
+use crate::resource::voters::{Certificate, Spread};
+use crate::resource::{Features, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
 use schemars::JsonSchema;
 
 /// An etcd cluster managed by pilots, in one namespace.
@@ -63,16 +64,6 @@ pub(super) struct Spec {
     pub(super) features: Features,
 }
 
-/// How members are spread.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, JsonSchema)]
-pub(super) struct Spread {
-    /// Spreading over nodes. Default: `preferred`.
-    pub(super) nodes: Option<Apart>,
-    /// Spreading over zones. With `required`, a pod whose volume is bound to one zone stays Pending while another zone
-    /// has too few members. Default: `preferred`.
-    pub(super) zones: Option<Apart>,
-}
-
 /// The users that the pilots create.
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
 pub(super) struct Authentication {
@@ -92,12 +83,4 @@ pub(super) struct Tls {
     /// Mutual TLS between members. Choose it at creation. The certificate must be valid for both server and client
     /// authentication, and for `*.NAME-members.NAMESPACE.svc` with and without the cluster's DNS domain.
     pub(super) internode: Option<Certificate>,
-}
-
-/// A certificate.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
-pub(super) struct Certificate {
-    /// The Secret with `tls.crt`, `tls.key` and `ca.crt` in PEM format, as cert-manager writes them. You create this
-    /// Secret.
-    pub(super) secret: String,
 }

@@ -1,9 +1,11 @@
 //! What would harm a running cluster while its pods get their pilots, or afterwards.
 
-use super::launch::{Launch, POD, is_known};
+use super::launch::Launch;
 use super::layout::{BITNAMI_VOLUME, MIGRATE, with_pod_name};
-use crate::injection::edit::{find, keys};
-use crate::injection::facts::{Judge, in_container, in_pod, orphan_command};
+use crate::injection::edit::find;
+use crate::injection::facts::{Judge, in_container, in_pod};
+use crate::injection::start::{POD, is_known};
+use crate::injection::voters;
 use crate::manifest::Value;
 use crate::profile::image::Image;
 use crate::profile::rules::matches;
@@ -16,21 +18,7 @@ pub(super) fn check(judge: &mut Judge<'_>, launch: &Launch) {
     check_pre_stop(judge, &launch.container);
     check_user(judge, &launch.container);
     check_bitnami_directory(judge, launch);
-    if judge.set.text_at(&["spec", "podManagementPolicy"]) != Some("Parallel") {
-        let rule = "be Parallel, or after an outage the first pod waits for a majority that is never started";
-        let remedy = format!(
-            "the field is immutable, so set it in the file, run `{}`, which keeps pods and PVCs, and apply the file",
-            orphan_command(judge.set)
-        );
-        judge.object(&keys(&["spec", "podManagementPolicy"]), "OrderedReady", rule, &remedy);
-    }
-    if judge.set.text_at(&["spec", "updateStrategy", "type"]) != Some("OnDelete") {
-        judge.notes.push(
-            "once the adoption is complete, set updateStrategy to OnDelete. Until then Kubernetes restarts the pods by ordinal, \
-             and reverting a paused upgrade can stop two members"
-                .to_owned(),
-        );
-    }
+    voters::check_pod_order(judge);
     if !launch.script.is_empty() {
         judge
             .notes

@@ -1,20 +1,21 @@
 //! The flags and variables with which a container starts etcd.
 
-use super::shell;
 use crate::database::etcd::flags::{flag_of, is_off, is_owned};
 use crate::injection::edit::Step;
 use crate::injection::facts::{Judge, in_container, in_env};
+use crate::injection::shell;
+use crate::injection::start::{is_provided, script, variables};
 use crate::manifest::Value;
 use crate::profile::rules::matches;
 use policies::fault::{quiet, quoted};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Stands for the pod's name in a value.
-pub(super) const POD: &str = "{pod}";
 /// The words that can precede a program's name.
 const PREFIXES: &str = r"exec|env|export|if|then|else|do|\{|/opt/bitnami/scripts/etcd/entrypoint\.sh";
 /// The programs that pass their arguments on to etcd.
 const SERVER: &str = r"(.*/)?etcd|/opt/bitnami/scripts/etcd/run\.sh";
+/// Bitnami's image passes this file to etcd if it exists.
+const BITNAMI_CONFIGURATION: &str = "/opt/bitnami/etcd/conf/etcd.yaml";
 
 /// How a container starts etcd. A value that the input does not show contains a `$`.
 pub(super) struct Launch {
@@ -29,11 +30,6 @@ pub(super) struct Launch {
     pub(super) problems: Vec<String>,
     assigned: BTreeSet<String>,
     starts_server: bool,
-}
-
-/// Whether the input shows this value.
-pub(super) fn is_known(value: &str) -> bool {
-    !value.contains('$')
 }
 
 impl Launch {
@@ -62,7 +58,7 @@ impl Launch {
         if !launch.starts_server {
             launch.problems.push("a program or script whose call of etcd is not in the input".to_owned());
         }
-        if launch.get("config-file").is_some() || mounts_bitnami_configuration(judge, container) {
+        if launch.get("config-file").is_some() || is_provided(judge, container, BITNAMI_CONFIGURATION) {
             launch.problems.push("a start with a configuration file".to_owned());
         }
         if let Some(name) = launch.variables.keys().find(|name| name.starts_with("ETCD_CFG_")) {
@@ -167,71 +163,4 @@ impl Launch {
 
 fn variable_of(flag: &str) -> String {
     format!("ETCD_{}", flag.to_ascii_uppercase().replace('-', "_"))
-}
-
-/// The container's variables, with the fields of the pod that the manifest determines.
-fn variables(judge: &Judge<'_>, container: &str) -> BTreeMap<String, String> {
-    // `$(hostname)` calls the program, which prints the same as the shell's variable.
-    let mut fields = BTreeMap::from(["HOSTNAME", "hostname"].map(|name| (name.to_owned(), POD.to_owned())));
-    for variable in judge.in_database(container, "env") {
-        let path = variable.text_at(&["valueFrom", "fieldRef", "fieldPath"]);
-        if let (Some(name), Some(value)) = (variable.name(), path.and_then(|path| field(judge.set, path))) {
-            fields.insert(name.to_owned(), value.to_owned());
-        }
-    }
-    let mut all = fields.clone();
-    for (name, value) in judge.environment(container).variables {
-        let value = match value {
-            Some(value) => shell::expand(&value, &fields),
-            None => fields.get(&name).cloned().unwrap_or_else(|| format!("${name}")),
-        };
-        all.insert(name, value);
-    }
-    all
-}
-
-fn field<'a>(set: &'a Value, path: &str) -> Option<&'a str> {
-    match path {
-        "metadata.name" => Some(POD),
-        "metadata.namespace" => set.text_at(&["metadata", "namespace"]),
-        _ => {
-            let (section, key) = path.strip_prefix("metadata.")?.strip_suffix("']")?.split_once("['")?;
-            set.text_at(&["spec", "template", "metadata", section, key])
-        }
-    }
-}
-
-/// The script that this command runs, if it is written out or in a ConfigMap of the input.
-fn script(judge: &Judge<'_>, container: &str, words: &[String]) -> Option<String> {
-    let (program, arguments) = words.split_first()?;
-    let mut file = program;
-    if matches("(.*/)?(a|ba|da)?sh", program) {
-        file = arguments.iter().find(|argument| !matches("-.*|errexit|nounset|pipefail|xtrace", argument))?;
-        if arguments.iter().any(|argument| matches("-[a-z]*c[a-z]*", argument)) {
-            return Some(file.clone());
-        }
-    }
-    let (mount, name) = mounted_file(judge, container, file)?;
-    judge.config_map_entry(mount, &name).map(str::to_owned)
-}
-
-/// The mount that holds a file, and the file's path within the volume.
-pub(super) fn mounted_file<'a>(judge: &Judge<'a>, container: &str, file: &str) -> Option<(&'a Value, String)> {
-    if let Some(mount) = judge.mount_at(container, file) {
-        return Some((mount, mount.text_at(&["subPath"])?.to_owned()));
-    }
-    let (directory, name) = file.rsplit_once('/')?;
-    let mount = judge.mount_at(container, directory)?;
-    let path = match mount.text_at(&["subPath"]) {
-        Some(inner) => format!("{inner}/{name}"),
-        None => name.to_owned(),
-    };
-    Some((mount, path))
-}
-
-/// Bitnami's image passes this file to etcd if it exists.
-fn mounts_bitnami_configuration(judge: &Judge<'_>, container: &str) -> bool {
-    let Some((mount, _)) = mounted_file(judge, container, "/opt/bitnami/etcd/conf/etcd.yaml") else { return false };
-    let volumes = judge.set.list_at(&["spec", "template", "spec", "volumes"]);
-    volumes.iter().any(|volume| volume.name() == mount.name() && volume.at(&["emptyDir"]).is_none())
 }

@@ -1,11 +1,11 @@
 //! Where a member keeps its data, and at which addresses it is reached.
 
-use super::launch::{Launch, POD, is_known};
+use super::launch::Launch;
 use crate::database::etcd::{CLIENT_PORT, METRICS_PORT, PEER_PORT};
 use crate::injection::Options;
-use crate::injection::companions::can_discover;
-use crate::injection::edit::keys;
 use crate::injection::facts::Judge;
+use crate::injection::start::{POD, is_known};
+use crate::injection::voters;
 use crate::manifest::Value;
 use crate::names;
 use crate::profile::rules::matches;
@@ -58,24 +58,8 @@ pub(super) fn data_directory(
 
 /// The DNS name below which the members have their URLs.
 pub(super) fn domain(judge: &mut Judge<'_>, launch: &Launch, options: &Options) -> Option<String> {
-    let (set, at) = (judge.set, keys(&["spec", "serviceName"]));
-    let Some(service) = set.text_at(&["spec", "serviceName"]).filter(|name| !name.is_empty()) else {
-        judge.missing(
-            &at,
-            "name a headless Service, which gives the members their DNS names",
-            "create one, and name it",
-        );
-        return None;
-    };
-    let rule = "select the pods and have clusterIP: None and publishNotReadyAddresses: true, because members must resolve \
-                each other before they are ready";
-    match judge.other("Service", service) {
-        Some(object) if can_discover(object, set) => {}
-        Some(_) => judge.conflict(&at, &format!("Service {}", quiet(service)), rule, "set these in the Service"),
-        None => {
-            judge.notes.push(format!("check Service {}, which is not in the input: it must {rule}", quiet(service)))
-        }
-    }
+    let set = judge.set;
+    let service = voters::member_service(judge)?;
     let url = launch.get("initial-advertise-peer-urls").unwrap_or_default();
     // The domain must not depend on the number of replicas, which changes.
     let url = if options.adopt { with_pod_name(judge, url) } else { for_any_pod(judge, url) };

@@ -8,7 +8,6 @@ mod launch;
 mod layout;
 mod overrides;
 mod security;
-mod shell;
 
 use super::{Etcd, PROFILE, check, render};
 use crate::injection::adoption::hosts;
@@ -20,7 +19,6 @@ use crate::manifest::{Map, Value};
 use crate::pod::{self, PilotParts};
 use crate::profile::image::Image;
 use launch::Launch;
-use policies::fault::quiet;
 
 impl Injection for Etcd {
     fn recognizes(&self, image: &Image<'_>) -> bool {
@@ -29,20 +27,7 @@ impl Injection for Etcd {
 
     fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, options: &Options) {
         check_not_control_plane(judge);
-        for source in judge.environment(container).unseen {
-            let found = format!("taking variables from {source}, which is not in the input,");
-            let rule = "show all of them, because they may set URLs, passwords or TLS";
-            judge.object(&in_container(container, &["envFrom"]), &found, rule, "add that object to the input");
-        }
-        if let Some(name) = &options.settings {
-            if judge.other("ConfigMap", name).is_some() {
-                let rule = "be absent, because etcd's driver.yaml is derived from the container";
-                let remedy = "remove it from the input, and set its flags in the container";
-                judge.conflict(&keys(&["--settings-configmap"]), "a ConfigMap of the input", rule, remedy);
-            }
-            let note = format!("ConfigMap {} is not used: driver.yaml is derived from the container", quiet(name));
-            judge.notes.push(note);
-        }
+        judge.check_translatable(container, options);
     }
 
     fn translates_configuration(&self) -> bool {
@@ -72,7 +57,7 @@ impl Injection for Etcd {
             .with("data", layout::data_directory(judge, &launch, data, options))
             .with("domain", layout::domain(judge, &launch, options))
             .with("overrides", (!overrides.is_empty()).then(|| serde_json::json!(overrides).to_string()));
-        Some(Translation { settings, client_tls, internode_tls })
+        Some(Translation { settings, client_tls, internode_tls, key_file: None })
     }
 
     fn review_configuration(&self, judge: &mut Judge<'_>, _: &str, options: &Options) -> Vec<String> {

@@ -1,10 +1,11 @@
 //! The flags that stay the user's.
 
-use super::launch::{Launch, POD, is_known};
+use super::launch::Launch;
 use super::security;
 use crate::database::etcd::flags::{CLIENT_CERT_AUTH, flag_of, is_flag_name, is_owned};
 use crate::injection::Options;
 use crate::injection::facts::{Judge, in_env};
+use crate::injection::start::{POD, is_known};
 use crate::manifest::Map;
 use policies::fault::quiet;
 use std::collections::BTreeSet;

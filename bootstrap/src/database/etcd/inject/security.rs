@@ -1,6 +1,6 @@
 //! Passwords and TLS that a manifest asks for. Each request is met or refused.
 
-use super::launch::{Launch, is_known, mounted_file};
+use super::launch::Launch;
 use super::layout::MIGRATE;
 use crate::database::etcd::PROFILE;
 use crate::database::etcd::check::GATEWAY_RULE;
@@ -8,6 +8,7 @@ use crate::database::etcd::flags::CLIENT_CERT_AUTH;
 use crate::injection::Options;
 use crate::injection::edit::keys;
 use crate::injection::facts::{Judge, in_container};
+use crate::injection::start::{is_known, secret_entry};
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::pod;
 use crate::profile::Protection;
@@ -152,28 +153,13 @@ fn had(judge: &Judge<'_>, volume: &str) -> bool {
 
 /// A volume with the files that the flags with this prefix name, under the names that the driver expects.
 fn from_flags(judge: &Judge<'_>, launch: &Launch, prefix: &str, volume: &str) -> Option<Map> {
+    let mounts = judge.in_database(&launch.container, "volumeMounts");
     let mut sources = Vec::new();
     for (flag, path) in [("cert-file", "tls.crt"), ("key-file", "tls.key"), ("trusted-ca-file", "ca.crt")] {
-        let (secret, key) = secret_entry(judge, &launch.container, launch.get(&format!("{prefix}{flag}"))?)?;
+        let (secret, key) = secret_entry(judge, mounts, launch.get(&format!("{prefix}{flag}"))?)?;
         let item = map! { "key": key, "path": path };
         sources.push(map! { "secret": map! { "name": secret, "items": list![item] } });
     }
     // Mode 0440, like the pilot's other Secrets.
     Some(map! { "name": volume, "projected": map! { "sources": sources, "defaultMode": 288 } })
-}
-
-/// The Secret and its key that the container sees as this file.
-fn secret_entry<'a>(judge: &Judge<'a>, container: &str, file: &str) -> Option<(&'a str, String)> {
-    let (mount, path) = mounted_file(judge, container, file)?;
-    let volumes = judge.set.list_at(&["spec", "template", "spec", "volumes"]);
-    let secret = volumes.iter().find(|volume| volume.name() == mount.name())?.at(&["secret"])?;
-    let key = match secret.list_at(&["items"]) {
-        [] => path.as_str(),
-        items => items.iter().find(|item| item.text_at(&["path"]) == Some(path.as_str()))?.text_at(&["key"])?,
-    };
-    // A name with a variable differs between pods.
-    if key.contains(['$', '{']) {
-        return None;
-    }
-    Some((secret.text_at(&["secretName"])?, key.to_owned()))
 }

@@ -11,7 +11,7 @@ static REFERENCE: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"\$\{(\w+)\}|\$\((\w+)\)|\$(\w+)").expect("the pattern is valid"));
 
 /// Replaces `$NAME`, `${NAME}` and `$(NAME)` for which there is a value.
-pub(super) fn expand(text: &str, variables: &BTreeMap<String, String>) -> String {
+pub(crate) fn expand(text: &str, variables: &BTreeMap<String, String>) -> String {
     if text.len() > LONGEST {
         return text.to_owned();
     }
@@ -24,7 +24,7 @@ pub(super) fn expand(text: &str, variables: &BTreeMap<String, String>) -> String
 }
 
 /// The simple commands of a script, as words without their quotes.
-pub(super) fn commands(script: &str) -> Vec<Vec<String>> {
+pub(crate) fn commands(script: &str) -> Vec<Vec<String>> {
     let mut splitter = Splitter::default();
     let mut characters = script.chars();
     while let Some(character) = characters.next() {

@@ -1,0 +1,152 @@
+//! The steps of `pilot inject` that are specific to MongoDB.
+//!
+//! The launcher runs `mongod` itself, never the container's command or the image's entry point. So everything that those say is
+//! translated into `driver.yaml` or refused, also in an adopted cluster.
+
+mod bitnami;
+mod command;
+mod flags;
+mod key;
+mod launch;
+mod layout;
+mod overrides;
+mod scripts;
+mod security;
+mod topology;
+
+use super::{MongoDb, check, render};
+use crate::injection::adoption::hosts;
+use crate::injection::facts::{Judge, in_container};
+use crate::injection::translation::Translation;
+use crate::injection::{Injection, Options};
+use crate::manifest::{Map, Value};
+use crate::pod::PilotParts;
+use crate::profile::image::Image;
+use command::Starter;
+use launch::Launch;
+
+/// The variables with which the images' scripts create users and databases.
+const INITIALIZATION: [&str; 4] =
+    ["MONGO_INITDB_DATABASE", "MONGODB_USERNAME", "MONGODB_EXTRA_USERNAMES", "MONGODB_METRICS_USERNAME"];
+
+impl Injection for MongoDb {
+    fn recognizes(&self, image: &Image<'_>) -> bool {
+        ["mongo", "mongodb", "mongodb-sharded"].contains(&image.name())
+    }
+
+    fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, options: &Options) {
+        let launch = Launch::read(judge, container);
+        topology::check_role(judge, &launch);
+        topology::check_managers(judge);
+        judge.check_translatable(container, options);
+    }
+
+    fn translates_configuration(&self) -> bool {
+        true
+    }
+
+    fn translate(&self, judge: &mut Judge<'_>, container: &str, data: &str, options: &Options) -> Option<Translation> {
+        let launch = Launch::read(judge, container);
+        if !topology::is_member(&launch) {
+            return None;
+        }
+        for problem in &launch.command.problems {
+            let rule = "show how mongod is started, because the launcher starts it in place of this command";
+            let remedy = "add the ConfigMaps with its script and its configuration file to the input, or run mongod directly \
+                          with such a file. In a running cluster, keep every value and roll that out first";
+            judge.conflict(&in_container(container, &["command"]), problem, rule, remedy);
+        }
+        if !launch.command.problems.is_empty() {
+            return None;
+        }
+        if options.adopt {
+            topology::check_adoption(judge, &launch);
+        }
+        if options.adopt && launch.command.has_script {
+            let note = "the container's start script is no longer run: the launcher starts mongod with its settings";
+            judge.notes.push(note.to_owned());
+        }
+        layout::check_addresses(judge, &launch);
+        let key_file = security::passwords(judge, &launch, options);
+        let client_tls = security::tls(judge, &launch, options);
+        let overrides = overrides::of(judge, &launch);
+        let settings = Map::default()
+            .with("data", layout::data_directory(judge, &launch, data, options))
+            .with("domain", layout::domain(judge, &launch, options))
+            .with("replica_set", Some(layout::replica_set(judge, &launch)))
+            .with("overrides", (!overrides.is_empty()).then(|| serde_json::json!(overrides).to_string()));
+        Some(Translation { settings, client_tls, internode_tls: None, key_file })
+    }
+
+    fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, options: &Options) -> Vec<String> {
+        let replicas = judge.set.at(&["spec", "replicas"]).and_then(Value::whole);
+        let replicas = replicas.and_then(|replicas| u32::try_from(replicas).ok());
+        let mut notes = Vec::from_iter(replicas.and_then(|replicas| check::size_warning("spec.replicas", replicas)));
+        let launch = Launch::read(judge, container);
+        if launch.container.at(&["resources", "limits", "memory"]).is_none() {
+            notes.push(format!(
+                "container {container} has no memory limit, from which the pilot derives the cache's size"
+            ));
+        }
+        if options.adopt || judge.had_pilots {
+            return notes;
+        }
+        notes.push(
+            "the pilots initiate a new replica set and start no member on existing data: if the PVCs hold data, use --adopt. \
+             Remove any Job of yours that initiates it or adds members"
+                .to_owned(),
+        );
+        let has_scripts =
+            judge.mount_paths(container).iter().any(|path| path.starts_with("/docker-entrypoint-initdb.d"));
+        if has_scripts || INITIALIZATION.iter().any(|name| launch.variable(name).is_some()) {
+            notes.push(
+                "warning: the image's initialization is not run, so create your applications' users and databases yourself"
+                    .to_owned(),
+            );
+        }
+        notes
+    }
+
+    fn membership(&self, judge: &Judge<'_>, container: &str) -> (Option<String>, Vec<String>) {
+        let launch = Launch::read(judge, container);
+        // An arbiter gets a warning, and does not keep the members from being adopted.
+        if launch.is_arbiter() {
+            return (None, Vec::new());
+        }
+        let seeds = launch.variable("MONGODB_INITIAL_PRIMARY_HOST").unwrap_or_default();
+        (launch.replica_set(), hosts(seeds))
+    }
+
+    fn driver_settings(&self, parts: &PilotParts) -> Map {
+        render::mounts(&parts.data, parts.credentials.is_some(), parts.superuser.is_some(), parts.client_tls.is_some())
+    }
+
+    fn instead_of_command(&self) -> &'static str {
+        "the launcher starts mongod itself, with the settings that it finds there and does not manage"
+    }
+
+    fn removal_note(&self) -> &'static str {
+        "before you apply this, make sure that the container starts mongod with the replica set name and the data directory in \
+         the annotation pilotmesh.io/driver, and with the same key file and certificate. On another data directory, a member \
+         starts empty and keeps its vote. Without the key file, it is open to any client"
+    }
+
+    fn adopted_removal_note(&self) -> Option<&'static str> {
+        Some(
+            "apply this only while no operation is in progress (`pilot status`). If you changed the image, change it back \
+             too, at the same release: the container's own command and probes may need its scripts",
+        )
+    }
+
+    fn security_is_fixed(&self) -> bool {
+        true
+    }
+
+    fn adopts_as_root(&self) -> bool {
+        true
+    }
+
+    fn runs_as_root(&self, judge: &Judge<'_>, container: &str) -> bool {
+        Launch::read(judge, container).command.starter == Starter::Command
+    }
+}

@@ -1,0 +1,123 @@
+//! Passwords and TLS that a manifest asks for. Each request is met or refused.
+//!
+//! Members with and without a key, or with and without TLS, cannot communicate. So a running cluster keeps what it has.
+
+use super::launch::{Launch, text};
+use super::{key, scripts};
+use crate::database::mongodb::PROFILE;
+use crate::injection::Options;
+use crate::injection::edit::keys;
+use crate::injection::facts::{Judge, in_container};
+use crate::injection::start::is_known;
+use crate::manifest::Map;
+use crate::pod;
+use crate::profile::Protection;
+use policies::fault::quiet;
+
+const ENABLE_PASSWORDS: &str = "if you want passwords, first roll out a key file with your current tooling, with and then \
+                                without --transitionToAuth. Otherwise remove the request and the flag";
+const ENABLE_TLS: &str = "if you want TLS, first roll out allowTLS, preferTLS and requireTLS with your current tooling. \
+                          Otherwise remove the request and the flag";
+
+/// The volume with the key file, if the cluster has passwords.
+pub(super) fn passwords(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Options) -> Option<Map> {
+    let creates_user = || scripts::text(judge).contains("createUser").then(|| "a script with createUser".to_owned());
+    let request = request(launch, Protection::Passwords).or_else(creates_user);
+    check_member_authentication(judge, launch);
+    if options.adopt && launch.get("security.keyFile").is_none() {
+        let request = request.or_else(|| options.credentials.as_ref().map(|_| "--credentials-secret".to_owned()))?;
+        let rule = "come with a key file, without which the running members do not enforce passwords";
+        refuse(judge, launch, &format!("passwords ({request})"), rule, ENABLE_PASSWORDS);
+        return None;
+    }
+    let Some(credentials) = &options.credentials else {
+        let remedy = if options.adopt {
+            "pass --credentials-secret with the username and password of a user in `admin` that has the role root"
+        } else {
+            "pass --credentials-secret and --superuser-secret"
+        };
+        let rule = "come with a Secret for the pilot, which would otherwise leave MongoDB open";
+        let request = request.or_else(|| launch.get("security.keyFile").map(|_| "security.keyFile".to_owned()))?;
+        refuse(judge, launch, &format!("passwords ({request})"), rule, remedy);
+        return None;
+    };
+    if !options.adopt && judge.extras.superuser.is_none() {
+        let rule = "be given with --credentials-secret, because the image's scripts create no user";
+        let remedy = "name the Secret with your administrator's username and password";
+        judge.missing(&keys(&["--superuser-secret"]), rule, remedy);
+    }
+    if !options.adopt && judge.had_pilots && !had(judge, pod::CREDENTIALS) {
+        let rule = "be omitted as in the earlier injection, because members with and without a key cannot communicate";
+        judge.conflict(&keys(&["--credentials-secret"]), "new", rule, "restore a backup into a new cluster");
+    }
+    Some(key::volume(judge, launch, credentials))
+}
+
+fn check_member_authentication(judge: &mut Judge<'_>, launch: &Launch<'_>) {
+    for setting in ["security.clusterAuthMode", "setParameter.clusterAuthMode"] {
+        if launch.get(setting).is_some_and(|mode| mode != "keyFile") {
+            let remedy = "change the members to a key file first, or leave this StatefulSet as it is";
+            launch.refuse(judge, setting, "use keyFile, which is how members authenticate under a pilot", remedy);
+        }
+    }
+    if launch.get("security.transitionToAuth").is_some_and(|value| value != "false") {
+        let rule = "be absent, because clients without a password would be locked out";
+        launch.refuse(judge, "security.transitionToAuth", rule, "finish the transition, and remove it");
+    }
+}
+
+/// The volume with the certificate, if the cluster has TLS.
+pub(super) fn tls(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Options) -> Option<Map> {
+    let request = request(launch, Protection::ClientTls);
+    for setting in ["net.ssl.mode", "net.ssl.CAFile", "net.tls.clusterCAFile"] {
+        if launch.get(setting).is_some_and(|value| value != "disabled") {
+            let rule = "use the settings of net.tls, with one CA for clients and members";
+            launch.refuse(judge, setting, rule, "change it, and roll that out first");
+        }
+    }
+    if options.adopt && launch.get("net.tls.mode").as_deref() != Some("requireTLS") {
+        let request = request.or_else(|| options.tls.as_ref().map(|_| "--tls-secret".to_owned()))?;
+        let rule = "come with the mode requireTLS, because a member with a pilot accepts nothing else";
+        refuse(judge, launch, &format!("TLS ({request})"), rule, ENABLE_TLS);
+        return None;
+    }
+    if let Some(secret) = &options.tls {
+        judge.notes.push(format!(
+            "clients and members must use TLS. The certificate in Secret {} must be valid for every member's host, for both \
+             server and client authentication, and any running members must trust its CA",
+            quiet(secret)
+        ));
+        return Some(pod::secret_volume(pod::CLIENT_TLS, secret));
+    }
+    if let Some(request) = request {
+        let rule = "come with a Secret for the pilot, which would otherwise leave the traffic unencrypted";
+        let remedy = "pass --tls-secret with a Secret that has tls.crt, tls.key and ca.crt";
+        refuse(judge, launch, &format!("TLS ({request})"), rule, remedy);
+    } else if had(judge, pod::CLIENT_TLS) {
+        let rule = "be given as in the earlier injection, or the cluster would lose TLS";
+        judge.missing(&keys(&["--tls-secret"]), rule, "repeat the flag");
+    }
+    None
+}
+
+/// The first setting or variable that asks for this protection.
+fn request(launch: &Launch<'_>, wanted: Protection) -> Option<String> {
+    let settings = launch.settings.iter().map(|(name, value)| (name, text(value)));
+    let variables = launch.command.variables.iter().map(|(name, value)| (name, value.clone()));
+    for (name, value) in settings.chain(variables) {
+        let unmet = PROFILE.unmet_requests(name, Some(value.as_str()).filter(|value| is_known(value)), &[]);
+        if unmet.iter().any(|(_, needs)| *needs == wanted) {
+            return Some(quiet(name));
+        }
+    }
+    None
+}
+
+fn refuse(judge: &mut Judge<'_>, launch: &Launch<'_>, what: &str, rule: &str, remedy: &str) {
+    judge.conflict(&in_container(&launch.name, &[]), &format!("a request for {what}"), rule, remedy);
+}
+
+/// Whether an earlier injection added this volume.
+fn had(judge: &Judge<'_>, volume: &str) -> bool {
+    judge.earlier.iter().any(|name| name == volume)
+}

@@ -1,0 +1,89 @@
+//! The `MongoDBCluster` resource. The comments here are the reference that people read.
+
+use crate::manifest::Map;
+use crate::resource::voters::{Certificate, Spread};
+use crate::resource::{Features, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
+use schemars::JsonSchema;
+
+/// A MongoDB replica set managed by pilots, in one namespace.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[schemars(rename = "MongoDBCluster")]
+pub(super) struct MongoDbCluster {
+    /// The cluster's name and namespace. Both are part of the members' host names.
+    pub(super) metadata: Metadata,
+    /// The desired state.
+    pub(super) spec: Spec,
+}
+
+/// The desired state of the cluster.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub(super) struct Spec {
+    /// The initial number of members, within the policy's `scale.bounds`. Three tolerate the loss of one, and five of
+    /// two. At most seven vote, and an even number of voters gets a warning. Use `kubectl scale` afterwards. Applying a
+    /// rendered manifest again resets the replica count to this value.
+    #[schemars(range(min = 1, max = 50))]
+    pub(super) members: u32,
+    /// The MongoDB version: {versions}. Default: `{version}`.
+    pub(super) version: Option<String>,
+    /// The MongoDB image: the official one, or any with `mongod` in `PATH`. Its entry point is not run. Default:
+    /// `{image}:VERSION`.
+    pub(super) image: Option<String>,
+    /// The image pull policy: `Always`, `IfNotPresent` or `Never`. Default: the Kubernetes default.
+    pub(super) image_pull_policy: Option<String>,
+    /// The names of image pull Secrets.
+    pub(super) image_pull_secrets: Option<Vec<String>>,
+    /// The pilot sidecar.
+    pub(super) pilot: Pilot,
+    /// Each member's PVC, for data, {contents}. Only its size can change (docs/tasks/expand-volumes.md).
+    pub(super) storage: Storage,
+    /// The MongoDB container's resources. `limits.memory` is required, and determines the size of the cache.
+    pub(super) resources: Resources,
+    /// Your own `mongod.conf` settings, nested as in that file. A change starts a rolling restart. Settings that the
+    /// pilot manages (addresses, directories, security, sharding) are rejected. `replication.replSetName` is the same as
+    /// `clusterName`, which is the replica set's exact name.
+    pub(super) settings: Option<Map>,
+    /// Password authentication. Choose it at creation. Without it, any client that can connect has full access.
+    pub(super) authentication: Option<Authentication>,
+    /// TLS for clients and members. Choose it at creation. Without it, all MongoDB traffic is unencrypted.
+    pub(super) tls: Option<Tls>,
+    /// The pods' termination grace period, in which a primary steps down, and a member leaves the replica set if it is
+    /// scaled in. 60 s to 24 h, in whole seconds. Default: `60s`.
+    pub(super) grace: Option<Seconds>,
+    /// How members are spread over nodes and zones.
+    pub(super) spread: Option<Spread>,
+    /// What the pilots may do automatically: the `spec` of a policy (docs/reference/policy.md). Default: the `balanced`
+    /// preset.
+    pub(super) policy: Option<Map>,
+    /// The mesh keys.
+    pub(super) keys: Option<Keys>,
+    /// Which clients the NetworkPolicy admits. Default: all pods in the namespace.
+    pub(super) network: Option<Network>,
+    /// Scheduling of the members' pods, and additions to them.
+    pub(super) pod: Option<Pod>,
+    /// The optional fields that every database has.
+    #[schemars(flatten)]
+    pub(super) features: Features,
+}
+
+/// The users that the pilots create, and the members' shared key.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+pub(super) struct Authentication {
+    /// The Secret with the `username` and `password` of the pilots' own user. You create this Secret.
+    pub(super) secret: String,
+    /// The Secret with the `username` and `password` of your administrator, who gets the role `root`. You create this
+    /// Secret.
+    pub(super) superuser: String,
+    /// The Secret whose entry `key` is the replica set's key file: 6 to 1024 base64 characters, such as the output of
+    /// `openssl rand -base64 756`. It grants full access. You create this Secret.
+    pub(super) key_file: String,
+}
+
+/// TLS settings.
+#[derive(Debug, Clone, PartialEq, JsonSchema)]
+pub(super) struct Tls {
+    /// The certificate for clients and members, which share one port. It must be valid for both server and client
+    /// authentication, for `*.NAME-members.NAMESPACE.svc`, and for the Services that your clients use.
+    pub(super) client: Certificate,
+}

@@ -1,0 +1,22 @@
+# A three-member replica set without security. docs/reference/mongodbcluster.md and shared-fields.md list every field.
+apiVersion: pilotmesh.io/v1alpha1
+kind: MongoDBCluster
+metadata:
+  name: orders
+  # The namespace is part of the members' host names.
+  namespace: shop
+spec:
+  members: 3
+  version: "8.0.23"
+  pilot:
+    image: registry.example/pilot:0.2.0
+  storage:
+    size: 50Gi
+  resources:
+    requests: { cpu: "1", memory: 4Gi }
+    limits: { memory: 4Gi }
+  settings:
+    storage:
+      oplogMinRetentionHours: 24
+  policy:
+    scale: { bounds: { min: 3, max: 7 } }
