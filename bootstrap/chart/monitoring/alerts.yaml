@@ -150,6 +150,34 @@ groups:
         annotations:
           summary: A log sync on {{ $labels.instance }} takes over 50 ms on average.
           runbook_url: docs/troubleshooting/alerts/PilotmeshEtcdSlowDisk.md
+      - alert: PilotmeshLogArchiveBehind
+        expr: max by (job) (pilot_log_archive_lag_seconds{job="pilotmesh"}) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The log archive of {{ $labels.job }} is more than 5 minutes behind.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshLogArchiveBehind.md
+      - alert: PilotmeshLogArchiveBroken
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition=~"LogArchive(Gap|Failing)"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has the condition {{ $labels.condition }}.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshLogArchiveBroken.md
+      - alert: PilotmeshMongoOplogWindowShort
+        expr: mongodb_oplog_window_seconds{job="pilotmesh"} < 3600 and mongodb_oplog_used_bytes{job="pilotmesh"} / mongodb_oplog_size_bytes{job="pilotmesh"} > 0.9
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The oplog of {{ $labels.instance }} covers less than an hour.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshMongoOplogWindowShort.md
+      - alert: PilotmeshMongoReplicationLag
+        expr: mongodb_replication_lag_seconds{job="pilotmesh"} > 60
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Member {{ $labels.instance }} is more than a minute behind the primary.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshMongoReplicationLag.md
       - alert: PilotmeshNeedsAttention
         expr: max by (job) (pilot_cluster_status{job="pilotmesh", status="attention"}) == 1
         for: 30m

@@ -70,7 +70,8 @@ fn general_panels_have_data() {
         sandbox.command("scale 2");
         sandbox
     };
-    let is_general = |query: &str| !query.contains("cassandra_") && !query.contains("search_") && !is_of_etcd(query);
+    let specific = ["cassandra_", "search_", "mongodb_", "pilot_log_archive_"];
+    let is_general = |query: &str| !specific.iter().any(|prefix| query.contains(prefix)) && !is_of_etcd(query);
     check(start, "cassandra-0", is_general);
 }
 
@@ -94,4 +95,11 @@ fn is_of_etcd(query: &str) -> bool {
 #[ignore = "needs Prometheus and etcd: `cargo e2e --shard observe`"]
 fn etcd_panels_have_data_on_real_servers() {
     check(|| Sandbox::start(Path::new(SANDBOX), "--database etcd --replicas 3"), "etcd-0", is_of_etcd);
+}
+
+#[test]
+#[ignore = "needs Prometheus and MongoDB: `cargo e2e --shard observe`"]
+fn mongodb_panels_have_data_on_real_servers() {
+    let start = || Sandbox::start(Path::new(SANDBOX), "--database mongodb --replicas 3");
+    check(start, "mongodb-0", |query| query.contains("mongodb_"));
 }
