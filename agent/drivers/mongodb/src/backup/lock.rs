@@ -1,0 +1,109 @@
+//! The server's `fsync` lock, under which its files can be copied.
+//!
+//! It outlives its connection, and stops the member's replication. So its holder first leaves a note, and holds a file lock
+//! that ends with the holder. A note without a holder makes the next probe unlock the server.
+
+use super::staging::{lock_file, try_lock_file};
+use crate::Mongo;
+use crate::volume::Files;
+use crate::wire::{Client, WireError, integer, within};
+use bson::doc;
+use std::fs::File;
+use std::io;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+const NOTE: &str = "mongodb-locked";
+/// The code of the answer to `fsyncUnlock` from a server that is not locked.
+const NOT_LOCKED: i32 = 20;
+/// How long the server may work on a request for the lock. It takes a checkpoint first.
+const LOCK_WITHIN: Duration = Duration::from_secs(600);
+const UNLOCK_WITHIN: Duration = Duration::from_secs(60);
+/// What a probe can spare.
+const ABANDONED_WITHIN: Duration = Duration::from_secs(1);
+
+/// Why the server was not locked all the time.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LockError {
+    #[error("cannot keep the note {NOTE} on the volume: {0}")]
+    Note(#[from] io::Error),
+    #[error("cannot lock MongoDB's files: {0}")]
+    Lock(WireError),
+    #[error("MongoDB was restarted or unlocked while its files were read: {0}")]
+    Lost(WireError),
+}
+
+/// A locked server. If this is dropped, [`release_abandoned`] unlocks it.
+pub(crate) struct Lock<'a> {
+    files: &'a Files,
+    /// The connection ends with the server, so its answer to the release shows that there was no restart.
+    pub(crate) client: Client,
+    /// Whether an earlier holder may have left a lock. The server counts them.
+    has_inherited: bool,
+    _holder: File,
+}
+
+impl<'a> Lock<'a> {
+    pub(crate) async fn acquire(files: &'a Files, mut client: Client) -> Result<Self, LockError> {
+        let holder = lock_file(files, &holder_file(files)).await?;
+        let has_inherited = files.note(NOTE)?.is_some();
+        // A new text renews the note's age.
+        files.write_note(NOTE, &format!("{:08x}", rand::random::<u32>()))?;
+        within(LOCK_WITHIN, client.admin(doc! { "fsync": 1, "lock": true })).await.map_err(LockError::Lock)?;
+        Ok(Self { files, client, has_inherited, _holder: holder })
+    }
+
+    /// Unlocks the server. What was read from its files is consistent only if this succeeds.
+    pub(crate) async fn release(mut self) -> Result<Client, LockError> {
+        let left = within(UNLOCK_WITHIN, unlock(&mut self.client)).await.map_err(LockError::Lost)?;
+        if self.has_inherited && left > 0 {
+            within(UNLOCK_WITHIN, unlock_all(&mut self.client)).await.map_err(LockError::Lost)?;
+        }
+        self.files.remove_note(NOTE)?;
+        Ok(self.client)
+    }
+}
+
+/// Unlocks the server if the lock's holder has gone. Without a note, it costs one look at the volume.
+pub(crate) async fn release_abandoned(mongo: &Mongo, address: IpAddr) {
+    if let Err(error) = try_release(mongo, address).await {
+        tracing::debug!(%error, "cannot release the lock of an interrupted copy yet");
+    }
+}
+
+async fn try_release(mongo: &Mongo, address: IpAddr) -> Result<(), LockError> {
+    let files = &mongo.files;
+    let note = files.root.join(NOTE);
+    if !files.volume().exists(&note)? {
+        return Ok(());
+    }
+    let Some(_holder) = try_lock_file(files, &holder_file(files))? else { return Ok(()) };
+    let written = files.volume().metadata(&note)?.modified()?;
+    let release = async { unlock_all(&mut mongo.connect(address).await?).await };
+    match within(ABANDONED_WITHIN, release).await {
+        Ok(()) => tracing::info!("released the lock of an interrupted copy"),
+        // The server may yet grant the request of the holder that has gone.
+        Err(error) if error.has_code(NOT_LOCKED) && written.elapsed().is_ok_and(|age| age < LOCK_WITHIN) => {
+            return Ok(());
+        }
+        Err(error) if error.has_code(NOT_LOCKED) => {}
+        Err(error) => return Err(LockError::Lost(error)),
+    }
+    Ok(files.remove_note(NOTE)?)
+}
+
+fn holder_file(files: &Files) -> PathBuf {
+    files.staging_dir("fsync.lock")
+}
+
+/// Releases one lock, and returns how many are left.
+async fn unlock(client: &mut Client) -> Result<i64, WireError> {
+    let reply = client.admin(doc! { "fsyncUnlock": 1 }).await?;
+    Ok(integer(&reply, "lockCount").unwrap_or(0))
+}
+
+async fn unlock_all(client: &mut Client) -> Result<(), WireError> {
+    while unlock(client).await? > 0 {}
+    Ok(())
+}

@@ -1,0 +1,210 @@
+//! Backups: the files of one locked member, which its pilot uploads.
+//!
+//! A restore downloads them, and lets a private server replay the oplog. The coordinator then reseeds the cluster from the
+//! result. A restore of a part copies collections from that server into the live replica set instead.
+
+pub(crate) mod catalog;
+pub(crate) mod files;
+pub(crate) mod handover;
+pub(crate) mod lock;
+mod offline;
+mod restore;
+pub(crate) mod selection;
+pub(crate) mod server;
+mod snapshot;
+pub(crate) mod staging;
+
+pub(crate) use offline::Offline;
+
+use crate::archive::Oplog;
+use crate::wire::{Client, WireError, within};
+use crate::{Mongo, tool};
+use driver_core::backup::download::Reader;
+use driver_core::backup::format::{Marker, MemberSummary};
+use driver_core::backup::log::LogSource;
+use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace, io_failure};
+use driver_core::{BackupDriver, JobContext};
+use files::Moment;
+use futures_util::future::LocalBoxFuture;
+use protocol::backup::{Failure, Step, Summary};
+use protocol::restore::RestoreStep;
+use staging::{BACKUP, Staging};
+use std::net::IpAddr;
+use std::time::Duration;
+use steps::backup::StepRun;
+
+/// The limit for a question to a live server.
+const ANSWER_WITHIN: Duration = Duration::from_secs(120);
+
+/// The backup driver of one member.
+pub(crate) struct Backups {
+    mongo: Mongo,
+    settings: BackupSettings,
+    copied: snapshot::Copied,
+}
+
+/// What every step works with.
+struct Task<'a> {
+    backups: &'a Backups,
+    mongo: &'a Mongo,
+    run: &'a StepRun,
+    context: JobContext<'a>,
+    meter: &'a Meter,
+}
+
+/// The one member of a MongoDB backup.
+struct Contents<'a> {
+    host: &'a str,
+    summary: &'a MemberSummary,
+    moment: Moment,
+}
+
+impl<'a> Contents<'a> {
+    fn of(marker: &'a Marker) -> Result<Self> {
+        let contents = marker.members.first_key_value().and_then(|(host, summary)| {
+            let moment = Moment::parse(&summary.member.schema_version)?;
+            Some(Self { host, summary, moment })
+        });
+        contents.ok_or_else(|| Failure::permanent(format!("backup {} is not of MongoDB: name another", marker.name)))
+    }
+}
+
+/// Gives a question to a live server its time limit.
+async fn ask<T>(question: impl Future<Output = std::result::Result<T, WireError>>) -> Result<T> {
+    within(ANSWER_WITHIN, question).await.map_err(Failure::transient)
+}
+
+impl Backups {
+    pub(crate) fn new(mongo: Mongo, settings: BackupSettings) -> Self {
+        Self { mongo, settings, copied: snapshot::Copied::default() }
+    }
+
+    /// Runs a task of `pilot mongodb` in the database's container.
+    async fn in_container(&self, context: JobContext<'_>, arguments: &[&str]) -> Result<()> {
+        let launch = self.mongo.launch(context.address).map_err(Failure::transient)?;
+        let program = self.mongo.command(arguments, &launch).map_err(Failure::permanent)?;
+        let output = tool::run(context.tools, &program).await.map_err(Failure::transient)?;
+        match output.lines().find_map(|line| line.strip_prefix(handover::REFUSED)) {
+            Some(refusal) => Err(Failure::permanent(refusal)),
+            None => Ok(()),
+        }
+    }
+
+    /// Removes the copy of a backup. A task that is still making it fails, and unlocks the server.
+    async fn remove_copy(&self) -> Result<()> {
+        self.copied.forget();
+        let staging = Staging::new(&self.mongo.files, BACKUP);
+        let directory = staging.directory();
+        staging.remove().map_err(io_failure("remove", &directory))?;
+        let _turn = staging.take_turn().await.map_err(io_failure("lock", &directory))?;
+        staging.remove().map_err(io_failure("remove", &directory))
+    }
+}
+
+impl BackupDriver for Backups {
+    fn settings(&self) -> &BackupSettings {
+        &self.settings
+    }
+
+    fn run<'a>(
+        &'a self,
+        run: &'a StepRun,
+        context: JobContext<'a>,
+        meter: &'a Meter,
+    ) -> LocalBoxFuture<'a, Result<Summary>> {
+        let task = Task { backups: self, mongo: &self.mongo, run, context, meter };
+        Box::pin(async move { task.step().await })
+    }
+
+    fn restore<'a>(
+        &'a self,
+        step: RestoreStep,
+        run: &'a StepRun,
+        context: JobContext<'a>,
+        meter: &'a Meter,
+    ) -> LocalBoxFuture<'a, Result<Summary>> {
+        let task = Task { backups: self, mongo: &self.mongo, run, context, meter };
+        Box::pin(async move { restore::step(&task, step).await })
+    }
+
+    fn clean_up<'a>(&'a self, context: JobContext<'a>) -> LocalBoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            self.remove_copy().await?;
+            restore::clean_up(self, context).await?;
+            Workspace(&self.settings.workspace).remove()
+        })
+    }
+
+    fn log_source(&self, address: IpAddr) -> Option<Box<dyn LogSource + '_>> {
+        Some(Box::new(Oplog::new(&self.mongo, address)))
+    }
+}
+
+impl Task<'_> {
+    async fn step(&self) -> Result<Summary> {
+        let task = &self.run.task;
+        let name = &task.work.backup;
+        let repository = self.repository()?;
+        match task.step {
+            Step::Snapshot => return snapshot::take(self).await,
+            Step::Upload => snapshot::upload(self, &repository).await?,
+            Step::Commit => {
+                let home = self.home();
+                let namespace = &self.backups.settings.namespace;
+                return Ok(repository.commit(&home, namespace, name, task.started, task.members).await?.summary());
+            }
+            Step::Check => return Ok(self.backup(&repository).await?.marker.summary()),
+            Step::Verify => self.verify(&repository).await?,
+            Step::Delete => repository.delete(&self.home(), name).await?,
+            Step::Queued
+            | Step::Download
+            | Step::Approval
+            | Step::Prepare
+            | Step::Load
+            | Step::Repair
+            | Step::Confirm
+            | Step::Unknown => return Err(Failure::permanent("a backup task has no such step")),
+        }
+        Ok(Summary::default())
+    }
+
+    /// This cluster's folder in the destination.
+    fn home(&self) -> String {
+        format!("{}/{}", self.backups.settings.cluster, self.run.task.cluster)
+    }
+
+    fn workspace(&self) -> Workspace<'_> {
+        Workspace(&self.backups.settings.workspace)
+    }
+
+    fn repository(&self) -> Result<Repository> {
+        Repository::open(&self.backups.settings.storage)
+    }
+
+    async fn backup(&self, repository: &Repository) -> Result<Backup> {
+        repository.find_for(&self.backups.settings.cluster, &self.run.task).await
+    }
+
+    async fn in_container(&self, arguments: &[&str]) -> Result<()> {
+        self.backups.in_container(self.context, arguments).await
+    }
+
+    async fn local(&self) -> Result<Client> {
+        ask(self.mongo.connect(self.context.address)).await
+    }
+
+    async fn primary(&self) -> Result<Client> {
+        let access = &self.mongo.access;
+        let endpoint = ask(server::primary(access, self.context.address)).await?;
+        ask(access.connect(&endpoint)).await
+    }
+
+    async fn verify(&self, repository: &Repository) -> Result<()> {
+        let backup = self.backup(repository).await?;
+        let Contents { host, summary, .. } = Contents::of(&backup.marker)?;
+        self.meter.set(0, summary.bytes);
+        let reader = Reader { repository, backup: &backup, host, meter: self.meter };
+        reader.verify(&repository.manifest(&backup, host).await?.files).await?;
+        repository.verify_log(&backup, self.meter).await
+    }
+}

@@ -1,0 +1,49 @@
+//! `pilot backup show` and `export` for a backup of MongoDB.
+
+use super::Contents;
+use driver_core::backup::download::Reader;
+use driver_core::backup::format::Marker;
+use driver_core::backup::offline::{Detail, OfflineBackups};
+use driver_core::backup::{Backup, Meter, Repository, Result};
+use futures_util::future::LocalBoxFuture;
+use policies::job::backup::time;
+use std::path::Path;
+
+pub(crate) struct Offline;
+
+impl OfflineBackups for Offline {
+    fn recognizes(&self, marker: &Marker) -> bool {
+        Contents::of(marker).is_ok()
+    }
+
+    fn describe<'a>(
+        &'a self,
+        repository: &'a Repository,
+        backup: &'a Backup,
+    ) -> LocalBoxFuture<'a, Result<Vec<Detail>>> {
+        Box::pin(async move {
+            let Contents { host, moment, .. } = Contents::of(&backup.marker)?;
+            let objects = repository.manifest(backup, host).await?.schema.objects;
+            let names: Vec<String> = objects.iter().map(|item| format!("{}.{}", item.keyspace, item.name)).collect();
+            let text = names.join(", ").escape_debug().to_string();
+            let until = time::format(moment.end.time);
+            Ok(vec![Detail::new("until", until.clone(), until.into()), Detail::new("collections", text, names.into())])
+        })
+    }
+
+    /// Writes `data`, which is a `dbPath` as after a crash.
+    fn export<'a>(
+        &'a self,
+        repository: &'a Repository,
+        backup: &'a Backup,
+        folder: &'a Path,
+        meter: &'a Meter,
+    ) -> LocalBoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let host = Contents::of(&backup.marker)?.host;
+            repository.begin_export(backup, folder, meter)?;
+            let manifest = repository.manifest(backup, host).await?;
+            Reader { repository, backup, host, meter }.download(&manifest.files, &folder.join("data")).await
+        })
+    }
+}

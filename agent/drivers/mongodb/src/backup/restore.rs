@@ -1,0 +1,298 @@
+//! The member's steps of a restore. The switch to a whole backup is the coordinator's reseed.
+
+use super::catalog::{self, Item, Namespace};
+use super::files::RESERVE;
+use super::handover::{ENTRIES, OPENED, ORDER, Order, PROOF, Proof};
+use super::selection::Part;
+use super::staging::Staging;
+use super::{Backups, Contents, Task, ask, server};
+use driver_core::JobContext;
+use driver_core::backup::download::Reader;
+use driver_core::backup::log::Point;
+use driver_core::backup::{Backup, Repository, Result, io_failure};
+use driver_core::volume::ORDINARY;
+use policies::job::backup::time;
+use protocol::archive::target_time;
+use protocol::backup::{Action, Failure, Summary};
+use protocol::reseed::Reseed;
+use protocol::restore::{RestoreStep, pinned, task_name, with_notes};
+use serde::{Deserialize, Serialize};
+use std::io::{BufWriter, Write};
+
+/// The workspace entry that says that the staging directory belongs to this task.
+const BEGUN: &str = "begun";
+/// The workspace entry with the [`Staged`].
+const STAGED: &str = "staged";
+/// Replayed entries are on the volume as a file, in the oplog, and as the data that they write.
+const COPIES_OF_ENTRIES: u64 = 3;
+const EXPIRY_NOTE: &str = "TTL indexes apply at once, so documents that have expired since the backup are deleted";
+
+/// What was staged.
+#[derive(Serialize, Deserialize)]
+struct Staged {
+    proof: Proof,
+    /// The last entry that the data has.
+    target: Point,
+    /// The version of the live server.
+    version: String,
+}
+
+pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> {
+    let is_whole = task.run.task.work.only.is_empty();
+    let mut notes = Vec::new();
+    match step {
+        RestoreStep::Pin => {
+            let backup = task.backup(&task.repository()?).await?;
+            return Ok(pinned(backup.marker.summary(), backup.cluster_id()));
+        }
+        RestoreStep::Plan => notes = plan(task).await?,
+        RestoreStep::Fetch => notes = describe(task, &task.workspace().once(STAGED, stage(task)).await?).await?,
+        RestoreStep::Recheck if is_whole => recheck(task).await?,
+        RestoreStep::Recheck => task.in_container(&["check-part"]).await?,
+        RestoreStep::Load if !is_whole => task.in_container(&["switch-part"]).await?,
+        RestoreStep::Confirm if is_whole => confirm(task).await?,
+        RestoreStep::Confirm => task.in_container(&["confirm-part"]).await?,
+        RestoreStep::Reconcile
+        | RestoreStep::Seal
+        | RestoreStep::Unstage
+        | RestoreStep::Approval
+        | RestoreStep::Prepare
+        | RestoreStep::Load
+        | RestoreStep::Finish => {}
+    }
+    Ok(with_notes(Summary::default(), notes))
+}
+
+/// Removes what a restore has staged, on the volume and in the live replica set.
+pub(super) async fn clean_up(backups: &Backups, context: JobContext<'_>) -> Result<()> {
+    let files = &backups.mongo.files;
+    let staging = Staging::new(files, Reseed::Restore.word());
+    let directory = staging.directory();
+    // This also ends a task that is still staging.
+    files.volume().remove_all(&staging.data()).map_err(io_failure("remove", &directory))?;
+    if staging.load::<Order>(ORDER).is_ok_and(|order| order.part.is_some()) {
+        backups.in_container(context, &["unstage-part"]).await?;
+    }
+    let _turn = staging.take_turn().await.map_err(io_failure("lock", &directory))?;
+    staging.remove().map_err(io_failure("remove", &directory))
+}
+
+/// Checks that the restore can succeed, and says what it will do.
+async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
+    let work = &task.run.task.work;
+    let repository = task.repository()?;
+    let backup = task.backup(&repository).await?;
+    let contents = Contents::of(&backup.marker)?;
+    let member = &contents.summary.member;
+    let format = member.compatibility_mode.as_ref().unwrap_or(&member.version);
+    check_versions(&backup.marker.name, format, &running_version(task).await?)?;
+    let target = target_time(work)?;
+    let entries = match target {
+        Some(target) => repository.replay(&backup, target).await?.bytes(),
+        None => 0,
+    };
+    let needed = entries.saturating_mul(COPIES_OF_ENTRIES).saturating_add(contents.summary.bytes);
+    task.workspace().require_space(needed.saturating_add(RESERVE))?;
+
+    let live = live_items(task).await?;
+    let mut notes = Vec::new();
+    match Part::of(work) {
+        None => {
+            check_replaceable(task, &live)?;
+            notes.push(format!(
+                "{} live collections and all users and roles are replaced; the old files are kept on each volume",
+                live.len()
+            ));
+            notes.push(match task.mongo.access.credentials {
+                Some(_) => "the superuser and the pilot keep the passwords of this cluster's Secrets".to_owned(),
+                None => "this cluster asks for no passwords, whatever users the backup has".to_owned(),
+            });
+        }
+        Some(_) if target.is_some() => {
+            notes.push("which collections existed at that time is known only after the replay".to_owned());
+        }
+        Some(part) => {
+            let saved = saved_items(&repository, &backup, contents.host).await?;
+            notes = plan_part(&part, &saved, &live)?;
+        }
+    }
+    notes.push(EXPIRY_NOTE.to_owned());
+    Ok(notes)
+}
+
+fn plan_part(part: &Part, saved: &[Item], live: &[Item]) -> Result<Vec<String>> {
+    let moves = part.moves(saved).map_err(Failure::permanent)?;
+    let targets: Vec<&Namespace> = moves.iter().map(|one| &one.to).collect();
+    part.check_room(&targets, live).map_err(Failure::permanent)?;
+    let mut notes = vec![format!("restores {}", listed(&targets))];
+    notes.extend(surplus_note(&part.surplus(&targets, live), live));
+    Ok(notes)
+}
+
+/// Names only what the server lists too, because `surplus` may come from a file on the volume.
+fn surplus_note(surplus: &[Namespace], live: &[Item]) -> Option<String> {
+    let dropped: Vec<&Namespace> = live.iter().map(|item| &item.at).filter(|at| surplus.contains(at)).collect();
+    (!dropped.is_empty()).then(|| format!("drops {}, which the backup lacks", listed(&dropped)))
+}
+
+fn listed(names: &[&Namespace]) -> String {
+    const SHOWN: usize = 5;
+    let shown: Vec<String> = names.iter().take(SHOWN).map(|at| at.to_string().escape_debug().to_string()).collect();
+    match names.len().saturating_sub(SHOWN) {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}
+
+/// Refuses data of a later release. Whether a server reads that of an earlier one is proven by staging it.
+fn check_versions(backup: &str, format: &str, running: &str) -> Result<()> {
+    let release = |version: &str| -> Vec<u32> { version.split('.').take(2).flat_map(str::parse::<u32>).collect() };
+    if release(format) <= release(running) {
+        return Ok(());
+    }
+    Err(Failure::permanent(format!(
+        "backup {backup} has the feature compatibility version {format}, but this cluster runs MongoDB {running}: restore \
+         it into a cluster of that version"
+    )))
+}
+
+async fn running_version(task: &Task<'_>) -> Result<String> {
+    ask(server::version(&mut task.local().await?)).await
+}
+
+async fn live_items(task: &Task<'_>) -> Result<Vec<Item>> {
+    ask(catalog::user_items(&mut task.primary().await?)).await
+}
+
+async fn saved_items(repository: &Repository, backup: &Backup, host: &str) -> Result<Vec<Item>> {
+    let objects = repository.manifest(backup, host).await?.schema.objects.into_iter();
+    Ok(objects.map(|object| Item { at: Namespace::new(&object.keyspace, &object.name), kind: object.kind }).collect())
+}
+
+fn check_replaceable(task: &Task<'_>, live: &[Item]) -> Result<()> {
+    if live.is_empty() || task.run.task.work.action == Action::Replace {
+        return Ok(());
+    }
+    Err(Failure::permanent(format!(
+        "the cluster has {} collections, which a restore would replace: add `--replace`, name a part with `--only`, or \
+         restore into a new cluster",
+        live.len()
+    )))
+}
+
+async fn stage(task: &Task<'_>) -> Result<Staged> {
+    let staging = Staging::new(&task.mongo.files, Reseed::Restore.word());
+    let directory = staging.directory();
+    let failed = &io_failure("prepare", &directory);
+    let turn = staging.take_turn().await.map_err(failed)?;
+    // An earlier task's files would be taken for a finished download.
+    task.workspace().once(BEGUN, async { staging.clear().map(|()| true).map_err(failed) }).await?;
+    // A task that has outlived its agent may have finished.
+    if !staging.has(PROOF).map_err(failed)? {
+        // The private server works on the downloaded files themselves.
+        if staging.has(OPENED).map_err(failed)? {
+            let volume = task.mongo.files.volume();
+            volume.remove_file(&staging.path("ready")).map_err(failed)?;
+            volume.remove_all(&staging.data()).map_err(failed)?;
+            volume.sync_directory(&directory).map_err(failed)?;
+            volume.remove_file(&staging.path(OPENED)).map_err(failed)?;
+        }
+        let order = download(task, &staging).await?;
+        staging.save(ORDER, &order).map_err(failed)?;
+        drop(turn);
+        task.in_container(&["stage-restore"]).await?;
+    }
+    let order: Order = staging.load(ORDER).map_err(failed)?;
+    let proof = staging.load(PROOF).map_err(failed)?;
+    Ok(Staged { proof, target: order.target, version: running_version(task).await? })
+}
+
+async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Order> {
+    let work = &task.run.task.work;
+    let volume = task.mongo.files.volume();
+    let repository = task.repository()?;
+    let backup = task.backup(&repository).await?;
+    let Contents { host, summary, moment } = Contents::of(&backup.marker)?;
+    task.meter.set(0, summary.bytes);
+    let mut target = moment.end;
+    let path = staging.path(ENTRIES);
+    let failed = &io_failure("write", &path);
+    let mut output = BufWriter::new(volume.create(&path, ORDINARY).map_err(failed)?);
+    if let Some(time) = target_time(work)? {
+        if repository.base(&backup).await?.is_none_or(|base| base.point != moment.end) {
+            return Err(Failure::permanent("the log archive does not continue from this backup: name an earlier one"));
+        }
+        let mut replay = repository.replay(&backup, time).await?;
+        task.meter.set(0, summary.bytes.saturating_add(replay.bytes()));
+        while let Some(entries) = replay.next_entries(task.meter).await? {
+            for entry in entries {
+                output.write_all(&entry.content).map_err(failed)?;
+            }
+        }
+        target = replay.reached();
+    }
+    output.flush().map_err(failed)?;
+    let manifest = repository.manifest(&backup, host).await?;
+    let reader = Reader { repository: &repository, backup: &backup, host, meter: task.meter };
+    reader.download_to(volume, &manifest.files, &staging.data()).await?;
+    let seniority = ask(server::seniority(&mut task.primary().await?)).await?;
+    Ok(Order { task: task_name(&task.run.task.id).to_owned(), moment, target, seniority, part: Part::of(work) })
+}
+
+async fn describe(task: &Task<'_>, staged: &Staged) -> Result<Vec<String>> {
+    let Proof { items, invalid, surplus, .. } = &staged.proof;
+    let until = time::format(staged.target.time);
+    let mut notes = vec![format!("{items} collections and views are staged, with all writes until {until}")];
+    if *invalid > 0 {
+        notes.push(format!("MongoDB finds faults in {invalid} collections: run `validate` on them afterwards"));
+    }
+    if !surplus.is_empty() {
+        notes.extend(surplus_note(surplus, &live_items(task).await?));
+    }
+    Ok(notes)
+}
+
+async fn recheck(task: &Task<'_>) -> Result<()> {
+    let staged: Staged = task.workspace().require(STAGED)?;
+    let files = &task.mongo.files;
+    let staging = Staging::new(files, Reseed::Restore.word());
+    let is_intact = files.staged(staging.kind()).is_ok()
+        && staging.load::<Proof>(PROOF).is_ok_and(|proof| proof == staged.proof)
+        && staging.has("data/WiredTiger.turtle").unwrap_or(false);
+    if !is_intact {
+        return Err(Failure::permanent("the staged data is gone: start the restore again"));
+    }
+    if running_version(task).await? != staged.version {
+        return Err(Failure::permanent("MongoDB's version has changed since the staging: start the restore again"));
+    }
+    if ask(server::seniority(&mut task.primary().await?)).await?.term >= staged.proof.term {
+        return Err(Failure::permanent("the cluster has passed the staged election term: start the restore again"));
+    }
+    check_replaceable(task, &live_items(task).await?)
+}
+
+/// Documents cannot be compared, because clients and TTL indexes may be changing them already.
+async fn confirm(task: &Task<'_>) -> Result<()> {
+    let staged: Staged = task.workspace().require(STAGED)?;
+    let mut primary = task.primary().await?;
+    let has_history = ask(server::history(&mut primary)).await? == staged.proof.history;
+    if !has_history || ask(server::applied(&mut primary)).await? < staged.target.position {
+        return Err(Failure::permanent("the primary does not serve the staged data: restore again"));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_data_of_a_later_release_is_refused_at_once() {
+        for (format, running) in [("7.0", "7.0.1"), ("7.0", "8.0.23"), ("8.0.30", "8.0.23"), ("8.3", "10.0.0")] {
+            assert!(check_versions("b", format, running).is_ok(), "{format} on {running}");
+        }
+        for (format, running) in [("8.0", "7.0.34"), ("8.2", "8.0.23")] {
+            assert!(check_versions("b", format, running).is_err(), "{format} on {running}");
+        }
+    }
+}

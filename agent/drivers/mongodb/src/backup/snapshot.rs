@@ -1,0 +1,208 @@
+//! Takes and uploads a backup.
+//!
+//! The member is locked only while its files are copied to its own volume. If there is no room for that, a secondary stays
+//! locked during the upload.
+
+use super::files::{self, Moment};
+use super::handover::MOMENT;
+use super::lock::Lock;
+use super::staging::{BACKUP, Staging};
+use super::{Task, ask, catalog, server};
+use crate::wire::Client;
+use bson::doc;
+use driver_core::backup::format::{Manifest, Member, Schema, SchemaObject};
+use driver_core::backup::log::Base;
+use driver_core::backup::upload::Target;
+use driver_core::backup::{Repository, Result, io_failure};
+use protocol::backup::{Failure, Summary};
+use protocol::restore::with_notes;
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+
+/// More bytes are copied at the start of the upload, which has the longer deadline.
+const LARGEST_EARLY_COPY: u64 = 16 << 30;
+/// How long replication may take to bring an entry to this member, or to a majority.
+const REPLICATED_WITHIN: Duration = Duration::from_secs(120);
+const POLL_EVERY: Duration = Duration::from_millis(20);
+const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+
+/// A finished copy.
+#[derive(Clone)]
+struct Snapshot {
+    backup: String,
+    moment: Moment,
+    manifest: Manifest,
+}
+
+/// The copy on the volume. It is not synced to disk, so only the process that has seen it finished may trust it.
+#[derive(Default)]
+pub(super) struct Copied(Mutex<Option<Snapshot>>);
+
+impl Copied {
+    fn slot(&self) -> MutexGuard<'_, Option<Snapshot>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn forget(&self) {
+        *self.slot() = None;
+    }
+
+    fn of(&self, backup: &str) -> Option<Snapshot> {
+        self.slot().clone().filter(|snapshot| snapshot.backup == backup)
+    }
+}
+
+pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
+    task.backups.remove_copy().await?;
+    let bytes = live_size(task)?;
+    if !files::has_room(&task.mongo.files, bytes) {
+        require_secondary(&mut task.local().await?, bytes).await?;
+        let warning = "the volume had no room for a copy, so the member did not replicate during the upload";
+        return Ok(with_notes(Summary::default(), [warning.to_owned()]));
+    }
+    if bytes <= LARGEST_EARLY_COPY {
+        copy(task, bytes).await?;
+    }
+    Ok(Summary::default())
+}
+
+pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
+    let snapshot = match task.backups.copied.of(&task.run.task.work.backup) {
+        Some(snapshot) => snapshot,
+        None => {
+            task.backups.remove_copy().await?;
+            let bytes = live_size(task)?;
+            if !files::has_room(&task.mongo.files, bytes) {
+                return upload_in_place(task, repository, bytes).await;
+            }
+            copy(task, bytes).await?
+        }
+    };
+    record_base(task, repository, &snapshot.moment).await?;
+    let data = Staging::new(&task.mongo.files, BACKUP).data();
+    send(task, repository, snapshot.manifest, &data).await
+}
+
+fn live_size(task: &Task<'_>) -> Result<u64> {
+    let volume = &task.mongo.files;
+    files::size(volume, &volume.data_dir).map_err(io_failure("list", &volume.data_dir))
+}
+
+/// A locked primary would take no writes.
+async fn require_secondary(client: &mut Client, bytes: u64) -> Result<()> {
+    if ask(client.admin(doc! { "hello": 1 })).await?.get_bool("secondary").unwrap_or(false) {
+        return Ok(());
+    }
+    Err(Failure::permanent(format!(
+        "a backup from the primary needs {} MiB of free space for a copy: expand the volume, or add members",
+        bytes.saturating_add(files::RESERVE) >> 20
+    )))
+}
+
+async fn copy(task: &Task<'_>, bytes: u64) -> Result<Snapshot> {
+    let mut client = task.local().await?;
+    catch_up(task, &mut client).await?;
+    let staging = Staging::new(&task.mongo.files, BACKUP);
+    let mut copying = std::pin::pin!(task.in_container(&["copy-data"]));
+    loop {
+        match timeout(PROGRESS_EVERY, &mut copying).await {
+            Ok(result) => break result?,
+            Err(_) => task.meter.set(files::size(&task.mongo.files, &staging.data()).unwrap_or(0).min(bytes), bytes),
+        }
+    }
+    let moment: Moment = staging.load(MOMENT).map_err(io_failure("read", &staging.directory()))?;
+    await_commit(&mut client, &moment).await?;
+    let manifest = describe(task, &mut client, &moment).await?;
+    let snapshot = Snapshot { backup: task.run.task.work.backup.clone(), moment, manifest };
+    *task.backups.copied.slot() = Some(snapshot.clone());
+    Ok(snapshot)
+}
+
+async fn upload_in_place(task: &Task<'_>, repository: &Repository, bytes: u64) -> Result<()> {
+    let volume = &task.mongo.files;
+    let mut client = task.local().await?;
+    require_secondary(&mut client, bytes).await?;
+    catch_up(task, &mut client).await?;
+    let mut lock = Lock::acquire(volume, client).await.map_err(Failure::transient)?;
+    let sent = send_locked(task, repository, &mut lock.client).await;
+    let mut client = lock.release().await.map_err(Failure::transient)?;
+    let moment = sent?;
+    await_commit(&mut client, &moment).await?;
+    record_base(task, repository, &moment).await
+}
+
+async fn send_locked(task: &Task<'_>, repository: &Repository, client: &mut Client) -> Result<Moment> {
+    let moment = ask(Moment::read(client)).await?;
+    let manifest = describe(task, client, &moment).await?;
+    send(task, repository, manifest, &task.mongo.files.data_dir).await?;
+    Ok(moment)
+}
+
+/// Waits until this member has every write that has been acknowledged so far.
+async fn catch_up(task: &Task<'_>, client: &mut Client) -> Result<()> {
+    let mut primary = task.primary().await?;
+    let wanted = ask(server::applied(&mut primary)).await?;
+    let deadline = Instant::now() + REPLICATED_WITHIN;
+    while ask(server::applied(client)).await? < wanted {
+        if Instant::now() >= deadline {
+            return Err(Failure::transient("the member is more than two minutes behind the primary"));
+        }
+        sleep(POLL_EVERY).await;
+    }
+    Ok(())
+}
+
+/// Waits until no election can roll back anything in the copy.
+async fn await_commit(client: &mut Client, moment: &Moment) -> Result<()> {
+    let deadline = Instant::now() + REPLICATED_WITHIN;
+    loop {
+        let is_committed = ask(server::has_entry(client, moment.end, "majority")).await?;
+        if is_committed && ask(server::history(client)).await? == moment.history {
+            return Ok(());
+        }
+        if Instant::now() >= deadline {
+            return Err(Failure::transient("the last write in the copy was rolled back, or has reached no majority"));
+        }
+        sleep(POLL_EVERY).await;
+    }
+}
+
+/// The manifest without its files. Its collections are those of now, so a restore takes them only as a preview.
+async fn describe(task: &Task<'_>, client: &mut Client, moment: &Moment) -> Result<Manifest> {
+    let member = Member {
+        pod: task.mongo.name.clone(),
+        cluster_name: task.backups.settings.cluster.clone(),
+        version: ask(server::version(client)).await?,
+        compatibility_mode: Some(ask(server::compatibility(client)).await?),
+        schema_version: moment.to_text(),
+        ..Member::default()
+    };
+    let object = |item: catalog::Item| SchemaObject {
+        keyspace: item.at.database,
+        kind: item.kind,
+        name: item.at.name,
+        ..SchemaObject::default()
+    };
+    let objects = ask(catalog::user_items(client)).await?.into_iter().map(object).collect();
+    Ok(Manifest { member, schema: Schema { objects, ..Schema::default() }, ..Manifest::default() })
+}
+
+async fn record_base(task: &Task<'_>, repository: &Repository, moment: &Moment) -> Result<()> {
+    let base = Base::new(moment.history.clone(), moment.end);
+    repository.record_base(&task.home(), &task.run.task.work.backup, &base).await
+}
+
+async fn send(task: &Task<'_>, repository: &Repository, manifest: Manifest, data: &Path) -> Result<()> {
+    let volume = &task.mongo.files;
+    let sources = files::list(volume, data).map_err(io_failure("list", data))?;
+    // The server keeps this file only while it is locked.
+    if !sources.contains_key("WiredTiger.backup") {
+        task.backups.copied.forget();
+        return Err(Failure::transient("the files are gone, or are not those of the server that was locked"));
+    }
+    let home = task.home();
+    let target = Target { home: &home, name: &task.run.task.work.backup, host: task.run.host.as_str() };
+    repository.upload_from(Some(volume.volume()), target, manifest, &sources, task.meter).await
+}

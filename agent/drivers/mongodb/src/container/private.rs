@@ -1,0 +1,180 @@
+//! A server on staged data that only this process can reach.
+//!
+//! It listens on one Unix socket in a closed directory and asks for no password, so it can be administered whatever users its
+//! data has. It changes nothing by itself: no document and no oplog entry expires.
+
+use super::{TaskError, failed, program};
+use crate::backup::staging::Staging;
+use crate::launch::Launch;
+use crate::wire::{Client, Endpoint};
+use bson::doc;
+use serde_json::Value;
+use std::fs::{self, DirBuilder, File};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, ExitStatus, Stdio};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// The server's socket, relative to its working directory. It is also its `host` as a member.
+pub(super) const HOST: &str = "./mongod.sock";
+/// An election of one takes no time. The start before it, which applies the oplog, has no limit.
+const PRIMARY_WITHIN: Duration = Duration::from_secs(600);
+const POLL_EVERY: Duration = Duration::from_millis(20);
+const PARAMETERS: [&str; 4] = [
+    "ttlMonitorEnabled=false",
+    "disableLogicalSessionCacheRefresh=true",
+    "diagnosticDataCollectionEnabled=false",
+    "shutdownTimeoutMillisForSignaledShutdown=0",
+];
+/// The settings that must agree with the files, each with its flag.
+const LAYOUT: [(&str, &str); 2] = [
+    ("/directoryPerDB", "--directoryperdb"),
+    ("/wiredTiger/engineConfig/directoryForIndexes", "--wiredTigerDirectoryForIndexes"),
+];
+/// The exit status for data of another release.
+const WRONG_VERSION: i32 = 62;
+
+/// How the server treats its data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// It shows the last checkpoint, applies no oplog entry, and allows writes to the oplog.
+    Standalone,
+    /// It applies its whole oplog, as after a crash. Its configuration must list no host but [`HOST`].
+    Member,
+}
+
+/// The running server. Dropping it kills it.
+pub(super) struct PrivateServer {
+    process: Process,
+    pub(super) client: Client,
+}
+
+struct Process {
+    child: Child,
+    log: PathBuf,
+}
+
+impl PrivateServer {
+    /// Starts a server on the staged data, and waits until it answers.
+    pub(super) async fn start(launch: &Launch, staging: &Staging<'_>, mode: Mode) -> Result<Self, TaskError> {
+        let home = launch.config.join(format!("private-{}", staging.kind()));
+        let directory = closed_directory(&home).map_err(failed("create", &home))?;
+        let mut process = Process::spawn(launch, staging, mode, &home)?;
+        // A socket's whole path may have only 107 bytes.
+        let socket = Endpoint::Unix(Path::new("/proc/self/fd").join(directory.as_raw_fd().to_string()).join(HOST));
+        loop {
+            process.require_running()?;
+            if let Ok(mut client) = Client::open(&socket, None).await
+                && client.admin(doc! { "hello": 1 }).await.is_ok()
+            {
+                return Ok(Self { process, client });
+            }
+            sleep(POLL_EVERY).await;
+        }
+    }
+
+    /// Waits until the server has elected itself, and takes writes.
+    pub(super) async fn await_primary(&mut self) -> Result<(), TaskError> {
+        let deadline = Instant::now() + PRIMARY_WITHIN;
+        loop {
+            self.process.require_running()?;
+            let hello = self.client.admin(doc! { "hello": 1 }).await?;
+            if hello.get_bool("isWritablePrimary").unwrap_or(false) {
+                return Ok(());
+            }
+            if Instant::now() >= deadline {
+                let log = self.process.log.display();
+                return Err(TaskError::Refused(format!("MongoDB does not become primary on the data: see {log}")));
+            }
+            sleep(POLL_EVERY).await;
+        }
+    }
+
+    /// Stops the server, and fails unless it has written everything.
+    pub(super) async fn stop(self) -> Result<(), TaskError> {
+        let Self { mut process, client } = self;
+        drop(client);
+        let pid = rustix::process::Pid::from_child(&process.child);
+        let signalled = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
+        signalled.map_err(|error| failed("stop", Path::new("mongod"))(error.into()))?;
+        loop {
+            match process.status()? {
+                Some(status) if status.success() => return Ok(()),
+                Some(status) => return Err(process.ended(status)),
+                None => sleep(POLL_EVERY).await,
+            }
+        }
+    }
+}
+
+impl Process {
+    fn spawn(launch: &Launch, staging: &Staging<'_>, mode: Mode, home: &Path) -> Result<Self, TaskError> {
+        let data = staging.data();
+        fs::create_dir_all(&data).map_err(failed("create", &data))?;
+        // It outlasts the directory, which is removed after a failure.
+        let log = staging.directory().with_extension("log");
+        let output = File::create(&log).map_err(failed("write", &log))?;
+        let errors = output.try_clone().map_err(failed("write", &log))?;
+        let mut command = program(launch);
+        command.current_dir(home);
+        command.arg("--dbpath").arg(&data);
+        command.args(["--bind_ip", HOST, "--nounixsocket", "--oplogMinRetentionHours", "876000"]);
+        // The live server has its own cache in the same container.
+        command.args(["--wiredTigerCacheSizeGB", "0.25"]);
+        for parameter in PARAMETERS {
+            command.args(["--setParameter", parameter]);
+        }
+        let storage = launch.overrides.get("storage");
+        for (setting, flag) in LAYOUT {
+            if storage.and_then(|storage| storage.pointer(setting)) == Some(&Value::Bool(true)) {
+                command.arg(flag);
+            }
+        }
+        if mode == Mode::Member {
+            command.arg(format!("--replSet={}", launch.replica_set));
+        }
+        command.stdin(Stdio::null()).stdout(output).stderr(errors);
+        let child = command.spawn().map_err(failed("run", Path::new("mongod")))?;
+        Ok(Self { child, log })
+    }
+
+    fn status(&mut self) -> Result<Option<ExitStatus>, TaskError> {
+        self.child.try_wait().map_err(failed("wait for", Path::new("mongod")))
+    }
+
+    fn require_running(&mut self) -> Result<(), TaskError> {
+        match self.status()? {
+            Some(status) => Err(self.ended(status)),
+            None => Ok(()),
+        }
+    }
+
+    fn ended(&self, status: ExitStatus) -> TaskError {
+        let remedy = match status.code() {
+            Some(WRONG_VERSION) => "use the version of MongoDB that wrote the data",
+            Some(_) => "check the free space, and that `directoryPerDB` and `directoryForIndexes` fit the data",
+            None => "check that the container has 512 MiB of memory to spare",
+        };
+        TaskError::Refused(format!(
+            "MongoDB ended with {status} on the staged data: {remedy}. Its log is {}",
+            self.log.display()
+        ))
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // Both fail only if it has ended.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// Makes an empty directory that only this user can enter, and opens it.
+fn closed_directory(path: &Path) -> std::io::Result<File> {
+    driver_core::volume::if_found(fs::remove_dir_all(path))?;
+    DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+    File::open(path)
+}

@@ -1,0 +1,144 @@
+//! Copies collections from a private server into the live replica set, under temporary names.
+
+use super::switch::{self, durable};
+use crate::backup::catalog::{self, Namespace, STAGED, VIEW};
+use crate::backup::handover::{Loaded, Proof, Source};
+use crate::backup::selection::{Part, SelectionError};
+use crate::container::TaskError;
+use crate::launch::Launch;
+use crate::wire::{Client, WireError, integer};
+use bson::{Document, RawDocument, doc};
+
+/// The most documents in one batch. The server also ends one at 16 MiB.
+const BATCH: i32 = 20_000;
+/// Keeps the server from replacing a zero timestamp with the time.
+const KEEP_TIMESTAMPS: &str = "bypassEmptyTsReplacement";
+/// The code for a field that the server does not know.
+const UNKNOWN_FIELD: i32 = 40415;
+
+pub(super) fn refused(error: SelectionError) -> TaskError {
+    TaskError::Refused(error.to_string())
+}
+
+/// Loads what the user has named. No live collection changes.
+pub(super) async fn part(launch: &Launch, saved: &mut Client, task: &str, part: &Part) -> Result<Proof, TaskError> {
+    let moves = part.moves(&catalog::user_items(saved).await?).map_err(refused)?;
+    let targets: Vec<&Namespace> = moves.iter().map(|one| &one.to).collect();
+    let mut live = switch::primary(launch).await?;
+    switch::drop_staged(&mut live, STAGED).await?;
+    let items = catalog::user_items(&mut live).await?;
+    part.check_room(&targets, &items).map_err(refused)?;
+    let mut loaded = Vec::new();
+    for (number, one) in moves.iter().enumerate() {
+        let listed = require(saved, &one.from.at).await?;
+        let source = if one.from.kind == VIEW {
+            Source::View { options: hex::encode(options(&listed)?.to_vec().map_err(WireError::from)?) }
+        } else {
+            let at = Namespace::new(&one.to.database, &format!("{}{number}", switch::prefix(task)));
+            copy(saved, &one.from.at, &listed, &mut live, &at).await?;
+            let uuid = catalog::uuid(&require(&mut live, &at).await?).unwrap_or_default();
+            Source::Collection { at, uuid }
+        };
+        loaded.push(Loaded { to: one.to.clone(), source });
+    }
+    Ok(Proof { items: loaded.len(), loaded, surplus: part.surplus(&targets, &items), ..Proof::default() })
+}
+
+async fn require(client: &mut Client, at: &Namespace) -> Result<Document, TaskError> {
+    let listed = catalog::describe(client, at).await?;
+    listed.ok_or_else(|| TaskError::Refused(format!("{at} was dropped during the restore: start it again")))
+}
+
+fn options(listed: &Document) -> Result<&Document, WireError> {
+    Ok(listed.get_document("options")?)
+}
+
+async fn copy(
+    saved: &mut Client,
+    from: &Namespace,
+    listed: &Document,
+    live: &mut Client,
+    to: &Namespace,
+) -> Result<(), TaskError> {
+    let options = options(listed)?;
+    if options.contains_key("encryptedFields") {
+        return Err(refused(SelectionError::Unsupported(from.clone())));
+    }
+    let mut create = doc! { "create": to.name.as_str() };
+    create.extend(options.clone());
+    if let Ok(index) = listed.get_document("idIndex") {
+        create.insert("idIndex", index.clone());
+    }
+    live.run(&to.database, durable(create)).await?;
+
+    let sent = copy_documents(saved, from, live, to).await?;
+    let found = integer(&live.run(&to.database, doc! { "count": to.name.as_str() }).await?, "n").unwrap_or(0);
+    let deletes_by_itself = options.contains_key("capped") || options.contains_key("expireAfterSeconds");
+    if found != sent && !deletes_by_itself {
+        return Err(TaskError::Refused(format!("{found} of {sent} documents of {from} have arrived: restore again")));
+    }
+
+    let indexes = saved.all(&from.database, doc! { "listIndexes": from.name.as_str() }).await?;
+    let indexes = secondary_indexes(indexes, options);
+    if !indexes.is_empty() {
+        let build = doc! { "createIndexes": to.name.as_str(), "indexes": indexes, "commitQuorum": "majority" };
+        live.run(&to.database, durable(build)).await?;
+    }
+    Ok(())
+}
+
+/// Copies every document unchanged and in its order, and returns their number.
+async fn copy_documents(
+    saved: &mut Client,
+    from: &Namespace,
+    live: &mut Client,
+    to: &Namespace,
+) -> Result<i64, WireError> {
+    let name = from.name.as_str();
+    let find = doc! { "find": name, "hint": { "$natural": 1 }, "batchSize": BATCH, "noCursorTimeout": true };
+    let mut cursor = saved.cursor(&from.database, find).await?;
+    let mut insert = durable(doc! { "insert": to.name.as_str(), "bypassDocumentValidation": true });
+    insert.insert(KEEP_TIMESTAMPS, true);
+    let mut sent = 0;
+    while let Some(batch) = cursor.next_with(saved, doc! { "batchSize": BATCH }).await? {
+        let documents: Vec<&RawDocument> = batch.documents()?;
+        if documents.is_empty() {
+            continue;
+        }
+        match live.run_with(&to.database, insert.clone(), "documents", &documents).await {
+            // Early releases of 7.0 lack the option.
+            Err(error) if error.has_code(UNKNOWN_FIELD) => {
+                insert.remove(KEEP_TIMESTAMPS);
+                live.run_with(&to.database, insert.clone(), "documents", &documents).await?
+            }
+            result => result?,
+        };
+        sent += documents.len() as i64;
+    }
+    Ok(sent)
+}
+
+/// What `createIndexes` needs for the indexes that `create` has not made.
+fn secondary_indexes(mut indexes: Vec<Document>, options: &Document) -> Vec<Document> {
+    indexes.retain(|index| !index.contains_key("clustered") && !index.get_str("name").is_ok_and(|name| name == "_id_"));
+    for index in &mut indexes {
+        // It would inherit the collection's.
+        if options.contains_key("collation") && !index.contains_key("collation") {
+            index.insert("collation", doc! { "locale": "simple" });
+        }
+    }
+    indexes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn index_without_a_collation_does_not_get_the_collections() {
+        let listed = vec![doc! { "name": "_id_" }, doc! { "name": "key", "clustered": true }, doc! { "name": "a" }];
+        assert_eq!(secondary_indexes(listed.clone(), &doc! {}), [doc! { "name": "a" }]);
+        let indexes = secondary_indexes(listed, &doc! { "collation": { "locale": "fr" } });
+        assert_eq!(indexes, [doc! { "name": "a", "collation": { "locale": "simple" } }]);
+    }
+}

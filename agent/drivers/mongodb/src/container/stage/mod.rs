@@ -1,0 +1,177 @@
+//! Builds the data of a new replica set beside the live one, and proves it in a private server.
+
+mod copy;
+mod load;
+mod replay;
+mod switch;
+
+use super::private::{HOST, Mode, PrivateServer};
+use super::{TaskError, failed, installed_version};
+use crate::backup::catalog;
+use crate::backup::handover::{MOMENT, OPENED, ORDER, Order, PROOF, Proof, REFUSED};
+use crate::backup::server::{self, Seniority};
+use crate::backup::staging::{BACKUP, Staging};
+use crate::launch::Launch;
+use crate::users;
+use crate::volume::{FORM, Staged, new_member_id};
+use crate::wire::{WireError, integer};
+use bson::doc;
+use protocol::reseed::Reseed;
+use std::fs::File;
+use std::time::Duration;
+
+/// The server's codes for a failover, a shutdown and a write that reached no majority in time.
+const PASSING: [i32; 8] = [64, 91, 189, 10107, 11600, 11602, 13435, 13436];
+const CANCEL_CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// A task of `pilot mongodb` for a backup or a restore.
+#[derive(Debug, Clone, Copy, clap::Subcommand)]
+pub(crate) enum BackupTask {
+    /// Copy the server's files under its lock.
+    CopyData,
+    /// Replay and prove the downloaded backup.
+    StageRestore,
+    /// Check that the staged collections can take their names.
+    CheckPart,
+    /// Give the staged collections their names.
+    SwitchPart,
+    /// Check that the restored collections are the staged ones.
+    ConfirmPart,
+    /// Drop the staged collections that are left.
+    UnstagePart,
+}
+
+impl BackupTask {
+    /// Runs the task. It fails if another attempt may succeed, and prints a refusal if none will.
+    pub(super) async fn run(self, launch: &Launch) -> Result<(), TaskError> {
+        let restore = Staging::new(&launch.files, Reseed::Restore.word());
+        let result = match self {
+            Self::CopyData => return copy_for_backup(launch).await,
+            Self::UnstagePart => return switch::unstage(launch, &restore).await,
+            Self::StageRestore => stage_restore(launch, &restore).await,
+            Self::CheckPart => switch::check(launch, &restore).await,
+            Self::SwitchPart => switch::switch(launch, &restore).await,
+            Self::ConfirmPart => switch::confirm(launch, &restore).await,
+        };
+        match result {
+            Err(error) if !may_pass(&error) => {
+                println!("{REFUSED}{}", error.to_string().replace('\n', " "));
+                Ok(())
+            }
+            result => result,
+        }
+    }
+}
+
+fn may_pass(error: &TaskError) -> bool {
+    let TaskError::Wire(error) = error else { return false };
+    matches!(error, WireError::Unreachable(_) | WireError::TimedOut | WireError::Denied(_))
+        || PASSING.iter().any(|code| error.has_code(*code))
+}
+
+/// Stages an empty replica set with its users. No client ever finds it without passwords.
+pub(super) async fn form(launch: &Launch) -> Result<(), TaskError> {
+    let staging = Staging::new(&launch.files, FORM);
+    let _turn = begin(&staging).await?;
+    let member = new_member_id();
+    let mut server = PrivateServer::start(launch, &staging, Mode::Member).await?;
+    let members = [doc! { "_id": i64::from(member), "host": HOST }];
+    let configuration = doc! { "_id": launch.replica_set.as_str(), "members": members.to_vec() };
+    server.client.admin(doc! { "replSetInitiate": configuration }).await?;
+    server.await_primary().await?;
+    finish(launch, &staging, server, member).await
+}
+
+/// Stages everything in this member's oplog. Its server keeps running, and must be idle for want of a majority.
+pub(super) async fn recovery(launch: &Launch) -> Result<(), TaskError> {
+    let staging = Staging::new(&launch.files, Reseed::Recover.word());
+    let _turn = begin(&staging).await?;
+    let result = stage_copy(launch, &staging).await;
+    if result.is_err() {
+        // The survivor needs the room.
+        let data = staging.data();
+        launch.files.volume().remove_all(&data).map_err(failed("remove", &data))?;
+    }
+    result
+}
+
+async fn stage_copy(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
+    let moment = copy::under_lock(launch, staging).await?;
+    let member = new_member_id();
+    let mut server = replay::serve(launch, staging, member, &moment, moment.end, Seniority::default()).await?;
+    replay::correct_counts(&mut server.client, &moment, moment.end).await?;
+    finish(launch, staging, server, member).await
+}
+
+async fn copy_for_backup(launch: &Launch) -> Result<(), TaskError> {
+    let staging = Staging::new(&launch.files, BACKUP);
+    let _turn = begin(&staging).await?;
+    let moment = copy::under_lock(launch, &staging).await?;
+    staging.save(MOMENT, &moment).map_err(failed("write to", &staging.directory()))
+}
+
+async fn stage_restore(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
+    let directory = staging.directory();
+    let _turn = staging.take_turn().await.map_err(failed("lock", &directory))?;
+    let order: Order = staging.load(ORDER).map_err(failed("read the order in", &directory))?;
+    staging.save(OPENED, &true).map_err(failed("write to", &directory))?;
+    let cancelled = async {
+        while staging.has("data").unwrap_or(true) {
+            tokio::time::sleep(CANCEL_CHECK_EVERY).await;
+        }
+    };
+    let proof = tokio::select! {
+        proof = prove(launch, staging, &order) => proof?,
+        () = cancelled => return Err(TaskError::Refused("the restore was cancelled".to_owned())),
+    };
+    if order.part.is_some() {
+        launch.files.volume().remove_all(&staging.data()).map_err(failed("remove the data in", &directory))?;
+    }
+    staging.save(PROOF, &proof).map_err(failed("write to", &directory))
+}
+
+async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<Proof, TaskError> {
+    let member = new_member_id();
+    let mut server = replay::serve(launch, staging, member, &order.moment, order.target, order.seniority).await?;
+    let client = &mut server.client;
+    if let Some(part) = &order.part {
+        return load::part(launch, client, &order.task, part).await;
+    }
+    // The backup may have been taken while a failed restore's collections were left.
+    switch::drop_staged(client, catalog::STAGED).await?;
+    let invalid = replay::correct_counts(client, &order.moment, order.target).await?;
+    let history = server::history(client).await?;
+    let term = server::seniority(client).await?.term;
+    let items = catalog::user_items(client).await?.len();
+    finish(launch, staging, server, member).await?;
+    Ok(Proof { history, term, items, invalid, ..Proof::default() })
+}
+
+/// Takes the turn, and removes what an earlier attempt has built.
+async fn begin(staging: &Staging<'_>) -> Result<File, TaskError> {
+    let directory = staging.directory();
+    let turn = staging.take_turn().await.map_err(failed("lock", &directory))?;
+    staging.clear().map_err(failed("prepare", &directory))?;
+    Ok(turn)
+}
+
+/// Gives the data of a private primary this cluster's passwords and this member's host, and marks it as ready.
+async fn finish(
+    launch: &Launch,
+    staging: &Staging<'_>,
+    mut server: PrivateServer,
+    member: u32,
+) -> Result<(), TaskError> {
+    if let Some(pilot) = &launch.access.credentials {
+        users::set_up(&mut server.client, pilot, launch.superuser.as_deref()).await?;
+    }
+    // A reconfiguration must list the server itself. The stored document is read only at the next start.
+    let change = doc! { "$set": { "members.0.host": launch.host.as_str() }, "$inc": { "version": 1 } };
+    let update = doc! { "update": replay::CONFIGURATION, "updates": [{ "q": {}, "u": change }] };
+    if integer(&server.client.run("local", update).await?, "nModified") != Some(1) {
+        return Err(TaskError::Refused("the staged data has no replica set configuration".to_owned()));
+    }
+    server.stop().await?;
+    let staged = Staged { member, version: installed_version(launch)?.to_string() };
+    launch.files.mark_staged(staging.kind(), &staged).map_err(failed("write to", &staging.directory()))
+}
