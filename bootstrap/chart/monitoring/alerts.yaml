@@ -164,8 +164,9 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} has the condition {{ $labels.condition }}.
           runbook_url: docs/troubleshooting/alerts/PilotmeshLogArchiveBroken.md
+      # A new oplog's window is short too, but grows with the clock.
       - alert: PilotmeshMongoOplogWindowShort
-        expr: mongodb_oplog_window_seconds{job="pilotmesh"} < 3600 and mongodb_oplog_used_bytes{job="pilotmesh"} / mongodb_oplog_size_bytes{job="pilotmesh"} > 0.9
+        expr: mongodb_oplog_window_seconds{job="pilotmesh"} < 3600 and delta(mongodb_oplog_window_seconds{job="pilotmesh"}[15m]) < 450
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// A healthy pilot's series, without their job and instance.
-const HEALTHY: [(&str, &str); 23] = [
+const HEALTHY: [(&str, &str); 21] = [
     ("up", "1"),
     ("pilot_coordinator_known", "1"),
     ("pilot_coordinator_degraded", "0"),
@@ -28,9 +28,7 @@ const HEALTHY: [(&str, &str); 23] = [
     ("etcd_log_sync_seconds_total", "0+4"),
     ("etcd_log_syncs_total", "0+100"),
     ("pilot_log_archive_lag_seconds", "299"),
-    ("mongodb_oplog_window_seconds", "3599"),
-    ("mongodb_oplog_used_bytes", "89"),
-    ("mongodb_oplog_size_bytes", "100"),
+    ("mongodb_oplog_window_seconds", "0+60"),
     ("mongodb_replication_lag_seconds", "59"),
 ];
 
@@ -63,8 +61,8 @@ const CASES: [(&str, &str, &[&str]); 31] = [
     ("pilot_log_archive_lag_seconds", "301", &["LogArchiveBehind"]),
     ("pilot_condition condition='LogArchiveGap'", "1", &["LogArchiveBroken"]),
     ("pilot_condition condition='LogArchiveFailing'", "1", &["LogArchiveBroken"]),
-    ("mongodb_oplog_used_bytes", "91", &["MongoOplogWindowShort"]),
-    ("mongodb_oplog_window_seconds", "10", &[]),
+    ("mongodb_oplog_window_seconds", "3599", &["MongoOplogWindowShort"]),
+    ("mongodb_oplog_window_seconds", "3601", &[]),
     ("mongodb_replication_lag_seconds", "61", &["MongoReplicationLag"]),
     ("pilot_cluster_status status='attention'", "1", &["NeedsAttention"]),
 ];
