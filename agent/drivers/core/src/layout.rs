@@ -43,47 +43,8 @@ impl Layout {
     /// The target is made under an unfinished name, filled folder by folder (each a rename: done or not), and renamed at
     /// the end. While the unfinished folder is there the volume is not empty, and the same label takes it up again.
     pub fn move_aside(&self, volume: &Path, label: &str) -> Result<MovedAside, VolumeError> {
-        check_label(label)?;
-        let files = Volume::new(volume);
-        let retired = volume.join(RETIRED);
-        let target = retired.join(label);
-        let unfinished = retired.join(format!("{label}{UNFINISHED}"));
-        if exists(files, &target)? {
-            return Ok(MovedAside::Already(target));
-        }
-        let begun = exists(files, &unfinished)?;
-        if !begun {
-            if !self.any_folder_with_data(volume).map_err(|e| failed("inspect", volume, e))? {
-                return Ok(MovedAside::Nothing);
-            }
-            files.create_directories(&unfinished).map_err(|e| failed("create", &unfinished, e))?;
-            sync(files, &retired)?;
-            sync(files, volume)?;
-        }
-        for folder in self.data.iter().chain(self.companions) {
-            let from = volume.join(folder);
-            let to = unfinished.join(folder);
-            // An empty directory may be where the database container mounts another volume, and the mount would move with it.
-            if !exists(files, &from)? || files.entries(&from).is_ok_and(|entries| entries.is_empty()) {
-                continue;
-            }
-            // This directory is the PVC itself. A rename cannot leave its mount, so the target is reached from inside.
-            if files.is_directory(&from) && exists(files, &from.join(SIDE_DIRECTORY))? {
-                let inside = from.join(SIDE_DIRECTORY).join(RETIRED).join(format!("{label}{UNFINISHED}"));
-                move_entries(files, &from, &inside.join(folder))?;
-                continue;
-            }
-            // A rename onto a folder that holds something would fail; onto an empty one it would hide what happened.
-            if exists(files, &to)? {
-                return Err(VolumeError::Occupied { path: to });
-            }
-            files.rename(&from, &to).map_err(|e| failed("move", &from, e))?;
-        }
-        sync(files, &unfinished)?;
-        sync(files, volume)?;
-        files.rename(&unfinished, &target).map_err(|e| failed("finish the move to", &target, e))?;
-        sync(files, &retired)?;
-        Ok(MovedAside::Moved(target))
+        let parts: Vec<&str> = self.data.iter().chain(self.companions).copied().collect();
+        move_parts(volume, label, &parts, || self.any_folder_with_data(volume))
     }
 
     fn holds_data(&self, volume: &Path) -> io::Result<bool> {
@@ -100,6 +61,77 @@ impl Layout {
         }
         Ok(false)
     }
+}
+
+/// [`Layout::move_aside`] for data whose names are only known at run time. Each is a file or a directory, and may be nested.
+pub fn move_entries_aside(
+    volume: &Path,
+    label: &str,
+    data: &[String],
+    companions: &[&str],
+) -> Result<MovedAside, VolumeError> {
+    let files = Volume::new(volume);
+    let has_data = || -> io::Result<bool> {
+        for path in data.iter().map(|name| volume.join(name)) {
+            if files.exists(&path)? && (!files.is_directory(&path) || any_file(files, &path)?) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    };
+    let parts: Vec<&str> = data.iter().map(String::as_str).chain(companions.iter().copied()).collect();
+    move_parts(volume, label, &parts, has_data)
+}
+
+fn move_parts(
+    volume: &Path,
+    label: &str,
+    parts: &[&str],
+    has_data: impl FnOnce() -> io::Result<bool>,
+) -> Result<MovedAside, VolumeError> {
+    check_label(label)?;
+    let files = Volume::new(volume);
+    let retired = volume.join(RETIRED);
+    let target = retired.join(label);
+    let unfinished = retired.join(format!("{label}{UNFINISHED}"));
+    if exists(files, &target)? {
+        return Ok(MovedAside::Already(target));
+    }
+    let begun = exists(files, &unfinished)?;
+    if !begun {
+        if !has_data().map_err(|e| failed("inspect", volume, e))? {
+            return Ok(MovedAside::Nothing);
+        }
+        files.create_directories(&unfinished).map_err(|e| failed("create", &unfinished, e))?;
+        sync(files, &retired)?;
+        sync(files, volume)?;
+    }
+    for folder in parts {
+        let from = volume.join(folder);
+        let to = unfinished.join(folder);
+        // An empty directory may be where the database container mounts another volume, and the mount would move with it.
+        if !exists(files, &from)? || files.entries(&from).is_ok_and(|entries| entries.is_empty()) {
+            continue;
+        }
+        // This directory is the PVC itself. A rename cannot leave its mount, so the target is reached from inside.
+        if files.is_directory(&from) && exists(files, &from.join(SIDE_DIRECTORY))? {
+            let inside = from.join(SIDE_DIRECTORY).join(RETIRED).join(format!("{label}{UNFINISHED}"));
+            move_entries(files, &from, &inside.join(folder))?;
+            continue;
+        }
+        // A rename onto a folder that holds something would fail; onto an empty one it would hide what happened.
+        if exists(files, &to)? {
+            return Err(VolumeError::Occupied { path: to });
+        }
+        let parent = to.parent().unwrap_or(&unfinished);
+        files.create_directories(parent).map_err(|e| failed("create", parent, e))?;
+        files.rename(&from, &to).map_err(|e| failed("move", &from, e))?;
+    }
+    sync(files, &unfinished)?;
+    sync(files, volume)?;
+    files.rename(&unfinished, &target).map_err(|e| failed("finish the move to", &target, e))?;
+    sync(files, &retired)?;
+    Ok(MovedAside::Moved(target))
 }
 
 /// Whether this entry of a data directory belongs to the pilot or the file system, as it can if the directory is a whole PVC.

@@ -11,6 +11,7 @@ mod entry;
 mod figure;
 mod job;
 pub mod layout;
+pub mod memory;
 pub mod notes;
 pub mod proxy;
 pub mod requests;

@@ -6,6 +6,7 @@ use crate::settings::Flags;
 use crate::volume::VERSION;
 use bootstrap::database::Protection;
 use bootstrap::database::etcd::{PROFILE, is_owned};
+use driver_core::memory::memory_limit;
 use driver_core::requests::{self, Given};
 use policies::database::etcd::VERSION_RULES;
 use policies::version::Version;
@@ -140,14 +141,6 @@ fn copy_before_upgrade(launch: &Launch, version: &Version) -> Result<(), TaskErr
         let _ = fs::remove_file(&partial);
         TaskError::Refused(format!("cannot copy the database before its upgrade ({error}): expand the volume"))
     })
-}
-
-/// The container's memory limit in bytes, if it has one.
-fn memory_limit() -> Option<u64> {
-    let paths = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"];
-    let limit: u64 = paths.iter().find_map(|path| fs::read_to_string(path).ok())?.trim().parse().ok()?;
-    // Version 1 of cgroups has a huge number for "none".
-    (limit < 1 << 60).then_some(limit)
 }
 
 #[cfg(test)]
