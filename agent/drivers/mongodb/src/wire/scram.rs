@@ -1,0 +1,86 @@
+//! The messages of SCRAM-SHA-256 (RFC 7677).
+
+use super::WireError;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use ring::{digest, hmac, pbkdf2};
+use std::num::NonZeroU32;
+
+/// The server's default is 15,000. Fewer would weaken the proof, and more would block the pilot.
+const ITERATIONS: std::ops::RangeInclusive<u32> = 4096..=1_000_000;
+
+/// One login.
+pub(super) struct Scram {
+    nonce: String,
+    /// The first message without its header.
+    bare: String,
+}
+
+/// The client's proof, and the signature by which the server shows that it knows the password too.
+pub(super) struct Proof {
+    pub(super) message: String,
+    pub(super) expected: String,
+}
+
+impl Scram {
+    pub(super) fn new(username: &str, nonce: String) -> Self {
+        let name = username.replace('=', "=3D").replace(',', "=2C");
+        Self { bare: format!("n={name},r={nonce}"), nonce }
+    }
+
+    pub(super) fn first(&self) -> String {
+        format!("n,,{}", self.bare)
+    }
+
+    /// The password is used without SASLprep, which changes no printable ASCII.
+    pub(super) fn answer(&self, challenge: &str, password: &str) -> Result<Proof, WireError> {
+        let field = |prefix: &str| challenge.split(',').find_map(|part| part.strip_prefix(prefix));
+        let nonce = field("r=").filter(|nonce| nonce.starts_with(&self.nonce));
+        let salt = field("s=").and_then(|salt| STANDARD.decode(salt).ok());
+        let count = field("i=").and_then(|count| count.parse::<NonZeroU32>().ok());
+        let count = count.filter(|count| ITERATIONS.contains(&count.get()));
+        let (Some(nonce), Some(salt), Some(count)) = (nonce, salt, count) else {
+            return Err(WireError::Unreadable("the login challenge is invalid".to_owned()));
+        };
+        let mut salted = [0; digest::SHA256_OUTPUT_LEN];
+        pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, count, &salt, password.as_bytes(), &mut salted);
+        let reply = format!("c=biws,r={nonce}");
+        let transcript = format!("{},{challenge},{reply}", self.bare);
+        let client_key = sign(&salted, "Client Key");
+        let stored_key = digest::digest(&digest::SHA256, client_key.as_ref());
+        let signature = sign(stored_key.as_ref(), &transcript);
+        let proof: Vec<u8> = client_key.as_ref().iter().zip(signature.as_ref()).map(|(a, b)| a ^ b).collect();
+        let server_signature = sign(sign(&salted, "Server Key").as_ref(), &transcript);
+        Ok(Proof {
+            message: format!("{reply},p={}", STANDARD.encode(proof)),
+            expected: format!("v={}", STANDARD.encode(server_signature)),
+        })
+    }
+}
+
+fn sign(key: &[u8], text: &str) -> hmac::Tag {
+    hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn example_of_the_rfc_is_reproduced() {
+        let scram = Scram::new("user", "rOprNGfwEbeRWgbNEkqO".to_owned());
+        let challenge = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
+        let proof = scram.answer(challenge, "pencil").unwrap();
+        assert!(proof.message.ends_with(",p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="));
+        assert_eq!(proof.expected, "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
+    }
+
+    #[test]
+    fn weak_or_foreign_challenge_gets_no_proof() {
+        let scram = Scram::new("a,b=c", "own".to_owned());
+        assert_eq!(scram.first(), "n,,n=a=2Cb=3Dc,r=own");
+        for challenge in ["r=other,s=AA==,i=4096", "r=own1,s=AA==,i=1", "r=own1,s=AA==,i=4000000000", ""] {
+            assert!(scram.answer(challenge, "pencil").is_err(), "{challenge}");
+        }
+    }
+}
