@@ -1,1 +1,228 @@
-//! MongoDB.
+//! MongoDB replica sets.
+//!
+//! The driver probes the local member over its [`wire`] protocol, and makes the calls that [`steps::database::mongodb`] derives from
+//! that. The launcher starts the server through `pilot mongodb`, which also builds every new data directory beside the live one.
+
+mod access;
+mod admin;
+mod archive;
+mod backup;
+mod certificate;
+mod container;
+mod details;
+mod election;
+mod entry;
+mod launch;
+mod prepare;
+mod primary;
+mod probe;
+mod settings;
+mod tool;
+mod upgrade;
+mod users;
+mod view;
+mod volume;
+mod watch;
+pub mod wire;
+
+pub use bson;
+pub use entry::MONGODB;
+pub use settings::{Certificate, Settings, Tls};
+
+use access::Access;
+use bootstrap::database::mongodb::PORT;
+use driver_core::{
+    AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
+    UpgradeDriver, VolumeError,
+};
+use policies::database::DatabaseTraits;
+use policies::database::mongodb::{CAPABILITIES, TRAITS};
+use policies::version::Version;
+use policies::world::Capabilities;
+use protocol::admin::AdminReport;
+use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
+use protocol::id::{DatabaseIdentity, OperationId};
+use protocol::launcher::{DatabaseProgram, Program};
+use settings::Overrides;
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use steps::database::mongodb::observe::Observation;
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout_at};
+use volume::Files;
+use wire::{Client, Endpoint, WireError};
+
+const NAME: &str = "mongodb";
+/// Between two probes during an operation, whose steps wait until every member has seen the last one.
+const OPERATION_PROBE_EVERY: Duration = Duration::from_millis(200);
+
+/// The driver of one member. Clones share its state.
+#[derive(Clone)]
+struct Mongo {
+    /// The pod's name.
+    name: String,
+    adopted: bool,
+    settings: Settings,
+    overrides: Overrides,
+    access: Access,
+    files: Files,
+    backups: Option<Arc<backup::Backups>>,
+    watched: Arc<tokio::sync::Mutex<Option<watch::Watched>>>,
+    shared: Arc<Mutex<Shared>>,
+    /// Wakes the probe after an admin call.
+    called: Arc<Notify>,
+}
+
+/// What probes, admin calls and starts share.
+#[derive(Default)]
+struct Shared {
+    report: AdminReport,
+    figures: Vec<Figure>,
+    early_probe: Option<Instant>,
+    /// The last probe that showed the members. It is taken when the process ends.
+    last_seen: Option<Observation>,
+    /// The version in the image.
+    installed: Option<Version>,
+    /// The replica set's name, from the last start or probe.
+    replica_set: Option<String>,
+    /// The `_id` that was chosen for an empty volume, until a process has run under it.
+    joins_as: Option<u32>,
+    /// The recovery that this member has staged its data for, and the position of that data.
+    staged: Option<(OperationId, u64)>,
+}
+
+/// The port of the member at this address.
+fn endpoint(address: IpAddr) -> Endpoint {
+    Endpoint::Tcp(SocketAddr::new(address, PORT))
+}
+
+impl Mongo {
+    fn new(args: &DriverArgs, settings: Settings, overrides: Overrides) -> Self {
+        Self {
+            name: args.pod.clone(),
+            adopted: args.adopt,
+            overrides,
+            access: Access {
+                tls: settings.client_tls(),
+                credentials: settings.credentials.clone(),
+                key_file: settings.key_file.clone(),
+            },
+            files: Files { root: settings.volume.clone(), data_dir: settings.data_dir() },
+            settings,
+            backups: None,
+            watched: Arc::default(),
+            shared: Arc::default(),
+            called: Arc::default(),
+        }
+    }
+
+    fn shared(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The version in the image, once it is known.
+    fn installed(&self) -> Option<Version> {
+        self.shared().installed.clone()
+    }
+
+    /// Connects to the member at this address as the pilot's user.
+    async fn connect(&self, address: IpAddr) -> Result<Client, WireError> {
+        self.access.connect(&endpoint(address)).await
+    }
+
+    /// Reads or writes the volume on a thread that may block.
+    async fn on_volume<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Files) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let files = self.files.clone();
+        tokio::task::spawn_blocking(move || work(&files)).await.map_err(io::Error::other)?
+    }
+}
+
+impl Driver for Mongo {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        CAPABILITIES
+    }
+
+    fn traits(&self) -> &'static DatabaseTraits {
+        &TRAITS
+    }
+
+    fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
+        let launch = self.launch_in(&context.cluster_name, context.address)?;
+        Ok(DatabaseProgram {
+            files: BTreeMap::new(),
+            run: self.command(&["start"], &launch)?,
+            // On SIGTERM the server finishes its requests and, if it is the primary, steps down.
+            drain: Program { argv: Vec::new(), env: BTreeMap::new() },
+            leave: self.command(&["leave"], &launch)?,
+        })
+    }
+
+    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
+        Box::pin(async move {
+            self.get_ready(&context).await.map_err(|error| error.to_string())?;
+            Ok(context)
+        })
+    }
+
+    fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {
+        let state = self.files.state(known);
+        // An adopted member starts on data that no pilot knows, and is named once it serves.
+        if matches!(state, VolumeState::Holds(_)) && self.adopted && known.is_none() {
+            return VolumeState::HoldsUnknown;
+        }
+        state
+    }
+
+    fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError> {
+        self.files.move_aside(label)
+    }
+
+    fn probe<'a>(&'a self, look: Look<'a>) -> BoxFuture<'a, DatabaseState> {
+        Box::pin(self.look(look))
+    }
+
+    fn probe_due(&self) -> BoxFuture<'_, ()> {
+        let early = self.shared().early_probe;
+        Box::pin(async move {
+            match early {
+                Some(at) => drop(timeout_at(at, self.called.notified()).await),
+                None => self.called.notified().await,
+            }
+        })
+    }
+
+    fn fastest_probe_interval(&self) -> Option<Duration> {
+        Some(OPERATION_PROBE_EVERY)
+    }
+
+    fn stopped(&self) -> DatabaseState {
+        self.process_has_ended();
+        DatabaseState::bare(DatabasePhase::Stopped)
+    }
+
+    fn figures(&self) -> Vec<Figure> {
+        self.shared().figures.clone()
+    }
+
+    fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
+    fn upgrades(&self) -> Option<&dyn UpgradeDriver> {
+        Some(self)
+    }
+
+    fn backups(&self) -> Option<&dyn BackupDriver> {
+        Some(self.backups.as_deref()?)
+    }
+}

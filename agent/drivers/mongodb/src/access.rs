@@ -1,0 +1,101 @@
+//! How the pilot logs in.
+
+use crate::wire::{Client, Endpoint, WireError};
+use driver_core::credentials::Credentials;
+use serde::{Deserialize, Serialize};
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+/// A key has at most 1024 characters, and a file may list two.
+const LONGEST_KEY_FILE: u64 = 16 << 10;
+
+/// The paths of the mounted Secrets. They are read for each connection.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Access {
+    pub(crate) tls: Option<PathBuf>,
+    pub(crate) credentials: Option<PathBuf>,
+    pub(crate) key_file: Option<PathBuf>,
+}
+
+/// Why a key file is of no use. It never quotes the key.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum KeyError {
+    #[error("cannot read the key file {}: {source}", path.display())]
+    Read { path: PathBuf, source: io::Error },
+    #[error(
+        "the key file {} must hold 6 to 1024 base64 characters, or a YAML list of two such keys: \
+         make one with `openssl rand -base64 756`",
+        path.display()
+    )]
+    Content { path: PathBuf },
+}
+
+impl Access {
+    /// Connects as the pilot's user.
+    pub(crate) async fn connect(&self, endpoint: &Endpoint) -> Result<Client, WireError> {
+        let mut client = Client::open(endpoint, self.tls.as_deref()).await?;
+        if let Some(secret) = &self.credentials {
+            client.log_in("admin", &read_user(secret)?).await?;
+        }
+        Ok(client)
+    }
+
+    /// Connects as members do, with the key. That needs no stored user, and allows everything.
+    pub(crate) async fn connect_as_member(&self, endpoint: &Endpoint) -> Result<Client, WireError> {
+        let mut client = Client::open(endpoint, self.tls.as_deref()).await?;
+        if let Some(path) = &self.key_file {
+            let password = read_key(path).map_err(|error| WireError::Denied(error.to_string()))?;
+            client.log_in("local", &Credentials { username: "__system".to_owned(), password }).await?;
+        }
+        Ok(client)
+    }
+
+    /// Connects as the pilot's user, or with the key where that user is missing: during an initial sync, an adoption or
+    /// a change of its password.
+    pub(crate) async fn connect_as_either(&self, endpoint: &Endpoint) -> Result<Client, WireError> {
+        match self.connect(endpoint).await {
+            Err(WireError::Denied(_) | WireError::Server { .. }) => self.connect_as_member(endpoint).await,
+            result => result,
+        }
+    }
+}
+
+pub(crate) fn read_user(secret: &Path) -> Result<Credentials, WireError> {
+    Credentials::read(secret).map_err(|error| WireError::Denied(error.to_string()))
+}
+
+/// The first key of a key file.
+pub(crate) fn read_key(path: &Path) -> Result<String, KeyError> {
+    let mut text = String::new();
+    let read = File::open(path).and_then(|file| file.take(LONGEST_KEY_FILE).read_to_string(&mut text));
+    read.map_err(|source| KeyError::Read { path: path.to_owned(), source })?;
+    first_key(&text).ok_or_else(|| KeyError::Content { path: path.to_owned() })
+}
+
+/// The server reads the file as YAML, and ignores white space within a key.
+fn first_key(text: &str) -> Option<String> {
+    let lines: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
+    let compact: String = lines.concat().split_whitespace().collect();
+    let mut keys = compact.split(['-', '[', ']', ',', '"', '\'', '|', '>']).filter(|key| !key.is_empty());
+    let is_list = compact.starts_with(['-', '[']);
+    let key = keys.next()?;
+    let is_base64 = key.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '+' | '/' | '='));
+    let is_whole = is_list || keys.next().is_none();
+    (is_base64 && is_whole && (6..=1024).contains(&key.len())).then(|| key.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn first_key_is_read_as_the_server_reads_it() {
+        for text in ["abc+\n12/=\n", "# old\n- abc+12/=\n- second\n", "[\"abc+12/=\", second]", "'abc+12/='"] {
+            assert_eq!(first_key(text).as_deref(), Some("abc+12/="), "{text}");
+        }
+        for text in ["", "short", "secret-with-dashes", "under_score"] {
+            assert_eq!(first_key(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! What is read less often than the state: the oplog's extent, the size of the data, and the metrics.
+
+use crate::wire::{Client, WireError, integer, within};
+use bson::{Document, doc};
+use driver_core::{Figure, FigureKind};
+use std::time::Duration;
+use steps::database::mongodb::member::primary;
+use steps::database::mongodb::observe::Observation;
+
+/// These commands take locks, and must not hold up the probe.
+const READ_WITHIN: Duration = Duration::from_millis(1500);
+const MAX_MILLIS: i32 = 1000;
+
+/// A figure's path in `serverStatus`, and its name, kind, unit and help.
+type Exported = (&'static str, &'static str, FigureKind, &'static str, &'static str);
+
+const EXPORTED: [Exported; 6] = [
+    ("connections/current", "mongodb_connections", FigureKind::Gauge, "", "Open connections."),
+    (
+        "connections/available",
+        "mongodb_connections_available",
+        FigureKind::Gauge,
+        "",
+        "Connections that can still be opened.",
+    ),
+    (
+        "wiredTiger/cache/bytes currently in the cache",
+        "mongodb_cache_used_bytes",
+        FigureKind::Gauge,
+        "bytes",
+        "The used part of WiredTiger's cache.",
+    ),
+    (
+        "wiredTiger/cache/tracked dirty bytes in the cache",
+        "mongodb_cache_dirty_bytes",
+        FigureKind::Gauge,
+        "bytes",
+        "The part of WiredTiger's cache that is not written yet.",
+    ),
+    (
+        "wiredTiger/cache/maximum bytes configured",
+        "mongodb_cache_size_bytes",
+        FigureKind::Gauge,
+        "bytes",
+        "The size of WiredTiger's cache.",
+    ),
+    ("network/numRequests", "mongodb_requests", FigureKind::Counter, "", "Requests from clients and other members."),
+];
+
+/// Each part is missing if the server did not tell it.
+#[derive(Default)]
+pub(crate) struct Details {
+    /// The size of all databases on disk.
+    pub(crate) load: Option<u64>,
+    pub(crate) oplog: Option<Oplog>,
+    figures: Vec<Figure>,
+}
+
+/// The extent of a member's oplog.
+#[derive(Clone, Copy)]
+pub(crate) struct Oplog {
+    window: Duration,
+    used: i64,
+    size: i64,
+}
+
+impl Oplog {
+    /// The server drops up to a tenth of the oplog at a time.
+    fn is_full(self) -> bool {
+        self.size > 0 && self.used >= self.size / 100 * 85
+    }
+}
+
+impl Details {
+    pub(crate) async fn read(client: &mut Client) -> Self {
+        let mut details = Self::default();
+        if let Err(error) = within(READ_WITHIN, details.fill(client)).await {
+            tracing::debug!(%error, "cannot read all of the server's figures");
+        }
+        details
+    }
+
+    async fn fill(&mut self, client: &mut Client) -> Result<(), WireError> {
+        let status = doc! { "serverStatus": 1, "metrics": 0, "locks": 0, "tcmalloc": 0, "repl": 0 };
+        self.figures = exported(&client.admin(status).await?);
+        self.oplog = Some(read_oplog(client).await?);
+        let databases = client.admin(doc! { "listDatabases": 1, "maxTimeMS": MAX_MILLIS }).await?;
+        self.load = integer(&databases, "totalSize").and_then(|size| u64::try_from(size).ok());
+        Ok(())
+    }
+
+    pub(crate) fn add_to(&self, seen: &mut Observation) {
+        seen.oplog_window = self.oplog.map(|oplog| oplog.window);
+        seen.is_oplog_full = self.oplog.is_some_and(Oplog::is_full);
+    }
+
+    pub(crate) fn figures(&self, seen: &Observation) -> Vec<Figure> {
+        let gauge = |name: &'static str, unit: &'static str, help: &'static str, value: f64| Figure {
+            name,
+            unit,
+            kind: FigureKind::Gauge,
+            help,
+            label: "",
+            parts: vec![("", value)],
+        };
+        let mut figures = self.figures.clone();
+        if let Some(oplog) = self.oplog {
+            let help = "The time between the first and the last entry of the oplog.";
+            figures.push(gauge("mongodb_oplog_window_seconds", "seconds", help, oplog.window.as_secs_f64()));
+            figures.push(gauge(
+                "mongodb_oplog_used_bytes",
+                "bytes",
+                "The size of the oplog's entries.",
+                oplog.used as f64,
+            ));
+            let help = "The size from which the oplog drops old entries.";
+            figures.push(gauge("mongodb_oplog_size_bytes", "bytes", help, oplog.size as f64));
+        }
+        if let Some(own) = seen.members.iter().find(|member| member.id == seen.id)
+            && let Some(lag) = primary(&seen.members).and_then(|primary| own.seconds_behind(primary))
+        {
+            let help = "How far the member is behind the primary.";
+            figures.push(gauge("mongodb_replication_lag_seconds", "seconds", help, f64::from(lag)));
+        }
+        figures
+    }
+}
+
+fn exported(status: &Document) -> Vec<Figure> {
+    let mut figures = Vec::new();
+    for (path, name, kind, unit, help) in EXPORTED {
+        if let Some(value) = number_at(status, path) {
+            figures.push(Figure { name, unit, kind, help, label: "", parts: vec![("", value as f64)] });
+        }
+    }
+    figures
+}
+
+fn number_at(document: &Document, path: &str) -> Option<i64> {
+    match path.split_once('/') {
+        Some((section, rest)) => number_at(document.get_document(section).ok()?, rest),
+        None => integer(document, path),
+    }
+}
+
+async fn read_oplog(client: &mut Client) -> Result<Oplog, WireError> {
+    let first = oplog_end(client, 1).await?;
+    let last = oplog_end(client, -1).await?;
+    let stats = doc! {
+        "aggregate": "oplog.rs",
+        "pipeline": [
+            { "$collStats": { "storageStats": {} } },
+            { "$project": { "size": "$storageStats.size", "most": "$storageStats.maxSize" } },
+        ],
+        "cursor": {},
+        "maxTimeMS": MAX_MILLIS,
+    };
+    let stats = client.all("local", stats).await?.pop().unwrap_or_default();
+    let (Some(used), Some(size)) = (integer(&stats, "size"), integer(&stats, "most")) else {
+        return Err(WireError::Unreadable("the oplog has no size".to_owned()));
+    };
+    Ok(Oplog { window: Duration::from_secs(last.saturating_sub(first).into()), used, size })
+}
+
+/// The seconds of the oplog's first entry, or with the direction -1 of its last.
+pub(crate) async fn oplog_end(client: &mut Client, direction: i32) -> Result<u32, WireError> {
+    let find = doc! {
+        "find": "oplog.rs",
+        "sort": { "$natural": direction },
+        "projection": { "ts": 1 },
+        "limit": 1,
+        "singleBatch": true,
+        "maxTimeMS": MAX_MILLIS,
+    };
+    let entry = client.all("local", find).await?.pop().unwrap_or_default();
+    Ok(entry.get_timestamp("ts")?.time)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn figure_that_the_server_does_not_tell_is_left_out() {
+        let status = doc! {
+            "connections": { "current": 3 },
+            "wiredTiger": { "cache": { "maximum bytes configured": 8_589_934_592_i64 } },
+        };
+        let values: Vec<(&str, f64)> =
+            exported(&status).iter().map(|figure| (figure.name, figure.parts[0].1)).collect();
+        assert_eq!(values, [("mongodb_connections", 3.0), ("mongodb_cache_size_bytes", 8_589_934_592.0)]);
+    }
+}

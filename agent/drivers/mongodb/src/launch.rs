@@ -1,0 +1,121 @@
+//! The description of a member, which the agent hands to `pilot mongodb` in the database's container.
+
+use crate::access::Access;
+use crate::settings::Overrides;
+use crate::volume::Files;
+use crate::{Mongo, NAME};
+use bootstrap::database::mongodb::PORT;
+use driver_core::RenderError;
+use protocol::launcher::Program;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+
+/// The variable that carries a [`Launch`] as JSON.
+pub(crate) const VARIABLE: &str = "PILOT_MONGODB";
+/// A file in the configuration directory that allows one start to form a cluster. A stored program alone never does.
+pub(crate) const MAY_FORM: &str = "may-form";
+/// A file there with the other members' addresses at the last start, one per line.
+pub(crate) const SEEDS: &str = "seeds";
+
+/// Everything that `pilot mongodb` needs. It contains paths of Secrets, never their content, because the launcher stores it.
+///
+/// The reader is the launcher's binary, which may be older than the agent: add fields only with a default, and change none.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Launch {
+    pub(crate) name: String,
+    /// The member's `host` in the replica set's configuration.
+    pub(crate) host: String,
+    pub(crate) replica_set: String,
+    /// The pod's address.
+    pub(crate) address: IpAddr,
+    pub(crate) domain: Option<String>,
+    pub(crate) peer_address: Option<IpAddr>,
+    pub(crate) files: Files,
+    pub(crate) config: PathBuf,
+    pub(crate) bin: Option<PathBuf>,
+    pub(crate) overrides: Overrides,
+    pub(crate) access: Access,
+    pub(crate) superuser: Option<PathBuf>,
+    pub(crate) adopted: bool,
+}
+
+impl Launch {
+    /// The settings that all members must share, and that this one must keep.
+    pub(crate) fn known_as(&self) -> String {
+        let passwords = if self.access.key_file.is_some() { "with" } else { "without" };
+        let tls = if self.access.tls.is_some() { "with" } else { "without" };
+        format!("{} in {}, {passwords} passwords, {tls} TLS", self.host, self.replica_set)
+    }
+}
+
+impl Mongo {
+    /// The host under which the other members know this one. It must be the same in every pod.
+    pub(crate) fn host(&self) -> Result<String, RenderError> {
+        match (&self.settings.domain, self.settings.peer_address) {
+            (Some(domain), _) => Ok(format!("{}.{domain}:{PORT}", self.name)),
+            (None, Some(address)) => Ok(SocketAddr::new(address, PORT).to_string()),
+            (None, None) => Err(RenderError::Overrides { reason: "driver.yaml has no `domain`".to_owned() }),
+        }
+    }
+
+    /// The description of the member that is running.
+    pub(crate) fn launch(&self, address: IpAddr) -> Result<Launch, RenderError> {
+        let unknown = || RenderError::Overrides { reason: "the replica set's name is not known yet".to_owned() };
+        let name = self.settings.replica_set.clone().or_else(|| self.shared().replica_set.clone());
+        self.launch_in(&name.ok_or_else(unknown)?, address)
+    }
+
+    /// The description of a member of the cluster with this name.
+    pub(crate) fn launch_in(&self, cluster: &str, address: IpAddr) -> Result<Launch, RenderError> {
+        Ok(Launch {
+            name: self.name.clone(),
+            host: self.host()?,
+            replica_set: self.settings.replica_set.as_deref().unwrap_or(cluster).to_owned(),
+            address,
+            domain: self.settings.domain.clone(),
+            peer_address: self.settings.peer_address,
+            files: self.files.clone(),
+            config: self.settings.config.clone(),
+            bin: self.settings.bin.clone(),
+            overrides: self.overrides.clone(),
+            access: self.access.clone(),
+            superuser: self.settings.superuser.clone(),
+            adopted: self.adopted,
+        })
+    }
+
+    /// `pilot mongodb` with these arguments and this description.
+    pub(crate) fn command(&self, arguments: &[&str], launch: &Launch) -> Result<Program, RenderError> {
+        let mut argv = self.settings.pilot.clone();
+        if argv.is_empty() {
+            argv.push(format!("{}/pilot", bootstrap::pod::BIN_AT));
+        }
+        argv.extend([NAME].iter().chain(arguments).map(|argument| (*argument).to_owned()));
+        let json = serde_json::to_string(launch).map_err(|e| RenderError::Overrides { reason: e.to_string() })?;
+        Ok(Program { argv, env: BTreeMap::from([(VARIABLE.to_owned(), json)]) })
+    }
+}
+
+#[cfg(test)]
+impl Launch {
+    /// The member `orders-1`, without passwords or TLS.
+    pub(crate) fn example() -> Self {
+        Self {
+            name: "orders-1".to_owned(),
+            host: "orders-1.orders.shop.svc:27017".to_owned(),
+            replica_set: "orders".to_owned(),
+            address: IpAddr::from([10, 0, 0, 2]),
+            domain: Some("orders.shop.svc".to_owned()),
+            peer_address: None,
+            files: Files { root: "/v".into(), data_dir: "/v/data".into() },
+            config: "/c".into(),
+            bin: None,
+            overrides: Overrides::new(),
+            access: Access::default(),
+            superuser: None,
+            adopted: false,
+        }
+    }
+}

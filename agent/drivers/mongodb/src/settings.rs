@@ -1,0 +1,193 @@
+//! The driver's settings, and the user's `mongod.conf` within them.
+
+use bootstrap::database::mongodb::is_owned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+/// The sections of a `mongod.conf`.
+pub(crate) type Overrides = Map<String, Value>;
+
+/// The directories that the pilot keeps on the volume.
+const RESERVED: [&str; 4] = ["pilot", "launcher", "retired", "staged"];
+
+/// The content of `driver.yaml`. Start from `default()`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The mount path of the data volume, which is the same in both containers.
+    pub volume: PathBuf,
+    /// The relative path of `dbPath` within the volume. Empty if that is the volume itself. Default: `data`.
+    pub data: String,
+    /// A writable directory at the same path in both containers.
+    pub config: PathBuf,
+    /// The directory with `mongod`. Default: it is found in `PATH`.
+    pub bin: Option<PathBuf>,
+    /// The command that runs `pilot` in the database's container. Default: `/pilot-bin/pilot`.
+    pub pilot: Vec<String>,
+    /// The DNS name of the headless Service. A member's host is `POD.DOMAIN`.
+    pub domain: Option<String>,
+    /// Instead of `domain`, for pods that share one network: an address that this member keeps in every pod.
+    /// The server then listens only on that address and the pod's.
+    pub peer_address: Option<IpAddr>,
+    /// The name of the replica set. Default: the cluster's name.
+    pub replica_set: Option<String>,
+    /// The text of the user's `mongod.conf`.
+    pub overrides: Option<String>,
+    /// A mounted Secret with the `username` and `password` of the pilot's own user.
+    pub credentials: Option<PathBuf>,
+    /// A mounted Secret with the `username` and `password` of the administrator. Only an adopted cluster can do without.
+    pub superuser: Option<PathBuf>,
+    /// A file in a mounted Secret, with the key by which members know each other.
+    pub key_file: Option<PathBuf>,
+    /// The certificate.
+    pub tls: Tls,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            volume: PathBuf::new(),
+            data: "data".to_owned(),
+            config: PathBuf::new(),
+            bin: None,
+            pilot: Vec::new(),
+            domain: None,
+            peer_address: None,
+            replica_set: None,
+            overrides: None,
+            credentials: None,
+            superuser: None,
+            key_file: None,
+            tls: Tls::default(),
+        }
+    }
+}
+
+/// Whether connections are encrypted. Start from `default()`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct Tls {
+    /// The one port, which clients and members share.
+    pub client: Option<Certificate>,
+}
+
+/// A certificate with its key and authority.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Certificate {
+    /// A mounted Secret with `tls.crt`, `tls.key` and `ca.crt`.
+    pub secret: PathBuf,
+}
+
+impl Certificate {
+    /// The certificate in this mounted Secret.
+    pub fn new(secret: PathBuf) -> Self {
+        Self { secret }
+    }
+}
+
+impl Settings {
+    /// Checks the settings, and parses `overrides`. The error has every problem, one per line.
+    pub(crate) fn validate(&self) -> Result<Overrides, String> {
+        let mut errors = Vec::new();
+        for (name, path) in [("volume", &self.volume), ("config", &self.config)] {
+            if !path.is_absolute() {
+                errors.push(format!("`{name}` is `{}`, but must be an absolute path", path.display()));
+            }
+        }
+        let is_reserved = self.data.split('/').next().is_some_and(|first| RESERVED.contains(&first));
+        let descends = self.data.split('/').all(|part| !["", ".", ".."].contains(&part));
+        if !self.data.is_empty() && (is_reserved || !descends) {
+            errors.push(format!("`data` is `{}`, but must be empty or a relative path such as `data/db`", self.data));
+        }
+        if self.domain.is_some() == self.peer_address.is_some() {
+            errors
+                .push("set `domain` to the DNS name of the headless Service, and leave out `peer_address`".to_owned());
+        }
+        let has_passwords = self.credentials.is_some();
+        if self.key_file.is_some() != has_passwords || (self.superuser.is_some() && !has_passwords) {
+            errors.push("passwords need both `credentials`, the pilot's own user, and `key_file`".to_owned());
+        }
+        let overrides = self.parse_overrides(&mut errors);
+        let per_database = overrides.get("storage").and_then(|storage| storage.get("directoryPerDB"));
+        if self.data.is_empty() && per_database.is_some_and(|value| *value != Value::Bool(false)) {
+            errors.push(
+                "with `storage.directoryPerDB`, the databases' directories would mix with the pilot's at the top of the \
+                 volume: move the data into a directory, and name that as `data`"
+                    .to_owned(),
+            );
+        }
+        if errors.is_empty() { Ok(overrides) } else { Err(errors.join("\n")) }
+    }
+
+    fn parse_overrides(&self, errors: &mut Vec<String>) -> Overrides {
+        let text = self.overrides.as_deref().unwrap_or_default();
+        if text.trim().is_empty() {
+            return Overrides::new();
+        }
+        match serde_saphyr::from_str::<Overrides>(text) {
+            Ok(overrides) => {
+                check_section("", &overrides, errors);
+                overrides
+            }
+            Err(error) => {
+                errors.push(format!("`overrides` must be a YAML mapping, as in mongod.conf: {error}"));
+                Overrides::new()
+            }
+        }
+    }
+
+    /// The server's `dbPath`.
+    pub(crate) fn data_dir(&self) -> PathBuf {
+        if self.data.is_empty() { self.volume.clone() } else { self.volume.join(&self.data) }
+    }
+
+    /// The mounted Secret with the certificate.
+    pub(crate) fn client_tls(&self) -> Option<PathBuf> {
+        self.tls.client.as_ref().map(|certificate| certificate.secret.clone())
+    }
+}
+
+fn check_section(prefix: &str, section: &Overrides, errors: &mut Vec<String>) {
+    for (key, value) in section {
+        let name = format!("{prefix}{key}");
+        if let Value::Object(inner) = value {
+            check_section(&format!("{name}."), inner, errors);
+        } else if is_owned(&name) {
+            errors.push(format!("the pilot sets `{}` itself: remove it", name.escape_debug()));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn valid() -> Settings {
+        Settings { volume: "/v".into(), config: "/c".into(), domain: Some("m.shop.svc".into()), ..Settings::default() }
+    }
+
+    #[test]
+    fn data_stays_inside_the_volume_and_apart_from_the_pilots_files() {
+        for (data, is_valid) in [("", true), ("data/db", true), ("/db", false), ("a/../..", false), ("staged/a", false)]
+        {
+            assert_eq!(Settings { data: data.into(), ..valid() }.validate().is_ok(), is_valid, "{data}");
+        }
+        let per_database = Settings { overrides: Some("storage: {directoryPerDB: true}".into()), ..valid() };
+        assert!(per_database.validate().is_ok());
+        assert!(Settings { data: String::new(), ..per_database }.validate().is_err());
+    }
+
+    #[test]
+    fn every_error_is_named_at_once() {
+        let overrides = Some("net: {port: 1, maxIncomingConnections: 9}\nsecurity.authorization: disabled".into());
+        let errors = Settings { overrides, credentials: Some("/s".into()), ..valid() }.validate().unwrap_err();
+        assert_eq!(errors.lines().count(), 3, "{errors}");
+        assert!(errors.contains("the pilot sets `net.port` itself") && errors.contains("`key_file`"), "{errors}");
+    }
+}

@@ -1,0 +1,175 @@
+//! What the driver makes of each probe: the reports, the notes on the volume, and the renewal of the certificate.
+
+use crate::certificate::Bundle;
+use crate::details::Details;
+use crate::probe::{ProbeError, Prober};
+use crate::volume::{COMPATIBILITY, KNOWN_AS};
+use crate::wire::WireError;
+use crate::{Mongo, election, tool};
+use driver_core::{Driver, Look};
+use protocol::admin::AdminReport;
+use protocol::database::{DatabasePhase, DatabaseState};
+use protocol::launcher::ProcessState;
+use std::net::IpAddr;
+use std::time::Duration;
+use steps::database::mongodb::observe::Observation;
+use steps::database::mongodb::upgrade::Line;
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout};
+
+/// Between two probes while the coordinator is likely to be waiting for this member.
+const BUSY_PROBE_EVERY: Duration = Duration::from_millis(200);
+/// For how long after its start a member that does not serve is probed that often.
+const BUSY_FOR: Duration = Duration::from_secs(30);
+/// Between two reads of the details, and of the certificate's Secret.
+const DETAILS_EVERY: Duration = Duration::from_secs(5);
+
+/// The process that is being probed.
+pub(crate) struct Watched {
+    pid: u32,
+    since: Instant,
+    prober: Prober,
+    has_served: bool,
+    details: Details,
+    details_due: Instant,
+    /// The feature compatibility version that was last written to the volume.
+    noted: Option<Line>,
+    reload: Option<JoinHandle<()>>,
+}
+
+impl Watched {
+    fn new(pid: u32, address: IpAddr) -> Self {
+        Self {
+            pid,
+            since: Instant::now(),
+            prober: Prober::new(address),
+            has_served: false,
+            details: Details::default(),
+            details_due: Instant::now(),
+            noted: None,
+            reload: None,
+        }
+    }
+}
+
+impl Mongo {
+    pub(crate) async fn look(&self, look: Look<'_>) -> DatabaseState {
+        let (ProcessState::Running { pid, .. } | ProcessState::Draining { pid } | ProcessState::Stopping { pid }) =
+            *look.process
+        else {
+            return self.stopped();
+        };
+        let mut watched = self.watched.lock().await;
+        if watched.take_if(|watched| watched.pid != pid).is_some() {
+            self.process_has_ended();
+        }
+        let watched = watched.get_or_insert_with(|| Watched::new(pid, look.address));
+        crate::backup::lock::release_abandoned(self, look.address).await;
+        let probed = timeout(look.deadline, self.observe(watched, look)).await;
+        let mut state = match probed.unwrap_or(Err(ProbeError::Wire(WireError::TimedOut))) {
+            Ok(seen) => self.publish(seen, &watched.details),
+            Err(error) => {
+                tracing::debug!(%error, "cannot probe MongoDB");
+                self.forget_probe();
+                let phase = if watched.has_served { DatabasePhase::Unresponsive } else { DatabasePhase::Starting };
+                DatabaseState::bare(phase)
+            }
+        };
+        state.disk = self.files.disk();
+        watched.has_served |= state.phase == DatabasePhase::Serving;
+        let is_awaited = state.phase != DatabasePhase::Serving && watched.since.elapsed() < BUSY_FOR;
+        self.shared().early_probe = is_awaited.then(|| Instant::now() + BUSY_PROBE_EVERY);
+        state
+    }
+
+    /// The others would take ten seconds to notice that a primary has died, so one of them is told.
+    pub(crate) fn process_has_ended(&self) {
+        self.forget_probe();
+        let Some(seen) = self.shared().last_seen.take() else { return };
+        if let Ok(runtime) = Handle::try_current() {
+            runtime.spawn(election::fail_over(self.access.clone(), seen.id, seen.members));
+        }
+    }
+
+    fn forget_probe(&self) {
+        let mut shared = self.shared();
+        shared.report = AdminReport::default();
+        shared.figures.clear();
+        shared.early_probe = None;
+    }
+
+    async fn observe(&self, watched: &mut Watched, look: Look<'_>) -> Result<Observation, ProbeError> {
+        let mut seen = watched.prober.probe(self).await?;
+        if seen.own_state.is_readable() && Instant::now() >= watched.details_due {
+            watched.details_due = Instant::now() + DETAILS_EVERY;
+            if let Some(mut details) = watched.prober.details().await {
+                // A slow answer must not lift the hold on a restart.
+                details.oplog = details.oplog.or(watched.details.oplog);
+                details.load = details.load.or(watched.details.load);
+                watched.details = details;
+            }
+        }
+        self.reload_if_renewed(watched, look);
+        watched.details.add_to(&mut seen);
+        self.write_notes(&seen, watched, look.address).await;
+        Ok(seen)
+    }
+
+    fn publish(&self, seen: Observation, details: &Details) -> DatabaseState {
+        let mut state = seen.state();
+        state.load = details.load;
+        let mut report = seen.report();
+        let own = seen.members.iter().find(|member| member.id == seen.id);
+        let applied = own.and_then(|own| own.applied).map(|applied| applied.position());
+        let mut shared = self.shared();
+        // A copy is of no use once the member has applied more.
+        shared.staged.take_if(|(_, position)| applied.is_some_and(|applied| applied != *position));
+        report.staged = shared.staged.as_ref().map(|(recovery, _)| recovery.clone());
+        shared.report = report;
+        shared.figures = details.figures(&seen);
+        shared.joins_as = None;
+        shared.last_seen = Some(seen);
+        state
+    }
+
+    /// Records what the next start must know before it may open the data.
+    async fn write_notes(&self, seen: &Observation, watched: &mut Watched, address: IpAddr) {
+        let Some(fcv) = seen.compatibility else { return };
+        let line = fcv.version.max(fcv.target.unwrap_or(fcv.version));
+        if watched.noted == Some(line) || !seen.has_quorum() {
+            return;
+        }
+        let Ok(launch) = self.launch(address) else { return };
+        let written = self.on_volume(move |files| {
+            if files.note(KNOWN_AS)?.is_none() {
+                files.write_note(KNOWN_AS, &launch.known_as())?;
+            }
+            files.write_note(COMPATIBILITY, &line.to_string())
+        });
+        watched.noted = Some(line);
+        if let Err(error) = written.await {
+            tracing::warn!(%error, "cannot write a note on the volume");
+        }
+    }
+
+    fn reload_if_renewed(&self, watched: &mut Watched, look: Look<'_>) {
+        let Some(secret) = self.access.tls.clone() else { return };
+        if watched.reload.as_ref().is_some_and(|reload| !reload.is_finished()) {
+            return;
+        }
+        let program = self.launch(look.address).and_then(|launch| self.command(&["reload-certificate"], &launch));
+        let Ok(program) = program else { return };
+        let config = self.settings.config.clone();
+        let tools = look.tools.clone();
+        watched.reload = Some(tokio::spawn(async move {
+            if Bundle::read(&secret).is_ok_and(|bundle| !bundle.is_loaded(&config)) {
+                match tool::run(&*tools, &program).await {
+                    Ok(_) => tracing::info!("the server has loaded the renewed certificate"),
+                    Err(error) => tracing::warn!(%error, "the server still uses the last certificate"),
+                }
+            }
+            tokio::time::sleep(DETAILS_EVERY).await;
+        }));
+    }
+}
