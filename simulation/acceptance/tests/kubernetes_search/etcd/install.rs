@@ -1,6 +1,6 @@
 //! The two installations of the quick start.
 
-use super::{SET, etcdctl};
+use super::etcdctl;
 use crate::Outcome;
 use crate::site::Site;
 use crate::voters::install::create_secrets;
