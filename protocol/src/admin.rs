@@ -79,6 +79,9 @@ pub struct AdminReport {
     /// True if the member is too far behind to catch up, and must copy all data again.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stale: bool,
+    /// True if the member is configured to leave out a part of the data, such as indexes. It takes no backups.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub partial_copy: bool,
     /// The recovery for which the member has staged its data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub staged: Option<OperationId>,

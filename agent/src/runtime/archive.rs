@@ -37,12 +37,15 @@ impl Archive {
 
     /// An unknown role changes nothing, because a new archiver has to list the whole archive.
     pub(super) fn follow(&mut self, state: &StateDocument, role: Option<MemberRole>) {
-        let (Some(cluster), Some(backups)) = (&state.cluster, &state.backups) else { return };
+        let Some(cluster) = &state.cluster else { return };
         let is_primary = role == Some(MemberRole::Primary);
         let is_deposed = role.is_some() && !is_primary;
         self.running.take_if(|running| is_deposed || running.cluster != *cluster || running.tasks.is_closed());
-        let (_, sequence) = backups.revision;
-        let tasks = Tasks::new(sequence, backups.task.is_some());
+        // The tasks are unknown until there is a coordinator, which archiving must not wait for.
+        let tasks = state.backups.as_ref().map_or_else(Tasks::default, |backups| {
+            let (_, sequence) = backups.revision;
+            Tasks::new(sequence, backups.task.is_some())
+        });
         if let Some(running) = &self.running {
             running.tasks.send_if_modified(|known| std::mem::replace(known, tasks) != tasks);
         } else if is_primary && self.driver.backups().is_some_and(|backups| backups.log_source(self.address).is_some())

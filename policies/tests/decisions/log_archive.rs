@@ -9,6 +9,8 @@ use protocol::archive::{ArchiveStatus, target_time};
 use protocol::backup::{Action, BackupReport, BackupsRecord, Outcome, Step, Summary, Task};
 use protocol::id::PilotName;
 use protocol::restore::Source;
+use std::sync::Arc;
+use std::time::Duration;
 
 const NOW: u64 = 1_000;
 
@@ -94,6 +96,68 @@ fn gap_that_a_backup_does_not_close_gets_no_second_one() {
 
     surveys(&mut cluster, true).history = "restored".to_owned();
     assert!(task(&mut cluster).is_some());
+}
+
+fn add_backup(cluster: &mut Cluster, name: &str, created: u64) {
+    backups(cluster).complete.push(Summary { name: name.to_owned(), created, ..Summary::default() });
+}
+
+#[track_caller]
+fn assert_first_is_deleted(cluster: &mut Cluster) {
+    let work = task(cluster).expect("a deletion").work;
+    assert_eq!((work.action, work.backup.as_str()), (Action::Delete, "first"));
+}
+
+#[test]
+fn backups_for_gaps_displace_no_other_and_are_limited() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    Arc::make_mut(&mut cluster.world.policy).backup.keep = 1;
+    for _ in 0..10 {
+        surveys(&mut cluster, true);
+        backup_ends(&mut cluster, None);
+        surveys(&mut cluster, false);
+        assert_eq!(task(&mut cluster), None);
+    }
+    surveys(&mut cluster, true);
+    assert_eq!(task(&mut cluster), None);
+    assert!(has_condition(&mut cluster, LOG_ARCHIVE_GAP));
+
+    add_backup(&mut cluster, "scheduled", NOW);
+    surveys(&mut cluster, false);
+    assert_first_is_deleted(&mut cluster);
+}
+
+#[test]
+fn every_time_within_keep_for_stays_restorable() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    surveys(&mut cluster, false);
+    Arc::make_mut(&mut cluster.world.policy).backup.keep = 1;
+    Arc::make_mut(&mut cluster.world.policy).backup.keep_for = Some(Duration::from_secs(100));
+    add_backup(&mut cluster, "second", NOW - 99);
+    assert_eq!(task(&mut cluster), None);
+    cluster.world.clock = Some(NOW + 1);
+    assert_first_is_deleted(&mut cluster);
+}
+
+#[test]
+fn member_with_a_partial_copy_takes_no_backup() {
+    for (members, partial, expected) in [(&[0, 1, 2][..], 2, 1), (&[0, 1][..], 1, 0)] {
+        let mut cluster = backed_up(members);
+        cluster.admin(partial).partial_copy = true;
+        assert_eq!(takers(&mut cluster), Some(vec![name(expected)]));
+    }
+}
+
+#[test]
+fn conditions_end_when_the_destination_is_removed() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    surveys(&mut cluster, false).error = Some("access was denied".to_owned());
+    assert!(has_condition(&mut cluster, LOG_ARCHIVE_FAILING));
+    cluster.admin(0).archive = None;
+    for member in 0..3 {
+        pilot(&mut cluster.world, member).jobs.backup = None;
+    }
+    assert!(!has_condition(&mut cluster, LOG_ARCHIVE_FAILING));
 }
 
 #[test]

@@ -49,6 +49,12 @@ impl View {
         u32::try_from(integer(own, "_id")?).ok()
     }
 
+    /// Whether this member's entry has `buildIndexes: false`.
+    pub(crate) fn lacks_indexes(&self, id: &DatabaseIdentity) -> bool {
+        let entry = documents(&self.config, "members").find(|entry| id_of(entry).as_ref() == Some(id));
+        entry.is_some_and(|entry| matches!(entry.get_bool("buildIndexes"), Ok(false)))
+    }
+
     pub(crate) fn members(&self) -> Result<Vec<Member>, WireError> {
         documents(&self.config, "members").map(|entry| self.member(entry)).collect()
     }
@@ -170,6 +176,14 @@ mod tests {
         let primary = (Standing::Voter, State::Primary, Some(OpTime::new(2, 70, 1)));
         assert_eq!(seen, [primary, (Standing::Joining, State::Down, None)]);
         assert_eq!(view().own_id(), Some(9));
+    }
+
+    #[test]
+    fn member_builds_indexes_unless_its_entry_says_otherwise() {
+        let mut view = view();
+        view.config.insert("members", vec![doc! { "_id": 1, "buildIndexes": false }, doc! { "_id": 2 }]);
+        assert!(view.lacks_indexes(&identity(1)));
+        assert!(!view.lacks_indexes(&identity(2)));
     }
 
     #[test]

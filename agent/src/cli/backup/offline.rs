@@ -57,7 +57,7 @@ pub(super) async fn list(target: &Target, storage: &StorageArgs) -> Done {
         let backups = repository.list(&home).await.map_err(message)?;
         state.complete.extend(backups.iter().map(|backup| backup.marker.summary()));
         clusters.extend(backups.last().map(Backup::describe_as_newest));
-        restorable.ranges.extend(repository.restorable(&home).await.map_err(message)?);
+        restorable.add(repository.restorable(&home).await);
     }
     if clusters.len() > 1 {
         eprintln!("warning: these backups are of {} clusters:", clusters.len());

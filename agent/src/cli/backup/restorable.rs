@@ -6,6 +6,7 @@ use crate::cli::state::ClusterState;
 use crate::cli::text::quiet;
 use policies::job::backup::time;
 use protocol::archive::{ArchiveStatus, TimeRange};
+use protocol::backup::Failure;
 use protocol::restore::BackupDetails;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -33,6 +34,14 @@ impl Restorable {
                     format!("warning: the restorable times are unknown: {error}. --backup-destination lists them");
                 Self { ranges: Vec::new(), notes: vec![note] }
             }
+        }
+    }
+
+    /// Adds what a destination lists. A damaged archive must not hide the backups, which can be restored without it.
+    pub(super) fn add(&mut self, listed: Result<Vec<TimeRange>, Failure>) {
+        match listed {
+            Ok(ranges) => self.ranges.extend(ranges),
+            Err(error) => self.notes.push(format!("warning: the restorable times are unknown: {error}")),
         }
     }
 
@@ -76,6 +85,13 @@ async fn status(cluster: &Cluster) -> Result<ArchiveStatus, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unreadable_archive_is_a_warning() {
+        let mut restorable = Restorable::default();
+        restorable.add(Err(Failure::permanent("a file is corrupt")));
+        assert_eq!(restorable.lines(), ["warning: the restorable times are unknown: a file is corrupt"]);
+    }
 
     #[test]
     fn ranges_are_printed_as_times_that_a_restore_accepts() {

@@ -1,11 +1,11 @@
 //! The coordinator's part in the log archive: its conditions, and the backup that closes a gap.
 
 use super::schedule::failed_lately;
-use super::{Backups, Origin};
+use super::{Backups, Origin, reports};
 use crate::assess::primary;
 use crate::plan::{Decision, Plan};
-use protocol::archive::{ArchiveStatus, GapBackup};
-use protocol::backup::{Action, Work};
+use protocol::archive::{ArchiveStatus, GapBackup, target_time};
+use protocol::backup::{Action, LATEST, Work};
 
 /// The log archive leads from no backup to the present, so recent times cannot be restored.
 pub const LOG_ARCHIVE_GAP: &str = "LogArchiveGap";
@@ -14,6 +14,27 @@ pub const LOG_ARCHIVE_FAILING: &str = "LogArchiveFailing";
 
 /// The pause after a failed backup, in seconds.
 const BACKUP_RETRY: u64 = 300;
+/// Ends the name of a backup that closes a gap.
+pub(super) const GAP_SUFFIX: &str = "-gap";
+/// The most such backups in a row. Retention does not limit them, and an archive that cannot keep up has gap after gap.
+const MOST_GAP_BACKUPS: usize = 10;
+/// With this many members, writes go on while one of them takes a backup.
+const ENOUGH_MEMBERS: u32 = 3;
+
+/// Whether the pilots took this backup for a gap. Those often follow an accident, and so may hold its damage.
+pub(super) fn is_gap_backup(name: &str) -> bool {
+    name.ends_with(GAP_SUFFIX)
+}
+
+/// The warning for a restore whose `latest` has turned out to be this backup.
+pub(super) fn latest_note(requested: &Work, found: &str) -> Option<String> {
+    let is_plain_latest = requested.backup == LATEST && target_time(requested) == Ok(None);
+    (is_plain_latest && is_gap_backup(found)).then(|| {
+        "the pilots took this backup after a restore, a recovery or a gap in the log archive. For the data from before \
+         that, name an earlier backup or a time"
+            .to_owned()
+    })
+}
 
 /// What the primary reports. A deposed one may go on archiving, but knows less.
 fn status<'a>(backups: &Backups<'a>) -> Option<&'a ArchiveStatus> {
@@ -29,8 +50,9 @@ fn fresh_status<'a>(backups: &Backups<'a>) -> Option<&'a ArchiveStatus> {
     status(backups).filter(|status| backups.state.task.is_none() && status.surveyed == Some(backups.state.sequence))
 }
 
-/// A condition stays as it is while no pilot can tell.
+/// A condition stays as it is while no pilot can tell, unless the destination was removed.
 fn recorded(backups: &Backups<'_>, kind: &str) -> Option<String> {
+    reports(backups.cx.world).next()?;
     backups.cx.record.condition(kind).map(|condition| condition.message.clone())
 }
 
@@ -62,9 +84,7 @@ pub(super) fn note_archive(backups: &Backups<'_>, plan: Plan) -> Decision {
     backups.write(plan, next, Action::Create, "the database's log is archived from the first backup on".to_owned())
 }
 
-/// Starts one backup for each gap.
-///
-/// If that does not close it, neither would more, and retention would soon delete the backups from before the gap.
+/// Starts one backup for each gap. If that does not close it, neither would more.
 pub(super) fn close_gap(backups: &Backups<'_>, plan: Plan) -> Decision {
     let Backups { state, details, .. } = *backups;
     let Some(status) = fresh_status(backups).filter(|_| !state.complete.is_empty()) else { return Ok(plan) };
@@ -74,17 +94,22 @@ pub(super) fn close_gap(backups: &Backups<'_>, plan: Plan) -> Decision {
     let was_taken = details.gap_backup.as_ref().is_some_and(|taken| {
         taken.history == status.history && state.complete.iter().any(|backup| backup.name == taken.backup)
     });
-    // After a restore the primary is alone until the others have joined, and its backup would stop writes.
+    let in_a_row = state.complete.iter().rev().take_while(|backup| is_gap_backup(&backup.name)).count();
+    // After a restore the members join one by one, and a backup of one of the first two would stop writes.
     let world = backups.cx.world;
-    let awaits_secondary =
-        backups.cx.record.members.len() == 1 && world.requested_size().unwrap_or_else(|| world.wanted()) > 1;
-    if was_taken || awaits_secondary || failed_lately(backups, Action::Create, BACKUP_RETRY) {
+    let awaited = world.requested_size().unwrap_or_else(|| world.wanted()).min(ENOUGH_MEMBERS);
+    let awaits_members = u32::try_from(backups.cx.record.members.len()).is_ok_and(|members| members < awaited);
+    if was_taken
+        || in_a_row >= MOST_GAP_BACKUPS
+        || awaits_members
+        || failed_lately(backups, Action::Create, BACKUP_RETRY)
+    {
         return Ok(plan);
     }
     let mut next = backups.next();
-    next.details.gap_backup = Some(GapBackup::new(status.history.clone(), backups.new_name(&next)));
+    next.details.gap_backup = Some(GapBackup::new(status.history.clone(), backups.new_name(&next, &Origin::Gap)));
     let work = Work { action: Action::Create, ..Work::default() };
-    backups.open(plan, next, work, Origin::Automatic("because the log archive has a gap"))
+    backups.open(plan, next, work, Origin::Gap)
 }
 
 fn forget_gap(backups: &Backups<'_>, plan: Plan) -> Decision {
@@ -94,4 +119,19 @@ fn forget_gap(backups: &Backups<'_>, plan: Plan) -> Decision {
     let mut next = backups.next_without_step();
     next.details.gap_backup = None;
     backups.write(plan, next, Action::Create, "the log archive leads from a backup to the present again".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::archive::with_target_time;
+
+    #[test]
+    fn only_a_latest_that_is_a_gap_backup_gets_a_warning() {
+        let latest = Work { backup: LATEST.to_owned(), ..Work::default() };
+        assert!(latest_note(&latest, "20300101-020000-4-gap").is_some());
+        assert_eq!(latest_note(&latest, "20300101-020000-4"), None);
+        let to_a_time = Work { from: Some(with_target_time(None, 5)), ..latest };
+        assert_eq!(latest_note(&to_a_time, "20300101-020000-4-gap"), None);
+    }
 }

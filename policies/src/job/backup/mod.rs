@@ -172,6 +172,8 @@ pub fn describe(work: &Work) -> String {
 enum Origin<'a> {
     /// The pilots start it themselves, for this reason.
     Automatic(&'a str),
+    /// The pilots take a backup to close a gap in the log archive.
+    Gap,
     Request {
         id: String,
         dry_run: bool,
@@ -191,9 +193,10 @@ impl Backups<'_> {
     }
 
     /// The name of the task that this write opens, which is also that of its backup.
-    fn new_name(&self, next: &Next) -> String {
+    fn new_name(&self, next: &Next, origin: &Origin<'_>) -> String {
         let time = i64::try_from(self.now).ok().and_then(|now| jiff::Timestamp::from_second(now).ok());
-        format!("{}-{}", time.unwrap_or_default().strftime("%Y%m%d-%H%M%S"), next.state.sequence)
+        let suffix = if matches!(origin, Origin::Gap) { archive::GAP_SUFFIX } else { "" };
+        format!("{}-{}{suffix}", time.unwrap_or_default().strftime("%Y%m%d-%H%M%S"), next.state.sequence)
     }
 
     fn write(&self, plan: Plan, next: Next, action: Action, fact: String) -> Decision {
@@ -201,7 +204,7 @@ impl Backups<'_> {
     }
 
     fn open(&self, plan: Plan, mut next: Next, mut work: Work, origin: Origin<'_>) -> Decision {
-        let name = self.new_name(&next);
+        let name = self.new_name(&next, &origin);
         let action = work.action;
         let id = OperationId::new(format!("{action}-{name}"));
         if action == Action::Create {
@@ -209,6 +212,7 @@ impl Backups<'_> {
         }
         let (why, request, dry_run) = match origin {
             Origin::Automatic(why) => (why, None, false),
+            Origin::Gap => ("because the log archive has a gap", None, false),
             Origin::Request { id, dry_run } => ("on request", Some(id), dry_run),
         };
         if action.restores() {

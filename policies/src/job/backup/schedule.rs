@@ -101,12 +101,16 @@ pub(super) fn failed_lately(backups: &Backups<'_>, action: Action, pause: u64) -
 }
 
 /// The oldest backup that neither `keep` nor `keepFor` covers. Damaged backups do not count towards `keep`, and the clock
-/// can only keep more.
+/// can only keep more. Nor do the backups for gaps count, or an accident would displace the backups from before it.
 fn expired<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
     let policy = &backups.cx.world.policy.backup;
     let (oldest, newer) = backups.state.complete.split_first()?;
     let keep = usize::try_from(policy.keep).unwrap_or(MOST_KEPT).max(1);
-    let is_surplus = newer.iter().filter(|backup| !backup.damaged).count() >= keep;
-    let is_recent = policy.keep_for.is_some_and(|age| backups.now.saturating_sub(oldest.created) < age.as_secs());
+    let counts = |backup: &&Summary| !backup.damaged && !archive::is_gap_backup(&backup.name);
+    let is_surplus = newer.iter().filter(counts).count() >= keep;
+    // With a log archive, a backup restores the times up to the next one.
+    let next = newer.iter().find(|backup| !backup.damaged).filter(|_| backups.details.archives_log);
+    let needed_until = next.map_or(oldest.created, |next| next.created.max(oldest.created));
+    let is_recent = policy.keep_for.is_some_and(|age| backups.now.saturating_sub(needed_until) < age.as_secs());
     (newer.len() >= MOST_KEPT || is_surplus && !is_recent).then_some(oldest)
 }

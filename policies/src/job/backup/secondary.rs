@@ -4,16 +4,20 @@ use crate::assess::primary;
 use crate::world::Context;
 use protocol::id::PilotName;
 
-/// The secondary, or what the backup waits for.
+/// The secondary, or what the backup waits for. It is the primary only if no other member has all the data.
 pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
     let leader = primary::current(cx).ok_or("no member is the primary")?;
+    let is_partial = |name: &PilotName| cx.world.admin(name).is_some_and(|report| report.partial_copy);
+    if cx.record.members.keys().all(|name| name == leader || is_partial(name)) {
+        return Ok(leader);
+    }
     let is_fit = |name: &PilotName| {
         let is_busy = cx.world.admin(name).is_some_and(|report| report.busy);
         primary::is_caught_up(cx, name) && !is_busy && !primary::is_terminating(cx, name)
     };
     let voters = cx.world.database_rules().voters(cx.world, cx.record);
     // Hand-overs prefer low ordinals. So the choice seldom changes, and the next backup reuses this member's chunks.
-    let fit = cx.record.members.keys().filter(|name| is_fit(name));
+    let fit = cx.record.members.keys().filter(|name| is_fit(name) && !is_partial(name));
     let chosen = fit.max_by_key(|name| (!voters.contains(name), name.ordinal())).ok_or("no secondary has caught up")?;
 
     let others = voters.iter().copied().filter(|name| *name != chosen);

@@ -1,6 +1,6 @@
 //! Takes the open task through its steps.
 
-use super::{Backups, Next, describe, outcome, progress, report, request, reseed, rule, secondary};
+use super::{Backups, Next, archive, describe, outcome, progress, report, request, reseed, rule, secondary};
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::restore::missing_members;
@@ -282,6 +282,7 @@ fn next_restore_step(
     let mut found = String::new();
     if let (Some(RestoreStep::Pin), Some(result)) = (restore.step, results.first()) {
         let (name, cluster_id) = restore::pin(result);
+        restore.notes.extend(archive::latest_note(&task.work, name));
         name.clone_into(&mut task.work.backup);
         restore.backup = Some(Summary { name: name.to_owned(), ..result.clone() });
         restore.cluster_id = cluster_id.map(str::to_owned);
