@@ -74,7 +74,7 @@ fn resource(database: &Database) -> String {
 
 fn scale_out(database: &Database) -> String {
     if database.has_equal_voters() {
-        "Adds one learner at a time, then promotes it".to_owned()
+        "Adds one member at a time, which votes once it has caught up".to_owned()
     } else if database.driver.capabilities().rebalances_itself {
         "Adds members; the database rebalances".to_owned()
     } else if database.runs(JobKind::Cleanup) {
@@ -86,7 +86,7 @@ fn scale_out(database: &Database) -> String {
 
 fn scale_in(database: &Database) -> String {
     if database.has_equal_voters() {
-        "Hands over leadership, then removes the member".to_owned()
+        format!("Hands over the {} role, then removes the member", database.driver.traits().terms.leader)
     } else if database.driver.capabilities().administered {
         "Moves shards and votes away first".to_owned()
     } else {
@@ -96,7 +96,7 @@ fn scale_in(database: &Database) -> String {
 
 fn restart(database: &Database) -> String {
     if database.has_equal_voters() {
-        "Keeps the quorum; the leader last, after a hand-over".to_owned()
+        format!("Keeps the quorum; the {} last, after a hand-over", database.driver.traits().terms.leader)
     } else if database.driver.capabilities().administered {
         "Holds replica allocation; managers last".to_owned()
     } else {
@@ -119,6 +119,8 @@ fn replacement(database: &Database) -> String {
 fn upgrade(database: &Database) -> String {
     if database.driver.traits().last_restart_finalizes {
         "Rolling, with version checks and an approval before the last member".to_owned()
+    } else if database.has_equal_voters() {
+        "Rolling, with version checks and an approval before the point of no return".to_owned()
     } else if database.driver.version_rules().is_none() {
         "Not checked".to_owned()
     } else if database.runs(JobKind::UpgradeSstables) {
@@ -132,6 +134,9 @@ fn backup(database: &Database) -> String {
     let how = match (database.driver.backups(), database.profile.backs_up_itself) {
         (None, _) => return "No".to_owned(),
         (Some(_), true) => "Scheduled snapshots, written by the server",
+        (Some(_), false) if database.profile.rendering.archives_log => {
+            "Scheduled, incremental, optionally encrypted; restores to a point in time"
+        }
         (Some(_), false) => "Scheduled, incremental, optionally encrypted",
     };
     format!("[{how}](docs/databases/{}/backup-restore.md)", database.profile.family)
