@@ -119,9 +119,8 @@ fn launcher_does_not_restart_a_voter_whose_files_have_vanished() {
     let current = leave_writes_on_one_secondary(&mut world);
     world.wipe_mongodb(current);
     pass(&mut world, 100_000);
-    assert!(world.marks.count("the start command refuses") > 0);
+    assert!(!world.database_runs(&pod(current)));
     assert_eq!(world.leading_pod(), None);
-    world.act(&Action::DeletePod(current));
     at_rest(&mut world, 900_000);
     only_this_member_is_new(&world, members, current);
 }
