@@ -175,6 +175,11 @@ impl Profile {
         Labels { database: self.name.to_owned(), instance: cluster.to_owned() }
     }
 
+    /// Whether the database has a log archive, and so restores to a point in time.
+    pub fn archives_log(&self) -> bool {
+        self.rendering.archives_log
+    }
+
     /// What selects this database in a suggested `pilot rbac` command, with a leading space. Empty for the default database.
     pub fn rbac_argument(&self) -> String {
         if self.is_default() { String::new() } else { format!(" --database={}", self.name) }

@@ -44,7 +44,7 @@ pub struct Features {
     /// The field `time` of `restoreFrom`, in RFC 3339.
     #[schemars(skip)]
     pub restore_time: Option<String>,
-    /// The start of the database's own cluster name, to which the pilots append a unique ID. Up to 53 letters, digits,
+    /// The database's own cluster name. Unless it names a replica set, the pilots append a unique ID. Up to 53 letters, digits,
     /// spaces and `-_.`. Choose it at creation: members do not start under another. Default: the cluster's name.
     #[schemars(regex(pattern = CLUSTER_NAME))]
     pub cluster_name: Option<String>,

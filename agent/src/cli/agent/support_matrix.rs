@@ -134,7 +134,7 @@ fn backup(database: &Database) -> String {
     let how = match (database.driver.backups(), database.profile.backs_up_itself) {
         (None, _) => return "No".to_owned(),
         (Some(_), true) => "Scheduled snapshots, written by the server",
-        (Some(_), false) if database.profile.rendering.archives_log => {
+        (Some(_), false) if database.profile.archives_log() => {
             "Scheduled, incremental, optionally encrypted; restores to a point in time"
         }
         (Some(_), false) => "Scheduled, incremental, optionally encrypted",
