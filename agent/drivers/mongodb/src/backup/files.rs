@@ -33,7 +33,7 @@ impl Moment {
     /// The moment of a server that is locked.
     pub(crate) async fn read(client: &mut Client) -> Result<Self, WireError> {
         let applied = server::applied(client).await?;
-        let end = server::last_entry(client).await?;
+        let end = server::last_written(client).await?;
         Ok(Self { history: server::history(client).await?, end, applied })
     }
 

@@ -45,6 +45,9 @@ pub(crate) struct Proof {
     pub(crate) items: usize,
     /// The number of collections in which `validate` has found a fault.
     pub(crate) invalid: usize,
+    /// Whether the default write concern named a mode, and is now `majority`.
+    #[serde(default)]
+    pub(crate) has_lost_write_mode: bool,
     /// For a part, what the switch puts in place.
     pub(crate) loaded: Vec<Loaded>,
     /// For a part, what the switch drops.

@@ -3,6 +3,8 @@
 //! It outlives its connection, and stops the member's replication. So its holder first leaves a note, and holds a file lock
 //! that ends with the holder. A note without a holder makes the next probe unlock the server.
 
+use super::need::Need;
+use super::server;
 use super::staging::{lock_file, try_lock_file};
 use crate::Mongo;
 use crate::volume::Files;
@@ -12,7 +14,7 @@ use std::fs::File;
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const NOTE: &str = "mongodb-locked";
 /// The code of the answer to `fsyncUnlock` from a server that is not locked.
@@ -20,6 +22,9 @@ const NOT_LOCKED: i32 = 20;
 /// How long the server may work on a request for the lock. It takes a checkpoint first.
 const LOCK_WITHIN: Duration = Duration::from_secs(600);
 const UNLOCK_WITHIN: Duration = Duration::from_secs(60);
+/// How often the holder asks whether the replica set needs the member.
+pub(super) const ASK_EVERY: Duration = Duration::from_secs(1);
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// What a probe can spare.
 const ABANDONED_WITHIN: Duration = Duration::from_secs(1);
 
@@ -32,6 +37,8 @@ pub(crate) enum LockError {
     Lock(WireError),
     #[error("MongoDB was restarted or unlocked while its files were read: {0}")]
     Lost(WireError),
+    #[error("the backup has given way: {0}")]
+    Needed(Need),
 }
 
 /// A locked server. If this is dropped, [`release_abandoned`] unlocks it.
@@ -41,6 +48,7 @@ pub(crate) struct Lock<'a> {
     pub(crate) client: Client,
     /// Whether an earlier holder may have left a lock. The server counts them.
     has_inherited: bool,
+    asked: Instant,
     _holder: File,
 }
 
@@ -51,7 +59,17 @@ impl<'a> Lock<'a> {
         // A new text renews the note's age.
         files.write_note(NOTE, &format!("{:08x}", rand::random::<u32>()))?;
         within(LOCK_WITHIN, client.admin(doc! { "fsync": 1, "lock": true })).await.map_err(LockError::Lock)?;
-        Ok(Self { files, client, has_inherited, _holder: holder })
+        Ok(Self { files, client, has_inherited, asked: Instant::now(), _holder: holder })
+    }
+
+    /// Fails if the replica set needs the member now. It asks only once in [`ASK_EVERY`].
+    pub(crate) async fn require_spare(&mut self) -> Result<(), LockError> {
+        if self.asked.elapsed() < ASK_EVERY {
+            return Ok(());
+        }
+        self.asked = Instant::now();
+        let need = within(ANSWER_WITHIN, server::need(&mut self.client)).await.map_err(LockError::Lost)?;
+        need.map_or(Ok(()), |need| Err(LockError::Needed(need)))
     }
 
     /// Unlocks the server. What was read from its files is consistent only if this succeeds.

@@ -7,6 +7,7 @@ pub(crate) mod catalog;
 pub(crate) mod files;
 pub(crate) mod handover;
 pub(crate) mod lock;
+pub(crate) mod need;
 mod offline;
 mod restore;
 pub(crate) mod selection;
@@ -196,7 +197,7 @@ impl Task<'_> {
     async fn primary(&self) -> Result<Client> {
         let access = &self.mongo.access;
         let endpoint = ask(server::primary(access, self.context.address)).await?;
-        ask(access.connect(&endpoint)).await
+        ask(access.connect_as_either(&endpoint)).await
     }
 
     async fn verify(&self, repository: &Repository) -> Result<()> {

@@ -25,6 +25,7 @@ const BEGUN: &str = "begun";
 const STAGED: &str = "staged";
 /// Replayed entries are on the volume as a file, in the oplog, and as the data that they write.
 const COPIES_OF_ENTRIES: u64 = 3;
+const NO_REPLAY_NOTE: &str = "writes after the backup are not replayed: to get them, restore to a time";
 const EXPIRY_NOTE: &str = "TTL indexes apply at once, so documents that have expired since the backup are deleted";
 
 /// What was staged.
@@ -115,6 +116,9 @@ async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
             let saved = saved_items(&repository, &backup, contents.host).await?;
             notes = plan_part(&part, &saved, &live)?;
         }
+    }
+    if target.is_none() {
+        notes.push(NO_REPLAY_NOTE.to_owned());
     }
     notes.push(EXPIRY_NOTE.to_owned());
     Ok(notes)
@@ -245,6 +249,11 @@ async fn describe(task: &Task<'_>, staged: &Staged) -> Result<Vec<String>> {
     let mut notes = vec![format!("{items} collections and views are staged, with all writes until {until}")];
     if *invalid > 0 {
         notes.push(format!("MongoDB finds faults in {invalid} collections: run `validate` on them afterwards"));
+    }
+    if staged.proof.has_lost_write_mode {
+        notes.push(
+            "the default write concern becomes `majority`, because the members' tags are not restored".to_owned(),
+        );
     }
     if !surplus.is_empty() {
         notes.extend(surplus_note(surplus, &live_items(task).await?));

@@ -1,10 +1,11 @@
 //! What backups and restores ask a server about its replica set and its oplog.
 
+use super::need::{self, Need};
 use crate::access::Access;
 use crate::archive::{point_of, timestamp_at};
 use crate::endpoint;
 use crate::wire::{Client, Endpoint, WireError, integer};
-use bson::{Document, doc};
+use bson::{Document, Timestamp, doc};
 use driver_core::backup::log::Point;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -21,7 +22,7 @@ pub(crate) struct Seniority {
 
 /// Where the primary listens, as the local member sees it.
 pub(crate) async fn primary(access: &Access, address: IpAddr) -> Result<Endpoint, WireError> {
-    let hello = Client::open(&endpoint(address), access.tls.as_deref()).await?.admin(doc! { "hello": 1 }).await?;
+    let hello = access.open(&endpoint(address)).await?.admin(doc! { "hello": 1 }).await?;
     if hello.get_bool("isWritablePrimary")? {
         return Ok(endpoint(address));
     }
@@ -36,10 +37,35 @@ pub(crate) async fn applied(client: &mut Client) -> Result<u64, WireError> {
         return Err(WireError::Unsafe("the member is neither primary nor secondary, so its data is unusable".into()));
     }
     let at = hello.get_document("lastWrite")?.get_document("opTime")?.get_timestamp("ts")?;
-    Ok((u64::from(at.time) << 32) | u64::from(at.increment))
+    Ok(position(at))
 }
 
-/// The last entry of the oplog. A secondary may not have applied it yet.
+fn position(at: Timestamp) -> u64 {
+    (u64::from(at.time) << 32) | u64::from(at.increment)
+}
+
+/// The last entry in a member's files. From 8.0 on, a secondary writes entries well before it applies them.
+pub(crate) async fn last_written(client: &mut Client) -> Result<Point, WireError> {
+    let shown = last_entry(client).await?;
+    let status = client.admin(doc! { "replSetGetStatus": 1 }).await?;
+    Ok(written(&status).filter(|written| written.position > shown.position).unwrap_or(shown))
+}
+
+fn written(status: &Document) -> Option<Point> {
+    let times = status.get_document("optimes").ok()?;
+    let at = times.get_document("writtenOpTime").ok()?;
+    let term = u64::try_from(integer(at, "t")?).ok()?;
+    let time = u64::try_from(times.get_datetime("lastWrittenWallTime").ok()?.timestamp_millis()).ok()?;
+    Some(Point::new(position(at.get_timestamp("ts").ok()?), term, time))
+}
+
+/// What the replica set would miss if this member were locked.
+pub(super) async fn need(client: &mut Client) -> Result<Option<Need>, WireError> {
+    let status = client.admin(doc! { "replSetGetStatus": 1 }).await?;
+    Ok(need::need(&status, &configuration(client).await?))
+}
+
+/// The last entry of the oplog. A secondary shows only what it has applied.
 pub(crate) async fn last_entry(client: &mut Client) -> Result<Point, WireError> {
     let last = find_entry(client, doc! { "find": OPLOG, "sort": { "$natural": -1 } }).await?;
     last.ok_or_else(|| WireError::Unreadable("the oplog has no last entry".to_owned()))
@@ -87,4 +113,17 @@ pub(crate) async fn version(client: &mut Client) -> Result<String, WireError> {
 pub(crate) async fn compatibility(client: &mut Client) -> Result<String, WireError> {
     let reply = client.admin(doc! { "getParameter": 1, "featureCompatibilityVersion": 1 }).await?;
     Ok(reply.get_document("featureCompatibilityVersion")?.get_str("version")?.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn written_entry_is_read_from_a_server_that_reports_it() {
+        let at = doc! { "ts": timestamp_at(0x5_0000_0002), "t": 3_i64 };
+        let times = doc! { "writtenOpTime": at.clone(), "lastWrittenWallTime": bson::DateTime::from_millis(5_250) };
+        assert_eq!(written(&doc! { "optimes": times }), Some(Point::new(0x5_0000_0002, 3, 5_250)));
+        assert_eq!(written(&doc! { "optimes": { "appliedOpTime": at } }), None);
+    }
 }

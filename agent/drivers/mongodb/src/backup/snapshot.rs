@@ -5,7 +5,8 @@
 
 use super::files::{self, Moment};
 use super::handover::MOMENT;
-use super::lock::Lock;
+use super::lock::{ASK_EVERY, Lock};
+use super::need::Need;
 use super::staging::{BACKUP, Staging};
 use super::{Task, ask, catalog, server};
 use crate::wire::Client;
@@ -55,6 +56,7 @@ impl Copied {
 }
 
 pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
+    require_indexes(&mut task.local().await?).await?;
     task.backups.remove_copy().await?;
     let bytes = live_size(task)?;
     if !files::has_room(&task.mongo.files, bytes) {
@@ -83,6 +85,15 @@ pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<(
     record_base(task, repository, &snapshot.moment).await?;
     let data = Staging::new(&task.mongo.files, BACKUP).data();
     send(task, repository, snapshot.manifest, &data).await
+}
+
+async fn require_indexes(client: &mut Client) -> Result<()> {
+    if matches!(ask(client.admin(doc! { "hello": 1 })).await?.get_bool("buildIndexes"), Ok(false)) {
+        return Err(Failure::permanent(
+            "the member has `buildIndexes: false`, so its backup would lack all indexes: add a member that builds them",
+        ));
+    }
+    Ok(())
 }
 
 fn live_size(task: &Task<'_>) -> Result<u64> {
@@ -126,21 +137,26 @@ async fn upload_in_place(task: &Task<'_>, repository: &Repository, bytes: u64) -
     require_secondary(&mut client, bytes).await?;
     catch_up(task, &mut client).await?;
     let mut lock = Lock::acquire(volume, client).await.map_err(Failure::transient)?;
-    let sent = send_locked(task, repository, &mut lock.client).await;
+    let sent = send_locked(task, repository, &mut lock).await;
     let mut client = lock.release().await.map_err(Failure::transient)?;
     let moment = sent?;
     await_commit(&mut client, &moment).await?;
     record_base(task, repository, &moment).await
 }
 
-async fn send_locked(task: &Task<'_>, repository: &Repository, client: &mut Client) -> Result<Moment> {
-    let moment = ask(Moment::read(client)).await?;
-    let manifest = describe(task, client, &moment).await?;
-    send(task, repository, manifest, &task.mongo.files.data_dir).await?;
-    Ok(moment)
+async fn send_locked(task: &Task<'_>, repository: &Repository, lock: &mut Lock<'_>) -> Result<Moment> {
+    let moment = ask(Moment::read(&mut lock.client)).await?;
+    let manifest = describe(task, &mut lock.client, &moment).await?;
+    let mut sending = std::pin::pin!(send(task, repository, manifest, &task.mongo.files.data_dir));
+    loop {
+        match timeout(ASK_EVERY, &mut sending).await {
+            Ok(result) => return result.map(|()| moment),
+            Err(_) => lock.require_spare().await.map_err(Failure::transient)?,
+        }
+    }
 }
 
-/// Waits until this member has every write that has been acknowledged so far.
+/// Waits until this member has every write that has been acknowledged so far, and fails if writes depend on it.
 async fn catch_up(task: &Task<'_>, client: &mut Client) -> Result<()> {
     let mut primary = task.primary().await?;
     let wanted = ask(server::applied(&mut primary)).await?;
@@ -151,7 +167,11 @@ async fn catch_up(task: &Task<'_>, client: &mut Client) -> Result<()> {
         }
         sleep(POLL_EVERY).await;
     }
-    Ok(())
+    match ask(server::need(client)).await? {
+        Some(need @ (Need::Election | Need::Majority)) => Err(Failure::transient(need)),
+        // A copy that ends before the lock's first question does a primary no harm.
+        Some(Need::Writes) | None => Ok(()),
+    }
 }
 
 /// Waits until no election can roll back anything in the copy.

@@ -6,12 +6,14 @@
 use super::{TaskError, failed, program};
 use crate::backup::staging::Staging;
 use crate::launch::Launch;
-use crate::wire::{Client, Endpoint};
+use crate::settings::oplog_megabytes;
+use crate::wire::{Client, Endpoint, WireError};
 use bson::doc;
 use serde_json::Value;
 use std::fs::{self, DirBuilder, File};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus, Stdio};
 use std::time::Duration;
@@ -33,6 +35,15 @@ const LAYOUT: [(&str, &str); 2] = [
     ("/directoryPerDB", "--directoryperdb"),
     ("/wiredTiger/engineConfig/directoryForIndexes", "--wiredTigerDirectoryForIndexes"),
 ];
+/// The settings that name a compressor, each with its flag. A journal is read only with the one that wrote it.
+const COMPRESSORS: [(&str, &str); 2] = [
+    ("/wiredTiger/engineConfig/journalCompressor", "--wiredTigerJournalCompressor"),
+    ("/wiredTiger/collectionConfig/blockCompressor", "--wiredTigerCollectionBlockCompressor"),
+];
+/// How long after its connections a dying server may end.
+const EXIT_WITHIN: Duration = Duration::from_secs(2);
+/// The signal with which the kernel ends a process for want of memory.
+const KILLED: i32 = 9;
 /// The exit status for data of another release.
 const WRONG_VERSION: i32 = 62;
 
@@ -80,7 +91,8 @@ impl PrivateServer {
         let deadline = Instant::now() + PRIMARY_WITHIN;
         loop {
             self.process.require_running()?;
-            let hello = self.client.admin(doc! { "hello": 1 }).await?;
+            let hello = self.client.admin(doc! { "hello": 1 }).await.map_err(TaskError::from);
+            let hello = self.checked(hello).await?;
             if hello.get_bool("isWritablePrimary").unwrap_or(false) {
                 return Ok(());
             }
@@ -90,6 +102,15 @@ impl PrivateServer {
             }
             sleep(POLL_EVERY).await;
         }
+    }
+
+    /// Turns a lost connection into a refusal if the server has died, because it would die again on the same work.
+    pub(super) async fn checked<T>(&mut self, result: Result<T, TaskError>) -> Result<T, TaskError> {
+        if matches!(result, Err(TaskError::Wire(WireError::Unreachable(_)))) {
+            sleep(EXIT_WITHIN).await;
+            self.process.require_running()?;
+        }
+        result
     }
 
     /// Stops the server, and fails unless it has written everything.
@@ -126,14 +147,10 @@ impl Process {
         for parameter in PARAMETERS {
             command.args(["--setParameter", parameter]);
         }
-        let storage = launch.overrides.get("storage");
-        for (setting, flag) in LAYOUT {
-            if storage.and_then(|storage| storage.pointer(setting)) == Some(&Value::Bool(true)) {
-                command.arg(flag);
-            }
-        }
+        command.args(launch.overrides.get("storage").map(storage_flags).unwrap_or_default());
         if mode == Mode::Member {
             command.arg(format!("--replSet={}", launch.replica_set));
+            command.args(oplog_megabytes(&launch.overrides).map(|size| format!("--oplogSize={size}")));
         }
         command.stdin(Stdio::null()).stdout(output).stderr(errors);
         let child = command.spawn().map_err(failed("run", Path::new("mongod")))?;
@@ -152,10 +169,13 @@ impl Process {
     }
 
     fn ended(&self, status: ExitStatus) -> TaskError {
-        let remedy = match status.code() {
-            Some(WRONG_VERSION) => "use the version of MongoDB that wrote the data",
-            Some(_) => "check the free space, and that `directoryPerDB` and `directoryForIndexes` fit the data",
-            None => "check that the container has 512 MiB of memory to spare",
+        let remedy = if status.code() == Some(WRONG_VERSION) {
+            "use the version of MongoDB that wrote the data"
+        } else if status.signal() == Some(KILLED) {
+            "check that the container has 512 MiB of memory to spare"
+        } else {
+            "check the free space, and that `directoryPerDB`, `directoryForIndexes` and `journalCompressor` are as when the \
+             data was written"
         };
         TaskError::Refused(format!(
             "MongoDB ended with {status} on the staged data: {remedy}. Its log is {}",
@@ -172,9 +192,37 @@ impl Drop for Process {
     }
 }
 
+/// The flags for what the user's section `storage` says about the files.
+fn storage_flags(storage: &Value) -> Vec<String> {
+    let mut flags = Vec::new();
+    for (setting, flag) in LAYOUT {
+        if storage.pointer(setting) == Some(&Value::Bool(true)) {
+            flags.push(flag.to_owned());
+        }
+    }
+    for (setting, flag) in COMPRESSORS {
+        if let Some(name) = storage.pointer(setting).and_then(Value::as_str) {
+            flags.push(format!("{flag}={name}"));
+        }
+    }
+    flags
+}
+
 /// Makes an empty directory that only this user can enter, and opens it.
 fn closed_directory(path: &Path) -> std::io::Result<File> {
     driver_core::volume::if_found(fs::remove_dir_all(path))?;
     DirBuilder::new().recursive(true).mode(0o700).create(path)?;
     File::open(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_opened_as_the_live_server_writes_them() {
+        let engine = serde_json::json!({ "journalCompressor": "zstd", "directoryForIndexes": false, "cacheSizeGB": 9 });
+        let storage = serde_json::json!({ "directoryPerDB": true, "wiredTiger": { "engineConfig": engine } });
+        assert_eq!(storage_flags(&storage), ["--directoryperdb", "--wiredTigerJournalCompressor=zstd"]);
+    }
 }

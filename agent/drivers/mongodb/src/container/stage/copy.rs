@@ -3,17 +3,20 @@
 use crate::backup::files::{self, Moment, RESERVE};
 use crate::backup::lock::{Lock, LockError};
 use crate::backup::server;
-use crate::backup::staging::Staging;
+use crate::backup::staging::{BACKUP, Staging};
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
 use crate::volume::Files;
-use crate::wire::{Client, within};
+use crate::wire::within;
 use driver_core::volume::ORDINARY;
-use std::io::{self, ErrorKind};
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
+/// The bytes that are copied between two chances to give up the lock.
+const PIECE: u64 = 32 << 20;
 
 /// Makes the copy, and does not sync it to disk. The server takes no writes meanwhile.
 pub(super) async fn under_lock(launch: &Launch, staging: &Staging<'_>) -> Result<Moment, TaskError> {
@@ -25,37 +28,47 @@ pub(super) async fn under_lock(launch: &Launch, staging: &Staging<'_>) -> Result
     }
     let endpoint = crate::endpoint(launch.address);
     let client = within(ANSWER_WITHIN, launch.access.connect_as_either(&endpoint)).await?;
-    let refused = |error: LockError| TaskError::Refused(error.to_string());
     let mut lock = Lock::acquire(volume, client).await.map_err(refused)?;
-    let moment = copy_locked(volume, staging, &mut lock.client).await;
+    let moment = copy_locked(volume, staging, &mut lock).await;
     lock.release().await.map_err(refused)?;
     moment
 }
 
-async fn copy_locked(volume: &Files, staging: &Staging<'_>, client: &mut Client) -> Result<Moment, TaskError> {
-    let moment = within(ANSWER_WITHIN, Moment::read(client)).await?;
+fn refused(error: LockError) -> TaskError {
+    TaskError::Refused(error.to_string())
+}
+
+async fn copy_locked(volume: &Files, staging: &Staging<'_>, lock: &mut Lock<'_>) -> Result<Moment, TaskError> {
+    let moment = within(ANSWER_WITHIN, Moment::read(&mut lock.client)).await?;
     let data = staging.data();
-    copy_files(volume, &data).map_err(failed("copy the data to", &data))?;
-    if within(ANSWER_WITHIN, server::last_entry(client)).await? != moment.end {
+    let unwritten = || failed("copy the data to", &data);
+    volume.volume().create_directories(&data).map_err(unwritten())?;
+    for (relative, source) in files::list(volume, &volume.data_dir).map_err(unwritten())? {
+        let mut input = volume.volume().open(&source).map_err(unwritten())?;
+        let mut output = create(volume, &data, &relative).map_err(unwritten())?;
+        // The kernel shares the blocks instead, where the file system can.
+        while io::copy(&mut (&mut input).take(PIECE), &mut output).map_err(unwritten())? > 0 {
+            // A recovery has no primary to begin with.
+            if staging.kind() == BACKUP {
+                lock.require_spare().await.map_err(refused)?;
+            }
+        }
+    }
+    if within(ANSWER_WITHIN, server::last_written(&mut lock.client)).await? != moment.end {
         return Err(TaskError::Refused("the oplog grew while the files were copied".to_owned()));
     }
     Ok(moment)
 }
 
-fn copy_files(files: &Files, data: &Path) -> io::Result<()> {
+fn create(files: &Files, data: &Path, relative: &str) -> io::Result<File> {
     let volume = files.volume();
-    volume.create_directories(data)?;
-    for (relative, source) in files::list(files, &files.data_dir)? {
-        // Creating it again would hide that the earlier files are gone.
-        if !volume.exists(data)? {
-            return Err(io::Error::new(ErrorKind::NotFound, "the copy was cancelled"));
-        }
-        let target = data.join(relative);
-        if let Some(parent) = target.parent().filter(|parent| *parent != data) {
-            volume.create_directories(parent)?;
-        }
-        // The kernel shares the blocks instead, where the file system can.
-        io::copy(&mut volume.open(&source)?, &mut volume.create(&target, ORDINARY)?)?;
+    // Creating it again would hide that the earlier files are gone.
+    if !volume.exists(data)? {
+        return Err(io::Error::new(ErrorKind::NotFound, "the copy was cancelled"));
     }
-    Ok(())
+    let target = data.join(relative);
+    if let Some(parent) = target.parent().filter(|parent| *parent != data) {
+        volume.create_directories(parent)?;
+    }
+    volume.create(&target, ORDINARY)
 }

@@ -2,8 +2,9 @@
 
 use super::switch::{self, durable};
 use crate::backup::catalog::{self, Namespace, STAGED, VIEW};
+use crate::backup::files::{self, RESERVE};
 use crate::backup::handover::{Loaded, Proof, Source};
-use crate::backup::selection::{Part, SelectionError};
+use crate::backup::selection::{Move, Part, SelectionError};
 use crate::container::TaskError;
 use crate::launch::Launch;
 use crate::wire::{Client, WireError, integer};
@@ -11,6 +12,8 @@ use bson::{Document, RawDocument, doc};
 
 /// The most documents in one batch. The server also ends one at 16 MiB.
 const BATCH: i32 = 20_000;
+/// A loaded collection is on the volume as itself, and in the oplog.
+const COPIES: u64 = 2;
 /// Keeps the server from replacing a zero timestamp with the time.
 const KEEP_TIMESTAMPS: &str = "bypassEmptyTsReplacement";
 /// The code for a field that the server does not know.
@@ -28,6 +31,7 @@ pub(super) async fn part(launch: &Launch, saved: &mut Client, task: &str, part: 
     switch::drop_staged(&mut live, STAGED).await?;
     let items = catalog::user_items(&mut live).await?;
     part.check_room(&targets, &items).map_err(refused)?;
+    require_space(launch, saved, &moves).await?;
     let mut loaded = Vec::new();
     for (number, one) in moves.iter().enumerate() {
         let listed = require(saved, &one.from.at).await?;
@@ -42,6 +46,31 @@ pub(super) async fn part(launch: &Launch, saved: &mut Client, task: &str, part: 
         loaded.push(Loaded { to: one.to.clone(), source });
     }
     Ok(Proof { items: loaded.len(), loaded, surplus: part.surplus(&targets, &items), ..Proof::default() })
+}
+
+/// A full volume would stop the live server. The other members' volumes hold no backup, so this one has the least room.
+async fn require_space(launch: &Launch, saved: &mut Client, moves: &[Move]) -> Result<(), TaskError> {
+    let mut bytes = 0;
+    for Move { from, .. } in moves.iter().filter(|one| one.from.kind != VIEW) {
+        let pipeline = vec![doc! { "$collStats": { "storageStats": {} } }];
+        let ask = doc! { "aggregate": from.at.name.as_str(), "pipeline": pipeline, "cursor": {} };
+        for report in saved.all(&from.at.database, ask).await? {
+            bytes += COPIES * used_bytes(&report).unwrap_or(0);
+        }
+    }
+    if files::has_room(&launch.files, bytes) {
+        return Ok(());
+    }
+    Err(TaskError::Refused(format!(
+        "the collections need {} MiB of free space beside the downloaded backup: expand the volumes, or name fewer",
+        bytes.saturating_add(RESERVE) >> 20
+    )))
+}
+
+/// What a collection and its indexes take on disk, without the room that deleted documents have left.
+fn used_bytes(report: &Document) -> Option<u64> {
+    let sizes = report.get_document("storageStats").ok()?;
+    u64::try_from(integer(sizes, "totalSize")? - integer(sizes, "freeStorageSize").unwrap_or(0)).ok()
 }
 
 async fn require(client: &mut Client, at: &Namespace) -> Result<Document, TaskError> {
@@ -78,7 +107,8 @@ async fn copy(
         return Err(TaskError::Refused(format!("{found} of {sent} documents of {from} have arrived: restore again")));
     }
 
-    let indexes = saved.all(&from.database, doc! { "listIndexes": from.name.as_str() }).await?;
+    let indexes =
+        saved.all(&from.database, doc! { "listIndexes": from.name.as_str(), "includeBuildUUIDs": true }).await?;
     let indexes = secondary_indexes(indexes, options);
     if !indexes.is_empty() {
         let build = doc! { "createIndexes": to.name.as_str(), "indexes": indexes, "commitQuorum": "majority" };
@@ -120,6 +150,8 @@ async fn copy_documents(
 
 /// What `createIndexes` needs for the indexes that `create` has not made.
 fn secondary_indexes(mut indexes: Vec<Document>, options: &Document) -> Vec<Document> {
+    // A build that had not ended may have been bound to fail, as a unique one over duplicates is.
+    indexes.retain(|index| !index.contains_key("buildUUID"));
     indexes.retain(|index| !index.contains_key("clustered") && !index.get_str("name").is_ok_and(|name| name == "_id_"));
     for index in &mut indexes {
         // It would inherit the collection's.
@@ -140,5 +172,16 @@ mod tests {
         assert_eq!(secondary_indexes(listed.clone(), &doc! {}), [doc! { "name": "a" }]);
         let indexes = secondary_indexes(listed, &doc! { "collation": { "locale": "fr" } });
         assert_eq!(indexes, [doc! { "name": "a", "collation": { "locale": "simple" } }]);
+    }
+
+    #[test]
+    fn index_that_was_still_being_built_is_left_out() {
+        let listed = vec![doc! { "buildUUID": "1", "spec": { "name": "b", "unique": true } }, doc! { "name": "a" }];
+        assert_eq!(secondary_indexes(listed, &doc! {}), [doc! { "name": "a" }]);
+    }
+
+    #[test]
+    fn space_of_deleted_documents_is_not_asked_for() {
+        assert_eq!(used_bytes(&doc! { "storageStats": { "totalSize": 900, "freeStorageSize": 600 } }), Some(300));
     }
 }

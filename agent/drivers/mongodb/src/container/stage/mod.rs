@@ -12,9 +12,10 @@ use crate::backup::handover::{MOMENT, OPENED, ORDER, Order, PROOF, Proof, REFUSE
 use crate::backup::server::{self, Seniority};
 use crate::backup::staging::{BACKUP, Staging};
 use crate::launch::Launch;
+use crate::settings::oplog_megabytes;
 use crate::users;
 use crate::volume::{FORM, Staged, new_member_id};
-use crate::wire::{WireError, integer};
+use crate::wire::{Client, WireError, integer};
 use bson::doc;
 use protocol::reseed::Reseed;
 use std::fs::File;
@@ -22,6 +23,10 @@ use std::time::Duration;
 
 /// The server's codes for a failover, a shutdown and a write that reached no majority in time.
 const PASSING: [i32; 8] = [64, 91, 189, 10107, 11600, 11602, 13435, 13436];
+/// The least size that `replSetResizeOplog` accepts.
+const LEAST_RESIZE_MB: i64 = 990;
+/// The server's codes for a collection that is locked, or has an index build or another change under way.
+const BUSY: [i32; 7] = [24, 46, 112, 117, 262, 12586, 12587];
 const CANCEL_CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// A task of `pilot mongodb` for a backup or a restore.
@@ -66,7 +71,7 @@ impl BackupTask {
 fn may_pass(error: &TaskError) -> bool {
     let TaskError::Wire(error) = error else { return false };
     matches!(error, WireError::Unreachable(_) | WireError::TimedOut | WireError::Denied(_))
-        || PASSING.iter().any(|code| error.has_code(*code))
+        || PASSING.iter().chain(&BUSY).any(|code| error.has_code(*code))
 }
 
 /// Stages an empty replica set with its users. No client ever finds it without passwords.
@@ -100,6 +105,7 @@ async fn stage_copy(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskEr
     let member = new_member_id();
     let mut server = replay::serve(launch, staging, member, &moment, moment.end, Seniority::default()).await?;
     replay::correct_counts(&mut server.client, &moment, moment.end).await?;
+    replay::reset_write_mode(&mut server.client).await?;
     finish(launch, staging, server, member).await
 }
 
@@ -133,18 +139,37 @@ async fn stage_restore(launch: &Launch, staging: &Staging<'_>) -> Result<(), Tas
 async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<Proof, TaskError> {
     let member = new_member_id();
     let mut server = replay::serve(launch, staging, member, &order.moment, order.target, order.seniority).await?;
-    let client = &mut server.client;
     if let Some(part) = &order.part {
-        return load::part(launch, client, &order.task, part).await;
+        let proof = load::part(launch, &mut server.client, &order.task, part).await;
+        return server.checked(proof).await;
     }
+    let proof = prove_whole(&mut server.client, order).await;
+    let proof = server.checked(proof).await?;
+    finish(launch, staging, server, member).await?;
+    Ok(proof)
+}
+
+async fn prove_whole(client: &mut Client, order: &Order) -> Result<Proof, TaskError> {
+    let has_lost_write_mode = replay::reset_write_mode(client).await?;
     // The backup may have been taken while a failed restore's collections were left.
     switch::drop_staged(client, catalog::STAGED).await?;
     let invalid = replay::correct_counts(client, &order.moment, order.target).await?;
     let history = server::history(client).await?;
     let term = server::seniority(client).await?.term;
     let items = catalog::user_items(client).await?.len();
-    finish(launch, staging, server, member).await?;
-    Ok(Proof { history, term, items, invalid, ..Proof::default() })
+    Ok(Proof { history, term, items, invalid, has_lost_write_mode, ..Proof::default() })
+}
+
+/// Copied data brings its own oplog, which may be smaller than this cluster's settings ask for.
+async fn enlarge_oplog(launch: &Launch, server: &mut PrivateServer) -> Result<(), WireError> {
+    let Some(wanted) = oplog_megabytes(&launch.overrides).filter(|size| *size >= LEAST_RESIZE_MB) else {
+        return Ok(());
+    };
+    let statistics = server.client.run("local", doc! { "collStats": "oplog.rs" }).await?;
+    if integer(&statistics, "maxSize").is_some_and(|bytes| (bytes >> 20) < wanted) {
+        server.client.admin(doc! { "replSetResizeOplog": 1, "size": wanted }).await?;
+    }
+    Ok(())
 }
 
 /// Takes the turn, and removes what an earlier attempt has built.
@@ -165,13 +190,28 @@ async fn finish(
     if let Some(pilot) = &launch.access.credentials {
         users::set_up(&mut server.client, pilot, launch.superuser.as_deref()).await?;
     }
+    enlarge_oplog(launch, &mut server).await?;
     // A reconfiguration must list the server itself. The stored document is read only at the next start.
     let change = doc! { "$set": { "members.0.host": launch.host.as_str() }, "$inc": { "version": 1 } };
-    let update = doc! { "update": replay::CONFIGURATION, "updates": [{ "q": {}, "u": change }] };
+    let mut update = doc! { "update": replay::CONFIGURATION, "updates": [{ "q": {}, "u": change }] };
+    // The data's default may ask for more members than this one.
+    update.insert("writeConcern", doc! { "w": 1 });
     if integer(&server.client.run("local", update).await?, "nModified") != Some(1) {
         return Err(TaskError::Refused("the staged data has no replica set configuration".to_owned()));
     }
     server.stop().await?;
     let staged = Staged { member, version: installed_version(launch)?.to_string() };
     launch.files.mark_staged(staging.kind(), &staged).map_err(failed("write to", &staging.directory()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn index_build_on_a_target_delays_the_switch_and_does_not_end_it() {
+        let answer = |code| TaskError::Wire(WireError::Server { code, message: String::new() });
+        assert!(may_pass(&answer(12587)));
+        assert!(!may_pass(&answer(11000)));
+    }
 }

@@ -3,6 +3,7 @@
 //! A standalone server appends the archived entries to the oplog and replaces the configuration. The next start applies
 //! them as after any crash, so transactions and index builds are left to MongoDB: what has not committed stays unapplied.
 
+use super::switch::durable;
 use crate::archive::timestamp_at;
 use crate::backup::catalog;
 use crate::backup::files::Moment;
@@ -44,17 +45,9 @@ pub(super) async fn serve(
     live: Seniority,
 ) -> Result<PrivateServer, TaskError> {
     let mut standalone = PrivateServer::start(launch, staging, Mode::Standalone).await?;
-    let client = &mut standalone.client;
-    require_end(client, moment.end, "the copied oplog does not end where it did under the lock").await?;
-    if target != moment.end {
-        let entries = staging.path(ENTRIES);
-        append(client, &entries).await?;
-        fs::remove_file(&entries).map_err(failed("remove", &entries))?;
-        require_end(client, target, "the oplog does not end at the target after the archived entries").await?;
-    }
-    // The next start would cut the oplog there. It has no holes, because the server was locked.
-    empty(client, "replset.oplogTruncateAfterPoint").await?;
-    found_set(client, &launch.replica_set, member, target, live).await?;
+    let extended = extend_oplog(&mut standalone.client, staging, moment, target).await;
+    standalone.checked(extended).await?;
+    found_set(&mut standalone.client, &launch.replica_set, member, target, live).await?;
     standalone.stop().await?;
 
     let mut primary = PrivateServer::start(launch, staging, Mode::Member).await?;
@@ -63,6 +56,23 @@ pub(super) async fn serve(
         return Err(TaskError::Refused("MongoDB has dropped the last entries of the staged oplog".to_owned()));
     }
     Ok(primary)
+}
+
+async fn extend_oplog(
+    client: &mut Client,
+    staging: &Staging<'_>,
+    moment: &Moment,
+    target: Point,
+) -> Result<(), TaskError> {
+    require_end(client, moment.end, "the copied oplog does not end where it did under the lock").await?;
+    if target != moment.end {
+        let entries = staging.path(ENTRIES);
+        append(client, &entries).await?;
+        fs::remove_file(&entries).map_err(failed("remove", &entries))?;
+        require_end(client, target, "the oplog does not end at the target after the archived entries").await?;
+    }
+    // The next start would cut the oplog there. It has no holes, because the server was locked.
+    Ok(empty(client, "replset.oplogTruncateAfterPoint").await?)
 }
 
 async fn require_end(client: &mut Client, end: Point, problem: &str) -> Result<(), TaskError> {
@@ -160,6 +170,28 @@ fn configuration(old: &Document, name: &str, member: u32, live: Seniority) -> Do
     doc! { "_id": name, "version": version, "protocolVersion": 1_i64, "members": members, "settings": settings }
 }
 
+/// Replaces a default write concern that names a mode of the old set, under which every write would fail.
+///
+/// Returns whether there was one.
+pub(super) async fn reset_write_mode(client: &mut Client) -> Result<bool, WireError> {
+    let defaults = client.admin(doc! { "getDefaultRWConcern": 1 }).await?;
+    let Some(concern) = without_mode(&defaults) else { return Ok(false) };
+    client.admin(durable(doc! { "setDefaultRWConcern": 1, "defaultWriteConcern": concern })).await?;
+    Ok(true)
+}
+
+fn without_mode(defaults: &Document) -> Option<Document> {
+    let mut concern = defaults.get_document("defaultWriteConcern").ok()?.clone();
+    if !concern.contains_key("w")
+        || integer(&concern, "w").is_some()
+        || concern.get_str("w").is_ok_and(|w| w == "majority")
+    {
+        return None;
+    }
+    concern.insert("w", "majority");
+    Some(concern)
+}
+
 /// Corrects the counts that `estimatedDocumentCount` returns, which a replay does not keep up.
 ///
 /// Returns the number of collections in which the server finds a fault on the way.
@@ -229,5 +261,14 @@ mod tests {
         assert!(settings.contains_key("electionTimeoutMillis") && !settings.contains_key("getLastErrorModes"));
         assert_eq!(integer(&new, "version"), Some(9 + LEAD));
         assert!(!new.to_string().contains("old"));
+    }
+
+    #[test]
+    fn default_write_concern_loses_only_a_mode() {
+        let reset = |concern: Document| without_mode(&doc! { "defaultWriteConcern": concern });
+        assert_eq!(reset(doc! { "w": "zones", "wtimeout": 5 }), Some(doc! { "w": "majority", "wtimeout": 5 }));
+        assert_eq!(reset(doc! { "w": "majority" }), None);
+        assert_eq!(reset(doc! { "w": 3 }), None);
+        assert_eq!(without_mode(&doc! {}), None);
     }
 }
