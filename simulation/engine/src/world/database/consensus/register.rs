@@ -19,7 +19,7 @@ impl World {
 
     /// D-REG: no leader serves a keyspace that lacks an acknowledged write. Unlike the log's own check, this spans clusters, so it
     /// also finds an empty keyspace.
-    pub(crate) fn judge_register(&mut self) {
+    pub(crate) fn judge_served_writes(&mut self) {
         let Some(&needed) = self.consensus.writes.keys().next_back() else { return };
         if let Some(leader) = self.leader(&self.peers()).filter(|leader| leader.entries < needed) {
             let why = format!("{} serves {} entries, and entry {needed} was acknowledged", leader.pod, leader.entries);

@@ -68,7 +68,7 @@ impl World {
         self.let_processes_go_on(Self::turn_of);
         self.look_around();
         self.drop_interrupted_copies();
-        self.judge_register();
+        self.judge_served_writes();
         self.judge_retired_members_are_stopped();
     }
 

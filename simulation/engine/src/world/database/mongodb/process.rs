@@ -71,7 +71,7 @@ impl World {
         self.follow_compatibility();
         self.look_around();
         self.drop_interrupted_copies();
-        self.judge_register();
+        self.judge_served_writes();
         self.judge_retired_members_are_stopped();
     }
 
