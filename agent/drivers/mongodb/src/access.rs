@@ -1,6 +1,8 @@
 //! How the pilot logs in.
 
+use crate::certificate::Bundle;
 use crate::wire::{Client, Endpoint, WireError};
+use bson::doc;
 use driver_core::credentials::Credentials;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -14,6 +16,9 @@ const LONGEST_KEY_FILE: u64 = 16 << 10;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Access {
     pub(crate) tls: Option<PathBuf>,
+    /// The copy of that Secret as the local server has loaded it.
+    #[serde(default)]
+    pub(crate) loaded_tls: Option<PathBuf>,
     pub(crate) credentials: Option<PathBuf>,
     pub(crate) key_file: Option<PathBuf>,
 }
@@ -32,9 +37,28 @@ pub(crate) enum KeyError {
 }
 
 impl Access {
+    /// Connects without logging in. A server that has not loaded a changed Secret may accept only the last certificate.
+    pub(crate) async fn open(&self, endpoint: &Endpoint) -> Result<Client, WireError> {
+        // With TLS 1.3, a refused client certificate shows only in the first command.
+        if let Some(last) = self.superseded_tls()
+            && let Ok(mut client) = Client::open(endpoint, Some(last)).await
+            && client.admin(doc! { "ping": 1 }).await.is_ok()
+        {
+            return Ok(client);
+        }
+        Client::open(endpoint, self.tls.as_deref()).await
+    }
+
+    fn superseded_tls(&self) -> Option<&Path> {
+        let secret = self.tls.as_deref()?;
+        let copy = self.loaded_tls.as_deref()?;
+        let loaded = Bundle::read(copy).ok()?;
+        (Bundle::read(secret).ok() != Some(loaded)).then_some(copy)
+    }
+
     /// Connects as the pilot's user.
     pub(crate) async fn connect(&self, endpoint: &Endpoint) -> Result<Client, WireError> {
-        let mut client = Client::open(endpoint, self.tls.as_deref()).await?;
+        let mut client = self.open(endpoint).await?;
         if let Some(secret) = &self.credentials {
             client.log_in("admin", &read_user(secret)?).await?;
         }
@@ -43,7 +67,7 @@ impl Access {
 
     /// Connects as members do, with the key. That needs no stored user, and allows everything.
     pub(crate) async fn connect_as_member(&self, endpoint: &Endpoint) -> Result<Client, WireError> {
-        let mut client = Client::open(endpoint, self.tls.as_deref()).await?;
+        let mut client = self.open(endpoint).await?;
         if let Some(path) = &self.key_file {
             let password = read_key(path).map_err(|error| WireError::Denied(error.to_string()))?;
             client.log_in("local", &Credentials { username: "__system".to_owned(), password }).await?;
@@ -76,7 +100,8 @@ pub(crate) fn read_key(path: &Path) -> Result<String, KeyError> {
 /// The server reads the file as YAML, and ignores white space within a key.
 fn first_key(text: &str) -> Option<String> {
     let lines: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
-    let compact: String = lines.concat().split_whitespace().collect();
+    let contents = lines.iter().filter_map(|line| line.split(" #").next());
+    let compact: String = contents.flat_map(str::split_whitespace).collect();
     let mut keys = compact.split(['-', '[', ']', ',', '"', '\'', '|', '>']).filter(|key| !key.is_empty());
     let is_list = compact.starts_with(['-', '[']);
     let key = keys.next()?;
@@ -94,8 +119,27 @@ mod tests {
         for text in ["abc+\n12/=\n", "# old\n- abc+12/=\n- second\n", "[\"abc+12/=\", second]", "'abc+12/='"] {
             assert_eq!(first_key(text).as_deref(), Some("abc+12/="), "{text}");
         }
+        assert_eq!(first_key("- abc+12/= # old\n- second # new\n").as_deref(), Some("abc+12/="));
         for text in ["", "short", "secret-with-dashes", "under_score"] {
             assert_eq!(first_key(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn loaded_certificate_is_tried_only_while_the_secret_differs() {
+        let folder = tempfile::tempdir().unwrap();
+        let secret = folder.path();
+        let copy = secret.join(crate::certificate::LOADED);
+        for name in ["tls.crt", "tls.key", "ca.crt"] {
+            std::fs::write(secret.join(name), name).unwrap();
+        }
+        let access = Access { tls: Some(secret.to_owned()), loaded_tls: Some(copy.clone()), ..Access::default() };
+        assert_eq!(access.superseded_tls(), None);
+        Bundle::read(secret).unwrap().mark_loaded(secret).unwrap();
+        assert_eq!(access.superseded_tls(), None);
+        std::fs::write(secret.join("ca.crt"), "another authority").unwrap();
+        assert_eq!(access.superseded_tls(), Some(copy.as_path()));
+        std::fs::remove_file(secret.join("tls.key")).unwrap();
+        assert_eq!(access.superseded_tls(), Some(copy.as_path()));
     }
 }

@@ -130,18 +130,11 @@ impl Mongo {
                 let remove = |set: &ReplicaSet| membership::remove_abandoned(set, id);
                 self.follow(address, &remove).await.map(drop)
             }
-            Task::SetUpUsers => within(WRITE_WITHIN, self.set_up_user(address)).await,
+            Task::SetUpUsers => within(WRITE_WITHIN, users::repair(&self.access, &endpoint(address))).await,
             Task::Finalize(line) => within(FINALIZE_WITHIN, self.finalize(*line, address)).await,
             _ => return Err(AdminError::NoSuchCall(name.to_owned())),
         };
         result.map_err(|error| failed(name.replace('-', " "), error))
-    }
-
-    /// The superuser keeps its password, which its owner may have changed.
-    async fn set_up_user(&self, address: IpAddr) -> Result<(), WireError> {
-        let Some(pilot) = &self.access.credentials else { return Ok(()) };
-        let mut client = self.access.connect_as_member(&endpoint(address)).await?;
-        users::set_up(&mut client, pilot, None).await
     }
 
     async fn finalize(&self, line: Line, address: IpAddr) -> Result<(), WireError> {

@@ -48,6 +48,12 @@ impl Launch {
         let tls = if self.access.tls.is_some() { "with" } else { "without" };
         format!("{} in {}, {passwords} passwords, {tls} TLS", self.host, self.replica_set)
     }
+
+    /// Whether the member has kept the settings in this note. An adopted member's host may have been a wrong guess.
+    pub(crate) fn fits(&self, noted: &str) -> bool {
+        let own = self.known_as();
+        if self.adopted { own.split(' ').skip(1).eq(noted.split(' ').skip(1)) } else { own == noted }
+    }
 }
 
 impl Mongo {

@@ -13,6 +13,7 @@ mod details;
 mod election;
 mod entry;
 mod launch;
+mod own_entry;
 mod prepare;
 mod primary;
 mod probe;
@@ -107,6 +108,7 @@ impl Mongo {
             overrides,
             access: Access {
                 tls: settings.client_tls(),
+                loaded_tls: Some(settings.config.join(certificate::LOADED)),
                 credentials: settings.credentials.clone(),
                 key_file: settings.key_file.clone(),
             },
@@ -128,9 +130,9 @@ impl Mongo {
         self.shared().installed.clone()
     }
 
-    /// Connects to the member at this address as the pilot's user.
+    /// Connects to the member at this address. A locked member does not learn of a new password, so the key must do too.
     async fn connect(&self, address: IpAddr) -> Result<Client, WireError> {
-        self.access.connect(&endpoint(address)).await
+        self.access.connect_as_either(&endpoint(address)).await
     }
 
     /// Reads or writes the volume on a thread that may block.
@@ -206,8 +208,16 @@ impl Driver for Mongo {
     }
 
     fn stopped(&self) -> DatabaseState {
+        // The next container may give its process the same ID.
+        if let Ok(mut watched) = self.watched.try_lock() {
+            *watched = None;
+        }
         self.process_has_ended();
         DatabaseState::bare(DatabasePhase::Stopped)
+    }
+
+    fn launcher_is_unreachable(&self, address: IpAddr) {
+        self.check_for_end(SocketAddr::new(address, PORT));
     }
 
     fn figures(&self) -> Vec<Figure> {

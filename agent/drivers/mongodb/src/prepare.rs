@@ -1,13 +1,13 @@
 //! What is checked and done before a start.
 
 use crate::access::{KeyError, read_key};
+use crate::certificate::{self, Unfit};
 use crate::launch::{Launch, MAY_FORM, SEEDS};
 use crate::primary::{Primary, refuse_alias};
 use crate::volume::{Files, KNOWN_AS, SYNCING, identity, new_member_id};
 use crate::wire::WireError;
 use crate::{Mongo, endpoint};
 use driver_core::credentials::{Credentials, CredentialsError};
-use driver_core::tls::mounted::{Mounted, TlsError};
 use driver_core::volume::{ORDINARY, Volume};
 use driver_core::{RenderError, StartContext, StartKind};
 use std::io;
@@ -26,9 +26,7 @@ pub(crate) enum NotReady {
     #[error(transparent)]
     Key(#[from] KeyError),
     #[error(transparent)]
-    Tls(#[from] TlsError),
-    #[error("the certificate is not valid for {0}: add `*.{1}` to its DNS names")]
-    HostName(String, String),
+    Certificate(#[from] Unfit),
     #[error(
         "this member would start as {0}, which is not how the others know it: revert the change to the headless Service, \
          the replica set's name, `authentication` or `tls`. To change those, restore a backup into a new cluster"
@@ -63,7 +61,7 @@ impl Mongo {
         self.shared().replica_set = Some(launch.replica_set.clone());
         check_secrets(&launch)?;
         let found = self.on_volume(inspect).await?;
-        if found.has_data && found.known_as.is_some_and(|known_as| known_as != launch.known_as()) {
+        if found.has_data && found.known_as.is_some_and(|known_as| !launch.fits(&known_as)) {
             return Err(NotReady::Changed(launch.known_as()));
         }
         let mut seeds = context.seeds.clone();
@@ -114,14 +112,7 @@ fn check_secrets(launch: &Launch) -> Result<(), NotReady> {
     if let Some(path) = &launch.access.key_file {
         read_key(path)?;
     }
-    let Some(secret) = &launch.access.tls else { return Ok(()) };
-    let names = Mounted::read(secret)?.own()?.names();
-    let Some(domain) = &launch.domain else { return Ok(()) };
-    let host = format!("{}.{domain}", launch.name);
-    if names.contains(&host) || names.contains(&format!("*.{domain}")) {
-        return Ok(());
-    }
-    Err(NotReady::HostName(host, domain.clone()))
+    Ok(certificate::check(launch)?)
 }
 
 #[cfg(test)]
@@ -171,5 +162,16 @@ mod tests {
         std::fs::write(pod.at("data/WiredTiger.turtle"), "x").unwrap();
         mongo.files.write_note(KNOWN_AS, &before.known_as()).unwrap();
         assert!(matches!(mongo.get_ready(&context).await, Err(NotReady::Changed(_))));
+    }
+
+    #[test]
+    fn only_an_adopted_members_domain_can_be_corrected() {
+        let noted = Launch::example().known_as();
+        let mut launch = Launch { host: "orders-1.orders:27017".to_owned(), ..Launch::example() };
+        assert!(!launch.fits(&noted));
+        launch.adopted = true;
+        assert!(launch.fits(&noted));
+        launch.access.key_file = Some("/key".into());
+        assert!(!launch.fits(&noted));
     }
 }

@@ -114,7 +114,7 @@ impl Primary<'_> {
 
     /// Pod addresses are reused, also by other replica sets of the same name.
     async fn greet(&self, server: &Endpoint) -> Result<Document, WireError> {
-        let mut client = Client::open(server, self.launch.access.tls.as_deref()).await?;
+        let mut client = self.launch.access.open(server).await?;
         let hello = client.admin(doc! { "hello": 1 }).await?;
         let has_name = hello.get_str("setName").is_ok_and(|name| name == self.launch.replica_set);
         let host = hello.get_str("me").unwrap_or_default();

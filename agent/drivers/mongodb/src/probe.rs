@@ -4,7 +4,7 @@ use crate::details::{Details, oplog_end};
 use crate::view::{View, is_set};
 use crate::volume::{Files, MEMBER, SYNCING, identity};
 use crate::wire::{Client, Endpoint, WireError, code, integer, within};
-use crate::{Mongo, endpoint};
+use crate::{Mongo, endpoint, own_entry, users};
 use bson::doc;
 use std::io;
 use std::net::IpAddr;
@@ -20,6 +20,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 const LOGIN_EVERY: Duration = Duration::from_secs(60);
 /// The same while its user is refused.
 const RETRY_LOGIN_EVERY: Duration = Duration::from_secs(3);
+/// Between two reminders to a server that has not found its own entry.
+const REMIND_EVERY: Duration = Duration::from_secs(2);
 
 /// Why a probe has no result.
 #[derive(Debug, thiserror::Error)]
@@ -62,11 +64,19 @@ pub(crate) struct Prober {
     notes: Option<Notes>,
     version: Option<String>,
     last_quorum: Option<Instant>,
+    last_reminder: Option<Instant>,
 }
 
 impl Prober {
     pub(crate) fn new(address: IpAddr) -> Self {
-        Self { server: endpoint(address), session: None, notes: None, version: None, last_quorum: None }
+        Self {
+            server: endpoint(address),
+            session: None,
+            notes: None,
+            version: None,
+            last_quorum: None,
+            last_reminder: None,
+        }
     }
 
     /// The observation lacks what [`Details`] adds.
@@ -78,6 +88,7 @@ impl Prober {
         let is_denied = matches!(session.login, Login::Denied(_));
         let view = within(ANSWER_WITHIN, read_view(&mut session.client, is_denied)).await?;
         let notes = self.update_notes(mongo, &view).await?;
+        self.remind(mongo, &view, notes.member).await;
         let id = identity(notes.member.ok_or(ProbeError::Unnamed)?);
         let mut seen = Observation::new(id, view.own_state, view.members()?);
         seen.term = integer(&view.status, "term").and_then(|term| u64::try_from(term).ok());
@@ -86,6 +97,7 @@ impl Prober {
         if is_set(&view.status, "tooStale") {
             seen.is_stale = within(ANSWER_WITHIN / 2, is_behind_primary(mongo, &seen)).await.unwrap_or(false);
         }
+        seen.lacks_indexes = view.lacks_indexes(&seen.id);
         seen.lacks_user = session.login == Login::Member;
         if let Login::Denied(why) = &session.login {
             seen.denied = Some(why.clone());
@@ -102,6 +114,21 @@ impl Prober {
         }
         self.session = session.client.is_usable().then_some(session);
         Ok(seen)
+    }
+
+    async fn remind(&mut self, mongo: &Mongo, view: &View, member: Option<u32>) {
+        if self.last_reminder.is_some_and(|at| at.elapsed() < REMIND_EVERY) {
+            return;
+        }
+        let Some(reminder) = own_entry::reminder(view, member, &mongo.name) else { return };
+        if self.last_reminder.replace(Instant::now()).is_none() {
+            tracing::warn!(
+                "the server's host does not lead to it yet: if this lasts, check DNS and the headless Service"
+            );
+        }
+        if let Err(error) = within(ANSWER_WITHIN / 4, own_entry::remind(&mongo.access, &self.server, reminder)).await {
+            tracing::debug!(%error, "cannot make the server look for its own entry");
+        }
     }
 
     /// Reads the details on the last probe's connection.
@@ -162,8 +189,11 @@ async fn log_in(mongo: &Mongo, server: &Endpoint) -> Result<Session, WireError> 
     let session = |client, login, lasts: Duration| Session { client, login, until: Instant::now() + lasts };
     let refusal = match mongo.access.connect(server).await {
         Ok(mut client) => match client.admin(doc! { "replSetGetConfig": 1 }).await {
-            // A user that exists already may lack the pilot's role.
             Err(error) if error.has_code(code::UNAUTHORIZED) => error,
+            // A user that exists already may lack the pilot's role.
+            _ if mongo.access.credentials.is_some() && !users::has_role(&mut client).await? => {
+                WireError::Denied("the user lacks the pilot's role".to_owned())
+            }
             Ok(_) | Err(_) => return Ok(session(client, Login::Pilot, LOGIN_EVERY)),
         },
         Err(error @ (WireError::Denied(_) | WireError::Server { .. })) => error,
@@ -172,7 +202,7 @@ async fn log_in(mongo: &Mongo, server: &Endpoint) -> Result<Session, WireError> 
     match mongo.access.connect_as_member(server).await {
         Ok(client) if mongo.access.key_file.is_some() => Ok(session(client, Login::Member, RETRY_LOGIN_EVERY)),
         Ok(_) | Err(WireError::Denied(_) | WireError::Server { .. }) => {
-            let client = Client::open(server, mongo.access.tls.as_deref()).await?;
+            let client = mongo.access.open(server).await?;
             Ok(session(client, Login::Denied(refusal.to_string()), RETRY_LOGIN_EVERY))
         }
         Err(error) => Err(error),
@@ -202,5 +232,7 @@ pub(crate) async fn compatibility(client: &mut Client) -> Result<Compatibility, 
     let line = |field: &str| fcv.get_str(field).ok().and_then(Line::parse);
     let version =
         line("version").ok_or_else(|| WireError::Unreadable("it names no compatibility version".to_owned()))?;
-    Ok(Compatibility::new(version, line("targetVersion")))
+    let mut compatibility = Compatibility::new(version, line("targetVersion"));
+    compatibility.previous = line("previousVersion");
+    Ok(compatibility)
 }

@@ -131,8 +131,9 @@ impl Settings {
             return Overrides::new();
         }
         match serde_saphyr::from_str::<Overrides>(text) {
-            Ok(overrides) => {
+            Ok(mut overrides) => {
                 check_section("", &overrides, errors);
+                normalize(&mut overrides);
                 overrides
             }
             Err(error) => {
@@ -151,6 +152,24 @@ impl Settings {
     pub(crate) fn client_tls(&self) -> Option<PathBuf> {
         self.tls.client.as_ref().map(|certificate| certificate.secret.clone())
     }
+}
+
+/// The server refuses a section without a value, and reads a quoted flag as a flag.
+fn normalize(section: &mut Overrides) {
+    section.retain(|_, value| !value.is_null());
+    for value in section.values_mut() {
+        if let Value::Object(inner) = value {
+            normalize(inner);
+        } else if let Some(flag) = value.as_str().and_then(|text| text.parse::<bool>().ok()) {
+            *value = Value::Bool(flag);
+        }
+    }
+}
+
+/// The user's `replication.oplogSizeMB`. The server applies it only when it creates the oplog.
+pub(crate) fn oplog_megabytes(overrides: &Overrides) -> Option<i64> {
+    let size = overrides.get("replication")?.get("oplogSizeMB")?;
+    size.as_i64().or_else(|| size.as_str()?.parse().ok())
 }
 
 fn check_section(prefix: &str, section: &Overrides, errors: &mut Vec<String>) {
@@ -189,5 +208,14 @@ mod tests {
         let errors = Settings { overrides, credentials: Some("/s".into()), ..valid() }.validate().unwrap_err();
         assert_eq!(errors.lines().count(), 3, "{errors}");
         assert!(errors.contains("the pilot sets `net.port` itself") && errors.contains("`key_file`"), "{errors}");
+    }
+
+    #[test]
+    fn overrides_are_read_as_the_server_reads_them() {
+        let text = "systemLog:\n  component:\nstorage: {directoryPerDB: 'true'}\nreplication: {oplogSizeMB: '2048'}";
+        let overrides = Settings { overrides: Some(text.into()), ..valid() }.validate().unwrap();
+        assert_eq!(overrides["systemLog"], serde_json::json!({}));
+        assert_eq!(overrides["storage"]["directoryPerDB"], true);
+        assert_eq!(oplog_megabytes(&overrides), Some(2048));
     }
 }

@@ -5,7 +5,7 @@ mod private;
 mod stage;
 mod start;
 
-use crate::certificate::Bundle;
+use crate::certificate::{self, Bundle};
 use crate::launch::{Launch, SEEDS, VARIABLE};
 use crate::primary::Primary;
 use crate::volume::identity;
@@ -14,7 +14,6 @@ use crate::{election, endpoint};
 use bootstrap::database::mongodb::PORT;
 use bson::doc;
 use driver_core::memory::memory_limit;
-use driver_core::tls::mounted::Mounted;
 use policies::version::Version;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -94,7 +93,7 @@ async fn leave(launch: &Launch) -> Result<(), TaskError> {
 
 async fn reload_certificate(launch: &Launch) -> Result<(), TaskError> {
     let Some(secret) = &launch.access.tls else { return Ok(()) };
-    Mounted::read(secret).map_err(|error| TaskError::Refused(error.to_string()))?;
+    certificate::check(launch).map_err(|error| TaskError::Refused(error.to_string()))?;
     let bundle = Bundle::read(secret).map_err(failed("read", secret))?;
     bundle.write(&launch.config).map_err(failed("write to", &launch.config))?;
     let rotate = async {
