@@ -38,14 +38,18 @@ fn select(set: &Value, options: &Options, extras: &Extras) -> (&'static Profile,
 
 /// The database whose image a StatefulSet runs, in the container that the options name or else in any.
 fn detect(set: &Value, options: &Options) -> &'static Profile {
+    let mut yielding = None;
     for container in set.list_at(&["spec", "template", "spec", "containers"]) {
         if options.container.as_deref().is_some_and(|name| container.name() != Some(name)) {
             continue;
         }
         let Some(image) = container.text_at(&["image"]).map(Image::parse) else { continue };
         if let Some(profile) = database::ALL.iter().find(|profile| database::of(profile).injection.recognizes(&image)) {
-            return profile;
+            if !database::of(profile).injection.yields_to_other_databases() {
+                return profile;
+            }
+            yielding = yielding.or(Some(*profile));
         }
     }
-    database::DEFAULT
+    yielding.unwrap_or(database::DEFAULT)
 }

@@ -92,6 +92,11 @@ pub(crate) trait Injection: Sync {
         self.adopts_as_root()
     }
 
+    /// Whether a pod that also runs another known database is taken for that one, whichever container comes first.
+    fn yields_to_other_databases(&self) -> bool {
+        false
+    }
+
     /// Whether Kubernetes may roll the pilots into a running cluster, which is safe only if a ready pod lets the next one stop.
     fn adopts_by_rolling_update(&self) -> bool {
         true

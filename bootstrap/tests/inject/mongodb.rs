@@ -245,3 +245,20 @@ fn chart_that_pilots_cannot_run_whole_is_refused() {
         assert_refused(&CHART.replace(from, to), &with_user(), expected);
     }
 }
+
+#[test]
+fn members_that_skip_verification_are_not_adopted() {
+    let options = Options { tls: Some("tls".into()), ..adopting() };
+    for flag in ["--tlsAllowInvalidHostnames", "--tlsAllowInvalidCertificates"] {
+        assert_refused(&with_flags(&format!("--tlsMode requireTLS {flag}")), &options, "verify the other members");
+    }
+}
+
+#[test]
+fn mongodb_beside_another_database_is_not_the_one_that_gets_pilots() {
+    let both =
+        PLAIN.replace(ARGS, "").replace("mongo:8.0.23", "cassandra:5.0").replace("/data/db", "/var/lib/cassandra");
+    let both =
+        both.replace("      containers:\n", "      containers:\n        - { name: other, image: 'mongo:8.0' }\n");
+    assert!(injected(&both, &options()).contains("--database=cassandra"));
+}

@@ -34,6 +34,10 @@ impl Injection for MongoDb {
         ["mongo", "mongodb", "mongodb-sharded"].contains(&image.name())
     }
 
+    fn yields_to_other_databases(&self) -> bool {
+        true
+    }
+
     fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, options: &Options) {
         let launch = Launch::read(judge, container);
         topology::check_role(judge, &launch);

@@ -32,7 +32,7 @@ pub(super) fn passwords(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Op
     }
     let Some(credentials) = &options.credentials else {
         let remedy = if options.adopt {
-            "pass --credentials-secret with the username and password of a user in `admin` that has the role root"
+            "pass --credentials-secret with a new username and password, for a user that the pilots then create"
         } else {
             "pass --credentials-secret and --superuser-secret"
         };
@@ -80,6 +80,14 @@ pub(super) fn tls(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Options)
         let rule = "come with the mode requireTLS, because a member with a pilot accepts nothing else";
         refuse(judge, launch, &format!("TLS ({request})"), rule, ENABLE_TLS);
         return None;
+    }
+    for setting in ["net.tls.allowInvalidCertificates", "net.tls.allowInvalidHostnames"] {
+        if options.adopt && launch.get(setting).is_some_and(|value| value != "false") {
+            let rule = "verify the other members' certificates, as a member with a pilot does";
+            let remedy =
+                "give all members a certificate that is valid for their hosts, remove this, and roll that out first";
+            launch.refuse(judge, setting, rule, remedy);
+        }
     }
     if let Some(secret) = &options.tls {
         judge.notes.push(format!(
