@@ -46,6 +46,8 @@ const OTHER_ENTRIES: [&str; 9] = [
     "mongod.lock",
     "storage.bson",
 ];
+/// The size of a table that has only its header. A server whose files are deleted may create some before it aborts.
+const NEW_TABLE_BYTES: u64 = 4096;
 /// Where images and charts put `dbPath`.
 const USUAL_PLACES: [&str; 4] = ["", "data", "db", "data/db"];
 
@@ -140,7 +142,8 @@ impl Files {
     /// Whether a collection or an index is in this entry.
     fn has_tables(&self, entry: &Entry) -> io::Result<bool> {
         if !entry.kind.is_dir() {
-            return Ok(entry.name().ends_with(".wt") && !entry.name().starts_with("WiredTiger"));
+            let is_table = entry.name().ends_with(".wt") && !entry.name().starts_with("WiredTiger");
+            return Ok(is_table && self.volume().metadata(&entry.path)?.len() != NEW_TABLE_BYTES);
         }
         for inner in self.volume().entries(&entry.path)? {
             if self.has_tables(&inner)? {
@@ -295,6 +298,19 @@ mod tests {
             write_data(&pod, place);
             assert_eq!(files.state(Some(&identity(8))), VolumeState::Holds(identity(7)), "{place}");
         }
+    }
+
+    #[test]
+    fn table_that_was_created_after_a_wipe_is_no_data() {
+        let pod = Pod::new();
+        let files = files(&pod, "data");
+        files.begin_member(7).unwrap();
+        fs::write(pod.at("data/index-39.wt"), [0; 8192]).unwrap();
+        assert_eq!(files.state(None), VolumeState::Holds(identity(7)));
+        fs::write(pod.at("data/index-39.wt"), [0; 4096]).unwrap();
+        assert_eq!(files.state(None), VolumeState::Empty);
+        files.begin_member(8).unwrap();
+        assert!(!files.data_dir.join("index-39.wt").exists());
     }
 
     #[test]

@@ -213,7 +213,7 @@ impl Pilot {
             Event::NotKept(number, why) => self.not_kept(now, number, why),
             Event::Launcher(status) => self.take_launcher(now, status.map(|s| *s)),
             Event::Database(state) => self.take_database(*state),
-            Event::Volume(volume) => self.member.volume = Some(volume),
+            Event::Volume(volume) => self.take_volume(now, volume),
             Event::Versions(versions) => self.member.versions = versions,
             Event::Local { id, result } => self.take_local(now, id, result),
             Event::Repaired { .. } => {}

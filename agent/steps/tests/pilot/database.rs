@@ -1,6 +1,7 @@
 //! The start of the own database.
 
 use crate::story::*;
+use policies::database::{etcd, mongodb};
 use policies::plan::Rule;
 use protocol::database::{DatabasePhase, DatabaseState, RingMember, RingStatus, VolumeState};
 use protocol::epoch::Epoch;
@@ -13,6 +14,7 @@ use protocol::time::Millis;
 use steps::effect::{LocalAct, StartAs};
 use steps::event::Event;
 use steps::kubernetes::call::Call;
+use steps::pilot::Pilot;
 use steps::pilot::durable::{Durable, Obeyed};
 
 #[test]
@@ -391,6 +393,26 @@ fn volume_is_not_reported_as_empty_after_the_database_has_run_on_it() {
     assert!(!story.wants_start());
     story.tell(Event::Volume(VolumeState::Empty));
     assert!(story.wants_start(), "a new inspection counts");
+}
+
+#[test]
+fn member_that_crashes_on_an_empty_volume_is_stopped_for_its_replacement() {
+    let crashed = ProcessState::Backoff { failures: 1, crash_loop: false, left: Millis(60_000) };
+    for (traits, permitted, volume, is_stopped) in [
+        (&mongodb::TRAITS, Some(identity()), VolumeState::Empty, true),
+        (&etcd::TRAITS, Some(identity()), VolumeState::Empty, true),
+        (&mongodb::TRAITS, Some(identity()), VolumeState::Holds(identity()), false),
+        (&mongodb::TRAITS, Some(identity()), VolumeState::Unreadable, false),
+        (&mongodb::TRAITS, None, VolumeState::Empty, false),
+    ] {
+        let mut story = Story::new(member());
+        story.pilot = Pilot::new(Story::setup(rules(), member())).with_traits(traits);
+        let permission = Some(StartPermission { pod: Uid::new("pod"), identity: permitted, begun_under: None });
+        story.launcher(LauncherStatus { permission, starts: 2, ..status(crashed.clone()) });
+        story.acts_are(Ok(()));
+        story.tell(Event::Volume(volume.clone()));
+        assert_eq!(story.acts_are(Ok(())).contains(&LocalAct::DrainAndStop), is_stopped, "{volume:?}");
+    }
 }
 
 #[test]

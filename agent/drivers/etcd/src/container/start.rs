@@ -35,9 +35,7 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
         }
         WithoutLog::Fail => {
             let directory = files.data_dir.display();
-            return Err(TaskError::Refused(format!(
-                "{directory} has no log, so this member must be replaced: delete its pod"
-            )));
+            return Err(TaskError::Refused(format!("{directory} has no log, so this member must be replaced")));
         }
     }
     let flags = flags(launch, &version, cluster, &inherited);

@@ -50,9 +50,7 @@ async fn prove_no_vote(launch: &Launch) -> Result<(), TaskError> {
         )));
     }
     let Some(member) = files.member().map_err(inspect())? else {
-        return Err(TaskError::Refused(format!(
-            "{directory} has no data, so this member must be replaced: delete its pod"
-        )));
+        return Err(TaskError::Refused(format!("{directory} has no data, so this member must be replaced")));
     };
     let id = identity(member);
     let is_listed = |set: &ReplicaSet| {
@@ -62,8 +60,7 @@ async fn prove_no_vote(launch: &Launch) -> Result<(), TaskError> {
     let primary = Primary { launch, contacts: seeds(launch) };
     primary.follow(&is_listed).await.and_then(|progress| progress.require_done()).map_err(|error| {
         TaskError::Refused(format!(
-            "{directory} lacks data, and the primary has not confirmed that this member has no vote ({error}). If this \
-             lasts while there is a primary, delete the pod"
+            "{directory} lacks data, and the primary has not confirmed that this member has no vote ({error})"
         ))
     })
 }

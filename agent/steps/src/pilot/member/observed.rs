@@ -2,10 +2,11 @@
 
 use super::mute::Mute;
 use crate::database::embedded;
+use crate::effect::LocalAct;
 use crate::pilot::Pilot;
 use crate::pilot::pause::Chore;
 use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
-use protocol::launcher::LauncherStatus;
+use protocol::launcher::{LauncherStatus, ProcessState};
 use protocol::time::Timestamp;
 
 #[derive(Debug, Clone)]
@@ -50,6 +51,23 @@ impl Pilot {
             state.ring = self.member.database.ring.take();
         }
         self.member.database = state;
+    }
+
+    /// A member whose data has vanished would crash for as long as its pod lives. Once it is stopped, it is replaced.
+    pub(crate) fn take_volume(&mut self, now: Timestamp, volume: VolumeState) {
+        let is_wiped = self.traits.reseeds && volume == VolumeState::Empty && self.has_crashed_as_member();
+        self.member.volume = Some(volume);
+        if is_wiped && !self.leaving && !self.is_ending() && self.may_try_to_drain(now) {
+            let effect = self.local_effect(LocalAct::DrainAndStop);
+            self.out.push(effect);
+        }
+    }
+
+    /// Whether the launcher waits to restart a member that has served. A new member's volume may well be empty.
+    fn has_crashed_as_member(&self) -> bool {
+        let Some(status) = &self.member.launcher else { return false };
+        let has_served = status.permission.as_ref().is_some_and(|permission| permission.identity.is_some());
+        has_served && matches!(status.process, ProcessState::Backoff { .. })
     }
 
     pub(crate) fn take_launcher(&mut self, now: Timestamp, status: Option<LauncherStatus>) {
