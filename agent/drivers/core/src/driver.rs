@@ -132,6 +132,10 @@ pub trait Driver: Send + Sync {
         DatabaseState::bare(DatabasePhase::Stopped)
     }
 
+    /// Called repeatedly instead of a probe while the launcher is not connected. The server at `address` may have died with its
+    /// container, or may still run. It must not block.
+    fn launcher_is_unreachable(&self, _address: IpAddr) {}
+
     /// The database's own metrics as of a recent probe, for `/metrics`. Empty if it has none or does not answer.
     fn figures(&self) -> Vec<Figure> {
         Vec::new()

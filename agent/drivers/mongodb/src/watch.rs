@@ -10,13 +10,15 @@ use driver_core::{Driver, Look};
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::launcher::ProcessState;
-use std::net::IpAddr;
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use steps::database::mongodb::observe::Observation;
 use steps::database::mongodb::upgrade::Line;
+use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// Between two probes while the coordinator is likely to be waiting for this member.
 const BUSY_PROBE_EVERY: Duration = Duration::from_millis(200);
@@ -24,6 +26,11 @@ const BUSY_PROBE_EVERY: Duration = Duration::from_millis(200);
 const BUSY_FOR: Duration = Duration::from_secs(30);
 /// Between two reads of the details, and of the certificate's Secret.
 const DETAILS_EVERY: Duration = Duration::from_secs(5);
+/// Between two attempts to write the notes on the volume.
+const RETRY_NOTES_EVERY: Duration = Duration::from_secs(30);
+/// For how long the port is watched after the launcher has gone. A large process takes a moment to end.
+const CLOSES_WITHIN: Duration = Duration::from_millis(1500);
+const CONNECT_EVERY: Duration = Duration::from_millis(100);
 
 /// The process that is being probed.
 pub(crate) struct Watched {
@@ -35,6 +42,7 @@ pub(crate) struct Watched {
     details_due: Instant,
     /// The feature compatibility version that was last written to the volume.
     noted: Option<Line>,
+    notes_due: Instant,
     reload: Option<JoinHandle<()>>,
 }
 
@@ -48,6 +56,7 @@ impl Watched {
             details: Details::default(),
             details_due: Instant::now(),
             noted: None,
+            notes_due: Instant::now(),
             reload: None,
         }
     }
@@ -90,6 +99,20 @@ impl Mongo {
         if let Ok(runtime) = Handle::try_current() {
             runtime.spawn(election::fail_over(self.access.clone(), seen.id, seen.members));
         }
+    }
+
+    /// A kill for lack of memory ends the launcher too. An election would depose a live primary, so the port must prove the end.
+    pub(crate) fn check_for_end(&self, port: SocketAddr) {
+        let Ok(runtime) = Handle::try_current() else { return };
+        if self.shared().last_seen.is_none() {
+            return;
+        }
+        let mongo = self.clone();
+        runtime.spawn(async move {
+            if closes_within(port, CLOSES_WITHIN).await {
+                mongo.stopped();
+            }
+        });
     }
 
     fn forget_probe(&self) {
@@ -136,8 +159,8 @@ impl Mongo {
     /// Records what the next start must know before it may open the data.
     async fn write_notes(&self, seen: &Observation, watched: &mut Watched, address: IpAddr) {
         let Some(fcv) = seen.compatibility else { return };
-        let line = fcv.version.max(fcv.target.unwrap_or(fcv.version));
-        if watched.noted == Some(line) || !seen.has_quorum() {
+        let line = fcv.highest();
+        if watched.noted == Some(line) || !seen.has_quorum() || Instant::now() < watched.notes_due {
             return;
         }
         let Ok(launch) = self.launch(address) else { return };
@@ -147,9 +170,12 @@ impl Mongo {
             }
             files.write_note(COMPATIBILITY, &line.to_string())
         });
-        watched.noted = Some(line);
-        if let Err(error) = written.await {
-            tracing::warn!(%error, "cannot write a note on the volume");
+        match written.await {
+            Ok(()) => watched.noted = Some(line),
+            Err(error) => {
+                tracing::warn!(%error, "cannot write a note on the volume");
+                watched.notes_due = Instant::now() + RETRY_NOTES_EVERY;
+            }
         }
     }
 
@@ -169,7 +195,42 @@ impl Mongo {
                     Err(error) => tracing::warn!(%error, "the server still uses the last certificate"),
                 }
             }
-            tokio::time::sleep(DETAILS_EVERY).await;
+            sleep(DETAILS_EVERY).await;
         }));
+    }
+}
+
+/// Whether the port refuses a connection within this time.
+async fn closes_within(port: SocketAddr, limit: Duration) -> bool {
+    let closed = async {
+        while !TcpStream::connect(port).await.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused) {
+            sleep(CONNECT_EVERY).await;
+        }
+    };
+    timeout(limit, closed).await.is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::{Overrides, Settings};
+    use driver_core::DriverArgs;
+    use std::net::{Ipv4Addr, TcpListener};
+
+    #[tokio::test]
+    async fn only_a_closed_port_proves_the_end() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let port = listener.local_addr().unwrap();
+        assert!(!closes_within(port, CONNECT_EVERY * 2).await);
+        drop(listener);
+        assert!(closes_within(port, Duration::from_secs(30)).await);
+    }
+
+    #[tokio::test]
+    async fn nothing_is_kept_of_a_process_that_has_ended() {
+        let mongo = Mongo::new(&DriverArgs::default(), Settings::default(), Overrides::new());
+        *mongo.watched.lock().await = Some(Watched::new(7, Ipv4Addr::LOCALHOST.into()));
+        mongo.stopped();
+        assert!(mongo.watched.lock().await.is_none());
     }
 }

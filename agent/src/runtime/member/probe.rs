@@ -112,13 +112,16 @@ pub async fn look(
                 if events.send(Event::Database(Box::new(driver.stopped()))).await.is_err() {
                     return;
                 }
-                if !matches!(process, ProcessState::Backoff { .. }) {
+                // These families refuse to start a member without its data, so that may be why it crashes.
+                let may_be_wiped = driver.traits().reseeds && now.identity.is_some();
+                if may_be_wiped || !matches!(process, ProcessState::Backoff { .. }) {
                     volume.want(Wanted::Held { identity: now.identity.clone(), launcher: now.launcher });
                 }
                 VOLUME_EVERY
             }
             None => {
                 board.set_figures(Vec::new());
+                driver.launcher_is_unreachable(address);
                 VOLUME_EVERY
             }
         };

@@ -45,12 +45,19 @@ pub struct Compatibility {
     pub version: Line,
     /// Its `targetVersion`, while a change runs or after one was interrupted.
     pub target: Option<Line>,
+    /// Its `previousVersion`, until a downgrade has ended.
+    pub previous: Option<Line>,
 }
 
 impl Compatibility {
     /// An FCV with these fields.
     pub fn new(version: Line, target: Option<Line>) -> Self {
-        Self { version, target }
+        Self { version, target, previous: None }
+    }
+
+    /// The FCV that a binary must open. During a change in either direction, that is the higher one.
+    pub fn highest(self) -> Line {
+        self.target.into_iter().chain(self.previous).fold(self.version, Line::max)
     }
 
     /// Whether it can be raised to the line of this binary. A user's change to another version is left alone.
@@ -125,6 +132,15 @@ mod tests {
         assert!(is_behind("7.0", Some("8.0")));
         assert!(!is_behind("7.0", Some("7.0")));
         assert!(!is_behind("8.0", None));
+    }
+
+    #[test]
+    fn unfinished_change_needs_the_newer_binary() {
+        assert_eq!(Compatibility::new(line("7.0"), None).highest(), line("7.0"));
+        assert_eq!(Compatibility::new(line("7.0"), Some(line("8.0"))).highest(), line("8.0"));
+        let mut downgrade = Compatibility::new(line("7.0"), Some(line("7.0")));
+        downgrade.previous = Some(line("8.0"));
+        assert_eq!(downgrade.highest(), line("8.0"));
     }
 
     #[test]
