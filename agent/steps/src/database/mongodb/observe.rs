@@ -16,8 +16,8 @@ pub const ELECTION: Duration = Duration::from_secs(15);
 pub const RESTART_TAKES: Duration = Duration::from_secs(300);
 
 const ARBITER: &str = "the replica set has an arbiter, which has no pilot. While a member with data is down, majority \
-    writes may block, and the default write concern may be w:1. Scale to three members, then remove the arbiter with \
-    `rs.remove()`";
+    writes may block, and the default write concern may be w:1. Scale to three members, choose a default write \
+    concern with `setDefaultRWConcern`, then remove the arbiter with `rs.remove()`";
 
 /// One probe of a member whose process answers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +43,8 @@ pub struct Observation {
     pub is_stale: bool,
     /// Whether it is locked for a backup, and so does not replicate.
     pub is_locked: bool,
+    /// Whether its entry has `buildIndexes: false`, so that its files have no index but that on `_id`.
+    pub lacks_indexes: bool,
     /// The time between the first and the last entry of its oplog.
     pub oplog_window: Option<Duration>,
     /// Whether the oplog has reached its size, and drops old entries. Until then, a short window only means that it is young.
@@ -69,6 +71,7 @@ impl Observation {
             is_syncing: false,
             is_stale: false,
             is_locked: false,
+            lacks_indexes: false,
             oplog_window: None,
             is_oplog_full: false,
             restart_takes: RESTART_TAKES,
@@ -100,6 +103,7 @@ impl Observation {
     pub fn report(&self) -> AdminReport {
         let mut report = AdminReport::default();
         report.columns = self.columns();
+        report.partial_copy = self.lacks_indexes;
         let phase = self.phase();
         if phase == DatabasePhase::Joining {
             report.role = Some(MemberRole::Learner);
@@ -124,7 +128,12 @@ impl Observation {
             report.health = Some(ClusterHealth::new(HealthLevel::Degraded, problem, remedy));
             return report;
         }
-        let Some(own) = self.own() else { return report };
+        let Some(own) = self.own() else {
+            if phase == DatabasePhase::Serving {
+                self.add_other_id(&mut report);
+            }
+            return report;
+        };
         report.voter = own.standing.votes();
         let is_recovering = self.own_state == State::Recovering;
         // Without a primary there is nothing to copy, and its data may be the best that is left.
@@ -181,6 +190,20 @@ impl Observation {
             report.available = Some(true);
             report.maintenance = self.tasks().iter().map(Task::maintenance).collect();
         }
+    }
+
+    /// MongoDB finds its entry by the host alone, so it serves on after a user has removed that host and added it again.
+    fn add_other_id(&self, report: &mut AdminReport) {
+        if self.own_state == State::Primary {
+            report.role = Some(MemberRole::Primary);
+            report.voter = true;
+            report.term = self.term;
+        }
+        let id = &self.id;
+        let problem = format!("the member {id} is listed under another `_id`");
+        let remedy =
+            format!("while it is a secondary, run `rs.remove(HOST)`, then `rs.add({{_id: {id}, host: HOST}})`");
+        report.health = Some(ClusterHealth::new(HealthLevel::Degraded, problem, remedy));
     }
 
     fn own(&self) -> Option<&Member> {

@@ -69,8 +69,8 @@ pub(super) fn check_adoption(judge: &mut Judge<'_>, launch: &Launch<'_>) {
     if let Some(source) = arbiter(judge) {
         judge.notes.push(format!(
             "warning: the replica set seems to have an arbiter ({source}). Pilots neither run nor replace one, and it holds \
-             no data, so majority writes can stall while a member restarts. Scale to three members, then remove it with \
-             `rs.remove()`"
+             no data, so majority writes can stall while a member restarts. Scale to three members, run \
+             `setDefaultRWConcern`, then remove it with `rs.remove()`"
         ));
     }
 }

@@ -88,6 +88,15 @@ fn member_has_left_only_if_its_configuration_omits_it() {
 }
 
 #[test]
+fn member_under_another_id_keeps_its_role_and_names_its_own() {
+    let report = Observation::new(id(9), State::Primary, voters(3)).report();
+    assert_eq!(report.role, Some(MemberRole::Primary));
+    let health = report.health.expect("a health");
+    assert_eq!(health.level, HealthLevel::Degraded);
+    assert!(health.remedy.contains(&format!("_id: {}", id(9))), "{}", health.remedy);
+}
+
+#[test]
 fn only_a_full_oplog_with_a_short_window_holds_a_restart() {
     let dispensable = |count, is_full, minutes: u64| {
         let mut seen = seen_by(0, voters(count));
