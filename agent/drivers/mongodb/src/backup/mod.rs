@@ -5,6 +5,7 @@
 
 pub(crate) mod catalog;
 pub(crate) mod files;
+mod followers;
 pub(crate) mod handover;
 pub(crate) mod lock;
 pub(crate) mod need;

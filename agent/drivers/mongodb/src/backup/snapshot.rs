@@ -8,7 +8,7 @@ use super::handover::MOMENT;
 use super::lock::{ASK_EVERY, Lock};
 use super::need::Need;
 use super::staging::{BACKUP, Staging};
-use super::{Task, ask, catalog, server};
+use super::{Task, ask, catalog, followers, server};
 use crate::wire::Client;
 use bson::doc;
 use driver_core::backup::format::{Manifest, Member, Schema, SchemaObject};
@@ -167,6 +167,7 @@ async fn catch_up(task: &Task<'_>, client: &mut Client) -> Result<()> {
         }
         sleep(POLL_EVERY).await;
     }
+    followers::move_to_primary(&task.mongo.access, client, &mut primary).await;
     match ask(server::need(client)).await? {
         Some(need @ (Need::Election | Need::Majority)) => Err(Failure::transient(need)),
         // A copy that ends before the lock's first question does a primary no harm.
