@@ -19,6 +19,8 @@ pub(super) struct Restorable {
     /// Oldest first.
     pub(super) ranges: Vec<TimeRange>,
     notes: Vec<String>,
+    /// Whether the ranges could not be read.
+    is_unknown: bool,
 }
 
 impl Restorable {
@@ -32,7 +34,7 @@ impl Restorable {
             Err(error) => {
                 let note =
                     format!("warning: the restorable times are unknown: {error}. --backup-destination lists them");
-                Self { ranges: Vec::new(), notes: vec![note] }
+                Self { ranges: Vec::new(), notes: vec![note], is_unknown: true }
             }
         }
     }
@@ -41,7 +43,10 @@ impl Restorable {
     pub(super) fn add(&mut self, listed: Result<Vec<TimeRange>, Failure>) {
         match listed {
             Ok(ranges) => self.ranges.extend(ranges),
-            Err(error) => self.notes.push(format!("warning: the restorable times are unknown: {error}")),
+            Err(error) => {
+                self.notes.push(format!("warning: the restorable times are unknown: {error}"));
+                self.is_unknown = true;
+            }
         }
     }
 
@@ -59,7 +64,7 @@ impl Restorable {
             notes.push("warning: recent times cannot be restored until a new backup is complete".to_owned());
         }
         notes.extend(status.error.map(|error| format!("warning: the log archive is falling behind: {error}")));
-        Self { ranges: status.restorable, notes }
+        Self { ranges: status.restorable, notes, is_unknown: false }
     }
 
     pub(super) fn lines(&self) -> Vec<String> {
@@ -68,7 +73,11 @@ impl Restorable {
         self.ranges.iter().map(line).chain(self.notes.iter().map(|note| quiet(note))).collect()
     }
 
+    /// Null if the ranges are unknown, because an empty list says that no time can be restored.
     pub(super) fn json(&self) -> Value {
+        if self.is_unknown {
+            return Value::Null;
+        }
         self.ranges
             .iter()
             .map(|range| json!({ "from": time::format(range.from), "to": time::format(range.to) }))
@@ -91,6 +100,7 @@ mod tests {
         let mut restorable = Restorable::default();
         restorable.add(Err(Failure::permanent("a file is corrupt")));
         assert_eq!(restorable.lines(), ["warning: the restorable times are unknown: a file is corrupt"]);
+        assert_eq!(restorable.json(), Value::Null);
     }
 
     #[test]

@@ -46,8 +46,10 @@ pub(super) async fn gap_is_reported_first(stage: &mut Stage) -> Result<(), Story
     let message = refusal(stage, &format!("restore --to {} --replace", time::format(wall().0))).await?;
     must(message.contains("gap"), format!("the refusal does not name the gap: {message}"))?;
     saved.check_untouched::<Mongo>(stage, &before).await?;
+    // The sandbox's API has no pod proxy, through which the command would ask a pilot.
+    let command = format!("list --backup-destination=file://{}", folder(&stage.sandbox.options().layout).display());
     eventually(async || {
-        let list = backup(stage, "list").await?;
+        let list = backup(stage, &command).await?;
         must(items(&list["restorable"]).len() > 1, format!("no range of times follows the gap: {list}"))
     })
     .await?;
