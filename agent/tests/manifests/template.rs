@@ -24,8 +24,8 @@ fn names_from_references_are_resolved_in_the_pilot_container() {
 
 #[test]
 fn env_from_is_inherited_and_named_if_it_cannot_be_checked() {
-    // etcd refuses variables that it cannot check.
-    for profile in ALL.iter().filter(|profile| profile.name != "etcd") {
+    // A translation refuses variables that it cannot check.
+    for profile in ALL.iter().filter(|profile| !["etcd", "mongodb"].contains(&profile.name)) {
         let output =
             inject(&[stateful_set(profile, "", "envFrom: [{prefix: A_, secretRef: {name: env}}]")], "").unwrap();
         assert_eq!(
