@@ -480,7 +480,9 @@ impl World {
         let data = self.pods.get(name).and_then(|pod| self.volumes.get(&pod.claim)?.data.as_ref());
         let outlived = data.is_some_and(|data| self.has_missed_too_much(&data.identity));
         let replaced = data.is_some_and(|data| self.oracle.retired.contains(&data.identity));
-        if self.pods.get(name).is_some_and(stays) && !outlived && !replaced {
+        // Such a database serves nothing, and could only crash again.
+        let wiped = data.is_none() && !self.database_runs(name.as_str());
+        if self.pods.get(name).is_some_and(stays) && !outlived && !replaced && !wiped {
             self.oracle.broken(Rule::Local, format!("{name} stops its database although its pod is not told to end"));
         }
     }
