@@ -31,7 +31,7 @@ pub enum BackupCommand {
         #[command(flatten)]
         wait: Wait,
     },
-    /// List the complete backups and the running task. With --backup-destination, list a Cassandra destination directly.
+    /// List the complete backups and the running task. With --backup-destination, list what the pilots have stored there.
     List {
         /// The cluster.
         #[command(flatten)]
@@ -89,7 +89,7 @@ pub enum BackupCommand {
     Wait(Target),
     /// Cancel the running task.
     Cancel(Target),
-    /// Write a Cassandra backup as plain SSTables. This needs --backup-destination, and no cluster.
+    /// Write a backup as the database's own files, unless the server took it. This needs --backup-destination, and no cluster.
     Export {
         /// The backup.
         #[command(flatten)]

@@ -15,10 +15,10 @@ pub struct BackupFlags {
     /// The bucket's region.
     #[arg(long, value_name = "NAME", requires = "backup_destination")]
     backup_region: Option<String>,
-    /// The Secret with the object store's credentials. Cassandra only: search servers use their keystore.
+    /// The Secret with the object store's credentials. Not for search servers, which use their keystore.
     #[arg(long, value_name = "NAME", requires = "backup_destination")]
     backup_credentials_secret: Option<String>,
-    /// The Secret with the keys that encrypt backups. Cassandra only.
+    /// The Secret with the keys that encrypt backups. Not for search servers.
     #[arg(long, value_name = "NAME", requires = "backup_destination")]
     backup_encryption_secret: Option<String>,
     /// Take credentials from the cloud's workload identity or metadata service.
