@@ -38,7 +38,10 @@ pub(super) async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryEr
 pub(super) async fn scale_to_one_and_back(stage: &mut Stage) -> Result<(), StoryError> {
     switch_to::<Mongo>(stage, &stage.pod_name(2)).await?;
     let before = stage.seen();
-    scale(stage, 1).await?;
+    // The shared step audits only a single removal.
+    stage.sandbox.scale(1)?;
+    stage.until("a single member", WITHIN, |seen| seen.is_settled(1)).await?;
+    Mongo::await_clean(stage).await?;
     scale(stage, 3).await?;
     for pod in [stage.pod_name(1), stage.pod_name(2)] {
         must(stage.seen().identity(&pod) != before.identity(&pod), format!("{pod} returned with its removed ID"))?;
