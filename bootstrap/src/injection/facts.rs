@@ -282,6 +282,9 @@ impl Judge<'_> {
             pod::SCRATCH,
             pod::TOKEN,
         ] {
+            if name == pod::KEY_FILE && !self.injection.may_mount_key_file() {
+                continue;
+            }
             let mut at = in_pod(&["volumes"]);
             at.push(Step::named(name));
             if find(self.set, &at).is_some() {

@@ -92,6 +92,11 @@ pub(crate) trait Injection: Sync {
         self.adopts_as_root()
     }
 
+    /// Whether a translation may add the key file's volume. Otherwise a user's volume can have that name.
+    fn may_mount_key_file(&self) -> bool {
+        false
+    }
+
     /// Whether a pod that also runs another known database is taken for that one, whichever container comes first.
     fn yields_to_other_databases(&self) -> bool {
         false

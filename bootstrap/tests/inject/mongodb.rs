@@ -262,3 +262,12 @@ fn mongodb_beside_another_database_is_not_the_one_that_gets_pilots() {
         both.replace("      containers:\n", "      containers:\n        - { name: other, image: 'mongo:8.0' }\n");
     assert!(injected(&both, &options()).contains("--database=cassandra"));
 }
+
+#[test]
+fn name_of_the_key_files_volume_is_reserved_only_for_mongodb() {
+    let text = with_volume(PLAIN, "emptyDir: {}").replace("name: extra", "name: pilot-key-file");
+    assert_refused(&text, &options(), "a pilot volume has this name");
+    let other =
+        text.replace(ARGS, "").replace("mongo:8.0.23", "cassandra:5.0").replace("/data/db", "/var/lib/cassandra");
+    assert!(injected(&other, &options()).contains("--database=cassandra"));
+}

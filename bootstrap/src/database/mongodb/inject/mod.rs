@@ -34,6 +34,10 @@ impl Injection for MongoDb {
         ["mongo", "mongodb", "mongodb-sharded"].contains(&image.name())
     }
 
+    fn may_mount_key_file(&self) -> bool {
+        true
+    }
+
     fn yields_to_other_databases(&self) -> bool {
         true
     }
