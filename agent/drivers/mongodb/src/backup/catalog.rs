@@ -1,7 +1,7 @@
 //! The databases, collections and views of a server.
 
 use crate::wire::{Client, WireError, documents};
-use bson::{Bson, Document, doc};
+use bson::{Bson, RawDocument, RawDocumentBuf, doc};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -77,14 +77,14 @@ fn is_made_by_users(name: &str) -> bool {
 }
 
 /// The entry of `listCollections` for one name, if that exists.
-pub(crate) async fn describe(client: &mut Client, at: &Namespace) -> Result<Option<Document>, WireError> {
+pub(crate) async fn describe(client: &mut Client, at: &Namespace) -> Result<Option<RawDocumentBuf>, WireError> {
     let list = doc! { "listCollections": 1, "filter": { "name": at.name.as_str() } };
-    Ok(client.all(&at.database, list).await?.pop())
+    Ok(client.all_raw(&at.database, list).await?.pop())
 }
 
 /// The UUID in an entry of `listCollections`. It stays through a rename within a database. A view has none.
-pub(crate) fn uuid(listed: &Document) -> Option<String> {
-    uuid_text(listed.get_document("info").ok()?.get("uuid")?)
+pub(crate) fn uuid(listed: &RawDocument) -> Option<String> {
+    Some(hex::encode(listed.get_document("info").ok()?.get_binary("uuid").ok()?.bytes))
 }
 
 pub(crate) fn uuid_text(value: &Bson) -> Option<String> {

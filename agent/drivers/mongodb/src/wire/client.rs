@@ -95,7 +95,17 @@ impl Client {
 
     /// [`Self::run`] without parsing the reply, so that users' documents keep every byte.
     pub async fn run_raw(&mut self, database: &str, command: Document) -> Result<RawDocumentBuf, WireError> {
-        self.exchange(database, command, None).await
+        self.exchange(database, &RawDocumentBuf::new(), command, None).await
+    }
+
+    /// Runs a command that keeps every byte, with the further fields of `rest`.
+    pub(crate) async fn run_verbatim(
+        &mut self,
+        database: &str,
+        command: &RawDocument,
+        rest: Document,
+    ) -> Result<RawDocumentBuf, WireError> {
+        self.exchange(database, command, rest, None).await
     }
 
     /// Runs a command whose array `field` holds these documents unchanged, such as the `documents` of an `insert`.
@@ -106,12 +116,14 @@ impl Client {
         field: &str,
         documents: &[&RawDocument],
     ) -> Result<Document, WireError> {
-        Ok(Document::try_from(self.exchange(database, command, Some((field, documents))).await?)?)
+        let reply = self.exchange(database, &RawDocumentBuf::new(), command, Some((field, documents))).await?;
+        Ok(Document::try_from(reply)?)
     }
 
     async fn exchange(
         &mut self,
         database: &str,
+        leading: &RawDocument,
         mut command: Document,
         sequence: Option<Sequence<'_>>,
     ) -> Result<RawDocumentBuf, WireError> {
@@ -123,7 +135,8 @@ impl Client {
             command.insert("$readPreference", doc! { "mode": "primaryPreferred" });
         }
         self.requests = self.requests.wrapping_add(1);
-        let request = message::encode(self.requests, &command, sequence)?;
+        let body = message::join(leading, &RawDocumentBuf::try_from(command)?)?;
+        let request = message::encode(self.requests, &body, sequence)?;
         self.is_waiting = true;
         self.stream.write_all(&request).await?;
         self.stream.flush().await?;

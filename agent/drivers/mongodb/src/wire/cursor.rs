@@ -48,11 +48,24 @@ impl Client {
 
     /// Every document of such a command, for results that are known to be small.
     pub async fn all(&mut self, database: &str, command: Document) -> Result<Vec<Document>, WireError> {
+        let mut all = Vec::new();
+        for document in self.all_raw(database, command).await? {
+            all.push(Document::try_from(document)?);
+        }
+        Ok(all)
+    }
+
+    /// [`Self::all`] without parsing, so that users' validators, filters and pipelines keep every byte.
+    pub(crate) async fn all_raw(
+        &mut self,
+        database: &str,
+        command: Document,
+    ) -> Result<Vec<RawDocumentBuf>, WireError> {
         let mut cursor = self.cursor(database, command).await?;
         let mut all = Vec::new();
         while let Some(batch) = cursor.next(self).await? {
             for document in batch.documents()? {
-                all.push(Document::try_from(document)?);
+                all.push(document.to_owned());
             }
         }
         Ok(all)

@@ -13,13 +13,13 @@ const LONGEST: usize = 48_000_000;
 /// The name of a command's array, and its documents.
 pub(super) type Sequence<'a> = (&'a str, &'a [&'a RawDocument]);
 
-pub(super) fn encode(id: i32, body: &Document, sequence: Option<Sequence<'_>>) -> Result<Vec<u8>, WireError> {
+pub(super) fn encode(id: i32, body: &RawDocument, sequence: Option<Sequence<'_>>) -> Result<Vec<u8>, WireError> {
     let mut message = Vec::new();
     for word in [0, id, 0, OP_MSG, 0] {
         message.extend(word.to_le_bytes());
     }
     message.push(0);
-    message.extend(body.to_vec()?);
+    message.extend_from_slice(body.as_bytes());
     if let Some((name, documents)) = sequence {
         message.push(1);
         let start = message.len();
@@ -33,6 +33,15 @@ pub(super) fn encode(id: i32, body: &Document, sequence: Option<Sequence<'_>>) -
     }
     write_length(&mut message)?;
     Ok(message)
+}
+
+/// The fields of both documents, unchanged. Parsing them would drop a field whose name is repeated.
+pub(crate) fn join(first: &RawDocument, second: &RawDocument) -> Result<RawDocumentBuf, WireError> {
+    let mut bytes = first.as_bytes().to_vec();
+    bytes.pop();
+    bytes.extend_from_slice(&second.as_bytes()[4..]);
+    write_length(&mut bytes)?;
+    Ok(RawDocumentBuf::from_bytes(bytes)?)
 }
 
 /// Writes the length of a part into its first four bytes.
@@ -85,14 +94,14 @@ pub(super) fn check(reply: &RawDocument) -> Result<(), WireError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bson::doc;
+    use bson::{doc, rawdoc};
 
     fn raw(document: Document) -> RawDocumentBuf {
         RawDocumentBuf::try_from(document).unwrap()
     }
 
     fn reply_to(id: i32) -> Vec<u8> {
-        let mut message = encode(99, &doc! { "ok": 1.0 }, None).unwrap();
+        let mut message = encode(99, &raw(doc! { "ok": 1.0 }), None).unwrap();
         message[8..12].copy_from_slice(&id.to_le_bytes());
         message
     }
@@ -114,9 +123,16 @@ mod tests {
     fn sequence_follows_the_body_with_its_own_length() {
         let empty = raw(doc! {});
         let documents: [&RawDocument; 2] = [&empty, &empty];
-        let message = encode(1, &doc! {}, Some(("d", &documents[..]))).unwrap();
+        let message = encode(1, &empty, Some(("d", &documents[..]))).unwrap();
         assert_eq!(message[..4], [43, 0, 0, 0]);
         assert_eq!(message[26..33], [1, 16, 0, 0, 0, b'd', 0]);
+    }
+
+    #[test]
+    fn joined_documents_keep_a_repeated_name() {
+        let joined = join(&rawdoc! { "a": 1 }, &rawdoc! { "a": 2, "b": 3 }).unwrap();
+        assert_eq!(joined, rawdoc! { "a": 1, "a": 2, "b": 3 });
+        assert_eq!(join(&RawDocumentBuf::new(), &joined).unwrap(), joined);
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod scram;
 pub use client::{Client, Endpoint};
 pub use cursor::{Batch, Cursor};
 pub use error::{WireError, code};
+pub(crate) use message::join;
 
 use bson::{Bson, Document};
 use std::time::Duration;

@@ -7,18 +7,24 @@ use crate::database::mongodb::pymongo::{Connection, PATIENT};
 use crate::sandbox::addresses;
 use crate::sandbox::backups::folder;
 use crate::sandbox::client::WriterSettings;
+use crate::sandbox::engine::wall;
 use crate::sandbox::process::{self, Signal};
 use crate::scenario::sandbox::backup::{backup, pilot};
 use crate::scenario::sandbox::voters::backup::Saved;
 use crate::scenario::sandbox::voters::writer::{self, Written};
-use crate::scenario::sandbox::voters::{Inspector, eventually, items};
+use crate::scenario::sandbox::voters::{Inspector, approve, eventually, items};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
-use serde_json::json;
+use policies::job::backup::time;
+use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 const PROBE_EVERY: Duration = Duration::from_millis(5);
 /// The lock is held so briefly that a probe may miss it.
 const TRIES_TO_SEE_THE_LOCK: usize = 5;
+/// The most levels that the server takes in a document.
+const DEEPEST: usize = 180;
+/// Keeps a target time apart from the writes around it.
+const AROUND_TARGET: Duration = Duration::from_millis(200);
 
 /// After a backup of 16 MiB, the next one stores only a fraction of that.
 pub(super) async fn is_incremental(stage: &mut Stage) -> Result<(), StoryError> {
@@ -124,7 +130,36 @@ pub(super) async fn part_is_restored_under_another_name(stage: &mut Stage) -> Re
     }
     saved.check_untouched::<Mongo>(stage, &before).await?;
     stage.evidence.step("restore under other names", begun.elapsed(), None, "all documents and the index");
+    restore_views_and_a_deep_document(stage).await?;
     writer::write(stage).await
+}
+
+/// The log holds an entry that is deeper than a document may be, and the views have changed places since the target.
+async fn restore_views_and_a_deep_document(stage: &mut Stage) -> Result<(), StoryError> {
+    let begun = Instant::now();
+    let client = primary(stage)?;
+    let run = async |name: &str, body: Value| client.command("odd", name, body, PATIENT).await.map_err(failed);
+    let deep = (1..DEEPEST).fold(json!({ "a": 1 }), |inner, _| json!({ "a": inner }));
+    client.insert("odd", ROWS, vec![deep], PATIENT).await.map_err(failed)?;
+    run("create", json!({ "create": "inner", "viewOn": ROWS, "pipeline": [] })).await?;
+    run("create", json!({ "create": "outer", "viewOn": "inner", "pipeline": [] })).await?;
+    run("create", json!({ "create": "first", "viewOn": "outer", "pipeline": [] })).await?;
+    tokio::time::sleep(AROUND_TARGET).await;
+    let target = time::format(wall().0);
+    tokio::time::sleep(AROUND_TARGET).await;
+    for (view, on) in [("first", ROWS), ("outer", "first"), ("inner", "outer")] {
+        run("collMod", json!({ "collMod": view, "viewOn": on, "pipeline": [] })).await?;
+    }
+    run("drop", json!({ "drop": ROWS })).await?;
+
+    let pending = backup(stage, &format!("restore --to {target} --only odd --replace")).await?;
+    let operation = pending["approval"].as_str().ok_or_else(|| failed(format!("no approval in {pending}")))?;
+    approve(stage, operation).await?;
+    backup(stage, "wait").await?;
+    let reply = run("count", json!({ "count": "first" })).await?;
+    must(reply["n"] == 1, format!("the restored views do not show the document: {reply}"))?;
+    stage.evidence.step("restore of views and a deep document", begun.elapsed(), None, "the views show it");
+    Ok(())
 }
 
 /// The CLI exports a backup without the cluster, and a plain `mongod` serves its documents.

@@ -7,8 +7,8 @@ use crate::backup::handover::{Loaded, Proof, Source};
 use crate::backup::selection::{Move, Part, SelectionError};
 use crate::container::TaskError;
 use crate::launch::Launch;
-use crate::wire::{Client, WireError, integer};
-use bson::{Document, RawDocument, doc};
+use crate::wire::{Client, WireError, integer, join};
+use bson::{Document, RawArrayBuf, RawDocument, RawDocumentBuf, doc, rawdoc};
 
 /// The most documents in one batch. The server also ends one at 16 MiB.
 const BATCH: i32 = 20_000;
@@ -36,7 +36,7 @@ pub(super) async fn part(launch: &Launch, saved: &mut Client, task: &str, part: 
     for (number, one) in moves.iter().enumerate() {
         let listed = require(saved, &one.from.at).await?;
         let source = if one.from.kind == VIEW {
-            Source::View { options: hex::encode(options(&listed)?.to_vec().map_err(WireError::from)?) }
+            Source::View { options: hex::encode(options(&listed)?.as_bytes()) }
         } else {
             let at = Namespace::new(&one.to.database, &format!("{}{number}", switch::prefix(task)));
             copy(saved, &one.from.at, &listed, &mut live, &at).await?;
@@ -73,46 +73,50 @@ fn used_bytes(report: &Document) -> Option<u64> {
     u64::try_from(integer(sizes, "totalSize")? - integer(sizes, "freeStorageSize").unwrap_or(0)).ok()
 }
 
-async fn require(client: &mut Client, at: &Namespace) -> Result<Document, TaskError> {
+async fn require(client: &mut Client, at: &Namespace) -> Result<RawDocumentBuf, TaskError> {
     let listed = catalog::describe(client, at).await?;
     listed.ok_or_else(|| TaskError::Refused(format!("{at} was dropped during the restore: start it again")))
 }
 
-fn options(listed: &Document) -> Result<&Document, WireError> {
+fn options(listed: &RawDocument) -> Result<&RawDocument, WireError> {
     Ok(listed.get_document("options")?)
+}
+
+fn has(document: &RawDocument, field: &str) -> bool {
+    matches!(document.get(field), Ok(Some(_)))
 }
 
 async fn copy(
     saved: &mut Client,
     from: &Namespace,
-    listed: &Document,
+    listed: &RawDocument,
     live: &mut Client,
     to: &Namespace,
 ) -> Result<(), TaskError> {
     let options = options(listed)?;
-    if options.contains_key("encryptedFields") {
+    if has(options, "encryptedFields") {
         return Err(refused(SelectionError::Unsupported(from.clone())));
     }
-    let mut create = doc! { "create": to.name.as_str() };
-    create.extend(options.clone());
+    let mut create = rawdoc! { "create": to.name.as_str() };
     if let Ok(index) = listed.get_document("idIndex") {
-        create.insert("idIndex", index.clone());
+        create = join(&create, &rawdoc! { "idIndex": index.to_owned() })?;
     }
-    live.run(&to.database, durable(create)).await?;
+    let create = join(&create, options)?;
+    live.run_verbatim(&to.database, &create, durable(Document::new())).await?;
 
     let sent = copy_documents(saved, from, live, to).await?;
     let found = integer(&live.run(&to.database, doc! { "count": to.name.as_str() }).await?, "n").unwrap_or(0);
-    let deletes_by_itself = options.contains_key("capped") || options.contains_key("expireAfterSeconds");
+    let deletes_by_itself = has(options, "capped") || has(options, "expireAfterSeconds");
     if found != sent && !deletes_by_itself {
         return Err(TaskError::Refused(format!("{found} of {sent} documents of {from} have arrived: restore again")));
     }
 
-    let indexes =
-        saved.all(&from.database, doc! { "listIndexes": from.name.as_str(), "includeBuildUUIDs": true }).await?;
-    let indexes = secondary_indexes(indexes, options);
+    let list = doc! { "listIndexes": from.name.as_str(), "includeBuildUUIDs": true };
+    let indexes = secondary_indexes(saved.all_raw(&from.database, list).await?, options)?;
     if !indexes.is_empty() {
-        let build = doc! { "createIndexes": to.name.as_str(), "indexes": indexes, "commitQuorum": "majority" };
-        live.run(&to.database, durable(build)).await?;
+        let indexes: RawArrayBuf = indexes.into_iter().collect();
+        let build = rawdoc! { "createIndexes": to.name.as_str(), "indexes": indexes };
+        live.run_verbatim(&to.database, &build, durable(doc! { "commitQuorum": "majority" })).await?;
     }
     Ok(())
 }
@@ -149,17 +153,20 @@ async fn copy_documents(
 }
 
 /// What `createIndexes` needs for the indexes that `create` has not made.
-fn secondary_indexes(mut indexes: Vec<Document>, options: &Document) -> Vec<Document> {
+fn secondary_indexes(
+    mut indexes: Vec<RawDocumentBuf>,
+    options: &RawDocument,
+) -> Result<Vec<RawDocumentBuf>, WireError> {
     // A build that had not ended may have been bound to fail, as a unique one over duplicates is.
-    indexes.retain(|index| !index.contains_key("buildUUID"));
-    indexes.retain(|index| !index.contains_key("clustered") && !index.get_str("name").is_ok_and(|name| name == "_id_"));
+    indexes.retain(|index| !has(index, "buildUUID"));
+    indexes.retain(|index| !has(index, "clustered") && !index.get_str("name").is_ok_and(|name| name == "_id_"));
     for index in &mut indexes {
         // It would inherit the collection's.
-        if options.contains_key("collation") && !index.contains_key("collation") {
-            index.insert("collation", doc! { "locale": "simple" });
+        if has(options, "collation") && !has(index, "collation") {
+            *index = join(index, &rawdoc! { "collation": { "locale": "simple" } })?;
         }
     }
-    indexes
+    Ok(indexes)
 }
 
 #[cfg(test)]
@@ -168,16 +175,24 @@ mod tests {
 
     #[test]
     fn index_without_a_collation_does_not_get_the_collections() {
-        let listed = vec![doc! { "name": "_id_" }, doc! { "name": "key", "clustered": true }, doc! { "name": "a" }];
-        assert_eq!(secondary_indexes(listed.clone(), &doc! {}), [doc! { "name": "a" }]);
-        let indexes = secondary_indexes(listed, &doc! { "collation": { "locale": "fr" } });
-        assert_eq!(indexes, [doc! { "name": "a", "collation": { "locale": "simple" } }]);
+        let clustered = rawdoc! { "name": "key", "clustered": true };
+        let listed = vec![rawdoc! { "name": "_id_" }, clustered, rawdoc! { "name": "a" }];
+        assert_eq!(secondary_indexes(listed.clone(), &RawDocumentBuf::new()).unwrap(), [rawdoc! { "name": "a" }]);
+        let indexes = secondary_indexes(listed, &rawdoc! { "collation": { "locale": "fr" } }).unwrap();
+        assert_eq!(indexes, [rawdoc! { "name": "a", "collation": { "locale": "simple" } }]);
     }
 
     #[test]
     fn index_that_was_still_being_built_is_left_out() {
-        let listed = vec![doc! { "buildUUID": "1", "spec": { "name": "b", "unique": true } }, doc! { "name": "a" }];
-        assert_eq!(secondary_indexes(listed, &doc! {}), [doc! { "name": "a" }]);
+        let building = rawdoc! { "buildUUID": "1", "spec": { "name": "b", "unique": true } };
+        let listed = vec![building, rawdoc! { "name": "a" }];
+        assert_eq!(secondary_indexes(listed, &RawDocumentBuf::new()).unwrap(), [rawdoc! { "name": "a" }]);
+    }
+
+    #[test]
+    fn filter_that_names_a_field_twice_keeps_both_conditions() {
+        let listed = vec![rawdoc! { "name": "a", "partialFilterExpression": { "a": { "$gt": 1 }, "a": { "$lt": 9 } } }];
+        assert_eq!(secondary_indexes(listed.clone(), &RawDocumentBuf::new()).unwrap(), listed);
     }
 
     #[test]

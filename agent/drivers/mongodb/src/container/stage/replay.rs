@@ -4,7 +4,7 @@
 //! them as after any crash, so transactions and index builds are left to MongoDB: what has not committed stays unapplied.
 
 use super::switch::durable;
-use crate::archive::timestamp_at;
+use crate::archive::{point_of, timestamp_at};
 use crate::backup::catalog;
 use crate::backup::files::Moment;
 use crate::backup::handover::ENTRIES;
@@ -13,9 +13,9 @@ use crate::backup::staging::Staging;
 use crate::container::private::{HOST, Mode, PrivateServer};
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
-use crate::wire::{Client, WireError, integer};
+use crate::wire::{Client, WireError, integer, join};
 use bson::oid::ObjectId;
-use bson::{Document, RawDocument, RawDocumentBuf, Timestamp, doc};
+use bson::{Document, RawDocument, RawDocumentBuf, Timestamp, doc, rawdoc};
 use driver_core::backup::log::Point;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -34,6 +34,8 @@ const BATCH: usize = 4 << 20;
 const LARGEST_INSERT: usize = (16 << 20) - 64;
 /// An entry holds the largest document, and a little more.
 const LARGEST_ENTRY: usize = 17 << 20;
+/// The code for a document with too many levels. An entry has up to three more than the document in it.
+const TOO_DEEP: i32 = 15;
 
 /// Starts a private primary that has applied everything up to `target`, and nothing else.
 pub(super) async fn serve(
@@ -93,7 +95,7 @@ async fn append(client: &mut Client, path: &Path) -> Result<(), TaskError> {
             bytes = 0;
         }
         if length > LARGEST_INSERT {
-            insert_large(client, &entry).await?;
+            apply(client, &entry).await?;
         } else {
             bytes += length;
             batch.push(entry);
@@ -124,19 +126,29 @@ async fn insert(client: &mut Client, entries: &[RawDocumentBuf]) -> Result<(), W
         return Ok(());
     }
     let entries: Vec<&RawDocument> = entries.iter().map(|entry| &**entry).collect();
-    client.run_with("local", doc! { "insert": OPLOG }, "documents", &entries).await.map(drop)
+    match client.run_with("local", doc! { "insert": OPLOG }, "documents", &entries).await {
+        Err(error) if error.has_code(TOO_DEEP) => {}
+        result => return result.map(drop),
+    }
+    // The entries before the refused one are in the oplog.
+    let last = server::last_entry(client).await?;
+    for entry in entries {
+        if point_of(entry).is_none_or(|point| point.position > last.position) {
+            apply(client, entry).await?;
+        }
+    }
+    Ok(())
 }
 
-/// `applyOps` takes an entry that is larger than a document may be, if it has an `_id`.
-async fn insert_large(client: &mut Client, entry: &RawDocument) -> Result<(), WireError> {
-    let parsed = Document::try_from(entry)?;
-    if parsed.to_vec()? != entry.as_bytes() {
-        let why = "a write of 16 MiB repeats a field's name, and cannot be replayed: choose an earlier time or a later backup";
-        return Err(WireError::Unsafe(why.to_owned()));
-    }
-    let mut entry = doc! { "_id": ObjectId::new() };
-    entry.extend(parsed);
-    client.admin(doc! { "applyOps": [{ "op": "i", "ns": "local.oplog.rs", "o": entry }] }).await.map(drop)
+/// `applyOps` takes an entry that is larger or deeper than a document may be, if it has an `_id`.
+async fn apply(client: &mut Client, entry: &RawDocument) -> Result<(), WireError> {
+    let command = apply_command(ObjectId::new(), entry)?;
+    client.run_verbatim("admin", &command, Document::new()).await.map(drop)
+}
+
+fn apply_command(id: ObjectId, entry: &RawDocument) -> Result<RawDocumentBuf, WireError> {
+    let entry = join(&rawdoc! { "_id": id }, entry)?;
+    Ok(rawdoc! { "applyOps": [{ "op": "i", "ns": "local.oplog.rs", "o": entry }] })
 }
 
 async fn empty(client: &mut Client, collection: &str) -> Result<(), WireError> {
@@ -202,7 +214,7 @@ pub(super) async fn correct_counts(client: &mut Client, moment: &Moment, target:
     let written = written_since(client, moment.applied).await?;
     let mut invalid = 0;
     for database in catalog::databases(client).await? {
-        for listed in client.all(&database, doc! { "listCollections": 1 }).await? {
+        for listed in client.all_raw(&database, doc! { "listCollections": 1 }).await? {
             let name = listed.get_str("name")?;
             let is_written = catalog::uuid(&listed).is_some_and(|uuid| written.contains(&uuid));
             if is_written && !is_count_right(client, &database, name).await? {
@@ -248,6 +260,15 @@ mod tests {
         assert_eq!(read_entry(&mut input).unwrap().unwrap().as_bytes(), entry.as_slice());
         assert!(read_entry(&mut input).is_err());
         assert!(read_entry(&mut &two[..0]).unwrap().is_none());
+    }
+
+    #[test]
+    fn applied_entry_keeps_a_repeated_name() {
+        let id = ObjectId::new();
+        let command = apply_command(id, &rawdoc! { "o": { "a": 1, "a": 2 } }).unwrap();
+        let operation = command.get_array("applyOps").unwrap().get_document(0).unwrap();
+        let expected = rawdoc! { "_id": id, "o": { "a": 1, "a": 2 } };
+        assert_eq!(operation.get_document("o").unwrap().as_bytes(), expected.as_bytes());
     }
 
     #[test]

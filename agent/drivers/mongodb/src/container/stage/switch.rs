@@ -10,8 +10,8 @@ use crate::backup::server;
 use crate::backup::staging::Staging;
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
-use crate::wire::{Client, WireError, code, within};
-use bson::{Document, doc};
+use crate::wire::{Client, WireError, code, join, within};
+use bson::{Document, RawDocument, RawDocumentBuf, doc, rawdoc};
 use std::fs::File;
 use std::time::Duration;
 
@@ -69,15 +69,34 @@ pub(super) async fn check(launch: &Launch, staging: &Staging<'_>) -> Result<(), 
 
 pub(super) async fn switch(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
     let mut session = Session::open(launch, staging).await?;
-    for loaded in &session.proof.loaded {
-        put_in_place(&mut session.live, loaded, session.part.replaces).await?;
+    let replaces = session.part.replaces;
+    let (views, collections) = views_and_collections(&session.proof.loaded);
+    for loaded in collections {
+        put_in_place(&mut session.live, loaded, replaces).await?;
     }
     for at in &session.proof.surplus {
         drop_item(&mut session.live, at).await?;
     }
+    // The server checks a new view against the others, and an old one could form a cycle or have another collation.
+    for Loaded { to, source } in &views {
+        if replaces && !is_in_place(&mut session.live, to, source).await? {
+            drop_item(&mut session.live, to).await?;
+        }
+    }
+    for loaded in views {
+        put_in_place(&mut session.live, loaded, replaces).await?;
+    }
     // An earlier attempt's rename may have reached only this primary.
     session.live.admin(durable(doc! { "appendOplogNote": 1, "data": { "msg": "restore switched" } })).await?;
     Ok(())
+}
+
+fn views_and_collections(loaded: &[Loaded]) -> (Vec<&Loaded>, Vec<&Loaded>) {
+    loaded.iter().partition(|one| matches!(one.source, Source::View { .. }))
+}
+
+async fn is_in_place(live: &mut Client, at: &Namespace, source: &Source) -> Result<bool, WireError> {
+    Ok(catalog::describe(live, at).await?.is_some_and(|listed| is_restored(&listed, source)))
 }
 
 async fn put_in_place(live: &mut Client, loaded: &Loaded, replaces: bool) -> Result<(), TaskError> {
@@ -91,7 +110,7 @@ async fn put_in_place(live: &mut Client, loaded: &Loaded, replaces: bool) -> Res
             require_loaded(live, at, uuid).await?;
             // A rename replaces only an ordinary collection.
             let is_other_kind =
-                |listed: &Document| !listed.get_str("type").is_ok_and(|kind| kind == catalog::COLLECTION);
+                |listed: &RawDocumentBuf| !listed.get_str("type").is_ok_and(|kind| kind == catalog::COLLECTION);
             if replaces && existing.as_ref().is_some_and(is_other_kind) {
                 drop_item(live, to).await?;
             }
@@ -100,12 +119,9 @@ async fn put_in_place(live: &mut Client, loaded: &Loaded, replaces: bool) -> Res
         }
         Source::View { options } => {
             let damaged = || TaskError::Refused("a staged view is damaged: restore again".to_owned());
-            let mut create = doc! { "create": to.name.as_str() };
-            create.extend(view_options(options).ok_or_else(damaged)?);
-            if replaces {
-                drop_item(live, to).await?;
-            }
-            live.run(&to.database, durable(create)).await?;
+            let options = view_options(options).ok_or_else(damaged)?;
+            let create = join(&rawdoc! { "create": to.name.as_str() }, &options)?;
+            live.run_verbatim(&to.database, &create, durable(Document::new())).await?;
         }
     }
     Ok(())
@@ -114,7 +130,7 @@ async fn put_in_place(live: &mut Client, loaded: &Loaded, replaces: bool) -> Res
 pub(super) async fn confirm(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
     let mut session = Session::open(launch, staging).await?;
     for Loaded { to, source } in &session.proof.loaded {
-        if !catalog::describe(&mut session.live, to).await?.is_some_and(|listed| is_restored(&listed, source)) {
+        if !is_in_place(&mut session.live, to, source).await? {
             return Err(TaskError::Refused(format!("{to} is not the restored collection or view: restore again")));
         }
     }
@@ -146,24 +162,42 @@ async fn drop_item(client: &mut Client, at: &Namespace) -> Result<(), WireError>
 }
 
 async fn require_loaded(live: &mut Client, at: &Namespace, uuid: &str) -> Result<(), TaskError> {
-    let found = catalog::describe(live, at).await?.as_ref().and_then(catalog::uuid);
+    let found = catalog::describe(live, at).await?.as_deref().and_then(catalog::uuid);
     if found.as_deref() == Some(uuid) {
         return Ok(());
     }
     Err(TaskError::Refused(format!("the staged collection {at} is gone: start the restore again")))
 }
 
-fn view_options(text: &str) -> Option<Document> {
-    Document::from_reader(hex::decode(text).ok()?.as_slice()).ok()
+fn view_options(text: &str) -> Option<RawDocumentBuf> {
+    RawDocumentBuf::from_bytes(hex::decode(text).ok()?).ok()
 }
 
 /// Whether an entry of `listCollections` is what was staged.
-fn is_restored(listed: &Document, source: &Source) -> bool {
+fn is_restored(listed: &RawDocument, source: &Source) -> bool {
     match source {
         Source::Collection { uuid, .. } => catalog::uuid(listed).as_ref() == Some(uuid),
         Source::View { options } => {
             let is_view = listed.get_str("type").is_ok_and(|kind| kind == VIEW);
-            is_view && listed.get_document("options").ok() == view_options(options).as_ref()
+            is_view && listed.get_document("options").is_ok_and(|found| hex::encode(found.as_bytes()) == *options)
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_same_view(staged: RawDocumentBuf, found: RawDocumentBuf) -> bool {
+        let source = Source::View { options: hex::encode(staged.as_bytes()) };
+        is_restored(&rawdoc! { "type": "view", "options": found }, &source)
+    }
+
+    #[test]
+    fn views_are_compared_by_their_bytes() {
+        let not_a_number = f64::NAN;
+        assert!(is_same_view(rawdoc! { "a": not_a_number }, rawdoc! { "a": not_a_number }));
+        assert!(!is_same_view(rawdoc! { "a": 1, "b": 1 }, rawdoc! { "b": 1, "a": 1 }));
+        assert!(!is_same_view(rawdoc! { "a": 1, "a": 2 }, rawdoc! { "a": 2 }));
     }
 }
