@@ -266,15 +266,24 @@ pub(crate) const SUITES: &[Suite] = &[
     stories!("etcd-backup", "real etcd: backups, and refused, interrupted and complete restores"),
     stories!("etcd-adopt", "real etcd: adopting members that ran without pilots"),
     stories!("etcd-apiserver", "a real kube-apiserver on real etcd loses no object; needs PILOT_E2E_KUBE_APISERVER"),
-    stories!("mongodb-operations", "real MongoDB: an interrupted formation, switchovers, restarts, scaling to one member and back"),
+    stories!(
+        "mongodb-operations",
+        "real MongoDB: an interrupted formation, switchovers, restarts, scaling to one member and back"
+    ),
     stories!("mongodb-large", "real MongoDB: eight members, of which seven vote"),
     stories!("mongodb-recovery", "real MongoDB: an empty voter without and with pilots, and a lost majority"),
     stories!("mongodb-sync", "real MongoDB: a long initial sync, and a member outside the oplog window"),
     stories!("mongodb-upgrade", "real MongoDB: 7.0 to 8.0, the approval of the FCV, a rollback, a refused downgrade"),
     stories!("mongodb-adopt", "real MongoDB: adopting a replica set that ran without pilots"),
     stories!("mongodb-security", "real MongoDB: passwords, TLS, certificate renewal, and a restore with them"),
-    stories!("mongodb-backup", "real MongoDB: incremental backups, the lock, and refused, partial and interrupted restores"),
-    stories!("mongodb-archive", "real MongoDB: point-in-time restore across a failover and a storage outage, and a gap"),
+    stories!(
+        "mongodb-backup",
+        "real MongoDB: incremental backups, the lock, and refused, partial and interrupted restores"
+    ),
+    stories!(
+        "mongodb-archive",
+        "real MongoDB: point-in-time restore across a failover and a storage outage, and a gap"
+    ),
     chaos!("cassandra", "real Cassandra under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("opensearch", "real OpenSearch under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("etcd", "real etcd under 20 minutes of faults: no lost write, and linearizable reads and compare-and-set"),
