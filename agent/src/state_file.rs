@@ -111,6 +111,13 @@ pub struct StateFile {
     ruined: bool,
 }
 
+impl Drop for StateFile {
+    /// Closing is not enough: a child that another thread is starting shares the lock until its `exec`.
+    fn drop(&mut self) {
+        let _ = rustix::fs::flock(&self.file, FlockOperation::Unlock);
+    }
+}
+
 impl StateFile {
     /// Opens the file, or makes it, with [`DEFAULT_CAPACITY`].
     ///

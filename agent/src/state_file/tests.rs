@@ -226,3 +226,13 @@ fn state_file_is_not_opened_through_a_link_or_as_a_fifo() {
     }
     pod.assert_private_is_untouched();
 }
+
+#[test]
+fn dropped_file_is_free_although_a_child_has_its_descriptor() {
+    let volume = tempfile::tempdir().unwrap();
+    let path = volume.path().join("pilot.state");
+    let (first, _) = StateFile::open(&path).unwrap();
+    let _inherited = first.file.try_clone().unwrap();
+    drop(first);
+    assert!(StateFile::open(&path).is_ok());
+}
