@@ -23,6 +23,10 @@ const ACCEPTED: &[(&str, &str)] = &[
         r#"/spec/backup has the new rule "!has(self.storageClass)"#,
         "the rule restricts only storageClass, which the release does not have",
     ),
+    (
+        r#"/spec/restoreFrom has the new rule "!has(self.time)"#,
+        "the rule restricts only time, which the release does not have",
+    ),
     ("constructible_struct_adds_field: field Pool.zone", "only this repository's own scenarios build a sandbox `Pool`"),
 ];
 
