@@ -56,8 +56,10 @@ impl Archive {
 
     /// Adds the archive's status to a primary's report.
     pub(super) fn add_status(&self, report: &mut AdminReport) {
-        let running = self.running.as_ref().filter(|_| report.role == Some(MemberRole::Primary));
-        report.archive = running.map(|running| running.status.borrow().clone());
+        report.archive = match (&self.running, report.role) {
+            (Some(running), Some(MemberRole::Primary)) => Some(running.status.borrow().clone()),
+            _ => None,
+        };
     }
 
     fn start(&self, cluster: ClusterId, tasks: Tasks) -> Option<Running> {

@@ -22,7 +22,7 @@ const TRY_EVERY: Duration = Duration::from_millis(50);
 /// How long writes may block while a secondary catches up. The primary keeps its role if none does.
 const CATCH_UP_SECONDS: i32 = 5;
 const STEP_DOWN_WITHIN: Duration = Duration::from_secs(8);
-/// How long the former primary does not stand, unless it is told that it may.
+/// How long the former primary does not stand, unless the pilot unfreezes it.
 const STEP_DOWN_SECONDS: i32 = 30;
 /// How long the other secondaries do not stand, if the pilot ends before it tells them that they may.
 const FREEZE_SECONDS: i32 = 12;

@@ -92,7 +92,7 @@ impl Mongo {
         state
     }
 
-    /// The others would take ten seconds to notice that a primary has died, so one of them is told.
+    /// The others would take ten seconds to notice that a primary has died, so the pilot requests an election.
     pub(crate) fn process_has_ended(&self) {
         self.forget_probe();
         let Some(seen) = self.shared().last_seen.take() else { return };

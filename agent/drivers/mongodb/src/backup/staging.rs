@@ -44,7 +44,7 @@ impl<'a> Staging<'a> {
         self.path("data")
     }
 
-    /// Waits until nobody else works here, and keeps others out until the file is dropped.
+    /// Waits until no other task works here, and keeps others out until the file is dropped.
     ///
     /// A task outlives an agent that is killed, and the next agent starts another.
     pub(crate) async fn take_turn(&self) -> io::Result<File> {
@@ -79,7 +79,7 @@ impl<'a> Staging<'a> {
     }
 }
 
-/// Locks a file, unless somebody has locked it. The lock ends when the file is dropped, or its process dies.
+/// Locks a file, unless it is locked already. The lock ends when the file is dropped, or its process dies.
 pub(super) fn try_lock_file(files: &Files, path: &Path) -> io::Result<Option<File>> {
     let volume = files.volume();
     let file = match if_found(volume.open_writable(path))? {

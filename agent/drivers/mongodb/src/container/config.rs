@@ -8,7 +8,7 @@ use std::path::Path;
 
 /// The server's copy of the key file, in the configuration directory.
 pub(super) const KEY: &str = "key";
-/// How long a server that is told to stop lets requests finish. The default of 15 seconds would be most of a restart.
+/// How long the server lets requests finish after SIGTERM. The default of 15 seconds would be most of a restart.
 const QUIESCE_MILLIS: u32 = 2000;
 
 /// The user's settings, with the pilot's on top.
@@ -50,7 +50,7 @@ fn add_defaults(config: &mut Value, launch: &Launch, cache_gigabytes: Option<f64
         }
     };
     offer("setParameter.shutdownTimeoutMillisForSignaledShutdown", json!(QUIESCE_MILLIS));
-    if let Some(gigabytes) = cache_gigabytes.filter(|_| !has_share) {
+    if !has_share && let Some(gigabytes) = cache_gigabytes {
         offer("storage.wiredTiger.engineConfig.cacheSizeGB", json!(gigabytes));
     }
     if launch.access.tls.is_some() {

@@ -88,7 +88,8 @@ fn write_files(launch: &Launch) -> Result<PathBuf, TaskError> {
 fn check_requests(launch: &Launch, forms: bool) -> Result<(), TaskError> {
     let has_passwords = launch.access.credentials.is_some();
     if forms && has_passwords && launch.superuser.is_none() {
-        let problem = "no replica set is formed, because nobody could administer it: set `superuser` in driver.yaml";
+        let problem =
+            "no replica set is formed, because it would have no administrator: set `superuser` in driver.yaml";
         return Err(TaskError::Refused(problem.to_owned()));
     }
     let mut provided = Vec::new();

@@ -2,7 +2,7 @@
 
 /// The server's error codes that callers tell apart.
 pub mod code {
-    /// The user lacks a privilege, or nobody is logged in.
+    /// The user lacks a privilege, or the client is not logged in.
     pub const UNAUTHORIZED: i32 = 13;
     /// The user or the password is wrong.
     pub const AUTHENTICATION_FAILED: i32 = 18;

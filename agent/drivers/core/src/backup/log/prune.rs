@@ -11,7 +11,10 @@ impl Repository {
     /// It deletes only what is older than one of them, so it is safe on a member that was frozen while others went on.
     pub(in crate::backup) async fn prune_log(&self, home: &str, kept: &[Backup]) -> Result<()> {
         let bases = self.bases(home).await?;
-        let Some(newest) = kept.last().filter(|_| !bases.is_empty()) else { return Ok(()) };
+        if bases.is_empty() {
+            return Ok(());
+        }
+        let Some(newest) = kept.last() else { return Ok(()) };
         let newest = &newest.marker;
         // Names start with the time. Those after the newest backup's may belong to a running one.
         let is_needed =

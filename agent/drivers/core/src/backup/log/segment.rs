@@ -64,7 +64,10 @@ impl Segment {
 
 fn parse_number(digits: &str) -> Option<u64> {
     let is_number = digits.len() == 16 && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
-    u64::from_str_radix(digits, 16).ok().filter(|_| is_number)
+    if !is_number {
+        return None;
+    }
+    u64::from_str_radix(digits, 16).ok()
 }
 
 /// The bytes that an entry takes in a segment before compression.
