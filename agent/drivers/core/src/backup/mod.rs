@@ -15,6 +15,7 @@ mod prune;
 mod remedy;
 mod repository;
 mod settings;
+pub mod single;
 mod store;
 pub mod upload;
 mod workspace;

@@ -8,12 +8,12 @@ pub(crate) use offline::Offline;
 
 use crate::Etcd;
 use crate::http::ApiError;
-use driver_core::backup::download::Reader;
 use driver_core::backup::format::{Marker, MemberSummary};
-use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace, io_failure};
+use driver_core::backup::single::{self, Snapshots};
+use driver_core::backup::{BackupSettings, Meter, Repository, Result, Workspace, io_failure};
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
-use protocol::backup::{Failure, Step, Summary};
+use protocol::backup::{Failure, Summary};
 use protocol::reseed::Reseed;
 use protocol::restore::RestoreStep;
 use steps::backup::StepRun;
@@ -29,13 +29,7 @@ pub(crate) struct Backups {
 }
 
 /// What every step works with.
-struct Task<'a> {
-    etcd: &'a Etcd,
-    settings: &'a BackupSettings,
-    run: &'a StepRun,
-    context: JobContext<'a>,
-    meter: &'a Meter,
-}
+type Task<'a> = single::Task<'a, Etcd>;
 
 /// The one member of an etcd backup.
 struct Contents<'a> {
@@ -70,7 +64,7 @@ impl BackupDriver for Backups {
         context: JobContext<'a>,
         meter: &'a Meter,
     ) -> LocalBoxFuture<'a, Result<Summary>> {
-        Box::pin(async move { Task { etcd: &self.etcd, settings: &self.settings, run, context, meter }.step().await })
+        Box::pin(async move { Task::new(&self.etcd, &self.settings, run, context, meter).step().await })
     }
 
     fn restore<'a>(
@@ -80,7 +74,7 @@ impl BackupDriver for Backups {
         context: JobContext<'a>,
         meter: &'a Meter,
     ) -> LocalBoxFuture<'a, Result<Summary>> {
-        let task = Task { etcd: &self.etcd, settings: &self.settings, run, context, meter };
+        let task = Task::new(&self.etcd, &self.settings, run, context, meter);
         Box::pin(async move { restore::step(&task, step).await })
     }
 
@@ -94,56 +88,16 @@ impl BackupDriver for Backups {
     }
 }
 
-impl Task<'_> {
-    async fn step(&self) -> Result<Summary> {
-        let task = &self.run.task;
-        let name = &task.work.backup;
-        let repository = self.repository()?;
-        match task.step {
-            Step::Snapshot => return snapshot::take(self).await,
-            Step::Upload => snapshot::upload(self, &repository).await?,
-            Step::Commit => {
-                let home = self.home();
-                let marker = repository.commit(&home, &self.settings.namespace, name, task.started, task.members);
-                return Ok(marker.await?.summary());
-            }
-            Step::Check => return Ok(self.backup(&repository).await?.marker.summary()),
-            Step::Verify => self.verify(&repository).await?,
-            Step::Delete => repository.delete(&self.home(), name).await?,
-            Step::Queued
-            | Step::Download
-            | Step::Approval
-            | Step::Prepare
-            | Step::Load
-            | Step::Repair
-            | Step::Confirm
-            | Step::Unknown => return Err(Failure::permanent("a backup task has no such step")),
-        }
-        Ok(Summary::default())
+impl Snapshots for Etcd {
+    async fn take(task: &Task<'_>) -> Result<Summary> {
+        snapshot::take(task).await
     }
 
-    /// This cluster's folder in the destination.
-    fn home(&self) -> String {
-        format!("{}/{}", self.settings.cluster, self.run.task.cluster)
+    async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
+        snapshot::upload(task, repository).await
     }
 
-    fn workspace(&self) -> Workspace<'_> {
-        Workspace(&self.settings.workspace)
-    }
-
-    fn repository(&self) -> Result<Repository> {
-        Repository::open(&self.settings.storage)
-    }
-
-    async fn backup(&self, repository: &Repository) -> Result<Backup> {
-        repository.find_for(&self.settings.cluster, &self.run.task).await
-    }
-
-    async fn verify(&self, repository: &Repository) -> Result<()> {
-        let backup = self.backup(repository).await?;
-        let Contents { host, summary, .. } = Contents::of(&backup.marker)?;
-        self.meter.set(0, summary.bytes);
-        let reader = Reader { repository, backup: &backup, host, meter: self.meter };
-        reader.verify(&repository.manifest(&backup, host).await?.files).await
+    fn require_own(marker: &Marker) -> Result<()> {
+        Contents::of(marker).map(drop)
     }
 }

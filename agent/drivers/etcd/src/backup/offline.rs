@@ -1,10 +1,9 @@
 //! `pilot backup show` and `export` for a backup of etcd.
 
 use super::Contents;
-use driver_core::backup::download::Reader;
 use driver_core::backup::format::Marker;
 use driver_core::backup::offline::{Detail, OfflineBackups};
-use driver_core::backup::{Backup, Meter, Repository, Result};
+use driver_core::backup::{Backup, Meter, Repository, Result, single};
 use futures_util::future::LocalBoxFuture;
 use std::path::Path;
 
@@ -31,10 +30,8 @@ impl OfflineBackups for Offline {
         meter: &'a Meter,
     ) -> LocalBoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let host = Contents::of(&backup.marker)?.host;
-            repository.begin_export(backup, folder, meter)?;
-            let manifest = repository.manifest(backup, host).await?;
-            Reader { repository, backup, host, meter }.download(&manifest.files, folder).await
+            Contents::of(&backup.marker)?;
+            single::export(repository, backup, folder, folder, meter).await
         })
     }
 }

@@ -14,7 +14,7 @@ use policies::database::etcd::VERSION_RULES;
 use policies::version::Version;
 use protocol::backup::{Action, Failure, Summary};
 use protocol::reseed::Reseed;
-use protocol::restore::{RestoreStep, pinned, with_notes};
+use protocol::restore::{RestoreStep, with_notes};
 use std::time::Duration;
 
 /// The workspace entry that says that the staging directory belongs to this task.
@@ -25,10 +25,7 @@ const READ_WITHIN: Duration = Duration::from_secs(60);
 
 pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> {
     let notes = match step {
-        RestoreStep::Pin => {
-            let backup = task.backup(&task.repository()?).await?;
-            return Ok(pinned(backup.marker.summary(), backup.cluster_id()));
-        }
+        RestoreStep::Pin => return task.pin().await,
         RestoreStep::Plan => plan(task).await?,
         RestoreStep::Fetch => {
             let Staged { keys, revision, .. } = task.workspace().once(STAGED, stage(task)).await?;
@@ -56,7 +53,7 @@ async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
     }
     let backup = task.backup(&task.repository()?).await?;
     let contents = Contents::of(&backup.marker)?;
-    let probe = task.etcd.probe_now(task.context.address).await.map_err(Failure::transient)?;
+    let probe = task.driver.probe_now(task.context.address).await.map_err(Failure::transient)?;
     check_versions(&backup, &contents, probe.metrics.version.as_deref().unwrap_or_default())?;
     let (bytes, quota) = (contents.summary.bytes, probe.seen.storage.quota);
     if quota > 0 && bytes >= quota {
@@ -98,7 +95,7 @@ fn check_versions(backup: &Backup, contents: &Contents<'_>, running: &str) -> Re
 
 /// The live keyspace, if this restore may replace it.
 async fn live_keys(task: &Task<'_>) -> Result<Range> {
-    let mut gateway = task.etcd.gateway(task.context.address);
+    let mut gateway = task.driver.gateway(task.context.address);
     let live = within(READ_WITHIN, gateway.count_keys(0)).await.map_err(api_failure)?;
     if live.count > 0 && task.run.task.work.action != Action::Replace {
         return Err(Failure::permanent(format!(
@@ -110,7 +107,7 @@ async fn live_keys(task: &Task<'_>) -> Result<Range> {
 }
 
 async fn stage(task: &Task<'_>) -> Result<Staged> {
-    let (etcd, kind) = (task.etcd, Reseed::Restore.word());
+    let (etcd, kind) = (task.driver, Reseed::Restore.word());
     let directory = etcd.files.staging_dir(kind);
     // An earlier task's snapshot would be taken for a finished download.
     let clear = async { etcd.files.volume().remove_all(&directory).map_err(io_failure("remove", &directory)) };
@@ -133,12 +130,12 @@ async fn stage(task: &Task<'_>) -> Result<Staged> {
 }
 
 async fn recheck(task: &Task<'_>) -> Result<()> {
-    let (files, kind) = (&task.etcd.files, Reseed::Restore.word());
+    let (files, kind) = (&task.driver.files, Reseed::Restore.word());
     let staged: Staged = task.workspace().require(STAGED)?;
     if files.staged(kind).ok().as_ref() != Some(&staged) || !files.is_intact(kind, &staged).unwrap_or(false) {
         return Err(Failure::permanent("the staged data is gone: start the restore again"));
     }
-    let probe = task.etcd.probe_now(task.context.address).await.map_err(Failure::transient)?;
+    let probe = task.driver.probe_now(task.context.address).await.map_err(Failure::transient)?;
     if probe.metrics.version.as_ref() != Some(&staged.version) {
         return Err(Failure::permanent(
             "etcd's version has changed since the data was staged: start the restore again",
@@ -152,7 +149,7 @@ async fn recheck(task: &Task<'_>) -> Result<()> {
 
 async fn confirm(task: &Task<'_>) -> Result<()> {
     let staged: Staged = task.workspace().require(STAGED)?;
-    let mut gateway = task.etcd.gateway(task.context.address);
+    let mut gateway = task.driver.gateway(task.context.address);
     let header = within(READ_WITHIN, gateway.catch_up()).await.map_err(api_failure)?;
     if header.member_id != staged.member || header.revision < staged.revision {
         return Err(Failure::permanent("the member does not serve the staged data: restore again"));

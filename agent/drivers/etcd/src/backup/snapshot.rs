@@ -7,7 +7,6 @@ use crate::probe::Probe;
 use crate::{SNAPSHOT_FILE, hashes};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use driver_core::backup::format::{Manifest, Member};
-use driver_core::backup::upload::Target;
 use driver_core::backup::{Repository, Result, io_failure};
 use http_body_util::BodyExt;
 use protocol::backup::{Failure, Summary};
@@ -29,7 +28,7 @@ const LONGEST_LINE: usize = 4 << 20;
 const RESERVE: u64 = 128 << 20;
 
 pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
-    let (etcd, workspace) = (task.etcd, task.workspace());
+    let (etcd, workspace) = (task.driver, task.workspace());
     let Probe { seen, entries, metrics, cluster_version, is_corrupt } =
         etcd.probe_now(task.context.address).await.map_err(Failure::transient)?;
     if is_corrupt {
@@ -141,8 +140,7 @@ pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<(
     let manifest: Manifest = workspace.require(SAVED)?;
     let sources = BTreeMap::from([(SNAPSHOT_FILE.to_owned(), workspace.0.join(SNAPSHOT_FILE))]);
     let home = task.home();
-    let target = Target { home: &home, name: &task.run.task.work.backup, host: task.run.host.as_str() };
-    repository.upload_from(Some(workspace.volume()), target, manifest, &sources, task.meter).await
+    repository.upload_from(Some(workspace.volume()), task.target(&home), manifest, &sources, task.meter).await
 }
 
 #[cfg(test)]

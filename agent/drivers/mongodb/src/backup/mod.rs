@@ -21,14 +21,14 @@ pub(crate) use offline::Offline;
 use crate::archive::Oplog;
 use crate::wire::{Client, WireError, within};
 use crate::{Mongo, tool};
-use driver_core::backup::download::Reader;
 use driver_core::backup::format::{Marker, MemberSummary};
 use driver_core::backup::log::LogSource;
-use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace, io_failure};
+use driver_core::backup::single::{self, Snapshots};
+use driver_core::backup::{BackupSettings, Meter, Repository, Result, Workspace, io_failure};
 use driver_core::{BackupDriver, JobContext};
 use files::Moment;
 use futures_util::future::LocalBoxFuture;
-use protocol::backup::{Failure, Step, Summary};
+use protocol::backup::{Failure, Summary};
 use protocol::restore::RestoreStep;
 use staging::{BACKUP, Staging};
 use std::net::IpAddr;
@@ -46,13 +46,7 @@ pub(crate) struct Backups {
 }
 
 /// What every step works with.
-struct Task<'a> {
-    backups: &'a Backups,
-    mongo: &'a Mongo,
-    run: &'a StepRun,
-    context: JobContext<'a>,
-    meter: &'a Meter,
-}
+type Task<'a> = single::Task<'a, Backups>;
 
 /// The one member of a MongoDB backup.
 struct Contents<'a> {
@@ -114,7 +108,7 @@ impl BackupDriver for Backups {
         context: JobContext<'a>,
         meter: &'a Meter,
     ) -> LocalBoxFuture<'a, Result<Summary>> {
-        let task = Task { backups: self, mongo: &self.mongo, run, context, meter };
+        let task = Task::new(self, &self.settings, run, context, meter);
         Box::pin(async move { task.step().await })
     }
 
@@ -125,7 +119,7 @@ impl BackupDriver for Backups {
         context: JobContext<'a>,
         meter: &'a Meter,
     ) -> LocalBoxFuture<'a, Result<Summary>> {
-        let task = Task { backups: self, mongo: &self.mongo, run, context, meter };
+        let task = Task::new(self, &self.settings, run, context, meter);
         Box::pin(async move { restore::step(&task, step).await })
     }
 
@@ -142,71 +136,30 @@ impl BackupDriver for Backups {
     }
 }
 
-impl Task<'_> {
-    async fn step(&self) -> Result<Summary> {
-        let task = &self.run.task;
-        let name = &task.work.backup;
-        let repository = self.repository()?;
-        match task.step {
-            Step::Snapshot => return snapshot::take(self).await,
-            Step::Upload => snapshot::upload(self, &repository).await?,
-            Step::Commit => {
-                let home = self.home();
-                let namespace = &self.backups.settings.namespace;
-                return Ok(repository.commit(&home, namespace, name, task.started, task.members).await?.summary());
-            }
-            Step::Check => return Ok(self.backup(&repository).await?.marker.summary()),
-            Step::Verify => self.verify(&repository).await?,
-            Step::Delete => repository.delete(&self.home(), name).await?,
-            Step::Queued
-            | Step::Download
-            | Step::Approval
-            | Step::Prepare
-            | Step::Load
-            | Step::Repair
-            | Step::Confirm
-            | Step::Unknown => return Err(Failure::permanent("a backup task has no such step")),
-        }
-        Ok(Summary::default())
+impl Snapshots for Backups {
+    async fn take(task: &Task<'_>) -> Result<Summary> {
+        snapshot::take(task).await
     }
 
-    /// This cluster's folder in the destination.
-    fn home(&self) -> String {
-        format!("{}/{}", self.backups.settings.cluster, self.run.task.cluster)
+    async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
+        snapshot::upload(task, repository).await
     }
 
-    fn workspace(&self) -> Workspace<'_> {
-        Workspace(&self.backups.settings.workspace)
+    fn require_own(marker: &Marker) -> Result<()> {
+        Contents::of(marker).map(drop)
     }
+}
 
-    fn repository(&self) -> Result<Repository> {
-        Repository::open(&self.backups.settings.storage)
-    }
+async fn in_container(task: &Task<'_>, arguments: &[&str]) -> Result<()> {
+    task.driver.in_container(task.context, arguments).await
+}
 
-    async fn backup(&self, repository: &Repository) -> Result<Backup> {
-        repository.find_for(&self.backups.settings.cluster, &self.run.task).await
-    }
+async fn local(task: &Task<'_>) -> Result<Client> {
+    ask(task.driver.mongo.connect(task.context.address)).await
+}
 
-    async fn in_container(&self, arguments: &[&str]) -> Result<()> {
-        self.backups.in_container(self.context, arguments).await
-    }
-
-    async fn local(&self) -> Result<Client> {
-        ask(self.mongo.connect(self.context.address)).await
-    }
-
-    async fn primary(&self) -> Result<Client> {
-        let access = &self.mongo.access;
-        let endpoint = ask(server::primary(access, self.context.address)).await?;
-        ask(access.connect_as_either(&endpoint)).await
-    }
-
-    async fn verify(&self, repository: &Repository) -> Result<()> {
-        let backup = self.backup(repository).await?;
-        let Contents { host, summary, .. } = Contents::of(&backup.marker)?;
-        self.meter.set(0, summary.bytes);
-        let reader = Reader { repository, backup: &backup, host, meter: self.meter };
-        reader.verify(&repository.manifest(&backup, host).await?.files).await?;
-        repository.verify_log(&backup, self.meter).await
-    }
+async fn primary(task: &Task<'_>) -> Result<Client> {
+    let access = &task.driver.mongo.access;
+    let endpoint = ask(server::primary(access, task.context.address)).await?;
+    ask(access.connect_as_either(&endpoint)).await
 }

@@ -5,7 +5,7 @@ use super::files::RESERVE;
 use super::handover::{ENTRIES, OPENED, ORDER, Order, PROOF, Proof};
 use super::selection::Part;
 use super::staging::Staging;
-use super::{Backups, Contents, Task, ask, server};
+use super::{Backups, Contents, Task, ask, in_container, local, primary, server};
 use driver_core::JobContext;
 use driver_core::backup::download::Reader;
 use driver_core::backup::log::Point;
@@ -15,7 +15,7 @@ use policies::job::backup::time;
 use protocol::archive::target_time;
 use protocol::backup::{Action, Failure, Summary};
 use protocol::reseed::Reseed;
-use protocol::restore::{RestoreStep, pinned, task_name, with_notes};
+use protocol::restore::{RestoreStep, task_name, with_notes};
 use serde::{Deserialize, Serialize};
 use std::io::{BufWriter, Write};
 
@@ -42,17 +42,14 @@ pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> 
     let is_whole = task.run.task.work.only.is_empty();
     let mut notes = Vec::new();
     match step {
-        RestoreStep::Pin => {
-            let backup = task.backup(&task.repository()?).await?;
-            return Ok(pinned(backup.marker.summary(), backup.cluster_id()));
-        }
+        RestoreStep::Pin => return task.pin().await,
         RestoreStep::Plan => notes = plan(task).await?,
         RestoreStep::Fetch => notes = describe(task, &task.workspace().once(STAGED, stage(task)).await?).await?,
         RestoreStep::Recheck if is_whole => recheck(task).await?,
-        RestoreStep::Recheck => task.in_container(&["check-part"]).await?,
-        RestoreStep::Load if !is_whole => task.in_container(&["switch-part"]).await?,
+        RestoreStep::Recheck => in_container(task, &["check-part"]).await?,
+        RestoreStep::Load if !is_whole => in_container(task, &["switch-part"]).await?,
         RestoreStep::Confirm if is_whole => confirm(task).await?,
-        RestoreStep::Confirm => task.in_container(&["confirm-part"]).await?,
+        RestoreStep::Confirm => in_container(task, &["confirm-part"]).await?,
         RestoreStep::Reconcile
         | RestoreStep::Seal
         | RestoreStep::Unstage
@@ -104,7 +101,7 @@ async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
                 "{} live collections and all users and roles are replaced; the old files are kept on each volume",
                 live.len()
             ));
-            notes.push(match task.mongo.access.credentials {
+            notes.push(match task.driver.mongo.access.credentials {
                 Some(_) => "the superuser and the pilot keep the passwords of this cluster's Secrets".to_owned(),
                 None => "this cluster asks for no passwords, whatever users the backup has".to_owned(),
             });
@@ -161,11 +158,11 @@ fn check_versions(backup: &str, format: &str, running: &str) -> Result<()> {
 }
 
 async fn running_version(task: &Task<'_>) -> Result<String> {
-    ask(server::version(&mut task.local().await?)).await
+    ask(server::version(&mut local(task).await?)).await
 }
 
 async fn live_items(task: &Task<'_>) -> Result<Vec<Item>> {
-    ask(catalog::user_items(&mut task.primary().await?)).await
+    ask(catalog::user_items(&mut primary(task).await?)).await
 }
 
 async fn saved_items(repository: &Repository, backup: &Backup, host: &str) -> Result<Vec<Item>> {
@@ -185,7 +182,7 @@ fn check_replaceable(task: &Task<'_>, live: &[Item]) -> Result<()> {
 }
 
 async fn stage(task: &Task<'_>) -> Result<Staged> {
-    let staging = Staging::new(&task.mongo.files, Reseed::Restore.word());
+    let staging = Staging::new(&task.driver.mongo.files, Reseed::Restore.word());
     let directory = staging.directory();
     let failed = &io_failure("prepare", &directory);
     let turn = staging.take_turn().await.map_err(failed)?;
@@ -195,7 +192,7 @@ async fn stage(task: &Task<'_>) -> Result<Staged> {
     if !staging.has(PROOF).map_err(failed)? {
         // The private server works on the downloaded files themselves.
         if staging.has(OPENED).map_err(failed)? {
-            let volume = task.mongo.files.volume();
+            let volume = task.driver.mongo.files.volume();
             volume.remove_file(&staging.path("ready")).map_err(failed)?;
             volume.remove_all(&staging.data()).map_err(failed)?;
             volume.sync_directory(&directory).map_err(failed)?;
@@ -204,7 +201,7 @@ async fn stage(task: &Task<'_>) -> Result<Staged> {
         let order = download(task, &staging).await?;
         staging.save(ORDER, &order).map_err(failed)?;
         drop(turn);
-        task.in_container(&["stage-restore"]).await?;
+        in_container(task, &["stage-restore"]).await?;
     }
     let order: Order = staging.load(ORDER).map_err(failed)?;
     let proof = staging.load(PROOF).map_err(failed)?;
@@ -213,7 +210,7 @@ async fn stage(task: &Task<'_>) -> Result<Staged> {
 
 async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Order> {
     let work = &task.run.task.work;
-    let volume = task.mongo.files.volume();
+    let volume = task.driver.mongo.files.volume();
     let repository = task.repository()?;
     let backup = task.backup(&repository).await?;
     let Contents { host, summary, moment } = Contents::of(&backup.marker)?;
@@ -239,7 +236,7 @@ async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Order> {
     let manifest = repository.manifest(&backup, host).await?;
     let reader = Reader { repository: &repository, backup: &backup, host, meter: task.meter };
     reader.download_to(volume, &manifest.files, &staging.data()).await?;
-    let seniority = ask(server::seniority(&mut task.primary().await?)).await?;
+    let seniority = ask(server::seniority(&mut primary(task).await?)).await?;
     Ok(Order { task: task_name(&task.run.task.id).to_owned(), moment, target, seniority, part: Part::of(work) })
 }
 
@@ -263,7 +260,7 @@ async fn describe(task: &Task<'_>, staged: &Staged) -> Result<Vec<String>> {
 
 async fn recheck(task: &Task<'_>) -> Result<()> {
     let staged: Staged = task.workspace().require(STAGED)?;
-    let files = &task.mongo.files;
+    let files = &task.driver.mongo.files;
     let staging = Staging::new(files, Reseed::Restore.word());
     let is_intact = files.staged(staging.kind()).is_ok()
         && staging.load::<Proof>(PROOF).is_ok_and(|proof| proof == staged.proof)
@@ -274,7 +271,7 @@ async fn recheck(task: &Task<'_>) -> Result<()> {
     if running_version(task).await? != staged.version {
         return Err(Failure::permanent("MongoDB's version has changed since the staging: start the restore again"));
     }
-    if ask(server::seniority(&mut task.primary().await?)).await?.term >= staged.proof.term {
+    if ask(server::seniority(&mut primary(task).await?)).await?.term >= staged.proof.term {
         return Err(Failure::permanent("the cluster has passed the staged election term: start the restore again"));
     }
     check_replaceable(task, &live_items(task).await?)
@@ -283,7 +280,7 @@ async fn recheck(task: &Task<'_>) -> Result<()> {
 /// Documents cannot be compared, because clients and TTL indexes may be changing them already.
 async fn confirm(task: &Task<'_>) -> Result<()> {
     let staged: Staged = task.workspace().require(STAGED)?;
-    let mut primary = task.primary().await?;
+    let mut primary = primary(task).await?;
     let has_history = ask(server::history(&mut primary)).await? == staged.proof.history;
     if !has_history || ask(server::applied(&mut primary)).await? < staged.target.position {
         return Err(Failure::permanent("the primary does not serve the staged data: restore again"));

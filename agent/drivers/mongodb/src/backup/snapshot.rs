@@ -8,12 +8,11 @@ use super::handover::MOMENT;
 use super::lock::{ASK_EVERY, Lock};
 use super::need::Need;
 use super::staging::{BACKUP, Staging};
-use super::{Task, ask, catalog, followers, server};
+use super::{Task, ask, catalog, followers, in_container, local, primary, server};
 use crate::wire::Client;
 use bson::doc;
 use driver_core::backup::format::{Manifest, Member, Schema, SchemaObject};
 use driver_core::backup::log::Base;
-use driver_core::backup::upload::Target;
 use driver_core::backup::{Repository, Result, io_failure};
 use protocol::backup::{Failure, Summary};
 use protocol::restore::with_notes;
@@ -56,11 +55,11 @@ impl Copied {
 }
 
 pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
-    require_indexes(&mut task.local().await?).await?;
-    task.backups.remove_copy().await?;
+    require_indexes(&mut local(task).await?).await?;
+    task.driver.remove_copy().await?;
     let bytes = live_size(task)?;
-    if !files::has_room(&task.mongo.files, bytes) {
-        require_secondary(&mut task.local().await?, bytes).await?;
+    if !files::has_room(&task.driver.mongo.files, bytes) {
+        require_secondary(&mut local(task).await?, bytes).await?;
         let warning = "the volume had no room for a copy, so the member did not replicate during the upload";
         return Ok(with_notes(Summary::default(), [warning.to_owned()]));
     }
@@ -71,19 +70,19 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
 }
 
 pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
-    let snapshot = match task.backups.copied.of(&task.run.task.work.backup) {
+    let snapshot = match task.driver.copied.of(&task.run.task.work.backup) {
         Some(snapshot) => snapshot,
         None => {
-            task.backups.remove_copy().await?;
+            task.driver.remove_copy().await?;
             let bytes = live_size(task)?;
-            if !files::has_room(&task.mongo.files, bytes) {
+            if !files::has_room(&task.driver.mongo.files, bytes) {
                 return upload_in_place(task, repository, bytes).await;
             }
             copy(task, bytes).await?
         }
     };
     record_base(task, repository, &snapshot.moment).await?;
-    let data = Staging::new(&task.mongo.files, BACKUP).data();
+    let data = Staging::new(&task.driver.mongo.files, BACKUP).data();
     send(task, repository, snapshot.manifest, &data).await
 }
 
@@ -97,7 +96,7 @@ async fn require_indexes(client: &mut Client) -> Result<()> {
 }
 
 fn live_size(task: &Task<'_>) -> Result<u64> {
-    let volume = &task.mongo.files;
+    let volume = &task.driver.mongo.files;
     files::size(volume, &volume.data_dir).map_err(io_failure("list", &volume.data_dir))
 }
 
@@ -113,27 +112,29 @@ async fn require_secondary(client: &mut Client, bytes: u64) -> Result<()> {
 }
 
 async fn copy(task: &Task<'_>, bytes: u64) -> Result<Snapshot> {
-    let mut client = task.local().await?;
+    let mut client = local(task).await?;
     catch_up(task, &mut client).await?;
-    let staging = Staging::new(&task.mongo.files, BACKUP);
-    let mut copying = std::pin::pin!(task.in_container(&["copy-data"]));
+    let staging = Staging::new(&task.driver.mongo.files, BACKUP);
+    let mut copying = std::pin::pin!(in_container(task, &["copy-data"]));
     loop {
         match timeout(PROGRESS_EVERY, &mut copying).await {
             Ok(result) => break result?,
-            Err(_) => task.meter.set(files::size(&task.mongo.files, &staging.data()).unwrap_or(0).min(bytes), bytes),
+            Err(_) => {
+                task.meter.set(files::size(&task.driver.mongo.files, &staging.data()).unwrap_or(0).min(bytes), bytes)
+            }
         }
     }
     let moment: Moment = staging.load(MOMENT).map_err(io_failure("read", &staging.directory()))?;
     await_commit(&mut client, &moment).await?;
     let manifest = describe(task, &mut client, &moment).await?;
     let snapshot = Snapshot { backup: task.run.task.work.backup.clone(), moment, manifest };
-    *task.backups.copied.slot() = Some(snapshot.clone());
+    *task.driver.copied.slot() = Some(snapshot.clone());
     Ok(snapshot)
 }
 
 async fn upload_in_place(task: &Task<'_>, repository: &Repository, bytes: u64) -> Result<()> {
-    let volume = &task.mongo.files;
-    let mut client = task.local().await?;
+    let volume = &task.driver.mongo.files;
+    let mut client = local(task).await?;
     require_secondary(&mut client, bytes).await?;
     catch_up(task, &mut client).await?;
     let mut lock = Lock::acquire(volume, client).await.map_err(Failure::transient)?;
@@ -147,7 +148,7 @@ async fn upload_in_place(task: &Task<'_>, repository: &Repository, bytes: u64) -
 async fn send_locked(task: &Task<'_>, repository: &Repository, lock: &mut Lock<'_>) -> Result<Moment> {
     let moment = ask(Moment::read(&mut lock.client)).await?;
     let manifest = describe(task, &mut lock.client, &moment).await?;
-    let mut sending = std::pin::pin!(send(task, repository, manifest, &task.mongo.files.data_dir));
+    let mut sending = std::pin::pin!(send(task, repository, manifest, &task.driver.mongo.files.data_dir));
     loop {
         match timeout(ASK_EVERY, &mut sending).await {
             Ok(result) => return result.map(|()| moment),
@@ -158,7 +159,7 @@ async fn send_locked(task: &Task<'_>, repository: &Repository, lock: &mut Lock<'
 
 /// Waits until this member has every write that has been acknowledged so far, and fails if writes depend on it.
 async fn catch_up(task: &Task<'_>, client: &mut Client) -> Result<()> {
-    let mut primary = task.primary().await?;
+    let mut primary = primary(task).await?;
     let wanted = ask(server::applied(&mut primary)).await?;
     let deadline = Instant::now() + REPLICATED_WITHIN;
     while ask(server::applied(client)).await? < wanted {
@@ -167,7 +168,7 @@ async fn catch_up(task: &Task<'_>, client: &mut Client) -> Result<()> {
         }
         sleep(POLL_EVERY).await;
     }
-    followers::move_to_primary(&task.mongo.access, client, &mut primary).await;
+    followers::move_to_primary(&task.driver.mongo.access, client, &mut primary).await;
     match ask(server::need(client)).await? {
         Some(need @ (Need::Election | Need::Majority)) => Err(Failure::transient(need)),
         // A copy that ends before the lock's first question does a primary no harm.
@@ -193,8 +194,8 @@ async fn await_commit(client: &mut Client, moment: &Moment) -> Result<()> {
 /// The manifest without its files. Its collections are those of now, so a restore takes them only as a preview.
 async fn describe(task: &Task<'_>, client: &mut Client, moment: &Moment) -> Result<Manifest> {
     let member = Member {
-        pod: task.mongo.name.clone(),
-        cluster_name: task.backups.settings.cluster.clone(),
+        pod: task.driver.mongo.name.clone(),
+        cluster_name: task.settings.cluster.clone(),
         version: ask(server::version(client)).await?,
         compatibility_mode: Some(ask(server::compatibility(client)).await?),
         schema_version: moment.to_text(),
@@ -216,14 +217,13 @@ async fn record_base(task: &Task<'_>, repository: &Repository, moment: &Moment) 
 }
 
 async fn send(task: &Task<'_>, repository: &Repository, manifest: Manifest, data: &Path) -> Result<()> {
-    let volume = &task.mongo.files;
+    let volume = &task.driver.mongo.files;
     let sources = files::list(volume, data).map_err(io_failure("list", data))?;
     // The server keeps this file only while it is locked.
     if !sources.contains_key("WiredTiger.backup") {
-        task.backups.copied.forget();
+        task.driver.copied.forget();
         return Err(Failure::transient("the files are gone, or are not those of the server that was locked"));
     }
     let home = task.home();
-    let target = Target { home: &home, name: &task.run.task.work.backup, host: task.run.host.as_str() };
-    repository.upload_from(Some(volume.volume()), target, manifest, &sources, task.meter).await
+    repository.upload_from(Some(volume.volume()), task.target(&home), manifest, &sources, task.meter).await
 }
