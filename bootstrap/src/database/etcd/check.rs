@@ -4,6 +4,7 @@ use super::flags::{CLIENT_CERT_AUTH, flag_of, is_off, is_owned};
 use crate::manifest::node::NodeExt;
 use crate::resource::check::given::{self, Given};
 use crate::resource::reader::{Found, Reader};
+use crate::resource::voters::even_size_warning;
 use policies::fault::{FaultKind, quiet};
 
 /// The largest cluster that etcd's documentation recommends.
@@ -20,13 +21,7 @@ pub(super) fn size_warning(field: &str, members: u32) -> Option<String> {
             "{field} is {members}: more than {LARGEST} members slow down every write, so use 3, 5 or 7"
         ));
     }
-    if members > 0 && members.is_multiple_of(2) {
-        return Some(format!(
-            "{field} is {members}, which tolerates no more failures than {}: use an odd number",
-            members - 1
-        ));
-    }
-    None
+    even_size_warning(field, members)
 }
 
 pub(super) fn size(spec: &Found<'_>, warnings: &mut Vec<String>) {

@@ -1,54 +1,21 @@
 //! What an `EtcdCluster` adds to the rendered objects: `driver.yaml` and the Secrets.
 
 use super::PROFILE;
-use super::spec::{Authentication, EtcdCluster, Tls};
+use super::spec::{Authentication, Tls};
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, map};
-use crate::names;
 use crate::pod::{self, PilotParts};
-use crate::resource::{Cluster, DatabaseSpec, SharedSpec};
-
-impl EtcdCluster {
-    pub(super) fn into_cluster(self) -> Cluster {
-        let Self { metadata, spec } = self;
-        let database = Box::new(Driver {
-            domain: names::service_host(&names::members(&metadata.name), metadata.namespace.as_deref()),
-            settings: spec.settings.filter(|settings| !settings.is_empty()),
-            authentication: spec.authentication,
-            tls: spec.tls.unwrap_or_default(),
-        });
-        let spread = spec.spread.unwrap_or_default();
-        let spec = SharedSpec {
-            members: spec.members,
-            version: spec.version,
-            image: spec.image,
-            image_pull_policy: spec.image_pull_policy,
-            image_pull_secrets: spec.image_pull_secrets,
-            pilot: spec.pilot,
-            storage: spec.storage,
-            resources: spec.resources,
-            pools: Vec::new(),
-            grace: spec.grace,
-            spread_nodes: spread.nodes,
-            spread_zones: spread.zones,
-            policy: spec.policy,
-            keys: spec.keys,
-            network: spec.network,
-            pod: spec.pod,
-            features: spec.features,
-        };
-        Cluster { profile: &PROFILE, metadata, spec, database }
-    }
-}
+use crate::resource::DatabaseSpec;
+use crate::resource::voters::directories;
 
 /// The input of `driver.yaml`.
 #[derive(Debug)]
-struct Driver {
+pub(super) struct Driver {
     /// The DNS name of the headless Service.
-    domain: String,
-    settings: Option<Map>,
-    authentication: Option<Authentication>,
-    tls: Tls,
+    pub(super) domain: String,
+    pub(super) settings: Option<Map>,
+    pub(super) authentication: Option<Authentication>,
+    pub(super) tls: Tls,
 }
 
 impl DatabaseSpec for Driver {
@@ -78,11 +45,6 @@ impl DatabaseSpec for Driver {
         parts.client_tls = self.tls.client.as_ref().map(|certificate| certificate.secret.clone());
         parts.internode_tls = self.tls.internode.as_ref().map(|certificate| certificate.secret.clone());
     }
-}
-
-/// The start of `driver.yaml` for a data volume at this path.
-pub(super) fn directories(volume: &str) -> Map {
-    map! { "volume": volume, "config": format!("{}/config", pod::RUN_AT) }
 }
 
 /// The `tls` section of `driver.yaml`, if either port is encrypted.

@@ -1,12 +1,13 @@
 //! The `EtcdCluster` resource. The comments here are the reference that people read.
 
 use crate::manifest::Map;
-use crate::resource::voters::{Certificate, Spread};
-use crate::resource::{Features, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
+use crate::resource::voters::{Certificate, Common};
+use crate::resource::{Metadata, Resources, Seconds};
 use schemars::JsonSchema;
 
 /// An etcd cluster managed by pilots, in one namespace.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[derive(JsonSchema)]
+#[allow(dead_code, reason = "only its schema is used")]
 pub(super) struct EtcdCluster {
     /// The cluster's name and namespace. Both are part of the members' URLs.
     pub(super) metadata: Metadata,
@@ -15,7 +16,8 @@ pub(super) struct EtcdCluster {
 }
 
 /// The desired state of the cluster.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[derive(JsonSchema)]
+#[allow(dead_code, reason = "only its schema is used")]
 #[schemars(rename_all = "camelCase")]
 pub(super) struct Spec {
     /// The initial number of members, within the policy's `scale.bounds`. Three tolerate the loss of one, and five of
@@ -28,14 +30,6 @@ pub(super) struct Spec {
     /// The etcd image: the official one, or any with `etcd` and `etcdutl` in `PATH`. It needs no shell. Default:
     /// `{image}:vVERSION`.
     pub(super) image: Option<String>,
-    /// The image pull policy: `Always`, `IfNotPresent` or `Never`. Default: the Kubernetes default.
-    pub(super) image_pull_policy: Option<String>,
-    /// The names of image pull Secrets.
-    pub(super) image_pull_secrets: Option<Vec<String>>,
-    /// The pilot sidecar.
-    pub(super) pilot: Pilot,
-    /// Each member's PVC, for data, {contents}. Only its size can change (docs/tasks/expand-volumes.md).
-    pub(super) storage: Storage,
     /// The etcd container's resources. `limits.memory` is required.
     pub(super) resources: Resources,
     /// Your own etcd flags without their leading dashes, such as `quota-backend-bytes: 8589934592`. A change starts a
@@ -48,20 +42,9 @@ pub(super) struct Spec {
     /// The pods' termination grace period, in which a member hands over its leadership, and leaves the cluster if it is
     /// scaled in. 60 s to 24 h, in whole seconds. Default: `60s`.
     pub(super) grace: Option<Seconds>,
-    /// How members are spread over nodes and zones.
-    pub(super) spread: Option<Spread>,
-    /// What the pilots may do automatically: the `spec` of a policy (docs/reference/policy.md). Default: the `balanced`
-    /// preset.
-    pub(super) policy: Option<Map>,
-    /// The mesh keys.
-    pub(super) keys: Option<Keys>,
-    /// Which clients the NetworkPolicy admits. Default: all pods in the namespace.
-    pub(super) network: Option<Network>,
-    /// Scheduling of the members' pods, and additions to them.
-    pub(super) pod: Option<Pod>,
-    /// The optional fields that every database has.
+    /// The fields that all databases of voters have.
     #[schemars(flatten)]
-    pub(super) features: Features,
+    pub(super) common: Common,
 }
 
 /// The users that the pilots create.

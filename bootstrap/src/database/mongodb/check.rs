@@ -4,6 +4,7 @@ use crate::manifest::node::NodeExt;
 use crate::profile::rules::matches;
 use crate::resource::check::given::{self, Given};
 use crate::resource::reader::{Found, Reader};
+use crate::resource::voters::even_size_warning;
 use policies::fault::{FaultKind, quiet};
 
 /// Further members have no vote.
@@ -11,10 +12,10 @@ const MOST_VOTERS: u32 = 7;
 
 /// The warning for a replica set of this size, if it deserves one.
 pub(super) fn size_warning(field: &str, members: u32) -> Option<String> {
-    let is_even = (1..=MOST_VOTERS).contains(&members) && members.is_multiple_of(2);
-    is_even.then(|| {
-        format!("{field} is {members}, which tolerates no more failures than {}: use an odd number", members - 1)
-    })
+    if members > MOST_VOTERS {
+        return None;
+    }
+    even_size_warning(field, members)
 }
 
 pub(super) fn size(spec: &Found<'_>, warnings: &mut Vec<String>) {

@@ -1,56 +1,22 @@
 //! What a `MongoDBCluster` adds to the rendered objects: `driver.yaml` and the Secrets.
 
-use super::spec::{Authentication, MongoDbCluster, Tls};
+use super::spec::{Authentication, Tls};
 use super::{KEY_FILE_AT, PROFILE};
+use crate::manifest::Map;
 use crate::manifest::print::{self, PrintError};
-use crate::manifest::tree::{Map, map};
-use crate::names;
 use crate::pod::{self, PilotParts};
-use crate::resource::{Cluster, DatabaseSpec, SharedSpec};
-
-impl MongoDbCluster {
-    pub(super) fn into_cluster(self) -> Cluster {
-        let Self { metadata, spec } = self;
-        let database = Box::new(Driver {
-            domain: names::service_host(&names::members(&metadata.name), metadata.namespace.as_deref()),
-            replica_set: spec.features.cluster_name.clone().unwrap_or_else(|| metadata.name.clone()),
-            settings: spec.settings.filter(|settings| !settings.is_empty()),
-            authentication: spec.authentication,
-            tls: spec.tls,
-        });
-        let spread = spec.spread.unwrap_or_default();
-        let spec = SharedSpec {
-            members: spec.members,
-            version: spec.version,
-            image: spec.image,
-            image_pull_policy: spec.image_pull_policy,
-            image_pull_secrets: spec.image_pull_secrets,
-            pilot: spec.pilot,
-            storage: spec.storage,
-            resources: spec.resources,
-            pools: Vec::new(),
-            grace: spec.grace,
-            spread_nodes: spread.nodes,
-            spread_zones: spread.zones,
-            policy: spec.policy,
-            keys: spec.keys,
-            network: spec.network,
-            pod: spec.pod,
-            features: spec.features,
-        };
-        Cluster { profile: &PROFILE, metadata, spec, database }
-    }
-}
+use crate::resource::DatabaseSpec;
+use crate::resource::voters::{directories, one_certificate};
 
 /// The input of `driver.yaml`.
 #[derive(Debug)]
-struct Driver {
+pub(super) struct Driver {
     /// The DNS name of the headless Service.
-    domain: String,
-    replica_set: String,
-    settings: Option<Map>,
-    authentication: Option<Authentication>,
-    tls: Option<Tls>,
+    pub(super) domain: String,
+    pub(super) replica_set: String,
+    pub(super) settings: Option<Map>,
+    pub(super) authentication: Option<Authentication>,
+    pub(super) tls: Option<Tls>,
 }
 
 impl DatabaseSpec for Driver {
@@ -85,10 +51,9 @@ impl DatabaseSpec for Driver {
 
 /// The part of `driver.yaml` that says where the data volume and the Secrets are mounted.
 pub(super) fn mounts(volume: &str, has_passwords: bool, has_superuser: bool, has_tls: bool) -> Map {
-    let (certificate, _) = PilotParts::tls_paths(&PROFILE);
-    map! { "volume": volume, "config": format!("{}/config", pod::RUN_AT) }
+    directories(volume)
         .with("credentials", has_passwords.then_some(pod::CREDENTIALS_AT))
         .with("superuser", has_superuser.then_some(pod::SUPERUSER_AT))
         .with("key_file", has_passwords.then_some(KEY_FILE_AT))
-        .with("tls", has_tls.then(|| map! { "client": map! { "secret": certificate } }))
+        .with("tls", has_tls.then(|| one_certificate(&PROFILE)))
 }

@@ -1,12 +1,13 @@
 //! The `MongoDBCluster` resource. The comments here are the reference that people read.
 
 use crate::manifest::Map;
-use crate::resource::voters::{Certificate, Spread};
-use crate::resource::{Features, Keys, Metadata, Network, Pilot, Pod, Resources, Seconds, Storage};
+use crate::resource::voters::{Certificate, Common};
+use crate::resource::{Metadata, Resources, Seconds};
 use schemars::JsonSchema;
 
 /// A MongoDB replica set managed by pilots, in one namespace.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[derive(JsonSchema)]
+#[allow(dead_code, reason = "only its schema is used")]
 #[schemars(rename = "MongoDBCluster")]
 pub(super) struct MongoDbCluster {
     /// The cluster's name and namespace. Both are part of the members' host names.
@@ -16,7 +17,8 @@ pub(super) struct MongoDbCluster {
 }
 
 /// The desired state of the cluster.
-#[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[derive(JsonSchema)]
+#[allow(dead_code, reason = "only its schema is used")]
 #[schemars(rename_all = "camelCase")]
 pub(super) struct Spec {
     /// The initial number of members, within the policy's `scale.bounds`. Three tolerate the loss of one, and five of
@@ -29,14 +31,6 @@ pub(super) struct Spec {
     /// The MongoDB image: the official one, or any with `mongod` in `PATH`. Its entry point is not run. Default:
     /// `{image}:VERSION`.
     pub(super) image: Option<String>,
-    /// The image pull policy: `Always`, `IfNotPresent` or `Never`. Default: the Kubernetes default.
-    pub(super) image_pull_policy: Option<String>,
-    /// The names of image pull Secrets.
-    pub(super) image_pull_secrets: Option<Vec<String>>,
-    /// The pilot sidecar.
-    pub(super) pilot: Pilot,
-    /// Each member's PVC, for data, {contents}. Only its size can change (docs/tasks/expand-volumes.md).
-    pub(super) storage: Storage,
     /// The MongoDB container's resources. `limits.memory` is required, and determines the size of the cache.
     pub(super) resources: Resources,
     /// Your own `mongod.conf` settings, nested as in that file. A change starts a rolling restart. Settings that the
@@ -50,20 +44,9 @@ pub(super) struct Spec {
     /// The pods' termination grace period, in which a primary steps down, and a member leaves the replica set if it is
     /// scaled in. 60 s to 24 h, in whole seconds. Default: `60s`.
     pub(super) grace: Option<Seconds>,
-    /// How members are spread over nodes and zones.
-    pub(super) spread: Option<Spread>,
-    /// What the pilots may do automatically: the `spec` of a policy (docs/reference/policy.md). Default: the `balanced`
-    /// preset.
-    pub(super) policy: Option<Map>,
-    /// The mesh keys.
-    pub(super) keys: Option<Keys>,
-    /// Which clients the NetworkPolicy admits. Default: all pods in the namespace.
-    pub(super) network: Option<Network>,
-    /// Scheduling of the members' pods, and additions to them.
-    pub(super) pod: Option<Pod>,
-    /// The optional fields that every database has.
+    /// The fields that all databases of voters have.
     #[schemars(flatten)]
-    pub(super) features: Features,
+    pub(super) common: Common,
 }
 
 /// The users that the pilots create, and the members' shared key.

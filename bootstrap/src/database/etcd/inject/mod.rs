@@ -18,6 +18,7 @@ use crate::injection::{Injection, Options};
 use crate::manifest::{Map, Value};
 use crate::pod::{self, PilotParts};
 use crate::profile::image::Image;
+use crate::resource::voters::directories;
 use launch::Launch;
 
 impl Injection for Etcd {
@@ -82,7 +83,7 @@ impl Injection for Etcd {
     }
 
     fn driver_settings(&self, parts: &PilotParts) -> Map {
-        render::directories(&parts.data)
+        directories(&parts.data)
             .with("credentials", parts.credentials.as_ref().map(|_| pod::CREDENTIALS_AT))
             .with("superuser", parts.superuser.as_ref().map(|_| pod::SUPERUSER_AT))
             .with("tls", render::certificates(parts.client_tls.is_some(), parts.internode_tls.is_some()))
