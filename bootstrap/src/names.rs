@@ -92,6 +92,11 @@ pub fn read_service(set: &str) -> String {
     format!("{set}-read")
 }
 
+/// The Service that leads to the primary of an injected StatefulSet, whose own name the user's Service may have.
+pub(crate) fn write_service(set: &str) -> String {
+    format!("{set}-primary")
+}
+
 /// The Service that `pilot inject` adds if the StatefulSet's own hides pods that are not ready.
 pub fn discovery(set: &str) -> String {
     format!("{set}-discovery")

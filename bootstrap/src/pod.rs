@@ -29,6 +29,8 @@ pub const CREDENTIALS: &str = "pilot-credentials";
 pub const SUPERUSER: &str = "pilot-superuser";
 /// The key with which members authenticate each other.
 pub(crate) const KEY_FILE: &str = "pilot-key-file";
+/// The application's account and database.
+pub(crate) const APPLICATION: &str = "pilot-application";
 /// The certificate that clients are shown.
 pub const CLIENT_TLS: &str = "pilot-client-tls";
 /// The certificate that members show each other.
@@ -54,6 +56,8 @@ pub const KEYS_AT: &str = "/etc/pilot/keys";
 pub const CREDENTIALS_AT: &str = "/etc/pilot/credentials";
 /// Where the superuser's name and password are.
 pub const SUPERUSER_AT: &str = "/etc/pilot/superuser";
+/// Where the application's `username`, `password` and `database` are.
+pub const APPLICATION_AT: &str = "/etc/pilot/application";
 /// Where the certificate for clients is.
 pub const CLIENT_TLS_AT: &str = "/etc/pilot/tls/client";
 /// Where the certificate for members is.

@@ -48,10 +48,11 @@ impl<'a> Setup<'a> {
     }
 
     /// The Service Binding Secret, and the objects that copy the credentials and the CA into it. `cluster` is the name
-    /// that the database itself has for the cluster.
+    /// that the database itself has for the cluster, and `account` lists the entries to copy from `credentials`.
     pub(crate) fn binding(
         &self,
         credentials: Option<&String>,
+        account: &[&str],
         tls: Option<&String>,
         members: u32,
         cluster: &str,
@@ -84,6 +85,9 @@ impl<'a> Setup<'a> {
                 let urls: Vec<String> = hosts.map(|host| url(&host)).collect();
                 entries.with("uri", Some(&uri)).with("endpoints", Some(urls.join(",")))
             }
+            _ if self.profile.rendering.binding_has_uri => {
+                entries.with("uri", Some(format!("{kind}://{host}:{}", port.number)))
+            }
             ("http", None) => entries.with("uri", Some(&uri)).with("uris", Some(&uri)),
             _ => entries.with("contact-points", Some(&host)),
         };
@@ -92,7 +96,7 @@ impl<'a> Setup<'a> {
             let items: Vec<Map> = keys.iter().map(|key| map! { "key": *key, "path": *key }).collect();
             Some(map! { "secret": map! { "name": secret?, "items": items } })
         };
-        let sources = [(credentials, &["username", "password"][..]), (tls, &["ca.crt"])].into_iter().filter_map(source);
+        let sources = [(credentials, account), (tls, &["ca.crt"][..])].into_iter().filter_map(source);
         let rule = map! {
             "apiGroups": list![""],
             "resources": list!["secrets"],

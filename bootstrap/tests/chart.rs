@@ -28,6 +28,8 @@ mod customize;
 mod etcd;
 #[path = "chart/mongodb.rs"]
 mod mongodb;
+#[path = "chart/mysql.rs"]
+mod mysql;
 #[path = "chart/pools.rs"]
 mod pools;
 #[path = "chart/requests.rs"]
@@ -160,7 +162,9 @@ fn named(objects: impl IntoIterator<Item = Value>) -> BTreeMap<String, Value> {
             for text in object["data"].as_object_mut().unwrap().values_mut() {
                 *text = serde_saphyr::from_str(text.as_str().unwrap()).unwrap();
                 for key in ["overrides", "cluster_settings"] {
-                    if let Some(settings) = text.get_mut(key) {
+                    // MySQL's option file is compared as text.
+                    let is_yaml = |settings: &&mut Value| !settings.as_str().unwrap().starts_with("[mysqld]");
+                    if let Some(settings) = text.get_mut(key).filter(is_yaml) {
                         *settings = serde_saphyr::from_str(settings.as_str().unwrap()).unwrap();
                     }
                 }

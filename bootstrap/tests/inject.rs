@@ -12,6 +12,8 @@ use proptest::prelude::*;
 mod etcd;
 #[path = "inject/mongodb.rs"]
 mod mongodb;
+#[path = "inject/mysql.rs"]
+mod mysql;
 mod support;
 #[path = "inject/translated.rs"]
 mod translated;

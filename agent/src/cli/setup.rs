@@ -22,12 +22,12 @@ pub enum SetupCommand {
         #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',', value_parser = label)]
         labels: Vec<(String, String)>,
     },
-    /// Copy `username`, `password` and `ca.crt` into an existing Service Binding Secret.
+    /// Copy `username`, `password`, `database` and `ca.crt` into an existing Service Binding Secret.
     Binding {
         /// Which Secret.
         #[command(flatten)]
         target: Target,
-        /// The directory with these files. The entry of a missing file is removed.
+        /// The directory with these files. The entry of a missing file is removed, except for `database`.
         directory: PathBuf,
     },
 }
@@ -101,9 +101,11 @@ fn new_keys(secret: &str, labels: &[(String, String)]) -> Result<Value, String> 
 /// The merge patch that makes a Secret's entries equal to the files.
 fn entries(directory: &Path) -> Result<Value, String> {
     let mut data = Map::new();
-    for name in ["username", "password", "ca.crt"] {
+    for name in ["username", "password", "ca.crt", "database"] {
         let value = match std::fs::read(directory.join(name)) {
             Ok(content) => STANDARD.encode(content).into(),
+            // Most clusters have no such file, and their users may have added the entry.
+            Err(error) if error.kind() == ErrorKind::NotFound && name == "database" => continue,
             Err(error) if error.kind() == ErrorKind::NotFound => Value::Null,
             Err(error) => return Err(format!("cannot read {name} in {}: {error}", directory.display())),
         };

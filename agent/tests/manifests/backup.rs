@@ -1,19 +1,20 @@
 //! The backup flags of `pilot inject`.
 
-use super::{assert_contains, file, inject, item, run, stateful_set};
+use super::{assert_contains, file, inject, item, required_flags, run, stateful_set};
 use bootstrap::database::{ALL, DEFAULT as CASSANDRA};
 
 #[test]
 fn backup_flags_configure_the_pilot_and_roll_the_pods() {
     for profile in ALL {
+        let required = required_flags(profile);
         let flags = "--backup-destination file:///backups --backup-claim shared --restore-from old/nightly";
-        let output = inject(&[stateful_set(profile, "", "")], flags).unwrap();
+        let output = inject(&[stateful_set(profile, "", "")], &format!("{flags} {required}")).unwrap();
         assert_eq!(item(&output.pilot()["env"], "PILOT_RESTORE_FROM")["value"], "old/nightly");
         let writer = if profile.backs_up_itself { output.database() } else { output.pilot() };
         assert_eq!(item(&writer["volumeMounts"], "pilot-backup")["mountPath"], "/backups");
         assert!(output.set()["spec"]["template"]["metadata"]["annotations"]["pilotmesh.io/backup"].is_string());
 
-        let without = run("inject --image pilot:2", file(&output.objects)).unwrap();
+        let without = run(&format!("inject --image pilot:2 {required}"), file(&output.objects)).unwrap();
         assert_contains(&without.notes, "backups are no longer configured");
         assert!(!without.set().to_string().to_lowercase().contains("backup"));
     }

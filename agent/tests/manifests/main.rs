@@ -70,6 +70,11 @@ fn inject(objects: &[Value], flags: &str) -> Result<Output, String> {
     Ok(output)
 }
 
+/// The flags without which this database cannot be injected.
+fn required_flags(profile: &Profile) -> &'static str {
+    if profile.name == "mysql" { "--credentials-secret pilot" } else { "" }
+}
+
 /// A plain StatefulSet, with these YAML mappings laid over its pod spec and its database container.
 fn stateful_set(profile: &Profile, pod: &str, container: &str) -> Value {
     let with = |mut base: Value, fields: &str| {
@@ -85,6 +90,7 @@ fn stateful_set(profile: &Profile, pod: &str, container: &str) -> Value {
     let (name, value) = match profile.name {
         "opensearch" => ("DISABLE_SECURITY_PLUGIN", "true"),
         "elasticsearch" => ("xpack.security.enabled", "false"),
+        "mysql" => ("MYSQL_ROOT_PASSWORD", "secret"),
         _ => ("MAX_HEAP_SIZE", "1G"),
     };
     let database = json!({

@@ -1,6 +1,6 @@
 //! What a pod template says is kept, translated or named.
 
-use super::{assert_contains, file, inject, item, run, stateful_set};
+use super::{assert_contains, file, inject, item, required_flags, run, stateful_set};
 use bootstrap::database::search::OPENSEARCH;
 use bootstrap::database::{ALL, DEFAULT as CASSANDRA};
 use serde_json::{Value, json};
@@ -25,7 +25,7 @@ fn names_from_references_are_resolved_in_the_pilot_container() {
 #[test]
 fn env_from_is_inherited_and_named_if_it_cannot_be_checked() {
     // A translation refuses variables that it cannot check.
-    for profile in ALL.iter().filter(|profile| !["etcd", "mongodb"].contains(&profile.name)) {
+    for profile in ALL.iter().filter(|profile| !["etcd", "mongodb", "mysql"].contains(&profile.name)) {
         let output =
             inject(&[stateful_set(profile, "", "envFrom: [{prefix: A_, secretRef: {name: env}}]")], "").unwrap();
         assert_eq!(
@@ -70,7 +70,8 @@ fn variables_are_checked_in_every_form() {
 fn restricted_container_settings_reach_every_added_container() {
     let restricted = "securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}";
     for profile in ALL {
-        let output = inject(&[stateful_set(profile, "", restricted)], "--all --platform-ids").unwrap();
+        let flags = format!("--all --platform-ids {}", required_flags(profile));
+        let output = inject(&[stateful_set(profile, "", restricted)], &flags).unwrap();
         let job = &output.objects[7]["spec"]["template"]["spec"]["containers"][0];
         for security in [&output.pod()["initContainers"][0], output.pilot(), job].map(|added| &added["securityContext"])
         {

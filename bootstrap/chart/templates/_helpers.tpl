@@ -382,4 +382,7 @@ tolerations:
     {{- if (.Values.authentication).keyFile }}
     - { name: pilot-key-file, mountPath: /etc/pilot/key-file, readOnly: true }
     {{- end }}
+    {{- if (.Values.authentication).application }}
+    - { name: pilot-application, mountPath: /etc/pilot/application, readOnly: true }
+    {{- end }}
 {{- end -}}

@@ -25,7 +25,9 @@ Rewrites the values in place to the spelling of the cluster resource: Kubernetes
   {{- $_ := set $values "grace" (printf "%ds" (int64 $values.grace)) -}}
 {{- end -}}
 {{- with $values.version }}{{ $_ := set $values "version" (regexReplaceAll "^([0-9]+)$" (toString .) "${1}.0") }}{{ end -}}
-{{- if kindIs "string" $values.settings -}}
+{{- if and (kindIs "string" $values.settings) (.db.rendering).hasOwnFileFormat -}}
+  {{- include (printf "pilotmesh.%s.readSettings" .db.family) $values -}}
+{{- else if kindIs "string" $values.settings -}}
   {{- $_ := set $values "settings" (fromYaml $values.settings) -}}
   {{- with $values.settings.Error }}{{ fail (printf "settings is not a valid configuration file: %s" .) }}{{ end -}}
 {{- end -}}

@@ -172,6 +172,9 @@ spec:
         {{- if (.Values.authentication).keyFile }}
         - { name: pilot-key-file, mountPath: /etc/pilot/key-file, readOnly: true }
         {{- end }}
+        {{- if (.Values.authentication).application }}
+        - { name: pilot-application, mountPath: /etc/pilot/application, readOnly: true }
+        {{- end }}
         {{- range $number, $secret := .Values.keystore }}
         - { name: pilot-keystore-{{ $number }}, mountPath: {{ printf "/etc/pilot/keystore/%s" $secret | quote }}, readOnly: true }
         {{- end }}
@@ -226,6 +229,10 @@ spec:
       emptyDir: {}
     {{- with (.Values.authentication).keyFile }}
     - name: pilot-key-file
+      secret: { secretName: {{ quote . }}, defaultMode: 288 }
+    {{- end }}
+    {{- with (.Values.authentication).application }}
+    - name: pilot-application
       secret: { secretName: {{ quote . }}, defaultMode: 288 }
     {{- end }}
     {{- range $number, $secret := .Values.keystore }}

@@ -36,6 +36,8 @@ stringData:
   {{- end }}
   uri: {{ $scheme }}://{{ $host }}:{{ $db.clientPort.number }}
   endpoints: {{ join "," $urls }}
+  {{- else if ($db.rendering).bindingHasUri }}
+  uri: {{ $db.name }}://{{ $host }}:{{ $db.clientPort.number }}
   {{- else if eq $db.clientPort.name "http" }}
   uri: http{{ if $tls }}s{{ end }}://{{ $host }}:{{ $db.clientPort.number }}
   uris: http{{ if $tls }}s{{ end }}://{{ $host }}:{{ $db.clientPort.number }}
@@ -43,7 +45,9 @@ stringData:
   contact-points: {{ $host }}
   {{- end }}
 {{- $sources := list }}
-{{- range list (list .Values.binding.credentialsSecret "username" "password") (list ($tls).secret "ca.crt") }}
+{{- $account := list .Values.binding.credentialsSecret "username" "password" }}
+{{- if eq (toString .Values.binding.credentialsSecret) (toString (.Values.authentication).application) }}{{ $account = append $account "database" }}{{ end }}
+{{- range list $account (list ($tls).secret "ca.crt") }}
 {{- $items := list }}
 {{- range rest . }}{{ $items = append $items (dict "key" . "path" .) }}{{ end }}
 {{- with first . }}{{ $sources = append $sources (dict "secret" (dict "name" . "items" $items)) }}{{ end }}

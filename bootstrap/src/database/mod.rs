@@ -6,6 +6,7 @@ pub mod cassandra;
 pub mod etcd;
 pub(crate) mod input;
 pub mod mongodb;
+pub mod mysql;
 pub mod search;
 
 pub use crate::profile::{Port, Profile, Protection, Versions};
@@ -33,6 +34,7 @@ register![
     search::ELASTICSEARCH_DATABASE,
     etcd::DATABASE,
     mongodb::DATABASE,
+    mysql::DATABASE,
 ];
 
 /// A database's profile and the code that goes with it.

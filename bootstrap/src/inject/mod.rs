@@ -38,7 +38,7 @@ fn select(set: &Value, options: &Options, extras: &Extras) -> (&'static Profile,
 
 /// The database whose image a StatefulSet runs, in the container that the options name or else in any.
 fn detect(set: &Value, options: &Options) -> &'static Profile {
-    let mut yielding = None;
+    let mut yielding = Vec::new();
     for container in set.list_at(&["spec", "template", "spec", "containers"]) {
         if options.container.as_deref().is_some_and(|name| container.name() != Some(name)) {
             continue;
@@ -48,8 +48,9 @@ fn detect(set: &Value, options: &Options) -> &'static Profile {
             if !database::of(profile).injection.yields_to_other_databases() {
                 return profile;
             }
-            yielding = yielding.or(Some(*profile));
+            yielding.push(*profile);
         }
     }
-    yielding.unwrap_or(database::DEFAULT)
+    // The one that was supported first, so that a new database never changes the choice for an existing manifest.
+    database::ALL.iter().copied().find(|profile| yielding.contains(profile)).unwrap_or(database::DEFAULT)
 }

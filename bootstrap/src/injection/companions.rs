@@ -12,6 +12,7 @@ use crate::pod::PilotParts;
 use crate::profile::Profile;
 use crate::services::member_ports;
 use crate::setup::Setup;
+use protocol::primary::{ROLE_LABEL, RoleLabel};
 
 /// The annotation that names the StatefulSet for which an object was generated. The next injection replaces it.
 const GENERATED_FOR: &str = "pilotmesh.io/generated-for";
@@ -75,6 +76,9 @@ pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options:
         if options.keys.is_none() && judge.other("Secret", &names::keys(&facts.set)).is_none() {
             objects.extend(setup.keys());
         }
+        if judge.injection.needs_role_services() {
+            objects.extend(role_services(&setup, judge, &facts.set));
+        }
     }
     if facts.needs_discovery {
         let of_pools = judge.extras.group.as_ref().map(|group| Map::default().with(POOL_OF, Some(&group.first)));
@@ -131,6 +135,22 @@ fn policy(setup: &Setup<'_>, set: &str) -> Map {
     let file = format!("apiVersion: {API_VERSION}\nkind: ClusterPolicy\nmetadata:\n  name: {set}\nspec: {{}}\n");
     let object = setup.object("v1", "ConfigMap", &names::policy(set)).with("data", Some(map! { "policy.yaml": file }));
     object.about("What the pilots may do without approval. An empty spec is the `balanced` preset.")
+}
+
+fn role_services(setup: &Setup<'_>, judge: &Judge<'_>, set: &str) -> Vec<Map> {
+    let Some(pods) = selector(judge.set) else { return Vec::new() };
+    let port = judge.profile.client_port;
+    let service = |name: String, role: RoleLabel, about: &str| {
+        let spec = map! {
+            "selector": pods.clone().with(ROLE_LABEL, Some(role.as_str())),
+            "ports": vec![map! { "name": port.name, "port": port.number }],
+        };
+        setup.object("v1", "Service", &name).with("spec", Some(spec)).about(about)
+    };
+    vec![
+        service(names::write_service(set), RoleLabel::Primary, "It routes to the primary."),
+        service(names::read_service(set), RoleLabel::Replica, "It routes to the secondaries that have caught up."),
+    ]
 }
 
 fn discovery(setup: &Setup<'_>, profile: &Profile, set: &str, selector: Option<&Map>) -> Map {

@@ -97,6 +97,11 @@ pub(crate) trait Injection: Sync {
         false
     }
 
+    /// Whether clients cannot find the primary themselves, so that `--all` adds a write and a read Service.
+    fn needs_role_services(&self) -> bool {
+        false
+    }
+
     /// Whether a pod that also runs another known database is taken for that one, whichever container comes first.
     fn yields_to_other_databases(&self) -> bool {
         false

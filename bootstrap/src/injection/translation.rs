@@ -56,6 +56,11 @@ impl Judge<'_> {
             let rule = "show all of them, because they may set URLs, passwords or TLS";
             self.object(&in_container(container, &["envFrom"]), &found, rule, "add that object to the input");
         }
+        self.check_no_driver_file(options);
+    }
+
+    /// Rejects a `driver.yaml` of the user's, which a translation would replace.
+    pub(crate) fn check_no_driver_file(&mut self, options: &Options) {
         if let Some(name) = &options.settings {
             if self.other("ConfigMap", name).is_some() {
                 let rule =

@@ -106,6 +106,12 @@ pub(crate) struct Rendering {
     /// Whether the database has a log archive, without which `restoreFrom.time` is refused.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) archives_log: bool,
+    /// Whether the Service Binding Secret has a `uri` of the client Service, with the database's name as its scheme.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) binding_has_uri: bool,
+    /// Whether the configuration file is not YAML. The chart then reads it with the family's `readSettings`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_own_file_format: bool,
 }
 
 impl Rendering {
@@ -116,6 +122,8 @@ impl Rendering {
         binding_lists_members: false,
         cluster_parameter: None,
         archives_log: false,
+        binding_has_uri: false,
+        has_own_file_format: false,
     };
 
     fn is_plain(&self) -> bool {

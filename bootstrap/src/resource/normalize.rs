@@ -27,7 +27,7 @@ pub(crate) fn normalize(profile: &Profile, resource: &dyn Resource, root: &mut N
     }
     let Some(spec) = root.find_mut("spec") else { return Ok(Vec::new()) };
     spellings(spec);
-    let mut ignored = configuration_file(profile, spec)?;
+    let mut ignored = configuration_file(profile, resource, spec)?;
     ignored.extend(resource.drop_stock_settings(spec));
     let warning =
         format!("spec.settings: the pilot sets these itself, and ignores your values: {}", ignored.join(", "));
@@ -80,13 +80,14 @@ fn rename(node: Option<&mut Node>, from: &str, to: &str) {
 }
 
 /// Lets `settings` be a whole configuration file, as a mapping or as text. Returns the names of the dropped settings.
-fn configuration_file(profile: &Profile, spec: &mut Node) -> Result<Vec<String>, Fault> {
+fn configuration_file(profile: &Profile, resource: &dyn Resource, spec: &mut Node) -> Result<Vec<String>, Fault> {
     let own_name = spec.scalar_at("clusterName");
     let Some(settings) = spec.find_mut("settings") else { return Ok(Vec::new()) };
     if let Written::Text(text) = &settings.value {
         // A block's position is that of its first line that is not blank.
         let above = settings.at.line.saturating_sub(1 + text.lines().take_while(|line| line.is_empty()).count() as u64);
-        let file = yaml::parse(text, Dialect::Literal, &mut Budget::new(20_000, MAX_OBJECT_DEPTH));
+        let as_yaml = || yaml::parse(text, Dialect::Literal, &mut Budget::new(20_000, MAX_OBJECT_DEPTH));
+        let file = resource.read_configuration_file(text).unwrap_or_else(as_yaml);
         *settings =
             file.map_err(|fault| Fault { at: Position { line: fault.at.line + above, ..fault.at }, ..fault })?;
         settings.shift(above);

@@ -132,7 +132,12 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
         let tls = render.parts().client_tls;
         let setup = Setup::of(cluster.profile, &set);
         let name = cluster.spec.features.cluster_name.as_ref().unwrap_or(&cluster.metadata.name);
-        objects.extend(setup.binding(binding.credentials_secret.as_ref(), tls.as_ref(), cluster.spec.members, name));
+        let credentials = binding.credentials_secret.as_ref();
+        let mut account = vec!["username", "password"];
+        if credentials.map(String::as_str) == cluster.database.application() {
+            account.push("database");
+        }
+        objects.extend(setup.binding(credentials, &account, tls.as_ref(), cluster.spec.members, name));
     }
     objects.push(set);
     objects.iter_mut().for_each(|object| customize::object(object, cluster));
@@ -368,6 +373,7 @@ impl Render<'_> {
         let mut volumes = parts.volumes_for(profile);
         volumes.push(map! { "name": "tmp", "emptyDir": map! {} });
         volumes.extend(self.cluster.database.key_file().map(|secret| pod::secret_volume(pod::KEY_FILE, secret)));
+        volumes.extend(self.cluster.database.application().map(|secret| pod::secret_volume(pod::APPLICATION, secret)));
         volumes.extend(self.keystore().map(|(volume, secret)| pod::secret_volume(&volume, secret)));
         volumes.extend(spec.features.backup.iter().flat_map(Backup::volumes));
         let (mut before, mut beside) = (vec![parts.install()], vec![self.database(parts)]);
@@ -411,6 +417,7 @@ impl Render<'_> {
             args.extend(pool.arguments(self.cluster.profile).into_iter().map(Value::from));
         }
         agent.append("volumeMounts", self.cluster.database.key_file().map(|_| pod::key_file_mount()));
+        agent.append("volumeMounts", self.application_mount());
         let features = &self.spec().features;
         if let Some(backup) = &features.backup {
             let time = features.restore_time.as_deref();
@@ -418,6 +425,10 @@ impl Render<'_> {
             features.backup_options.add_to_pilot(&mut agent);
         }
         agent
+    }
+
+    fn application_mount(&self) -> Option<Map> {
+        self.cluster.database.application().map(|_| pod::reads(pod::APPLICATION, pod::APPLICATION_AT))
     }
 
     /// The keystore's volumes with their Secrets. A Secret's name may be too long for a volume, or contain dots.
@@ -472,6 +483,7 @@ impl Render<'_> {
         mounts.push(map! { "name": DATA, "mountPath": profile.data_dir });
         mounts.push(map! { "name": "tmp", "mountPath": "/tmp" });
         mounts.extend(self.cluster.database.key_file().map(|_| pod::key_file_mount()));
+        mounts.extend(self.application_mount());
         mounts.extend(
             self.keystore().map(|(volume, secret)| pod::reads(&volume, &format!("{}/{secret}", pod::KEYSTORE_AT))),
         );

@@ -7,7 +7,7 @@ use crate::manifest::Map;
 use crate::manifest::print::PrintError;
 use crate::pod::PilotParts;
 use crate::profile::Profile;
-use policies::fault::Faults;
+use policies::fault::{Fault, Faults};
 use policies::file::Node;
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
@@ -17,6 +17,11 @@ use std::fmt;
 pub(crate) trait Resource: Sync {
     /// Reads and validates a resource, and reports every error.
     fn parse(&self, profile: &'static Profile, root: &Node, source: &str) -> Result<Cluster, Faults>;
+
+    /// Reads `settings` that are the text of a configuration file, unless that file is YAML.
+    fn read_configuration_file(&self, _text: &str) -> Option<Result<Node, Fault>> {
+        None
+    }
 
     /// Drops the settings of a stock configuration file that other fields of the spec replace, and returns their names.
     fn drop_stock_settings(&self, spec: &mut Node) -> Vec<String>;
@@ -70,6 +75,11 @@ pub(crate) trait DatabaseSpec: fmt::Debug + Send + Sync {
 
     /// The Secret with the key with which members authenticate each other. Both containers mount it.
     fn key_file(&self) -> Option<&str> {
+        None
+    }
+
+    /// The Secret with the application's `username`, `password` and `database`. Both containers mount it.
+    fn application(&self) -> Option<&str> {
         None
     }
 

@@ -7,10 +7,14 @@ use serde_json::{Value, json};
 
 /// The smallest resource of a database, with these lines of YAML added to its spec or replacing its fields.
 pub(super) fn resource(profile: &Profile, fields: &str) -> String {
-    let least = ["members: 3", "pilot: {image: p}", "storage: {size: 1Gi}", "resources: {limits: {memory: 4Gi}}"];
+    let mut least =
+        vec!["members: 3", "pilot: {image: p}", "storage: {size: 1Gi}", "resources: {limits: {memory: 4Gi}}"];
+    if profile.name == "mysql" {
+        least.push("authentication: {secret: pilot, superuser: admin}");
+    }
     let is_kept = |line: &&str| fields.lines().all(|own| own.split(':').next() != line.split(':').next());
     let spec: Vec<&str> = least.into_iter().filter(is_kept).chain(fields.lines()).collect();
-    let needs_namespace = ["etcd", "mongodb"].contains(&profile.name);
+    let needs_namespace = ["etcd", "mongodb", "mysql"].contains(&profile.name);
     let metadata = if needs_namespace { "{name: orders, namespace: shop}" } else { "{name: orders}" };
     let head = format!("apiVersion: pilotmesh.io/v1alpha1\nkind: {}\nmetadata: {metadata}", profile.kind);
     format!("{head}\nspec:\n  {}\n", spec.join("\n  "))

@@ -60,8 +60,7 @@ pub static PROFILE: Profile = Profile {
         tag_prefix: "v",
         metrics_port: Some(Port { name: "metrics", number: METRICS_PORT }),
         binding_lists_members: true,
-        cluster_parameter: None,
-        archives_log: false,
+        ..Rendering::PLAIN
     },
     rules: rules::RULES,
     pool_kind: PoolKind::Racks,

@@ -58,7 +58,7 @@ fn flatten<'n>(found: &Found<'n>, prefix: &str, all: &mut Vec<Given<'n>>) {
     }
 }
 
-fn mounts<'n>(spec: &Found<'n>) -> Vec<Given<'n>> {
+pub(crate) fn mounts<'n>(spec: &Found<'n>) -> Vec<Given<'n>> {
     let mounts = in_database(spec, "pod.volumeMounts", "volumeMounts").into_iter();
     mounts.filter_map(|found| Some(Given { name: found.node.scalar_at("mountPath")?, value: None, found })).collect()
 }

@@ -1,0 +1,138 @@
+//! The steps of `pilot inject` that are specific to MySQL.
+//!
+//! The container's arguments and option files become `overrides` in `driver.yaml`. Its variables and mounts stay, because the
+//! image's entry point still initializes the first member.
+
+mod command;
+mod files;
+mod layout;
+mod overrides;
+mod security;
+
+use super::{MySql, Setting, option_file, render};
+use crate::injection::facts::{Judge, in_container};
+use crate::injection::translation::Translation;
+use crate::injection::{Injection, Options, voters};
+use crate::manifest::Map;
+use crate::names;
+use crate::pod::PilotParts;
+use crate::profile::image::Image;
+
+/// Why the input does not show the server's options.
+struct Obstacle {
+    found: String,
+    remedy: &'static str,
+}
+
+impl Injection for MySql {
+    /// The forks are recognized so that their refusal gives the right reason.
+    fn recognizes(&self, image: &Image<'_>) -> bool {
+        ["mysql", "mysql-server", "mariadb", "percona-server"].contains(&image.name())
+    }
+
+    fn yields_to_other_databases(&self) -> bool {
+        true
+    }
+
+    fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, options: &Options) {
+        judge.check_no_driver_file(options);
+        security::check_accounts(judge, container, options);
+        layout::check_size(judge, options);
+    }
+
+    fn translates_configuration(&self) -> bool {
+        true
+    }
+
+    fn translate(&self, judge: &mut Judge<'_>, container: &str, data: &str, options: &Options) -> Option<Translation> {
+        let service = voters::member_service(judge);
+        let domain = service.map(|name| names::service_host(name, judge.set.text_at(&["metadata", "namespace"])));
+        if options.adopt {
+            voters::check_pod_order(judge);
+        }
+        let all = server_options(judge, container)?;
+        let client_tls = security::tls(judge, container, &all, options);
+        let own = overrides::of(judge, container, &all);
+        let mut settings = Map::default()
+            .with("data", layout::data_directory(judge, container, &all, data, options))
+            .with("domain", domain);
+        if !own.is_empty() {
+            settings.set("overrides", option_file::write(&own));
+        }
+        Some(Translation { settings, client_tls, internode_tls: None, key_file: None })
+    }
+
+    fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, options: &Options) -> Vec<String> {
+        let mut notes = layout::notes(judge, container);
+        if judge.had_pilots {
+            return notes;
+        }
+        let note = if options.adopt {
+            "the server restarts once, with GTIDs and the binary log on, which rejects statements that are unsafe for GTIDs. \
+             It becomes a group once every table uses InnoDB and has a primary key. Until then it serves alone, and \
+             `pilot doctor` names those tables"
+        } else {
+            "the image's entry point initializes only the first member, with your MYSQL_* variables and \
+             /docker-entrypoint-initdb.d, and the others clone it. Tables need InnoDB and a primary key. If the PVCs hold \
+             data, use --adopt"
+        };
+        notes.push(note.to_owned());
+        notes
+    }
+
+    /// Only a single server is adopted, so it has no seeds.
+    fn membership(&self, _: &Judge<'_>, _: &str) -> (Option<String>, Vec<String>) {
+        (None, Vec::new())
+    }
+
+    fn driver_settings(&self, parts: &PilotParts) -> Map {
+        render::mounts(&parts.data, parts.superuser.is_some(), parts.client_tls.is_some())
+    }
+
+    fn instead_of_command(&self) -> &'static str {
+        "the launcher starts mysqld itself, with these options and those of your option files"
+    }
+
+    fn removal_note(&self) -> &'static str {
+        "before you apply this, scale to one member, wait until `pilot status` shows no operation, and set spec.replicas to 1 \
+         here. Without pilots there is no group, and each pod accepts writes on its own copy. The container's datadir must be \
+         the one in the annotation pilotmesh.io/driver. Remove pilotmesh.io/role from your Services' selectors"
+    }
+
+    fn adopted_removal_note(&self) -> Option<&'static str> {
+        Some(self.removal_note())
+    }
+
+    fn security_is_fixed(&self) -> bool {
+        true
+    }
+
+    fn needs_role_services(&self) -> bool {
+        true
+    }
+}
+
+/// The options with which the container starts the server, in the order in which it reads them.
+fn server_options(judge: &mut Judge<'_>, container: &str) -> Option<Vec<Setting>> {
+    let read = command::arguments(judge, container).and_then(|arguments| {
+        let from_files = files::settings(judge, container, &arguments)?;
+        Ok((from_files, arguments))
+    });
+    match read {
+        Ok((mut all, arguments)) => {
+            if !all.is_empty() {
+                let note = "your option files are copied into the annotation pilotmesh.io/driver: after you change one, run \
+                            `pilot inject` again";
+                judge.notes.push(note.to_owned());
+            }
+            all.extend(arguments.into_iter().filter(|argument| !files::selects_files(argument)));
+            Some(all)
+        }
+        Err(Obstacle { found, remedy }) => {
+            let rule =
+                "show all options of mysqld, because the launcher starts it in place of this container's command";
+            judge.conflict(&in_container(container, &[]), &found, rule, remedy);
+            None
+        }
+    }
+}

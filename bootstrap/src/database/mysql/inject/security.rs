@@ -1,0 +1,95 @@
+//! The accounts and the certificate of an injected cluster.
+
+use crate::database::mysql::{PROFILE, Setting};
+use crate::injection::Options;
+use crate::injection::edit::keys;
+use crate::injection::facts::{Judge, in_container, in_env};
+use crate::manifest::Map;
+use crate::pod;
+use policies::fault::quiet;
+
+/// The variables with which the entry point gives root a password.
+const ROOT_PASSWORD: [&str; 3] = ["MYSQL_ROOT_PASSWORD", "MYSQL_ROOT_PASSWORD_FILE", "MYSQL_RANDOM_ROOT_PASSWORD"];
+/// The entry point takes any value of it for yes.
+const NO_PASSWORD: &str = "MYSQL_ALLOW_EMPTY_PASSWORD";
+
+/// The pilots need an account, and root needs a password.
+pub(super) fn check_accounts(judge: &mut Judge<'_>, container: &str, options: &Options) {
+    if options.credentials.is_none() && !judge.earlier.iter().any(|name| name == pod::CREDENTIALS) {
+        let remedy = "name a Secret with a new `username` and `password`, such as pilot and the output of \
+                      `openssl rand -base64 24`. The pilots create that account, so do not use root";
+        judge.missing(&keys(&["--credentials-secret"]), "be given, because the pilots log in to MySQL", remedy);
+    }
+    let environment = judge.environment(container);
+    if !options.adopt && judge.variable(container, "MYSQL_USER").as_deref() == Some("root") {
+        let rule = "name another account, or the image's entry point fails";
+        judge.object(
+            &in_env(container, "MYSQL_USER"),
+            "root",
+            rule,
+            "remove it and MYSQL_PASSWORD if you need only root",
+        );
+    }
+    let is_set = |name: &str| environment.variables.get(name).is_some_and(|value| value.as_deref() != Some(""));
+    let has_password = ROOT_PASSWORD.into_iter().any(is_set);
+    if let Some(secret) = &judge.extras.superuser {
+        if options.credentials.as_ref() == Some(secret) {
+            let rule = "name a Secret of its own, because the pilots' account has fewer privileges";
+            let remedy = "create one with another username";
+            judge.conflict(&keys(&["--superuser-secret"]), "the same as --credentials-secret", rule, remedy);
+        } else if has_password {
+            judge.notes.push(format!("Secret {} replaces the container's variable for root's password", quiet(secret)));
+        }
+        return;
+    }
+    if has_password {
+        return;
+    }
+    let remedy = "pass --superuser-secret with a Secret that has the username root and a password, and give that password \
+                  to the clients that log in as root";
+    if is_set(NO_PASSWORD) {
+        let rule = "come with a password for root, because passwords are always on";
+        judge.conflict(&in_env(container, NO_PASSWORD), "set", rule, remedy);
+    } else if !options.adopt && environment.unseen.is_empty() {
+        let remedy = format!("set it, or {remedy}");
+        judge.missing(&in_env(container, ROOT_PASSWORD[0]), "be set, because passwords are always on", &remedy);
+    }
+}
+
+/// The volume with the certificate, if the cluster has one. A request for TLS is met or refused.
+pub(super) fn tls(judge: &mut Judge<'_>, container: &str, settings: &[Setting], options: &Options) -> Option<Map> {
+    let had_certificate = judge.earlier.iter().any(|name| name == pod::CLIENT_TLS);
+    let flag = keys(&["--tls-secret"]);
+    let Some(secret) = &options.tls else {
+        if had_certificate {
+            judge.missing(&flag, "be repeated, or the cluster would lose TLS", "give it as in the earlier injection");
+        } else if let Some(name) = request(judge, container, settings) {
+            let found = format!("a request for TLS ({name})");
+            let rule = "come with a Secret for the pilot, or clients could connect without your certificate";
+            let remedy = "pass --tls-secret with a Secret that has tls.crt, tls.key and ca.crt";
+            judge.conflict(&in_container(container, &[]), &found, rule, remedy);
+        }
+        return None;
+    };
+    // Shared code makes this check for a cluster that was not adopted.
+    if options.adopt && judge.had_pilots && !had_certificate {
+        let rule = "be omitted as in the earlier injection, because members with it reject the others' certificates";
+        judge.conflict(&flag, "new", rule, "scale to one member, remove the pilots, and adopt the server again");
+    }
+    judge.notes.push(format!(
+        "all clients must use TLS. The certificate in Secret {} must be valid for each POD.SERVICE.NAMESPACE.svc, for server \
+         and client authentication",
+        quiet(secret)
+    ));
+    Some(pod::secret_volume(pod::CLIENT_TLS, secret))
+}
+
+/// The first option or variable that requests TLS.
+fn request(judge: &Judge<'_>, container: &str, settings: &[Setting]) -> Option<String> {
+    let mut given: Vec<(String, Option<String>)> = Vec::new();
+    given.extend(settings.iter().map(|setting| (setting.name.clone(), Some(setting.text().to_owned()))));
+    given.extend(judge.environment(container).variables);
+    let (name, _) =
+        given.iter().find(|(name, value)| !PROFILE.unmet_requests(name, value.as_deref(), &[]).is_empty())?;
+    Some(quiet(name))
+}

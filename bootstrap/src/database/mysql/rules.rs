@@ -1,0 +1,106 @@
+//! The images that a pilot cannot run, what requests TLS, and the options that a group cannot work with.
+
+use crate::profile::Protection;
+use crate::profile::requests::Request;
+use crate::profile::rules::{Harmful, Rules};
+
+const OFF: &str = "(?i)|0|off|no|false|disabled";
+const ON: &str = "(?i)1|on|true";
+
+/// Passwords are always on, so only TLS can be missing.
+const REQUESTS: &[Request] = &[
+    Request {
+        names: r"(loose_|enable_)*(ssl_(ca|capath|cert|key|crl|crlpath)|require_secure_transport)",
+        unless: OFF,
+        needs: Protection::ClientTls,
+    },
+    Request { names: r"MYSQL_(\w+_)?(TLS|SSL|SECURE_TRANSPORT)(_\w+)?", unless: OFF, needs: Protection::ClientTls },
+];
+
+/// The managed options whose loss changes nothing for clients. A dot also matches either separator of a name's words.
+const REPLACED: &[(&str, &str)] = &[
+    ("datadir|socket|pid.file|user|log.error|server.id|report.(host|port)|relay.log(.index)?", ".*"),
+    ("(skip.|disable.)?log.bin|log.bin.index|binlog.format|binlog.expire.logs.auto.purge", ".*"),
+    ("gtid.mode|enforce.gtid.consistency|log.(replica|slave).updates|(replica|slave).preserve.commit.order", ".*"),
+    ("sync.binlog|innodb.flush.log.at.trx.commit|(skip.)?performance.schema|skip.(replica|slave).start", ".*"),
+    ("basedir", "/usr/?"),
+    ("port", "3306"),
+    ("bind.address", r"\*|0\.0\.0\.0|::"),
+    ("(super.)?read.only|require.secure.transport|skip.networking|binlog.encryption", "(?i)0|off|false"),
+    ("auto.generate.certs|persisted.globals.load", ON),
+];
+
+const HARMFUL: &[Harmful] = &[
+    Harmful {
+        names: "default_authentication_plugin",
+        unless: "",
+        rule: "be omitted, because MySQL 8.4 and later do not start with it",
+        remedy: "remove it. On 8.4, mysql_native_password=ON admits accounts that use the old plugin",
+    },
+    Harmful {
+        names: r"query_cache_\w+|expire_logs_days|skip_host_cache|(master|relay_log)_info_repository|transaction_write_set_extraction|binlog_transaction_dependency_tracking|innodb_file_format|innodb_large_prefix|ignore_db_dir",
+        unless: "",
+        rule: "be omitted, because MySQL 8.4 and later do not start with it",
+        remedy: "remove it",
+    },
+    Harmful {
+        names: "(loose_)?default_storage_engine",
+        unless: "(?i)innodb",
+        rule: "be InnoDB, the only engine that Group Replication supports",
+        remedy: "remove it",
+    },
+    Harmful {
+        names: "(loose_)?tls_version",
+        unless: r"(?i).*TLSv1\.[23].*",
+        rule: "include TLSv1.2 or TLSv1.3, because members always use TLS with each other",
+        remedy: "remove it",
+    },
+    Harmful {
+        names: "(loose_)?group_replication_unreachable_majority_timeout",
+        unless: "[1-9][0-9]*",
+        rule: "be above 0, or a member without a majority blocks its clients for ever",
+        remedy: "remove it",
+    },
+    Harmful {
+        names: "(loose_)?innodb_force_recovery",
+        unless: "0",
+        rule: "be omitted, because a member in that mode cannot apply the group's transactions",
+        remedy: "remove it once the data is repaired",
+    },
+    Harmful {
+        names: r"(loose_)?(default_table_encryption|innodb_(redo|undo)_log_encrypt|keyring_\w+)",
+        unless: OFF,
+        rule: "be omitted, because a backup does not include the keyring",
+        remedy: "use an encrypted StorageClass. Decrypt any existing tables before you remove it",
+    },
+];
+
+pub(super) const RULES: Rules = Rules {
+    foreign_images: ".*(bitnami|mariadb|percona|sclorg/|rhel[0-9]+/|mysql-router|mysql-operator|mysql-cluster).*",
+    tags: r"8|8\.4(\..*)?|9(\..*)?",
+    // The pilots name the group.
+    cluster_name_setting: "",
+    stock_cluster_name: "",
+    ignored_settings: REPLACED,
+    // Any other name may belong to a plugin or a component.
+    invalid_settings: r"(binlog|character|collation|default|group_replication|innodb|log|max|performance_schema|relay|replica|slow|sql|table)_\w+",
+    fixed_heap: false,
+    requests: REQUESTS,
+    security_remedy: "set `tls`, which is possible only when the cluster is created",
+    harmful: HARMFUL,
+    written_paths: None,
+    jvm_variable: "",
+    backup_plugins: &[],
+    operators: &[
+        ("mysql.oracle.com", "Oracle's operator for MySQL"),
+        ("ps.percona.com", "Percona's operator for MySQL"),
+        ("pxc.percona.com", "Percona's operator for XtraDB Cluster"),
+        ("moco.cybozu.com", "MOCO"),
+        ("mysql.presslabs.org", "Bitpoke's operator for MySQL"),
+    ],
+    operator_fields: "instances, size or replicas is `members`, my.cnf is `settings`, and certificates are `tls`",
+    catalogs: &[
+        ("8", include_str!("../../../chart/settings/mysql-8.yaml")),
+        ("9", include_str!("../../../chart/settings/mysql-9.yaml")),
+    ],
+};

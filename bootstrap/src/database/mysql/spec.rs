@@ -1,0 +1,73 @@
+//! The `MySQLCluster` resource. The comments here are the reference that people read.
+
+use crate::manifest::Map;
+use crate::resource::voters::{Certificate, Common};
+use crate::resource::{Metadata, Resources, Seconds};
+use schemars::JsonSchema;
+
+/// A MySQL group with a single primary, managed by pilots, in one namespace.
+#[derive(JsonSchema)]
+#[schemars(rename = "MySQLCluster")]
+#[allow(dead_code, reason = "only its schema is used")]
+pub(super) struct MySqlCluster {
+    /// The cluster's name and namespace. Both are part of the members' host names.
+    metadata: Metadata,
+    /// The desired state.
+    spec: Spec,
+}
+
+/// The desired state of the cluster.
+#[derive(JsonSchema)]
+#[schemars(rename_all = "camelCase")]
+#[allow(dead_code, reason = "only its schema is used")]
+pub(super) struct Spec {
+    /// The initial number of members, within the policy's `scale.bounds`: 1, 3, 5, 7 or 9. Three tolerate the loss of
+    /// one, and five of two. An even number gets a warning. Use `kubectl scale` afterwards. Applying a rendered manifest
+    /// again resets the replica count to this value.
+    #[schemars(range(min = 1, max = 9))]
+    members: u32,
+    /// The MySQL version: {versions}. Default: `{version}`.
+    version: Option<String>,
+    /// The MySQL image: the official one, or one built from it. Its entry point runs once, on the first member, so
+    /// `/docker-entrypoint-initdb.d` works. Default: `{image}:VERSION`.
+    image: Option<String>,
+    /// The MySQL container's resources. `limits.memory` is required, and determines the size of the buffer pool.
+    resources: Resources,
+    /// Your own options of `[mysqld]`, such as `max_connections: 500`. A list repeats an option. `pilot render` and the
+    /// chart also take the text of a `my.cnf`. A change starts a rolling restart. Options that the pilot manages
+    /// (addresses, directories, replication, certificates) are rejected, or ignored with a warning.
+    settings: Option<Map>,
+    /// The accounts. Passwords are always on.
+    authentication: Authentication,
+    /// Your certificate, which members verify. Clients must then use TLS. Choose it at creation. Without it, members
+    /// encrypt their traffic with self-signed certificates, and clients may connect without TLS.
+    tls: Option<Tls>,
+    /// The pods' termination grace period, in which a primary hands over, and a member leaves the group and shuts down.
+    /// 60 s to 24 h, in whole seconds. Default: `120s`.
+    grace: Option<Seconds>,
+    /// The fields that all databases of voters have.
+    #[schemars(flatten)]
+    common: Common,
+}
+
+/// The accounts that the pilots create.
+#[derive(Debug, JsonSchema)]
+pub(super) struct Authentication {
+    /// The Secret with the `username` and `password` of the pilots' own account. You create this Secret.
+    pub(super) secret: String,
+    /// The Secret with the `username` and `password` of your administrator, who gets all privileges. You create this
+    /// Secret.
+    pub(super) superuser: String,
+    /// The Secret with your application's `username`, `password` and `database`. The pilots create the database, and an
+    /// account with all privileges on it. If `binding.credentialsSecret` names the same Secret, the binding also has the
+    /// `database`. You create this Secret.
+    pub(super) application: Option<String>,
+}
+
+/// TLS settings.
+#[derive(Debug, JsonSchema)]
+pub(super) struct Tls {
+    /// The certificate for clients and members. It must be valid for server and client authentication, for
+    /// `*.NAME-members.NAMESPACE.svc`, and for the Services `NAME` and `NAME-read` as your clients write them.
+    pub(super) client: Certificate,
+}
