@@ -179,6 +179,34 @@ groups:
         annotations:
           summary: Member {{ $labels.instance }} is more than a minute behind the primary.
           runbook_url: docs/troubleshooting/alerts/PilotmeshMongoReplicationLag.md
+      - alert: PilotmeshGroupDegraded
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition=~"Group(Down|TooSmall)|MemberDiverged"}) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has the condition {{ $labels.condition }}.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshGroupDegraded.md
+      - alert: PilotmeshMysqlReplicationLag
+        expr: mysql_replication_lag_seconds{job="pilotmesh"} > 60
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Secondary {{ $labels.instance }} is more than a minute behind in applying transactions.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshMysqlReplicationLag.md
+      - alert: PilotmeshMysqlConnectionsHigh
+        expr: mysql_connections{job="pilotmesh"} / (mysql_max_connections{job="pilotmesh"} > 0) > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Member {{ $labels.instance }} uses over 90% of max_connections.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshMysqlConnectionsHigh.md
+      - alert: PilotmeshMysqlUnsupportedTables
+        expr: max by (job) (mysql_unsupported_tables{job="pilotmesh"}) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has tables that Group Replication cannot take.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshMysqlUnsupportedTables.md
       - alert: PilotmeshNeedsAttention
         expr: max by (job) (pilot_cluster_status{job="pilotmesh", status="attention"}) == 1
         for: 30m

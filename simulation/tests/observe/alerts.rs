@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// A healthy pilot's series, without their job and instance.
-const HEALTHY: [(&str, &str); 21] = [
+const HEALTHY: [(&str, &str); 25] = [
     ("up", "1"),
     ("pilot_coordinator_known", "1"),
     ("pilot_coordinator_degraded", "0"),
@@ -30,10 +30,14 @@ const HEALTHY: [(&str, &str); 21] = [
     ("pilot_log_archive_lag_seconds", "299"),
     ("mongodb_oplog_window_seconds", "0+60"),
     ("mongodb_replication_lag_seconds", "59"),
+    ("mysql_replication_lag_seconds", "59"),
+    ("mysql_connections", "89"),
+    ("mysql_max_connections", "100"),
+    ("mysql_unsupported_tables", "0"),
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 31] = [
+const CASES: [(&str, &str, &[&str]); 37] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -64,6 +68,12 @@ const CASES: [(&str, &str, &[&str]); 31] = [
     ("mongodb_oplog_window_seconds", "3599", &["MongoOplogWindowShort"]),
     ("mongodb_oplog_window_seconds", "3601", &[]),
     ("mongodb_replication_lag_seconds", "61", &["MongoReplicationLag"]),
+    ("pilot_condition condition='GroupDown'", "1", &["GroupDegraded"]),
+    ("pilot_condition condition='GroupTooSmall'", "1", &["GroupDegraded"]),
+    ("pilot_condition condition='MemberDiverged'", "1", &["GroupDegraded"]),
+    ("mysql_replication_lag_seconds", "61", &["MysqlReplicationLag"]),
+    ("mysql_connections", "91", &["MysqlConnectionsHigh"]),
+    ("mysql_unsupported_tables", "1", &["MysqlUnsupportedTables"]),
     ("pilot_cluster_status status='attention'", "1", &["NeedsAttention"]),
 ];
 

@@ -70,7 +70,7 @@ fn general_panels_have_data() {
         sandbox.command("scale 2");
         sandbox
     };
-    let specific = ["cassandra_", "search_", "mongodb_", "pilot_log_archive_"];
+    let specific = ["cassandra_", "search_", "mongodb_", "mysql_", "pilot_log_archive_"];
     let is_general = |query: &str| !specific.iter().any(|prefix| query.contains(prefix)) && !is_of_etcd(query);
     check(start, "cassandra-0", is_general);
 }
@@ -102,4 +102,11 @@ fn etcd_panels_have_data_on_real_servers() {
 fn mongodb_panels_have_data_on_real_servers() {
     let start = || Sandbox::start(Path::new(SANDBOX), "--database mongodb --replicas 3");
     check(start, "mongodb-0", |query| query.contains("mongodb_"));
+}
+
+#[test]
+#[ignore = "needs Prometheus and MySQL: `cargo e2e --shard observe`"]
+fn mysql_panels_have_data_on_real_servers() {
+    let start = || Sandbox::start(Path::new(SANDBOX), "--database mysql --replicas 3");
+    check(start, "mysql-0", |query| query.contains("mysql_"));
 }
