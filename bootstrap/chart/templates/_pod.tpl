@@ -169,6 +169,9 @@ spec:
         {{- end }}
         - { name: data, mountPath: {{ $db.dataDir }} }
         - { name: tmp, mountPath: /tmp }
+        {{- with ($db.rendering).socketDir }}
+        - { name: tmp, mountPath: {{ . }} }
+        {{- end }}
         {{- if (.Values.authentication).keyFile }}
         - { name: pilot-key-file, mountPath: /etc/pilot/key-file, readOnly: true }
         {{- end }}

@@ -112,6 +112,9 @@ pub(crate) struct Rendering {
     /// Whether the configuration file is not YAML. The chart then reads it with the family's `readSettings`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_own_file_format: bool,
+    /// Where the image's clients look for the server's socket. The volume `tmp` is mounted there too, to make it writable.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) socket_dir: Option<&'static str>,
 }
 
 impl Rendering {
@@ -124,6 +127,7 @@ impl Rendering {
         archives_log: false,
         binding_has_uri: false,
         has_own_file_format: false,
+        socket_dir: None,
     };
 
     fn is_plain(&self) -> bool {

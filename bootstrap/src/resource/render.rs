@@ -482,6 +482,7 @@ impl Render<'_> {
         let mut mounts = parts.launch_mounts_for(self.cluster.profile);
         mounts.push(map! { "name": DATA, "mountPath": profile.data_dir });
         mounts.push(map! { "name": "tmp", "mountPath": "/tmp" });
+        mounts.extend(profile.rendering.socket_dir.map(|path| map! { "name": "tmp", "mountPath": path }));
         mounts.extend(self.cluster.database.key_file().map(|_| pod::key_file_mount()));
         mounts.extend(self.application_mount());
         mounts.extend(

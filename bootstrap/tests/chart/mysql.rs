@@ -49,6 +49,14 @@ fn application_secret_reaches_both_containers_and_the_binding() {
 }
 
 #[test]
+fn default_socket_directory_of_clients_is_writable() {
+    let objects = accepted(&MYSQL, "env: [{name: TZ, value: UTC}]");
+    let database = &find(&objects, "StatefulSet", "orders")["spec"]["template"]["spec"]["containers"][0];
+    let mount = json!({ "name": "tmp", "mountPath": "/var/run/mysqld" });
+    assert!(database["volumeMounts"].as_array().unwrap().contains(&mount));
+}
+
+#[test]
 fn mapping_becomes_a_sorted_option_file() {
     let fields = r"settings: {slow-query-log: true, max_allowed_packet: 1073741824, ansi: true, long_query_time: 0.5, ft_boolean_syntax: 'a \b'}";
     let expected = "[mysqld]\nansi\nft_boolean_syntax=\"a \\\\b\"\nlong_query_time=0.5\nmax_allowed_packet=1073741824\nslow_query_log=ON\n";

@@ -58,7 +58,13 @@ pub static PROFILE: Profile = Profile {
     pools_field: "pools",
     pools_guide: "docs/databases/mysql/index.md",
     has_primary: true,
-    rendering: Rendering { archives_log: true, binding_has_uri: true, has_own_file_format: true, ..Rendering::PLAIN },
+    rendering: Rendering {
+        archives_log: true,
+        binding_has_uri: true,
+        has_own_file_format: true,
+        socket_dir: Some("/var/run/mysqld"),
+        ..Rendering::PLAIN
+    },
     rules: rules::RULES,
     pool_kind: PoolKind::Racks,
     registry: &REGISTRY,
