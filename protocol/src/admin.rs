@@ -10,6 +10,7 @@ use crate::archive::ArchiveStatus;
 use crate::id::{OperationId, PilotName};
 use crate::named_call::Maintenance;
 use crate::primary::HandOverStatus;
+use crate::regroup::GroupReport;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -79,6 +80,12 @@ pub struct AdminReport {
     /// True if the member is too far behind to catch up, and must copy all data again.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stale: bool,
+    /// The transactions that the member has and its group lacks, in a few words. It stays outside the group while it has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub diverged: Option<String>,
+    /// The member's place in the replication group, for a database that regroups. Absent while the server does not answer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupReport>,
     /// True if the member is configured to leave out a part of the data, such as indexes. It takes no backups.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub partial_copy: bool,

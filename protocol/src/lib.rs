@@ -24,6 +24,7 @@ pub mod primary;
 pub mod promise;
 pub mod record;
 pub mod recovery;
+pub mod regroup;
 pub mod repair;
 pub mod report;
 pub mod request;

@@ -1,9 +1,10 @@
-//! Admin calls that have no [`Goal`]: removing a lost member, maintenance, and staging a recovery.
+//! Admin calls that have no [`Goal`]: removing a lost member, maintenance, staging a recovery, and the steps of a regroup.
 
 use crate::admin::Goal;
 use crate::id::{DatabaseIdentity, OperationId};
 use crate::order::OrderKind;
 use crate::record::ClusterRecord;
+use crate::regroup::Group;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -22,6 +23,16 @@ pub enum NamedCall {
     /// Stage this member's data for the recovery with this name, and report that as
     /// [`AdminReport::staged`](crate::admin::AdminReport::staged).
     StageRecovery(OperationId),
+    /// Promise durably to join no group before this generation, stop replicating, apply what was received, and report the
+    /// [`Holdings`](crate::regroup::Holdings). Do nothing if a later generation is promised, or this one was joined or started.
+    PrepareRegroup(u32),
+    /// Start a group, at most once. Do nothing unless exactly its generation is promised.
+    StartGroup {
+        /// The group.
+        group: Group,
+        /// The digest that the member's holdings must still have.
+        digest: String,
+    },
 }
 
 impl NamedCall {
@@ -42,8 +53,17 @@ impl NamedCall {
             ("remove", identity) => Some(Self::RemoveMember(DatabaseIdentity::new(identity))),
             ("maintain", name) => Some(Self::Maintain(name.to_owned())),
             ("stage", recovery) => Some(Self::StageRecovery(OperationId::new(recovery))),
+            ("prepare", generation) => Some(Self::PrepareRegroup(generation.parse().ok()?)),
+            ("start", arguments) => Self::parse_start(arguments),
             _ => None,
         }
+    }
+
+    fn parse_start(arguments: &str) -> Option<Self> {
+        let (generation, rest) = arguments.split_once('-')?;
+        let (lineage, digest) = rest.split_once('-')?;
+        let group = Group { generation: generation.parse().ok()?, lineage: u64::from_str_radix(lineage, 16).ok()? };
+        Some(Self::StartGroup { group, digest: digest.to_owned() })
     }
 }
 
@@ -53,6 +73,8 @@ impl fmt::Display for NamedCall {
             Self::RemoveMember(identity) => write!(f, "remove-{identity}"),
             Self::Maintain(name) => write!(f, "maintain-{name}"),
             Self::StageRecovery(recovery) => write!(f, "stage-{recovery}"),
+            Self::PrepareRegroup(generation) => write!(f, "prepare-{generation}"),
+            Self::StartGroup { group, digest } => write!(f, "start-{}-{:x}-{digest}", group.generation, group.lineage),
         }
     }
 }
@@ -109,6 +131,8 @@ mod tests {
             NamedCall::RemoveMember(DatabaseIdentity::new("a-b")),
             NamedCall::Maintain("enable-authentication".to_owned()),
             NamedCall::StageRecovery(OperationId::new("7-recover-call-remove-0")),
+            NamedCall::PrepareRegroup(12),
+            NamedCall::StartGroup { group: Group { generation: 12, lineage: 0xab_cdef }, digest: "00ff".to_owned() },
         ];
         for call in calls {
             assert_eq!(NamedCall::parse(&call.operation(&record)), Some(call));

@@ -49,6 +49,10 @@ fn shorten(report: &mut AdminReport) -> bool {
     if let Some(archive) = &mut report.archive {
         texts.extend(&mut archive.error);
     }
+    if let Some(group) = &mut report.group {
+        texts.extend(&mut group.failure);
+    }
+    texts.extend(&mut report.diverged);
     if let Some(health) = &mut report.health {
         texts.extend([&mut health.summary, &mut health.problem, &mut health.remedy]);
     }

@@ -4,6 +4,7 @@ use crate::{BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
+use protocol::regroup::Peer;
 use protocol::reseed::Reseed;
 use std::error::Error;
 use std::net::IpAddr;
@@ -16,6 +17,9 @@ pub trait AdminDriver: Send + Sync {
     fn report(&self) -> Option<AdminReport> {
         None
     }
+
+    /// Receives the other pods whenever gossip changes, if the family regroups. They may be the same as before. Must not block.
+    fn set_peers(&self, _peers: Vec<Peer>) {}
 
     /// Makes the next call towards `goal` through the member at `address`. Does nothing if no call is due.
     ///
