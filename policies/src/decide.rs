@@ -9,12 +9,12 @@ pub use crate::policy::{Limits, Roll};
 use crate::assess::racks;
 use crate::operation::join::{self, Joining, failures};
 use crate::operation::leave::{self, Leaving};
-use crate::operation::{admin, form, replace, reseed, restart, switchover, termination};
+use crate::operation::{admin, form, regroup, replace, reseed, restart, switchover, termination};
 use crate::plan::condition::PAUSED;
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
-    absence, conditions, document, drift, expansion, marks, members, pilots, pods, replicas, routing, sets, sidecar,
-    stale, stop, storage_mode, upgrade_pause, versions, volumes,
+    absence, conditions, diverged, document, drift, expansion, group_size, marks, members, pilots, pods, replicas,
+    routing, sets, sidecar, stale, stop, storage_mode, upgrade_pause, versions, volumes,
 };
 use crate::world::{Context, DatabaseFacts, Observed, Outranked, RecordFacts, World};
 use crate::{automation, database, job};
@@ -41,8 +41,11 @@ const ALWAYS: &[Step] = &[
     replicas::refuse,
     replicas::give,
     |cx, plan| volumes::note(cx, plan),
+    |cx, plan| diverged::follow(cx, plan),
     |cx, plan| stale::follow(cx, plan),
+    regroup::advance,
     |cx, plan| reseed::recover(cx, plan),
+    |cx, plan| group_size::report(cx, plan),
 ];
 
 /// Run before the open operation is advanced.
@@ -170,6 +173,11 @@ pub fn without_majority_with(world: &World, database: &DatabaseFacts) -> Decisio
         return Ok(plan);
     }
     if let Some(plan) = pods::recreate_idle(&Plan::default(), world)? {
+        return Ok(plan);
+    }
+    if let Some(facts) = &world.record
+        && let Some(plan) = regroup::report_without_majority(&Context::new((), world, facts))?
+    {
         return Ok(plan);
     }
     let plan = match &world.record {

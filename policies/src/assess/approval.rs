@@ -1,6 +1,6 @@
 //! By whose word a lost member is given up, and who repairs the others before.
 
-use super::{cleanup, fence, loss, survivors, voters};
+use super::{cleanup, fence, loss, regroup, survivors, voters};
 use crate::assess::loss::{Lost, all_lost, names};
 use crate::world::traits::Replacement;
 use crate::world::{DatabaseFacts, Observed, World};
@@ -130,7 +130,9 @@ pub fn electorate_with(world: &World, database: &DatabaseFacts, record: &Cluster
     let lost: Vec<Lost<'_>> = loss::all_lost(world, record).collect();
     if loss::can_decide(record, &lost)
         || loss::left_to_decide(record, &lost).next().is_none()
-        || !(is_approved(world, record, &lost) || survivors::approved(world, record, &lost).is_some())
+        || !(is_approved(world, record, &lost)
+            || survivors::approved(world, record, &lost).is_some()
+            || regroup::is_approved(world, record))
     {
         return record.roster.clone();
     }

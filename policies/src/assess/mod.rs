@@ -11,6 +11,7 @@ pub(crate) mod peers;
 pub(crate) mod primary;
 pub(crate) mod racks;
 pub(crate) mod recovery;
+pub(crate) mod regroup;
 pub(crate) mod restore;
 pub(crate) mod rollout;
 pub(crate) mod size;

@@ -41,7 +41,8 @@ pub(crate) fn best<'a>(
     record: &'a ClusterRecord,
     lost: &[Lost<'_>],
 ) -> Result<Recovery<'a>, NoRecovery> {
-    if !world.traits().reseeds || lost.is_empty() || !voters::majority_is_lost(world, lost) {
+    let recovers = world.traits().reseeds && !world.traits().regroups;
+    if !recovers || lost.is_empty() || !voters::majority_is_lost(world, lost) {
         return Err(NoRecovery::Impossible);
     }
     let mut candidates = Vec::new();

@@ -17,6 +17,10 @@ pub(crate) fn majority_is_lost(world: &Observed<'_>, lost: &[Lost<'_>]) -> bool 
     if !applies(world) {
         return false;
     }
+    // A group forgets the members that are gone, and whatever group runs has all data.
+    if world.traits().regroups {
+        return world.available().is_none();
+    }
     let Some(facts) = &world.record else { return false };
     let voters = world.database_rules().voters(world, &facts.record);
     let gone = voters.iter().filter(|voter| lost.iter().any(|lost| lost.name == **voter)).count();

@@ -15,6 +15,7 @@ mod hand_over;
 pub(crate) mod join;
 pub(crate) mod leave;
 mod named_calls;
+pub(crate) mod regroup;
 pub(crate) mod replace;
 pub(crate) mod reseed;
 pub(crate) mod restart;

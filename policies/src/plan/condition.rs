@@ -2,7 +2,7 @@
 
 use super::{Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
-use protocol::record::{Approval, Condition};
+use protocol::record::{Approval, ClusterRecord, Condition};
 
 /// A type of condition.
 #[derive(Debug, Clone, Copy)]
@@ -28,12 +28,30 @@ pub const UPGRADE_UNFINISHED: ConditionType =
 /// An upgrade waits for an approval before its last member.
 pub const UPGRADE_PAUSED: ConditionType =
     ConditionType { name: "UpgradePaused", rule: Rule::UpgradeInSteps, warns: false };
+/// No replication group runs, and the pilots cannot start one without the user.
+pub const GROUP_DOWN: ConditionType = ConditionType { name: "GroupDown", rule: Rule::ReplaceByApproval, warns: true };
+/// The replication group has no more than half of the recorded members.
+pub const GROUP_TOO_SMALL: ConditionType =
+    ConditionType { name: "GroupTooSmall", rule: Rule::ClusterHealth, warns: true };
+/// A member has transactions that its group lacks.
+pub const MEMBER_DIVERGED: ConditionType =
+    ConditionType { name: "MemberDiverged", rule: Rule::ReplaceByApproval, warns: true };
 /// Kubernetes has refused to expand a PVC.
 pub const EXPANSION_REFUSED: ConditionType =
     ConditionType { name: "VolumeExpansionRefused", rule: Rule::VolumesGrow, warns: true };
 /// A PVC has less capacity than it requests.
 pub const VOLUMES_EXPANDING: ConditionType =
     ConditionType { name: "VolumesExpanding", rule: Rule::VolumesGrow, warns: false };
+
+impl ConditionType {
+    /// Clears the condition. An approval that it has offered counts for no later one.
+    pub(crate) fn withdraw(self, record: &mut ClusterRecord) {
+        if record.condition(self.name).is_some() {
+            record.say_no_more(self.name);
+            record.next_operation += 1;
+        }
+    }
+}
 
 impl<L> Context<'_, L> {
     /// Plans the write that sets a condition to this message, or clears it. Returns `None` if it is up to date.

@@ -2,9 +2,11 @@
 
 pub(crate) mod absence;
 pub(crate) mod conditions;
+pub(crate) mod diverged;
 pub(crate) mod document;
 pub(crate) mod drift;
 pub(crate) mod expansion;
+pub(crate) mod group_size;
 pub(crate) mod marks;
 pub(crate) mod members;
 pub(crate) mod pilots;

@@ -4,6 +4,7 @@
 
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
+use protocol::regroup::RegroupRecord;
 use protocol::stale;
 use std::collections::BTreeSet;
 
@@ -13,16 +14,24 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     if !world.traits().resyncs {
         return Ok(None);
     }
+    let recorded = stale::members(record);
+    let diverged = RegroupRecord::of(record).diverged;
     let mut names = Vec::new();
     let mut identities = BTreeSet::new();
     for (name, member) in &record.members {
         let runs = world.live_report(name).and_then(|report| report.database.identity.as_ref());
-        if runs == Some(&member.identity) && world.admin(name).is_some_and(|report| report.stale) {
+        // Only an approval records a diverged member as stale.
+        let is_stale = if diverged.contains(&member.identity) {
+            recorded.contains(&member.identity)
+        } else {
+            runs == Some(&member.identity) && world.admin(name).is_some_and(|report| report.stale)
+        };
+        if is_stale {
             names.push(name.as_str());
             identities.insert(member.identity.clone());
         }
     }
-    if identities == stale::members(record) {
+    if identities == recorded {
         return Ok(None);
     }
     let fact = if names.is_empty() {

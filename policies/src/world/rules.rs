@@ -26,6 +26,10 @@ pub(crate) trait DatabaseRules: Sync {
 
     /// The members that vote in the database's elections.
     fn voters<'a>(&self, world: &Observed<'_>, record: &'a ClusterRecord) -> Vec<&'a PilotName> {
+        // The group's own majority shrinks with each member that stops, so all recorded members count.
+        if world.traits().regroups {
+            return record.members.keys().collect();
+        }
         // A member that does not know its role may vote once it is back.
         let may_vote = |name: &&PilotName| world.admin(name).is_none_or(|report| report.voter || report.role.is_none());
         record.members.keys().filter(may_vote).collect()

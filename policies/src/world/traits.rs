@@ -3,6 +3,7 @@
 use super::Pool;
 use super::rules::{DatabaseRules, NeutralRules};
 use protocol::admin::{AdminReport, Goal};
+use protocol::regroup::{Group, GroupReport, Standing};
 use protocol::report::DatabaseReport;
 use std::fmt;
 
@@ -36,6 +37,9 @@ pub struct DatabaseTraits {
     pub reseeds: bool,
     /// A member that reports [`AdminReport::stale`] is replaced on its own PVC, like one that has lost its data.
     pub resyncs: bool,
+    /// Members serve only in a group that the coordinator has had one of them start, and that forgets members that are down. A lost
+    /// majority is recovered in the same way, not by a reseed. See [`protocol::regroup`].
+    pub regroups: bool,
     /// No member can go back once all run a new release line, so an upgrade waits for an approval before the last.
     pub last_restart_finalizes: bool,
     /// The family's words in messages.
@@ -61,6 +65,7 @@ impl DatabaseTraits {
             drains: true,
             reseeds: false,
             resyncs: false,
+            regroups: false,
             last_restart_finalizes: false,
             terms: Terms::NEUTRAL,
             rules: &NeutralRules,
@@ -68,8 +73,15 @@ impl DatabaseTraits {
     }
 
     /// Changes a member's reports as they would be after `event`. `pilot plan` uses this in place of a database.
-    pub fn predict(&self, event: Predicted<'_>, database: &mut DatabaseReport, admin: Option<&mut AdminReport>) {
-        self.rules.predict(event, database, admin);
+    pub fn predict(&self, event: Predicted<'_>, database: &mut DatabaseReport, mut admin: Option<&mut AdminReport>) {
+        self.rules.predict(event, database, admin.as_deref_mut());
+        if let (true, Predicted::Serving, Some(admin)) = (self.regroups, event, admin) {
+            // A forecast does not know the group, so it assumes one that no promise rules out.
+            let mut report = GroupReport::default();
+            report.standing = Standing::Active;
+            report.last = Some(Group { generation: u32::MAX, lineage: 0 });
+            admin.group = Some(report);
+        }
     }
 }
 

@@ -226,3 +226,14 @@ fn restore_from_keeps_its_time() {
     assert_eq!(Source::of(&work).cluster, Some("old"));
     assert_eq!(target_time(&work), Ok(Some(2_500)));
 }
+
+#[test]
+fn backup_before_the_last_restart_of_an_upgrade_is_of_the_old_version() {
+    let mut cluster = backed_up(&[0, 1, 2]);
+    cluster.facts.traits = &policies::database::mysql::TRAITS;
+    for (member, version) in [(0, "8.4.2"), (1, "9.6.0"), (2, "9.6.0")] {
+        runs(&mut cluster.world, member, version);
+    }
+    let members: Vec<PilotName> = task(&mut cluster).expect("a backup").members.into_keys().collect();
+    assert_eq!(members, [name(0)]);
+}

@@ -18,6 +18,7 @@ mod peers;
 mod pilots;
 mod primary;
 mod racks;
+mod regroups;
 mod replacements;
 mod restarts;
 mod search;

@@ -1,12 +1,19 @@
 //! Chooses the secondary that takes a backup, for a database whose member stops replicating meanwhile.
 
-use crate::assess::primary;
+use crate::assess::{primary, upgrade_pause};
 use crate::world::Context;
 use protocol::id::PilotName;
+use protocol::upgrade_pause::UpgradePause;
 
 /// The secondary, or what the backup waits for. It is the primary only if no other member has all the data.
 pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
     let leader = primary::current(cx).ok_or("no member is the primary")?;
+    if let Some(last) = last_before_upgrade(cx) {
+        return match primary::serving_report(cx, last) {
+            Some(_) => Ok(last),
+            None => Err(format!("only {last} has data that the old version can open, and it is not serving")),
+        };
+    }
     let is_partial = |name: &PilotName| cx.world.admin(name).is_some_and(|report| report.partial_copy);
     if cx.record.members.keys().all(|name| name == leader || is_partial(name)) {
         return Ok(leader);
@@ -28,4 +35,13 @@ pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
         return Ok(chosen);
     }
     Err(format!("writes would stop while {chosen} takes it: waiting until more members have caught up"))
+}
+
+/// The only member that has not run the new version, if this backup is the way back from its restart.
+fn last_before_upgrade<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
+    let pause = UpgradePause::of(cx.record).filter(|pause| pause.maintenance.is_none())?;
+    let name = cx.record.members.keys().find(|name| **name == pause.member)?;
+    let is_awaited = upgrade_pause::awaits_backup(cx.record, cx.record.jobs.backups.as_deref()?);
+    // Later backups of the pause are from the old version too, as long as that is possible.
+    if is_awaited || (!pause.approved && primary::serving_report(cx, name).is_some()) { Some(name) } else { None }
 }

@@ -4,7 +4,7 @@ use super::old_data;
 use crate::assess::peers::{PeersSay, peers_say, phase_word};
 use crate::assess::size::{self, PoolSizes};
 use crate::assess::stranger::strangers;
-use crate::assess::{racks, rollout};
+use crate::assess::{racks, regroup, rollout};
 use crate::guard::{self, Blocked, Check, defer_if, wait_if};
 use crate::operation::has_obeyed;
 use crate::plan::record::{record_refusal, refusal_is_recorded, with_voter, without_voter};
@@ -32,6 +32,7 @@ const GUARDS: &[fn(&Context<'_>, &Candidate<'_>) -> Check] = &[
     |cx, _| guard::old_commands_expired(cx),
     |cx, _| guard::settled(cx, cx.limits.settle),
     |cx, _| guard::all_serving(cx.world, cx.record, None),
+    |cx, _| defer_if(Rule::JoinByGrant, regroup::why_no_join(cx.world, cx.record)),
     |cx, _| guard::schema_agreed(cx.world, cx.record, None),
     |cx, _| ring_is_recorded(cx),
     |cx, _| guard::membership_may_change(cx),

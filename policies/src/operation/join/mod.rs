@@ -88,6 +88,10 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, joining: Joining<'_>) -> Dec
             };
             cx.write(plan, change, Rule::PeersDecide, fact)
         }
+        Stage::KeptOutOfGroup(identity) => {
+            let fact = format!("{name} has copied the data but cannot enter the group: recording it as a member");
+            cx.write(plan, |record| close_with_member(record, joiner, identity), Rule::JoinByGrant, fact)
+        }
         Stage::StaleMemberRuns(report) => {
             let fact = "its stale member is retired: stopping its database, to move the old data aside";
             Ok(plan.order((name, report), joining.operation, OrderKind::EndAfterLeave, Rule::ReplaceFromCopies, fact))

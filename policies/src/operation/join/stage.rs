@@ -43,6 +43,8 @@ pub(super) enum Stage<'a> {
     Unreachable,
     /// Its database exited after it came to own data, but before that was recorded.
     ExitedOwningData { identity: DatabaseIdentity, volume_is_empty: bool },
+    /// It has copied the data, and is stale or has diverged since. As a member it gets the remedy for that.
+    KeptOutOfGroup(&'a DatabaseIdentity),
     /// The stale member that it replaces is out of the cluster, and still runs in its pod.
     StaleMemberRuns(&'a Report),
     /// Its database is running, or its pilot does not request a start.
@@ -85,6 +87,9 @@ pub(super) fn stage<'a>(cx: &Context<'a>, joining: Joining<'a>) -> Stage<'a> {
     if let Some(identity) = owned_before_exit(cx, joining, report) {
         return Stage::ExitedOwningData { identity, volume_is_empty };
     }
+    if let Some(identity) = kept_out_of_group(cx, &joiner.name, report) {
+        return Stage::KeptOutOfGroup(identity);
+    }
     if stale_member_runs(cx, joining, report) {
         return Stage::StaleMemberRuns(report);
     }
@@ -113,11 +118,22 @@ pub(super) fn stage<'a>(cx: &Context<'a>, joining: Joining<'a>) -> Stage<'a> {
     }
 }
 
+fn kept_out_of_group<'a>(cx: &Context<'_>, name: &PilotName, report: &'a Report) -> Option<&'a DatabaseIdentity> {
+    let admin = cx.world.admin(name)?;
+    if admin.group.is_none() || !(admin.stale || admin.diverged.is_some()) {
+        return None;
+    }
+    report.database.identity.as_ref().filter(|identity| !cx.record.retired.contains_key(*identity))
+}
+
 /// A stale member keeps its vote until the database has removed it, so it is stopped only then, or if it does not answer.
 fn stale_member_runs(cx: &Context<'_>, joining: Joining<'_>, report: &Report) -> bool {
     let phase = report.database.phase;
     let is_replaced = joining.replaces.is_some() && joining.replaces == report.database.identity.as_ref();
-    let is_out = matches!(phase, DatabasePhase::Left | DatabasePhase::Unresponsive) || will_not_come_up(Some(phase));
+    // A group has forgotten its stale member already.
+    let is_out = (cx.world.traits().regroups && !phase.is_down())
+        || matches!(phase, DatabasePhase::Left | DatabasePhase::Unresponsive)
+        || will_not_come_up(Some(phase));
     cx.world.traits().resyncs
         && is_replaced
         && is_out

@@ -2,7 +2,7 @@
 
 use super::Leaving;
 use crate::assess::availability::{is_quiet, will_not_come_up};
-use crate::assess::peers::{PeersSay, all_see, is_asked_to_leave, line_of, peers_say, phase_word};
+use crate::assess::peers::{PeersSay, all_see, is_asked_to_leave, line_of, peers_say, phase_word, rings};
 use crate::assess::{loss, size, stranger};
 use crate::guard::{self, Blocked, Check, Guard, scale_in};
 use crate::operation::{admin, hand_over, has_obeyed};
@@ -12,6 +12,7 @@ use crate::world::{ClaimFacts, Context};
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::order::OrderName;
+use protocol::regroup::Standing;
 use protocol::report::Report;
 
 /// Checked before the grant, and again before every command to decommission.
@@ -67,7 +68,7 @@ pub(super) fn stage<'a>(cx: &Context<'a>, leaving: Leaving<'_>) -> Stage<'a> {
         return after_retirement(cx, leaving);
     }
     let report = world.live_report(name);
-    let peers = peers_view(cx, name, leaving.identity);
+    let peers = peers_view(cx, leaving);
     if peers == PeersSay::Gone && is_quiet(world, name) {
         return Stage::Left;
     }
@@ -178,6 +179,15 @@ fn leaver_serves(cx: &Context<'_>, name: &PilotName) -> Check {
     if matches!(phase, DatabasePhase::Serving | DatabasePhase::Leaving) {
         return Ok(());
     }
+    // A member outside its group has nothing to hand over, and may never get back in.
+    if cx
+        .world
+        .admin(name)
+        .and_then(|report| report.group.as_ref())
+        .is_some_and(|group| group.standing == Standing::Outside)
+    {
+        return Ok(());
+    }
     let why = format!("{name} is {}: it must be serving before it can be decommissioned", phase_word(phase));
     Err(Blocked::wait(Rule::UnfinishedLeave, why))
 }
@@ -206,13 +216,23 @@ fn can_stay(cx: &Context<'_>, leaving: Leaving<'_>, report: &Report) -> bool {
 
 /// What the peers say about the leaver. Members whose data is lost are not waited for: they never report a ring again,
 /// and cannot be replaced until this operation ends.
-fn peers_view(cx: &Context<'_>, name: &PilotName, identity: &DatabaseIdentity) -> PeersSay {
+fn peers_view(cx: &Context<'_>, leaving: Leaving<'_>) -> PeersSay {
+    let (name, identity) = (&leaving.leaver.name, leaving.identity);
+    if leaving.granted && group_runs_without(cx, name, identity) {
+        return PeersSay::Gone;
+    }
     let peers = peers_say(cx.world, cx.record, name, identity);
     if matches!(peers, PeersSay::Unsettled(_)) && survivors_see_it_left(cx, name, identity) {
         PeersSay::Gone
     } else {
         peers
     }
+}
+
+/// A group also forgets its other members that are down, so a view that lacks them is complete all the same.
+fn group_runs_without(cx: &Context<'_>, name: &PilotName, identity: &DatabaseIdentity) -> bool {
+    let views: Vec<&[RingMember]> = rings(cx.world, cx.record, name).map(|(_, ring)| ring).collect();
+    cx.world.traits().regroups && !views.is_empty() && views.iter().all(|view| line_of(view, identity).is_none())
 }
 
 fn survivors_see_it_left(cx: &Context<'_>, name: &PilotName, identity: &DatabaseIdentity) -> bool {

@@ -90,6 +90,10 @@ fn report_before_removal<L>(cx: &Context<'_, L>, mut plan: Plan, first: &Lost<'_
     let all = loss::names(lost, " and ");
     let available = if may_be_given_up(world, lost) { world.available() } else { None };
     let Some(available) = available else {
+        if world.traits().regroups && lost.len() < record.members.len() {
+            plan.note(Verdict::Wait, first.name, Rule::UnknownHolds, "its data is lost: waiting for the group to run");
+            return Ok(plan);
+        }
         let is_lost = |name: &&PilotName| lost.iter().any(|lost| lost.name == *name);
         let electors = world.database_rules().voters(world, record);
         let (gone, remaining): (Vec<_>, Vec<_>) = electors.into_iter().partition(is_lost);

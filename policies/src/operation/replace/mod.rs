@@ -161,7 +161,7 @@ fn allow_old_data<L>(cx: &Context<'_, L>, plan: Plan, lost: &Lost<'_>) -> Decisi
 }
 
 /// Retires all lost members at once, because none of them would serve while another is replaced.
-fn declare_lost(record: &mut ClusterRecord, lost: &[Lost<'_>], operation: &OperationId) {
+pub(super) fn declare_lost(record: &mut ClusterRecord, lost: &[Lost<'_>], operation: &OperationId) {
     for lost in lost {
         let Lost { name, member, .. } = *lost;
         record.members.remove(name);

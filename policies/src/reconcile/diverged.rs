@@ -1,0 +1,85 @@
+//! Records the members that have transactions which their group lacks, and asks what to do about them.
+//!
+//! After an approval such a member is recorded as stale, so it is replaced on its own PVC, and its old data is moved aside.
+
+use crate::assess::approval::APPROVE;
+use crate::assess::regroup;
+use crate::plan::condition::MEMBER_DIVERGED;
+use crate::plan::{Plan, Rule};
+use crate::world::{Context, Outranked};
+use protocol::record::{Approval, ClusterRecord};
+use protocol::regroup::RegroupRecord;
+use protocol::stale;
+use std::collections::BTreeSet;
+
+const RULE: Rule = Rule::ReplaceByApproval;
+
+/// Returns a plan if the cluster state has to be written.
+pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    if !cx.world.traits().regroups {
+        return Ok(None);
+    }
+    match record_members(cx, plan)? {
+        Some(plan) => Ok(Some(plan)),
+        None => await_approval(cx, plan),
+    }
+}
+
+/// A member stays recorded until it is in a group again. After a restart it cannot tell, as long as no group runs.
+fn record_members(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    let recorded = RegroupRecord::of(record).diverged;
+    let mut names = Vec::new();
+    let mut identities = BTreeSet::new();
+    for (name, member) in &record.members {
+        let report = world.admin(name);
+        let has_diverged = report.is_some_and(|report| report.diverged.is_some());
+        let is_in_group = report.and_then(|report| report.group.as_ref()?.active()).is_some();
+        if has_diverged || (recorded.contains(&member.identity) && !is_in_group) {
+            names.push(name.as_str());
+            identities.insert(member.identity.clone());
+        }
+    }
+    if identities == recorded {
+        return Ok(None);
+    }
+    let fact = if names.is_empty() {
+        "no recorded member has transactions that the group lacks".to_owned()
+    } else {
+        format!("the group lacks transactions of {}", names.join(" and "))
+    };
+    let change = |record: &mut ClusterRecord| RegroupRecord::change(record, |state| state.diverged = identities);
+    cx.write(plan.clone(), change, RULE, fact).map(Some)
+}
+
+fn await_approval(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    let mut stale = stale::members(record);
+    let mut undecided = record.members.iter().filter(|(_, member)| !stale.contains(&member.identity));
+    let found = undecided.find_map(|(name, member)| {
+        Some((name, member, world.admin(name)?.diverged.as_ref()?, world.claims.get(name)?))
+    });
+    let (Some((name, member, transactions, claim)), Some(_)) = (found, regroup::running_group(world, record)) else {
+        if record.condition(MEMBER_DIVERGED.name).is_none() {
+            return Ok(None);
+        }
+        let fact = format!("the condition {} no longer applies", MEMBER_DIVERGED.name);
+        return cx.write(plan.clone(), |record| MEMBER_DIVERGED.withdraw(record), RULE, fact).map(Some);
+    };
+    let operation = record.name_operation("resync", name);
+    if claim.approved.as_ref() == Some(&operation) {
+        stale.insert(member.identity.clone());
+        let change = |record: &mut ClusterRecord| {
+            stale::store(&stale, record);
+            MEMBER_DIVERGED.withdraw(record);
+        };
+        return cx.write(plan.clone(), change, RULE, format!("{name} will copy all data again, as approved")).map(Some);
+    }
+    let claim = claim.object.name.clone();
+    let message = format!(
+        "{name} is kept out of the group, because it has {transactions}. To copy the group's data to it again, run `pilot \
+         approve {operation}`, or annotate PVC {claim} with {APPROVE}={operation} yourself. Its present data and logs are \
+         moved aside on its volume, which needs room for both copies."
+    );
+    cx.update_condition(plan, MEMBER_DIVERGED, Some(message), Some(Approval { operation, claim }))
+}

@@ -1,0 +1,334 @@
+//! A database whose members serve only in a group that a regroup has started, and whose view forgets members that are down.
+
+use crate::voters::Cluster;
+use crate::world::*;
+use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
+use policies::decide::without_majority_with;
+use policies::plan::condition::{GROUP_DOWN, GROUP_TOO_SMALL, MEMBER_DIVERGED};
+use policies::replace::electorate_with;
+use policies::world::World;
+use protocol::admin::AdminReport;
+use protocol::database::{DatabasePhase, VolumeState};
+use protocol::id::OperationId;
+use protocol::named_call::NamedCall;
+use protocol::order::{OrderKind, OrderName};
+use protocol::record::{Intent, IntentKind};
+use protocol::regroup::{FirstMember, Group, GroupReport, Holdings, RegroupRecord, Standing};
+use protocol::stale;
+
+const OLD: Group = Group { generation: 4, lineage: 77 };
+const NEXT: u32 = 5;
+
+fn of(world: World) -> Cluster {
+    let mut cluster = Cluster::new(world, &TRAITS, CAPABILITIES, VERSION_RULES);
+    let members: Vec<u32> = cluster.facts.admin.keys().filter_map(|name| name.ordinal()).collect();
+    for member in members {
+        let report = group(&mut cluster, member);
+        report.standing = Standing::Active;
+        report.promised = OLD.generation;
+        report.last = Some(OLD);
+    }
+    RegroupRecord::change(cluster.record(), |state| state.generation = OLD.generation);
+    cluster
+}
+
+fn three() -> Cluster {
+    of(healthy(&[0, 1, 2], 3))
+}
+
+fn group(cluster: &mut Cluster, member: u32) -> &mut GroupReport {
+    cluster.admin(member).group.get_or_insert_default()
+}
+
+fn state(cluster: &mut Cluster) -> RegroupRecord {
+    RegroupRecord::of(cluster.record())
+}
+
+/// The member runs outside any group.
+fn drops_out(cluster: &mut Cluster, member: u32) {
+    let report = pilot(&mut cluster.world, member);
+    report.database.phase = DatabasePhase::Starting;
+    report.ring = None;
+    let mut outside = group(cluster, member).clone();
+    outside.standing = Standing::Outside;
+    *cluster.admin(member) = AdminReport::default();
+    cluster.admin(member).group = Some(outside);
+}
+
+fn shrinks_to(cluster: &mut Cluster, members: &[u32]) {
+    for member in members {
+        pilot(&mut cluster.world, *member).ring = Some(ring(members).into());
+    }
+}
+
+fn outage() -> Cluster {
+    let mut cluster = three();
+    for member in 0..3 {
+        drops_out(&mut cluster, member);
+    }
+    cluster
+}
+
+/// The member is prepared. Its digest is its size, and it contains every smaller set.
+fn prepared(cluster: &mut Cluster, member: u32, size: u64) -> &mut Holdings {
+    let report = group(cluster, member);
+    report.promised = NEXT;
+    let mut holdings = Holdings::new(NEXT, size.to_string(), size);
+    holdings.contains = (0..size).map(|smaller| smaller.to_string()).collect();
+    report.holdings.insert(holdings)
+}
+
+fn compared(sizes: [u64; 3]) -> Cluster {
+    let mut cluster = outage();
+    cluster.settle();
+    for (member, size) in (0..).zip(sizes) {
+        prepared(&mut cluster, member, size);
+    }
+    cluster
+}
+
+fn first(cluster: &mut Cluster) -> Option<FirstMember> {
+    cluster.settle();
+    state(cluster).open?.first
+}
+
+fn approves_what_is_offered(cluster: &mut Cluster, kind: &str, member: u32) {
+    let approval = cluster.condition(kind).approval.expect("an approval");
+    assert_eq!(approval.claim, format!("data-c-{member}"));
+    cluster.approves(member, approval.operation.as_str());
+}
+
+fn opens(cluster: &mut Cluster, operation: &str, kind: IntentKind) {
+    cluster.record().intent = Some(Intent { operation: OperationId::new(operation), begun: EPOCH, kind });
+}
+
+#[test]
+fn running_group_needs_nothing() {
+    assert_eq!(three().plan().act, None);
+}
+
+#[test]
+fn outage_ends_with_one_start_from_the_member_that_has_everything() {
+    let mut cluster = outage();
+    cluster.settle();
+    for (member, size) in [(0, 7), (1, 9), (2, 8)] {
+        assert_eq!(cluster.call(), Some((name(member), NamedCall::PrepareRegroup(NEXT))));
+        prepared(&mut cluster, member, size);
+    }
+    cluster.settle();
+    let started = Group { generation: NEXT, ..OLD };
+    assert_eq!(cluster.call(), Some((name(1), NamedCall::StartGroup { group: started, digest: "9".to_owned() })));
+
+    let report = group(&mut cluster, 1);
+    report.last = Some(started);
+    report.standing = Standing::Changing;
+    assert_eq!(cluster.plan().act, None);
+    group(&mut cluster, 1).standing = Standing::Active;
+    cluster.settle();
+    assert_eq!(state(&mut cluster).open, None);
+}
+
+#[test]
+fn member_that_may_still_be_in_a_group_holds_the_regroup() {
+    for standing in [Standing::Active, Standing::Changing, Standing::Standalone] {
+        let mut cluster = outage();
+        group(&mut cluster, 2).standing = standing;
+        assert_eq!(cluster.settle().act, None);
+        assert_eq!(state(&mut cluster).generation, OLD.generation, "{standing:?}");
+        assert_eq!(cluster.record().condition(GROUP_DOWN.name), None);
+    }
+}
+
+#[test]
+fn larger_set_is_not_chosen_before_it_has_been_compared() {
+    let mut cluster = compared([7, 9, 8]);
+    prepared(&mut cluster, 1, 9).contains.remove("8");
+    assert_eq!(first(&mut cluster), None);
+    assert_eq!(cluster.record().condition(GROUP_DOWN.name), None);
+}
+
+#[test]
+fn start_in_doubt_is_never_repeated_in_its_generation() {
+    let mut cluster = compared([7, 9, 8]);
+    cluster.settle();
+    group(&mut cluster, 1).last = Some(Group { generation: NEXT, ..OLD });
+    cluster.settle();
+    assert_eq!(cluster.call(), Some((name(0), NamedCall::PrepareRegroup(NEXT + 1))));
+}
+
+#[test]
+fn generation_exceeds_every_promise_after_the_cluster_state_was_rebuilt() {
+    let mut cluster = outage();
+    cluster.record().later.clear();
+    group(&mut cluster, 2).promised = 11;
+    cluster.settle();
+    assert_eq!(state(&mut cluster).generation, 12);
+}
+
+#[test]
+fn missing_member_is_named_and_left_out_only_after_an_approval() {
+    let mut cluster = outage();
+    cluster.world.pilots.remove(&name(2));
+    assert!(cluster.condition(GROUP_DOWN.name).message.contains("the pilot of c-2 is unreachable"));
+    assert_eq!(state(&mut cluster).open, None);
+
+    approves_what_is_offered(&mut cluster, GROUP_DOWN.name, 0);
+    cluster.settle();
+    prepared(&mut cluster, 0, 7);
+    prepared(&mut cluster, 1, 9);
+    let first = first(&mut cluster).expect("a choice");
+    assert_eq!(first.name, name(1));
+    assert_ne!(first.lineage, OLD.lineage);
+    assert!(cluster.record().members.contains_key(&name(2)), "it may return");
+
+    RegroupRecord::change(cluster.record(), |state| state.open = None);
+    cluster.settle();
+    assert_eq!(state(&mut cluster).open, None, "the approval has been used");
+}
+
+#[test]
+fn member_that_cannot_be_prepared_can_be_left_out() {
+    let mut cluster = compared([7, 9, 8]);
+    let report = group(&mut cluster, 2);
+    report.holdings = None;
+    report.failure = Some("the disk is full".to_owned());
+    cluster.world.told_to_administer.insert((name(2), NamedCall::GOAL));
+    let condition = cluster.condition(GROUP_DOWN.name);
+    assert!(condition.message.contains("the disk is full") && condition.approval.is_some(), "{condition:?}");
+}
+
+#[test]
+fn no_approval_is_offered_that_no_coordinator_could_act_on() {
+    let mut cluster = outage();
+    cluster.world.pilots.retain(|member, _| *member == name(0));
+    let plan = without_majority_with(&cluster.world, &cluster.facts).expect("not outranked");
+    let condition = rewritten(&plan).and_then(|record| record.condition(GROUP_DOWN.name)).expect("the condition");
+    assert!(condition.message.contains("pilot replace") && condition.approval.is_none(), "{condition:?}");
+}
+
+#[test]
+fn lost_majority_of_volumes_is_recovered_from_the_survivor() {
+    let mut world = healthy(&[0, 1, 2], 3);
+    for lost in [1, 2] {
+        newcomer(&mut world, lost, VolumeState::Empty);
+        world.claims.get_mut(&name(lost)).expect("a PVC").object.uid = claim(lost + 10);
+        pilot(&mut world, lost).about.claim = Some(claim(lost + 10));
+    }
+    let mut cluster = of(world);
+    drops_out(&mut cluster, 0);
+    approves_what_is_offered(&mut cluster, GROUP_DOWN.name, 0);
+    let recorded = cluster.record().clone();
+    assert_eq!(electorate_with(&cluster.world, &cluster.facts, &recorded), [voter(0)]);
+
+    cluster.write();
+    assert_eq!(cluster.record().roster, [voter(0)]);
+    assert_eq!(cluster.record().given_up.len(), 2);
+    assert_eq!(cluster.call(), Some((name(0), NamedCall::PrepareRegroup(NEXT))));
+}
+
+#[test]
+fn fork_needs_an_approval_which_may_name_any_member() {
+    let mut cluster = compared([7, 9, 8]);
+    let holdings = prepared(&mut cluster, 1, 9);
+    holdings.contains.remove("8");
+    holdings.lacks.insert("8".to_owned());
+    let approval = cluster.condition(GROUP_DOWN.name).approval.expect("an approval");
+    assert_eq!(approval.operation.as_str(), "9-regroup-from-c-1");
+
+    cluster.approves(2, "9-regroup-from-c-2");
+    let first = first(&mut cluster).expect("a choice");
+    assert_eq!(first.name, name(2));
+    assert_ne!(first.lineage, OLD.lineage);
+}
+
+#[test]
+fn group_never_starts_from_data_that_was_given_up_or_has_diverged() {
+    let mut cluster = compared([7, 9, 8]);
+    group(&mut cluster, 1).last = Some(Group { generation: 3, lineage: 66 });
+    assert_eq!(first(&mut cluster).map(|first| (first.name, first.lineage)), Some((name(2), OLD.lineage)));
+
+    let mut cluster = compared([7, 9, 8]);
+    RegroupRecord::change(cluster.record(), |state| state.diverged = [identity(1)].into());
+    assert_eq!(first(&mut cluster).map(|first| first.name), Some(name(2)));
+}
+
+#[test]
+fn first_member_of_a_formation_starts_a_new_lineage() {
+    let mut cluster = of(healthy(&[0], 1));
+    cluster.record().members.clear();
+    opens(&mut cluster, "1-form-c-0", IntentKind::Form { founder: voter(0) });
+    drops_out(&mut cluster, 0);
+    cluster.write();
+    prepared(&mut cluster, 0, 0);
+    cluster.write();
+    let Some((_, NamedCall::StartGroup { group: started, .. })) = cluster.call() else { panic!("no group is started") };
+    assert_ne!(started.lineage, OLD.lineage);
+}
+
+#[test]
+fn regroup_keeps_the_open_join_and_does_not_wait_for_its_member() {
+    let mut cluster = outage();
+    cluster.world.set.replicas = 4;
+    newcomer(&mut cluster.world, 3, VolumeState::Empty);
+    joining(&mut cluster.world, 3);
+    cluster.write();
+    assert_eq!(cluster.call(), Some((name(0), NamedCall::PrepareRegroup(NEXT))));
+    assert!(cluster.record().intent.is_some());
+}
+
+#[test]
+fn no_member_joins_a_server_that_has_no_group() {
+    let mut cluster = of(healthy(&[0], 2));
+    newcomer(&mut cluster.world, 1, VolumeState::Empty);
+    assert!(matches!(intent_of(&cluster.settle()), Some(IntentKind::Join { .. })));
+    group(&mut cluster, 0).standing = Standing::Standalone;
+    assert_eq!(cluster.settle().act, None);
+}
+
+#[test]
+fn diverged_member_keeps_its_data_until_an_approval() {
+    let mut cluster = three();
+    drops_out(&mut cluster, 2);
+    shrinks_to(&mut cluster, &[0, 1]);
+    cluster.admin(2).diverged = Some("1 transaction that the group lacks".to_owned());
+    cluster.admin(2).stale = true;
+    assert_eq!(cluster.settle().act, None);
+    assert!(stale::members(cluster.record()).is_empty());
+
+    approves_what_is_offered(&mut cluster, MEMBER_DIVERGED.name, 2);
+    assert_eq!(intent_of(&cluster.settle()), Some(replacement()));
+    for _ in 0..3 {
+        cluster.write();
+    }
+    assert_eq!(cluster.command().map(|(to, _, kind)| (to, kind)), Some((name(2), OrderKind::EndAfterLeave)));
+}
+
+#[test]
+fn shrunken_group_is_reported_and_restarts_no_further_member() {
+    let mut cluster = three();
+    drops_out(&mut cluster, 2);
+    shrinks_to(&mut cluster, &[0, 1]);
+    outdated(&mut cluster.world, &[1]);
+    assert_eq!(cluster.settle().act, None);
+    assert_eq!(cluster.record().condition(GROUP_TOO_SMALL.name), None);
+
+    cluster.world.pods.get_mut(&name(1)).expect("a pod").revision = Some("new".into());
+    drops_out(&mut cluster, 1);
+    shrinks_to(&mut cluster, &[0]);
+    assert!(cluster.condition(GROUP_TOO_SMALL.name).message.contains("without c-1 and c-2"));
+}
+
+#[test]
+fn decommission_ends_while_another_member_is_out_of_the_view() {
+    let mut cluster = of(healthy(&[0, 1, 2, 3], 4));
+    kept_for(&mut cluster.world, 3);
+    opens(&mut cluster, "8-leave-c-3", IntentKind::Leave { leaver: voter(3), identity: identity(3), granted: true });
+    drops_out(&mut cluster, 2);
+    drops_out(&mut cluster, 3);
+    shrinks_to(&mut cluster, &[0, 1]);
+    let leaver = pilot(&mut cluster.world, 3);
+    leaver.database.phase = DatabasePhase::Left;
+    leaver.mesh.obeyed = Some((OperationId::new("8-leave-c-3"), OrderName::Leave));
+    cluster.write();
+    assert!(cluster.record().retired.contains_key(&identity(3)));
+}
