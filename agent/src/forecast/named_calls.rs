@@ -27,6 +27,12 @@ impl Run {
                 self.wait_for_reseed(&recovery);
                 false
             }
+            NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } => {
+                let fact = "the replication group is being started: plan again when it runs".to_owned();
+                let subject = self.cluster.names.set.clone();
+                self.cluster.blocked.push(Reason { verdict: Verdict::Wait, subject, rule: Rule::FoundOnce, fact });
+                false
+            }
             _ => false,
         }
     }

@@ -23,6 +23,7 @@ use protocol::launcher::{Ask, Care};
 use protocol::message::Message;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
+use protocol::regroup::Peer;
 use protocol::report::Report;
 use protocol::time::Millis;
 use protocol::view::View;
@@ -142,6 +143,11 @@ impl<M: Machine> Executor<M> {
                 let serves = report.database.accepts_joins();
                 self.peers.databases.insert(name.clone(), (report.about.database, serves));
             }
+        }
+        if self.driver.traits().regroups
+            && let Some(admin) = self.driver.admin()
+        {
+            admin.set_peers(Peer::all_in(view));
         }
         self.update_connections();
     }

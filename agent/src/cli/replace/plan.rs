@@ -201,7 +201,7 @@ impl Plan {
         let mut lines =
             vec![format!("To replace {} (host ID {}) in namespace {namespace}:", self.member, self.identity)];
         let approve = match self.risk {
-            Risk::SingleReplicas | Risk::Redundancy => {
+            Risk::SingleReplicas | Risk::Redundancy | Risk::LastCopies => {
                 "Approve the replacement. The new member gets its data from the other members."
             }
             Risk::AcknowledgedWrites => "Wait for a new, empty volume. This command approves no recovery.",

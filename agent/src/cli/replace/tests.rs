@@ -124,6 +124,13 @@ fn voter_is_given_up_without_a_majority_only_if_another_survives() {
 }
 
 #[test]
+fn member_of_a_group_is_given_up_beside_a_shrunken_group_or_a_survivor() {
+    let group = json!({ "standing": "active", "last": { "generation": 1, "lineage": 7 } });
+    assert_eq!(risk(&[(0, json!({ "available": true, "group": group }))], |_| {}), Ok(Risk::LastCopies));
+    assert_eq!(risk(&[(0, json!({ "group": { "standing": "outside" } }))], |_| {}), Ok(Risk::AcknowledgedWrites));
+}
+
+#[test]
 fn serving_voter_is_replaced_only_if_a_condition_names_it() {
     let is_up: fn(&mut Observed) = |observed| observed.state.members[2].liveness = Liveness::Live;
     let naming = |member: &str| {

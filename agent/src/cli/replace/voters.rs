@@ -12,6 +12,8 @@ pub(super) enum Risk {
     SingleReplicas,
     /// One copy, while a majority keeps serving.
     Redundancy,
+    /// One copy, while a group serves that has shrunk to no more than half of the members.
+    LastCopies,
     /// Writes that no survivor has, because the majority is down.
     AcknowledgedWrites,
 }
@@ -21,6 +23,9 @@ impl Risk {
         match self {
             Self::SingleReplicas => "Data with a single replica on this member will be lost.",
             Self::Redundancy => "A majority of the members serves, and has all data. It must stay up meanwhile.",
+            Self::LastCopies => {
+                "The group has all data, but on no more than half of the members. They must stay up meanwhile."
+            }
             Self::AcknowledgedWrites => {
                 "NO MAJORITY SERVES, so this volume may have the only copy of acknowledged writes. If the member can \
                  return with it, wait for that: nothing is lost then."
@@ -48,6 +53,10 @@ pub(super) fn risk(observed: &Observed) -> Result<Risk, String> {
         return Ok(Risk::Redundancy);
     }
     let is_serving = live_report(state, member).is_some_and(|report| report.database.phase == DatabasePhase::Serving);
+    let is_in_group = |report: &AdminReport| report.group.as_ref().is_some_and(|group| group.active().is_some());
+    if !is_serving && serving > 0 && others().any(is_in_group) {
+        return Ok(Risk::LastCopies);
+    }
     if is_serving || serving > 0 {
         let others_that_vote = voters - usize::from(!report(observed, member).is_some_and(has_no_vote));
         return Err(format!(
@@ -55,18 +64,23 @@ pub(super) fn risk(observed: &Observed) -> Result<Risk, String> {
              majority of the cluster: bring the others back first"
         ));
     }
-    if report(observed, member).is_some_and(|report| report.position.is_some()) {
+    if report(observed, member).is_some_and(runs_on_its_data) {
         return Err(format!(
             "{member} runs on its data, and only lacks a majority: bring the other members back, or give those up"
         ));
     }
-    if others().all(|report| report.position.is_none()) {
+    if !others().any(runs_on_its_data) {
         return Err(format!(
             "{member} may hold the last copy of the data, because no other member runs on its own: bring one back, or \
              restore a backup into a new cluster"
         ));
     }
     Ok(Risk::AcknowledgedWrites)
+}
+
+/// Whether a member without a majority has opened its data, so that a recovery could start from it.
+fn runs_on_its_data(report: &AdminReport) -> bool {
+    report.position.is_some() || report.group.is_some()
 }
 
 /// The admin report of a member whose pilot is reachable.

@@ -152,6 +152,7 @@ fn tasks(state: &StateDocument) -> Vec<Task> {
             "leave" => "decommissioning",
             "restart" => "restarting",
             "replace" => "replacing",
+            "regroup" => "regrouping",
             other => other,
         };
         Task {

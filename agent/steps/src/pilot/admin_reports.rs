@@ -1,8 +1,12 @@
 //! The admin reports of this pilot's member and of its peers.
 
 use super::Pilot;
+use super::coordinator::leadership::Leadership;
 use super::pause::Chore;
 use protocol::admin::{AdminReport, AdminReports, Drain};
+use protocol::id::PilotName;
+use protocol::named_call::NamedCall;
+use protocol::regroup::Standing;
 use protocol::time::Timestamp;
 use std::sync::Arc;
 
@@ -49,9 +53,16 @@ impl Pilot {
         Some(report)
     }
 
+    /// Whether each reachable peer is in a replication group, as far as it reports that.
+    pub(super) fn standings_of_peers(&self) -> Vec<Standing> {
+        let reachable = self.admin.peers.iter().filter(|(name, _)| self.view.hears(name));
+        reachable.filter_map(|(_, report)| Some(report.group.as_ref()?.standing)).collect()
+    }
+
     pub(super) fn take_own_admin_report(&mut self, report: Option<AdminReport>) {
         if let Some(leadership) = &mut self.leadership {
             leadership.poked |= is_admin_news(self.admin.own.as_ref(), report.as_ref());
+            note_preparation(leadership, &self.setup.id.name, self.admin.own.as_ref(), report.as_ref());
         }
         self.admin.own = report;
     }
@@ -59,10 +70,28 @@ impl Pilot {
     pub(super) fn take_admin_reports_of_peers(&mut self, now: Timestamp, reports: AdminReports) {
         let old = std::mem::replace(&mut self.admin.peers, reports);
         let new = &self.admin.peers;
+        if let Some(leadership) = &mut self.leadership {
+            for (name, report) in new {
+                note_preparation(leadership, name, old.get(name).map(Arc::as_ref), Some(report.as_ref()));
+            }
+        }
         let has_news = |name| is_admin_news(old.get(name).map(Arc::as_ref), new.get(name).map(Arc::as_ref));
         if old.keys().chain(new.keys()).any(has_news) {
             self.poke(now);
         }
+    }
+}
+
+/// A member that has been prepared for a regroup can get its next command at once, because clients are waiting.
+fn note_preparation(
+    leadership: &mut Leadership,
+    name: &PilotName,
+    old: Option<&AdminReport>,
+    new: Option<&AdminReport>,
+) {
+    let prepared_for = |report: Option<&AdminReport>| Some(report?.group.as_ref()?.holdings.as_ref()?.generation);
+    if prepared_for(new) > prepared_for(old) {
+        leadership.told_to_administer.remove(&(name.clone(), NamedCall::GOAL));
     }
 }
 

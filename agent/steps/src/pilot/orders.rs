@@ -57,6 +57,10 @@ struct Fetched {
     sent: Timestamp,
 }
 
+fn is_replacement(operation: &OperationId) -> bool {
+    operation.as_str().split('-').nth(1) == Some("replace")
+}
+
 impl Orders {
     pub(crate) fn new(nonce: u64) -> Self {
         Self {
@@ -367,6 +371,8 @@ impl Pilot {
             // A late command must not stop the member that this reseed has started.
             OrderKind::EndAfterLeave if reseeds && begun => Err("the member is not retired".to_owned()),
             OrderKind::EndAfterLeave if reseeds => Ok(()),
+            // A group does not tell a member that it has been replaced, so this one runs on outside of it.
+            OrderKind::EndAfterLeave if self.traits.regroups && is_replacement(&order.operation) && !begun => Ok(()),
             // Who has left runs and says so, or does not run. One that was killed while it announced that it had left comes up
             // as a member: that it is a full one again is for its peers to hear, and then it leaves anew.
             OrderKind::EndAfterLeave if self.runs() && !self.durable.left => match self.member.database.phase {

@@ -418,3 +418,16 @@ fn a_member_may_begin_with_any_version_where_there_is_no_data() {
         assert_eq!(story.starts(), joins);
     }
 }
+
+#[test]
+fn member_outside_its_group_is_stopped_only_for_its_replacement() {
+    let stops = |operation: &str| {
+        let mut story = Story::beside(member(), running());
+        story.pilot = story.pilot.clone().with_traits(&policies::database::mysql::TRAITS);
+        story.tell(Event::Database(Box::new(DatabaseState::bare(DatabasePhase::Starting))));
+        story.is_ordered(1, operation, OrderKind::EndAfterLeave);
+        story.acts_are(Ok(())).iter().any(|act| matches!(act, LocalAct::EndAfterLeave { .. }))
+    };
+    assert!(stops("2-replace-c-0"));
+    assert!(!stops("2-leave-c-0"));
+}

@@ -7,6 +7,7 @@ use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::order::OrderName;
 use protocol::record::{ClusterRecord, IntentKind};
+use protocol::regroup::Standing;
 use protocol::report::{ApiReach, Report};
 use std::time::Duration;
 
@@ -22,7 +23,27 @@ impl Pilot {
             && !self.database_left()
             && !self.has_missed_too_much()
             && !self.is_retired(identity)
-            && (self.api_says_current(identity) || self.peers_say_current(identity) && !self.is_anothers(identity))
+            && (self.api_says_current(identity)
+                || (self.peers_say_current(identity) || self.group_needs(identity)) && !self.is_anothers(identity))
+    }
+
+    /// Stands in for the word of the peers where a group forgets the members that are down.
+    fn group_needs(&self, identity: &DatabaseIdentity) -> bool {
+        let Some(Some(facts)) = &self.learning.record else { return false };
+        let Some(member) = facts.record.members.get(self.own()) else { return false };
+        if !self.traits.regroups || member.identity != *identity || !self.claim_is_known() {
+            return false;
+        }
+        let standings = self.standings_of_peers();
+        let group_runs = standings.contains(&Standing::Active);
+        if self.may_have_left(&facts.record, identity) {
+            // Its decommission can only end in a running group, and the regroup waits for this member.
+            return !group_runs
+                && standings.contains(&Standing::Outside)
+                && self.durable.claim.as_ref() == Some(&member.claim);
+        }
+        // Its volume is on another PVC, and may be an older copy. It can catch up with a group, but must not count in a regroup.
+        group_runs
     }
 
     /// What lies here is a copy: that member lives under another name. Started beside it, it would take its place.
