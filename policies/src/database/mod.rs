@@ -8,6 +8,7 @@ pub mod etcd;
 mod even_size;
 pub(crate) mod implied;
 pub mod mongodb;
+pub mod mysql;
 pub(crate) mod search;
 
 pub use crate::world::traits::{BackupBy, DatabaseTraits, Predicted, Quorum, Replacement, Terms};

@@ -1,0 +1,96 @@
+//! MySQL with single-primary Group Replication.
+
+pub use super::even_size::EVEN_SIZE;
+
+use super::even_size;
+use crate::rule::Rule;
+use crate::world::rules::{ConditionCheck, DatabaseRules, Objection};
+use crate::world::traits::{DatabaseTraits, Terms};
+use crate::world::version::{UpgradeGate, VersionRules};
+use crate::world::wording::Wording;
+use crate::world::{Capabilities, World};
+use protocol::database::DatabasePhase;
+use protocol::id::PilotName;
+use protocol::record::ClusterRecord;
+
+/// The condition of an adopted server that has tables which Group Replication cannot take.
+pub const UNSUPPORTED_TABLES: &str = "UnsupportedTables";
+/// MySQL's limit for the number of members in a group.
+pub const MOST_MEMBERS: usize = 9;
+/// What is wrong with a cluster that takes no writes.
+pub const NO_GROUP: &str = "the group has no primary with a majority";
+
+/// The family's traits.
+pub static TRAITS: DatabaseTraits = DatabaseTraits {
+    backs_up_secondary: true,
+    has_primary: true,
+    drains: false,
+    regroups: true,
+    reseeds: true,
+    resyncs: true,
+    last_restart_finalizes: true,
+    terms: Terms {
+        list_members: "SELECT * FROM performance_schema.replication_group_members",
+        drop_dead_member: "stop its server, so that the group expels it",
+        unavailable: NO_GROUP,
+        ..Terms::NEUTRAL
+    },
+    rules: &MysqlRules,
+    ..DatabaseTraits::neutral("mysql")
+};
+
+/// Every member has all data and catches up by itself. MySQL 9 opens no data older than that of 8.4.
+pub const CAPABILITIES: Capabilities = Capabilities {
+    rebalances_itself: true,
+    needs_schema_agreement: false,
+    upgrade_gates: &[UpgradeGate { to: (9, 0), from: (8, 4) }],
+    ..Capabilities::RING
+};
+
+/// A release series has two numbers, and an upgrade goes through every major version.
+pub const VERSION_RULES: VersionRules = VersionRules { line: 2, step: 0 };
+
+static WORDING: Wording = Wording {
+    unhealthy: NO_GROUP,
+    remove_member: "`STOP GROUP_REPLICATION`",
+    remove_this_member: |identity| format!("stop the server whose `server_uuid` is {identity}"),
+    applied: |position| format!("executed {position} transactions"),
+    ..Wording::NEUTRAL
+};
+
+struct MysqlRules;
+
+impl DatabaseRules for MysqlRules {
+    fn wording(&self) -> &'static Wording {
+        &WORDING
+    }
+
+    /// A decommission is not held up, because no more members are wanted then.
+    fn membership_objection(&self, world: &World, record: &ClusterRecord) -> Option<Objection> {
+        let members = record.members.len();
+        let wanted = world.requested_size().unwrap_or_else(|| world.wanted());
+        if members < MOST_MEMBERS || usize::try_from(wanted).is_ok_and(|wanted| wanted <= members) {
+            return None;
+        }
+        Some((Rule::Bounds, format!("a group has at most {MOST_MEMBERS} members: scale back to that")))
+    }
+
+    fn disruption_objection(&self, world: &World, _: &ClusterRecord, name: &PilotName) -> Option<Objection> {
+        if world.live_report(name)?.database.phase != DatabasePhase::Joining {
+            return None;
+        }
+        Some((Rule::RollInBudget, format!("a restart would make the clone of {name} start over")))
+    }
+
+    fn conditions(&self) -> &'static [ConditionCheck] {
+        &[ConditionCheck { kind: EVEN_SIZE, rule: Rule::Bounds, check: has_even_size }]
+    }
+
+    fn reported_conditions(&self) -> &'static [&'static str] {
+        &[UNSUPPORTED_TABLES]
+    }
+}
+
+fn has_even_size(world: &World, _: &ClusterRecord) -> Option<String> {
+    even_size::message(world, MOST_MEMBERS)
+}
