@@ -4,4 +4,5 @@
 pub(crate) mod embedded;
 pub mod etcd;
 pub mod mongodb;
+pub mod mysql;
 pub mod search;
