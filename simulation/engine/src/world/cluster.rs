@@ -583,6 +583,12 @@ impl Cluster {
         pod.is_some_and(|pod| Some(&pod["metadata"]["labels"]["controller-revision-hash"]) == wanted.as_ref())
     }
 
+    /// The value of a pod's label.
+    pub fn pod_label(&self, pod: &str, key: &str) -> Option<String> {
+        let pod = self.object(KindId::PODS, pod)?;
+        pod["metadata"]["labels"][key].as_str().map(str::to_owned)
+    }
+
     /// Somebody deletes the Lease.
     pub fn delete_lease(&mut self, now: u64) {
         let name = format!("{SET}-pilots");

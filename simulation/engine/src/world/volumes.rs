@@ -68,7 +68,9 @@ impl Volume {
 
 /// Whose replacement is approved with this word, in their order.
 pub(crate) fn given_up_by(approved: &OperationId) -> impl Iterator<Item = &str> {
-    approved.as_str().split_once("-replace-").into_iter().flat_map(|(_, names)| names.split('+'))
+    let approved = approved.as_str();
+    let parts = approved.split_once("-replace-").or_else(|| approved.split_once("-regroup-without-"));
+    parts.into_iter().flat_map(|(_, names)| names.split('+'))
 }
 
 impl World {

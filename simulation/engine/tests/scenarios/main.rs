@@ -16,6 +16,7 @@ mod maintenance;
 mod membership;
 mod models;
 mod mongodb;
+mod mysql;
 mod network;
 mod pairs;
 mod pilots;

@@ -12,6 +12,7 @@ pub(super) mod kind;
 pub(crate) mod maintenance;
 pub(super) mod model;
 mod mongodb;
+mod mysql;
 pub(super) mod plain;
 pub(super) mod registry;
 mod ring;

@@ -22,6 +22,7 @@ register! {
     etcd,
     elasticsearch,
     mongodb,
+    mysql,
 }
 
 /// A registered database model. It displays as its capitalized name.
