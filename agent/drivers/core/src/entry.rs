@@ -125,6 +125,19 @@ impl DriverArgs {
             Err(error) => Err(BuildError::Parse { path, source: Box::new(error) }),
         }
     }
+
+    /// [`Self::read_settings`], together with what `validate` derives from them.
+    ///
+    /// # Errors
+    /// Also if `validate` fails. Its error has every problem, one per line.
+    pub fn checked_settings<T: DeserializeOwned, P>(
+        &self,
+        validate: impl FnOnce(&T) -> Result<P, String>,
+    ) -> Result<Option<(T, P)>, BuildError> {
+        let Some(settings) = self.read_settings::<T>()? else { return Ok(None) };
+        let parsed = validate(&settings).map_err(|errors| BuildError::Invalid { scope: "driver", errors })?;
+        Ok(Some((settings, parsed)))
+    }
 }
 
 /// Why a driver cannot be created.

@@ -1,9 +1,9 @@
 //! What lies on the volume, and moving a retired identity's data out of the way.
 
-use crate::volume::Volume;
+use crate::volume::{Entry, Volume};
 use crate::{MovedAside, VolumeError};
 use bootstrap::names::SIDE_DIRECTORY;
-use protocol::database::VolumeState;
+use protocol::database::{Disk, VolumeState};
 use protocol::id::DatabaseIdentity;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -44,13 +44,13 @@ impl Layout {
     /// the end. While the unfinished folder is there the volume is not empty, and the same label takes it up again.
     pub fn move_aside(&self, volume: &Path, label: &str) -> Result<MovedAside, VolumeError> {
         let parts: Vec<&str> = self.data.iter().chain(self.companions).copied().collect();
-        move_parts(volume, label, &parts, || self.any_folder_with_data(volume))
+        move_parts(volume, &volume.join(RETIRED), label, &parts, || self.any_folder_with_data(volume))
     }
 
     fn holds_data(&self, volume: &Path) -> io::Result<bool> {
         // A volume that is not there is not an empty volume: it may not have been mounted yet.
         Volume::new(volume).metadata(volume)?;
-        Ok(self.any_folder_with_data(volume)? || any_unfinished_move(volume)?)
+        Ok(self.any_folder_with_data(volume)? || has_unfinished_move(volume, &volume.join(RETIRED))?)
     }
 
     fn any_folder_with_data(&self, volume: &Path) -> io::Result<bool> {
@@ -70,6 +70,17 @@ pub fn move_entries_aside(
     data: &[String],
     companions: &[&str],
 ) -> Result<MovedAside, VolumeError> {
+    move_entries_to(volume, &volume.join(RETIRED), label, data, companions)
+}
+
+/// [`move_entries_aside`] into another directory of the volume than `retired`.
+pub fn move_entries_to(
+    volume: &Path,
+    retired: &Path,
+    label: &str,
+    data: &[String],
+    companions: &[&str],
+) -> Result<MovedAside, VolumeError> {
     let files = Volume::new(volume);
     let has_data = || -> io::Result<bool> {
         for path in data.iter().map(|name| volume.join(name)) {
@@ -80,18 +91,43 @@ pub fn move_entries_aside(
         Ok(false)
     };
     let parts: Vec<&str> = data.iter().map(String::as_str).chain(companions.iter().copied()).collect();
-    move_parts(volume, label, &parts, has_data)
+    move_parts(volume, retired, label, &parts, has_data)
+}
+
+/// Moves what a server without data has left behind into a new directory below `retired`.
+pub fn move_leftovers(volume: &Path, retired: &Path, leftovers: &[Entry]) -> io::Result<()> {
+    let files = Volume::new(volume);
+    let target = retired.join(format!("without-data-{:08x}", rand::random::<u32>()));
+    for entry in leftovers {
+        files.create_directories(&target)?;
+        files.rename(&entry.path, &target.join(entry.name()))?;
+    }
+    Ok(())
+}
+
+/// The result of `inspect`. A volume that is not mounted, or on which `inspect` fails, is unreadable.
+pub fn classify(volume: &Path, inspect: impl FnOnce() -> io::Result<VolumeState>) -> VolumeState {
+    Volume::new(volume).metadata(volume).and_then(|_| inspect()).unwrap_or_else(|error| {
+        tracing::warn!(%error, "cannot inspect the data in {}", volume.display());
+        VolumeState::Unreadable
+    })
+}
+
+/// How full the volume is.
+pub fn disk_usage(volume: &Path) -> Option<Disk> {
+    let (free, total) = crate::backup::disk_space(volume).ok()?;
+    Some(Disk { used: total.saturating_sub(free), total })
 }
 
 fn move_parts(
     volume: &Path,
+    retired: &Path,
     label: &str,
     parts: &[&str],
     has_data: impl FnOnce() -> io::Result<bool>,
 ) -> Result<MovedAside, VolumeError> {
     check_label(label)?;
     let files = Volume::new(volume);
-    let retired = volume.join(RETIRED);
     let target = retired.join(label);
     let unfinished = retired.join(format!("{label}{UNFINISHED}"));
     if exists(files, &target)? {
@@ -103,7 +139,7 @@ fn move_parts(
             return Ok(MovedAside::Nothing);
         }
         files.create_directories(&unfinished).map_err(|e| failed("create", &unfinished, e))?;
-        sync(files, &retired)?;
+        sync(files, retired)?;
         sync(files, volume)?;
     }
     for folder in parts {
@@ -130,7 +166,7 @@ fn move_parts(
     sync(files, &unfinished)?;
     sync(files, volume)?;
     files.rename(&unfinished, &target).map_err(|e| failed("finish the move to", &target, e))?;
-    sync(files, &retired)?;
+    sync(files, retired)?;
     Ok(MovedAside::Moved(target))
 }
 
@@ -153,8 +189,9 @@ fn move_entries(files: Volume<'_>, from: &Path, to: &Path) -> Result<(), VolumeE
     sync(files, from)
 }
 
-fn any_unfinished_move(volume: &Path) -> io::Result<bool> {
-    Ok(Volume::new(volume).entries(&volume.join(RETIRED))?.iter().any(|entry| entry.name().ends_with(UNFINISHED)))
+/// Whether a move of data into `retired` was interrupted.
+pub fn has_unfinished_move(volume: &Path, retired: &Path) -> io::Result<bool> {
+    Ok(Volume::new(volume).entries(retired)?.iter().any(|entry| entry.name().ends_with(UNFINISHED)))
 }
 
 /// Whether anything but folders lies below; a folder that is not there holds nothing.

@@ -8,14 +8,18 @@ pub mod backup;
 pub mod credentials;
 mod driver;
 mod entry;
+pub mod family;
 mod figure;
 mod job;
 pub mod layout;
+pub mod member;
 pub mod memory;
 pub mod notes;
 pub mod proxy;
 pub mod requests;
 mod ring;
+pub mod staging;
+pub mod task;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod tls;

@@ -2,6 +2,7 @@
 
 use crate::VolumeError;
 use crate::volume::{ORDINARY, Volume, if_found};
+use policies::version::Version;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
@@ -23,6 +24,18 @@ pub fn read(volume: &Path, note: &str) -> io::Result<Option<String>> {
     let Some(bytes) = if_found(Volume::new(volume).read(&volume.join(note), LIMIT))? else { return Ok(None) };
     let text = String::from_utf8(bytes).map_err(|_| io::Error::new(ErrorKind::InvalidData, "it is not text"))?;
     Ok(Some(text.trim().to_owned()))
+}
+
+/// The version in a note, if it holds one.
+pub fn version(volume: &Path, note: &str) -> Option<String> {
+    Some(Version::parse(&read(volume, note).ok()??)?.to_string())
+}
+
+/// Removes a note durably, if it exists.
+pub fn remove(volume: &Path, note: &str) -> io::Result<()> {
+    let files = Volume::new(volume);
+    files.remove_file(&volume.join(note))?;
+    files.sync_directory(volume)
 }
 
 /// Whether text from the volume can be a node ID or a UUID.

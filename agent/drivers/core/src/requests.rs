@@ -6,6 +6,11 @@ use std::collections::BTreeSet;
 /// A variable, setting or path, with its value if it has one.
 pub type Given = (String, Option<String>);
 
+/// The variables of this process.
+pub fn environment() -> Vec<Given> {
+    std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()))).collect()
+}
+
 /// Refuses to initialize a cluster that would lack what was asked for. The members of an existing cluster start with a warning:
 /// it is open already, and an upgrade of the pilots must not take it down.
 ///

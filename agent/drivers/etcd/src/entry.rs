@@ -3,67 +3,31 @@
 use crate::container::Task;
 use crate::settings::{Certificate, Parsed, Settings, Tls};
 use crate::{Etcd, NAME, backup};
-use clap::{ArgMatches, Command, FromArgMatches, Subcommand};
-use driver_core::backup::offline::OfflineBackups;
-use driver_core::{BuildError, ContainerCommand, Driver, DriverArgs, DriverEntry, DriverFlag};
-use futures_util::future::LocalBoxFuture;
-use policies::database::DatabaseTraits;
+use driver_core::family::Family;
+use driver_core::{BuildError, Driver, DriverArgs, DriverEntry};
 use policies::database::etcd::{CAPABILITIES, TRAITS, VERSION_RULES};
-use policies::version::VersionRules;
-use policies::world::Capabilities;
-use std::error::Error;
 use std::sync::Arc;
 
 /// `--database etcd`.
-pub const ETCD: &dyn DriverEntry = &Entry;
+pub const ETCD: &dyn DriverEntry = &ENTRY;
 
-struct Entry;
+static ENTRY: Family<Task> = Family {
+    name: NAME,
+    title: NAME,
+    capabilities: CAPABILITIES,
+    traits: &TRAITS,
+    version_rules: VERSION_RULES,
+    offline_backups: &backup::Offline,
+    build,
+    run_task: |task| Box::pin(async move { Ok(task.run().await?) }),
+};
 
-impl DriverEntry for Entry {
-    fn name(&self) -> &'static str {
-        NAME
-    }
-
-    fn title(&self) -> &'static str {
-        NAME
-    }
-
-    fn capabilities(&self) -> Capabilities {
-        CAPABILITIES
-    }
-
-    fn traits(&self) -> &'static DatabaseTraits {
-        &TRAITS
-    }
-
-    fn version_rules(&self) -> Option<VersionRules> {
-        Some(VERSION_RULES)
-    }
-
-    fn flags(&self) -> &'static [DriverFlag] {
-        &[DriverFlag::Tls]
-    }
-
-    fn build(&self, args: DriverArgs) -> Result<Arc<dyn Driver>, BuildError> {
-        let (settings, parsed) = match args.read_settings::<Settings>()? {
-            Some(settings) => {
-                let parsed = settings.validate().map_err(|errors| BuildError::Invalid { scope: "driver", errors })?;
-                (settings, parsed)
-            }
-            None => (without_file(&args), Parsed::default()),
-        };
-        let new = || Etcd::new(&args, &settings, &parsed);
-        let backups = args.backups.clone().map(|settings| Box::new(backup::Backups { etcd: new(), settings }));
-        Ok(Arc::new(Etcd { backups, ..new() }))
-    }
-
-    fn container_command(&self) -> Option<&dyn ContainerCommand> {
-        Some(self)
-    }
-
-    fn offline_backups(&self) -> Option<&dyn OfflineBackups> {
-        Some(&backup::Offline)
-    }
+fn build(args: DriverArgs) -> Result<Arc<dyn Driver>, BuildError> {
+    let checked = args.checked_settings(Settings::validate)?;
+    let (settings, parsed) = checked.unwrap_or_else(|| (without_file(&args), Parsed::default()));
+    let new = || Etcd::new(&args, &settings, &parsed);
+    let backups = args.backups.clone().map(|settings| Box::new(backup::Backups { etcd: new(), settings }));
+    Ok(Arc::new(Etcd { backups, ..new() }))
 }
 
 /// These settings have no domain, so a start fails and names it.
@@ -74,18 +38,5 @@ fn without_file(args: &DriverArgs) -> Settings {
         credentials: args.credentials.clone(),
         tls: Tls { client: args.tls.clone().map(Certificate::new), internode: None },
         ..Settings::default()
-    }
-}
-
-impl ContainerCommand for Entry {
-    fn definition(&self) -> Command {
-        Task::augment_subcommands(Command::new(NAME)).subcommand_required(true)
-    }
-
-    fn run<'a>(&'a self, matches: &'a ArgMatches) -> LocalBoxFuture<'a, Result<(), Box<dyn Error>>> {
-        Box::pin(async move {
-            Task::from_arg_matches(matches)?.run().await?;
-            Ok(())
-        })
     }
 }

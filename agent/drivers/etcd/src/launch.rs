@@ -5,10 +5,9 @@ use crate::gateway::Access;
 use crate::settings::Flags;
 use crate::volume::Files;
 use bootstrap::database::etcd::{CLIENT_PORT, METRICS_PORT, PEER_PORT};
-use driver_core::RenderError;
+use driver_core::{RenderError, task};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
@@ -82,13 +81,7 @@ impl Etcd {
 
     /// `pilot etcd` with these arguments and this description.
     pub(crate) fn command(&self, arguments: &[&str], launch: &Launch) -> Result<Program, RenderError> {
-        let mut argv = self.settings.pilot.clone();
-        if argv.is_empty() {
-            argv.push(format!("{}/pilot", bootstrap::pod::BIN_AT));
-        }
-        argv.extend(["etcd"].iter().chain(arguments).map(|argument| (*argument).to_owned()));
-        let json = serde_json::to_string(launch).map_err(|e| RenderError::Overrides { reason: e.to_string() })?;
-        Ok(Program { argv, env: BTreeMap::from([(VARIABLE.to_owned(), json)]) })
+        task::program(&self.settings.pilot, "etcd", arguments, VARIABLE, launch)
     }
 
     /// The user's flags, and those for the network.

@@ -33,7 +33,7 @@ use bootstrap::database::etcd::{CLIENT_PORT, METRICS_PORT};
 use driver_core::layout::Layout;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
-    StartKind, UpgradeDriver, VolumeError,
+    StartKind, UpgradeDriver, VolumeError, member, task,
 };
 use gateway::{Access, Gateway};
 use http::Connection;
@@ -47,14 +47,13 @@ use probe::Prober;
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId};
-use protocol::launcher::{DatabaseProgram, Program};
+use protocol::launcher::DatabaseProgram;
 use settings::{Flags, Parsed};
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 use volume::Files;
 
 const NAME: &str = "etcd";
@@ -66,8 +65,6 @@ const BUMP_SINCE: &str = "3.5.10";
 const SNAPSHOT_FILE: &str = "snapshot.db";
 /// Room for the staged log and the live one, beside a snapshot and its restored copy.
 const STAGING_RESERVE: u64 = 256 << 20;
-/// Between two probes during an operation, whose steps wait until every member has seen the last one.
-const OPERATION_PROBE_EVERY: Duration = Duration::from_millis(200);
 
 /// The driver of one member.
 struct Etcd {
@@ -162,13 +159,8 @@ impl Driver for Etcd {
             StartKind::Return | StartKind::Adopt => WithoutLog::Fail,
         };
         let launch = self.launch(context.address, without_log)?;
-        Ok(DatabaseProgram {
-            files: BTreeMap::new(),
-            run: self.command(&["start"], &launch)?,
-            // On SIGTERM the server finishes its requests and, if it is the leader, hands over.
-            drain: Program { argv: Vec::new(), env: BTreeMap::new() },
-            leave: self.command(&["leave"], &launch)?,
-        })
+        // On SIGTERM the server finishes its requests and, if it is the leader, hands over.
+        Ok(task::without_drain(self.command(&["start"], &launch)?, self.command(&["leave"], &launch)?))
     }
 
     fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
@@ -180,11 +172,7 @@ impl Driver for Etcd {
 
     fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {
         let state = self.files.state(&self.layout, known);
-        // An adopted member starts on data that no pilot knows, and is named once it serves.
-        if matches!(state, VolumeState::Holds(_)) && self.adopted && known.is_none() {
-            return VolumeState::HoldsUnknown;
-        }
-        state
+        member::as_reported(state, self.adopted, known)
     }
 
     fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError> {
@@ -197,16 +185,11 @@ impl Driver for Etcd {
 
     fn probe_due(&self) -> BoxFuture<'_, ()> {
         let early = self.shared().early_probe;
-        Box::pin(async move {
-            match early {
-                Some(at) => drop(timeout_at(at, self.called.notified()).await),
-                None => self.called.notified().await,
-            }
-        })
+        Box::pin(member::next_probe(early, &self.called))
     }
 
     fn fastest_probe_interval(&self) -> Option<Duration> {
-        Some(OPERATION_PROBE_EVERY)
+        Some(member::OPERATION_PROBE_EVERY)
     }
 
     fn stopped(&self) -> DatabaseState {

@@ -1,12 +1,15 @@
 //! The driver's settings, and the user's flags within them.
 
 use bootstrap::database::etcd::{is_flag_name, is_owned};
+use driver_core::member;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
+
+pub use driver_core::member::Certificate;
 
 /// Flags of etcd without their dashes, and their values.
 pub(crate) type Flags = BTreeMap<String, String>;
@@ -76,22 +79,6 @@ pub struct Tls {
     pub internode: Option<Certificate>,
 }
 
-/// A certificate with its key and authority.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct Certificate {
-    /// A mounted Secret with `tls.crt`, `tls.key` and `ca.crt`.
-    pub secret: PathBuf,
-}
-
-impl Certificate {
-    /// The certificate in this mounted Secret.
-    pub fn new(secret: PathBuf) -> Self {
-        Self { secret }
-    }
-}
-
 /// What [`Settings::validate`] has parsed.
 pub(crate) struct Parsed {
     pub(crate) flags: Flags,
@@ -107,21 +94,13 @@ impl Default for Parsed {
 impl Settings {
     /// Checks the settings. The error has every problem, one per line.
     pub(crate) fn validate(&self) -> Result<Parsed, String> {
-        let mut errors = Vec::new();
-        for (name, path) in [("volume", &self.volume), ("config", &self.config)] {
-            if !path.is_absolute() {
-                errors.push(format!("`{name}` is `{}`, but must be an absolute path", path.display()));
-            }
-        }
+        let mut errors = member::check_directories(&self.volume, &self.config);
         if self.data.contains('/')
             || [".", "..", "pilot", "launcher", "retired", "staged"].contains(&self.data.as_str())
         {
             errors.push(format!("`data` is `{}`, but must be empty or the name of a directory of its own", self.data));
         }
-        if self.domain.is_some() == self.peer_address.is_some() {
-            errors
-                .push("set `domain` to the DNS name of the headless Service, and leave out `peer_address`".to_owned());
-        }
+        errors.extend(member::check_address(self.domain.as_deref(), self.peer_address));
         if self.superuser.is_some() && self.credentials.is_none() {
             errors.push("`superuser` needs `credentials`, the pilot's own user".to_owned());
         }
@@ -165,7 +144,7 @@ impl Settings {
 
     /// etcd's `--data-dir`.
     pub(crate) fn data_dir(&self) -> PathBuf {
-        if self.data.is_empty() { self.volume.clone() } else { self.volume.join(&self.data) }
+        member::data_directory(&self.volume, &self.data)
     }
 
     /// The mounted Secret for the client port.

@@ -8,10 +8,9 @@
 //! | `etcd-*` | Notes on versions and the peer URL |
 
 use crate::members::identity;
-use driver_core::layout::Layout;
-use driver_core::notes;
+use driver_core::layout::{self, Layout};
 use driver_core::volume::Volume;
-use policies::version::Version;
+use driver_core::{notes, staging};
 use protocol::database::{Disk, VolumeState};
 use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};
@@ -71,12 +70,11 @@ impl Files {
 
     /// A note that holds a version.
     pub(crate) fn version_note(&self, note: &str) -> Option<String> {
-        Some(Version::parse(&notes::read(&self.root, note).ok()??)?.to_string())
+        notes::version(&self.root, note)
     }
 
     pub(crate) fn disk(&self) -> Option<Disk> {
-        let (free, total) = driver_core::backup::disk_space(&self.root).ok()?;
-        Some(Disk { used: total.saturating_sub(free), total })
+        layout::disk_usage(&self.root)
     }
 
     /// The member whose log is in the data directory. `None` if there is no log.
@@ -153,8 +151,7 @@ impl Files {
 
     /// What is staged, once it is proven.
     pub(crate) fn staged(&self, kind: &str) -> io::Result<Staged> {
-        let json = self.volume().read(&self.staging_dir(kind).join("ready"), 1024)?;
-        serde_json::from_slice(&json).map_err(|_| io::Error::new(ErrorKind::InvalidData, "its description is damaged"))
+        staging::read_ready(self.volume(), &self.staging_dir(kind))
     }
 
     /// Whether the staged data directory is still the one that was proven.

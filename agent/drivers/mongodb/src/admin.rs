@@ -5,7 +5,7 @@ use crate::primary::{Primary, Progress};
 use crate::probe::{Prober, binary_version, compatibility};
 use crate::view::View;
 use crate::wire::{Endpoint, WireError, within};
-use crate::{Mongo, NAME, election, endpoint, tool, users};
+use crate::{Mongo, NAME, election, endpoint, users};
 use bson::doc;
 use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
@@ -169,7 +169,7 @@ impl Mongo {
         };
         let launch = self.launch(context.address).map_err(|error| failed(CALL, error))?;
         let program = self.command(&["stage-recovery"], &launch).map_err(|error| failed(CALL, error))?;
-        tool::run(context.tools, &program).await.map_err(|error| failed(CALL, error))?;
+        driver_core::task::run(context.tools, &program).await.map_err(|error| failed(CALL, error))?;
         self.shared().staged = Some((recovery.clone(), position));
         Ok(())
     }

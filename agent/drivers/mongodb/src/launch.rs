@@ -5,10 +5,9 @@ use crate::settings::Overrides;
 use crate::volume::Files;
 use crate::{Mongo, NAME};
 use bootstrap::database::mongodb::PORT;
-use driver_core::RenderError;
+use driver_core::{RenderError, task};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
@@ -94,13 +93,7 @@ impl Mongo {
 
     /// `pilot mongodb` with these arguments and this description.
     pub(crate) fn command(&self, arguments: &[&str], launch: &Launch) -> Result<Program, RenderError> {
-        let mut argv = self.settings.pilot.clone();
-        if argv.is_empty() {
-            argv.push(format!("{}/pilot", bootstrap::pod::BIN_AT));
-        }
-        argv.extend([NAME].iter().chain(arguments).map(|argument| (*argument).to_owned()));
-        let json = serde_json::to_string(launch).map_err(|e| RenderError::Overrides { reason: e.to_string() })?;
-        Ok(Program { argv, env: BTreeMap::from([(VARIABLE.to_owned(), json)]) })
+        task::program(&self.settings.pilot, NAME, arguments, VARIABLE, launch)
     }
 }
 

@@ -18,7 +18,6 @@ mod prepare;
 mod primary;
 mod probe;
 mod settings;
-mod tool;
 mod upgrade;
 mod users;
 mod view;
@@ -34,7 +33,7 @@ use access::Access;
 use bootstrap::database::mongodb::PORT;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
-    UpgradeDriver, VolumeError,
+    UpgradeDriver, VolumeError, member, task,
 };
 use policies::database::DatabaseTraits;
 use policies::database::mongodb::{CAPABILITIES, TRAITS};
@@ -43,22 +42,19 @@ use policies::world::Capabilities;
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId};
-use protocol::launcher::{DatabaseProgram, Program};
+use protocol::launcher::DatabaseProgram;
 use settings::Overrides;
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use steps::database::mongodb::observe::Observation;
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 use volume::Files;
 use wire::{Client, Endpoint, WireError};
 
 const NAME: &str = "mongodb";
-/// Between two probes during an operation, whose steps wait until every member has seen the last one.
-const OPERATION_PROBE_EVERY: Duration = Duration::from_millis(200);
 
 /// The driver of one member. Clones share its state.
 #[derive(Clone)]
@@ -140,8 +136,7 @@ impl Mongo {
         &self,
         work: impl FnOnce(&Files) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        let files = self.files.clone();
-        tokio::task::spawn_blocking(move || work(&files)).await.map_err(io::Error::other)?
+        member::unblocked(self.files.clone(), work).await
     }
 }
 
@@ -160,13 +155,8 @@ impl Driver for Mongo {
 
     fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
         let launch = self.launch_in(&context.cluster_name, context.address)?;
-        Ok(DatabaseProgram {
-            files: BTreeMap::new(),
-            run: self.command(&["start"], &launch)?,
-            // On SIGTERM the server finishes its requests and, if it is the primary, steps down.
-            drain: Program { argv: Vec::new(), env: BTreeMap::new() },
-            leave: self.command(&["leave"], &launch)?,
-        })
+        // On SIGTERM the server finishes its requests and, if it is the primary, steps down.
+        Ok(task::without_drain(self.command(&["start"], &launch)?, self.command(&["leave"], &launch)?))
     }
 
     fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
@@ -178,11 +168,7 @@ impl Driver for Mongo {
 
     fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {
         let state = self.files.state(known);
-        // An adopted member starts on data that no pilot knows, and is named once it serves.
-        if matches!(state, VolumeState::Holds(_)) && self.adopted && known.is_none() {
-            return VolumeState::HoldsUnknown;
-        }
-        state
+        member::as_reported(state, self.adopted, known)
     }
 
     fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError> {
@@ -195,16 +181,11 @@ impl Driver for Mongo {
 
     fn probe_due(&self) -> BoxFuture<'_, ()> {
         let early = self.shared().early_probe;
-        Box::pin(async move {
-            match early {
-                Some(at) => drop(timeout_at(at, self.called.notified()).await),
-                None => self.called.notified().await,
-            }
-        })
+        Box::pin(member::next_probe(early, &self.called))
     }
 
     fn fastest_probe_interval(&self) -> Option<Duration> {
-        Some(OPERATION_PROBE_EVERY)
+        Some(member::OPERATION_PROBE_EVERY)
     }
 
     fn stopped(&self) -> DatabaseState {

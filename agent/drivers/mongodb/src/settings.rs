@@ -1,16 +1,16 @@
 //! The driver's settings, and the user's `mongod.conf` within them.
 
 use bootstrap::database::mongodb::is_owned;
+use driver_core::member;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+pub use driver_core::member::Certificate;
+
 /// The sections of a `mongod.conf`.
 pub(crate) type Overrides = Map<String, Value>;
-
-/// The directories that the pilot keeps on the volume.
-const RESERVED: [&str; 4] = ["pilot", "launcher", "retired", "staged"];
 
 /// The content of `driver.yaml`. Start from `default()`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,40 +75,12 @@ pub struct Tls {
     pub client: Option<Certificate>,
 }
 
-/// A certificate with its key and authority.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct Certificate {
-    /// A mounted Secret with `tls.crt`, `tls.key` and `ca.crt`.
-    pub secret: PathBuf,
-}
-
-impl Certificate {
-    /// The certificate in this mounted Secret.
-    pub fn new(secret: PathBuf) -> Self {
-        Self { secret }
-    }
-}
-
 impl Settings {
     /// Checks the settings, and parses `overrides`. The error has every problem, one per line.
     pub(crate) fn validate(&self) -> Result<Overrides, String> {
-        let mut errors = Vec::new();
-        for (name, path) in [("volume", &self.volume), ("config", &self.config)] {
-            if !path.is_absolute() {
-                errors.push(format!("`{name}` is `{}`, but must be an absolute path", path.display()));
-            }
-        }
-        let is_reserved = self.data.split('/').next().is_some_and(|first| RESERVED.contains(&first));
-        let descends = self.data.split('/').all(|part| !["", ".", ".."].contains(&part));
-        if !self.data.is_empty() && (is_reserved || !descends) {
-            errors.push(format!("`data` is `{}`, but must be empty or a relative path such as `data/db`", self.data));
-        }
-        if self.domain.is_some() == self.peer_address.is_some() {
-            errors
-                .push("set `domain` to the DNS name of the headless Service, and leave out `peer_address`".to_owned());
-        }
+        let mut errors = member::check_directories(&self.volume, &self.config);
+        errors.extend(member::check_data_path(&self.data));
+        errors.extend(member::check_address(self.domain.as_deref(), self.peer_address));
         let has_passwords = self.credentials.is_some();
         if self.key_file.is_some() != has_passwords || (self.superuser.is_some() && !has_passwords) {
             errors.push("passwords need both `credentials`, the pilot's own user, and `key_file`".to_owned());
@@ -145,7 +117,7 @@ impl Settings {
 
     /// The server's `dbPath`.
     pub(crate) fn data_dir(&self) -> PathBuf {
-        if self.data.is_empty() { self.volume.clone() } else { self.volume.join(&self.data) }
+        member::data_directory(&self.volume, &self.data)
     }
 
     /// The mounted Secret with the certificate.

@@ -8,9 +8,8 @@
 //! | `mongodb-*` | Notes |
 
 use driver_core::layout;
-use driver_core::volume::{Entry, ORDINARY, Volume, if_found};
-use driver_core::{MovedAside, VolumeError, notes};
-use policies::version::Version;
+use driver_core::volume::{Entry, Volume, if_found};
+use driver_core::{MovedAside, VolumeError, notes, staging};
 use protocol::database::{Disk, VolumeState};
 use protocol::id::DatabaseIdentity;
 use serde::{Deserialize, Serialize};
@@ -89,8 +88,7 @@ impl Files {
     }
 
     pub(crate) fn disk(&self) -> Option<Disk> {
-        let (free, total) = driver_core::backup::disk_space(&self.root).ok()?;
-        Some(Disk { used: total.saturating_sub(free), total })
+        layout::disk_usage(&self.root)
     }
 
     pub(crate) fn note(&self, note: &str) -> io::Result<Option<String>> {
@@ -103,13 +101,12 @@ impl Files {
 
     /// Removes a note durably.
     pub(crate) fn remove_note(&self, note: &str) -> io::Result<()> {
-        self.volume().remove_file(&self.root.join(note))?;
-        self.volume().sync_directory(&self.root)
+        notes::remove(&self.root, note)
     }
 
     /// A note that holds a version.
     pub(crate) fn version_note(&self, note: &str) -> Option<String> {
-        Some(Version::parse(&self.note(note).ok()??)?.to_string())
+        notes::version(&self.root, note)
     }
 
     /// The `_id` in the note. It names a member only while there is data.
@@ -165,20 +162,14 @@ impl Files {
                 return Ok(true);
             }
         }
-        let retired = self.volume().entries(&self.root.join("retired"))?;
-        Ok(retired.iter().any(|entry| entry.name().ends_with(".moving")))
+        layout::has_unfinished_move(&self.root, &self.root.join("retired"))
     }
 
     pub(crate) fn state(&self, known: Option<&DatabaseIdentity>) -> VolumeState {
-        self.inspect(known).unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot inspect the data in {}", self.root.display());
-            VolumeState::Unreadable
-        })
+        layout::classify(&self.root, || self.inspect(known))
     }
 
     fn inspect(&self, known: Option<&DatabaseIdentity>) -> io::Result<VolumeState> {
-        // A volume that is not mounted is not empty.
-        self.volume().metadata(&self.root)?;
         if !self.has_data()? && !self.has_stray_data()? {
             return Ok(VolumeState::Empty);
         }
@@ -201,12 +192,7 @@ impl Files {
         if self.has_data()? || self.has_stray_data()? {
             return Err(io::Error::other("the data of another member is in the way"));
         }
-        let leftovers = self.own_entries()?;
-        let target = self.root.join("retired").join(format!("without-data-{:08x}", rand::random::<u32>()));
-        for entry in leftovers {
-            self.volume().create_directories(&target)?;
-            self.volume().rename(&entry.path, &target.join(entry.name()))?;
-        }
+        layout::move_leftovers(&self.root, &self.root.join("retired"), &self.own_entries()?)?;
         for note in NOTES {
             self.volume().remove_file(&self.root.join(note))?;
         }
@@ -215,15 +201,12 @@ impl Files {
 
     /// What is staged, once it is proven.
     pub(crate) fn staged(&self, kind: &str) -> io::Result<Staged> {
-        let json = self.volume().read(&self.staging_dir(kind).join("ready"), 1024)?;
-        serde_json::from_slice(&json).map_err(|_| io::Error::new(ErrorKind::InvalidData, "its description is damaged"))
+        staging::read_ready(self.volume(), &self.staging_dir(kind))
     }
 
     /// Records that the staged data is proven. Its server must have stopped.
     pub(crate) fn mark_staged(&self, kind: &str, staged: &Staged) -> io::Result<()> {
-        let directory = self.staging_dir(kind);
-        self.volume().sync_file_system(&directory)?;
-        self.volume().replace(&directory.join("ready"), &serde_json::to_vec(staged)?, ORDINARY)
+        staging::mark_ready(self.volume(), &self.staging_dir(kind), staged)
     }
 
     /// Whether [`Self::install`] has begun for this kind.
@@ -241,26 +224,16 @@ impl Files {
         if has_begun && self.has_data()? {
             return Ok(());
         }
-        let volume = self.volume();
         let source = self.staging_dir(kind).join("data");
-        if !volume.exists(&source.join(TURTLE))? {
-            return Err(io::Error::new(ErrorKind::NotFound, "the staged data is gone"));
+        let entries = staging::entries(self.volume(), &source, TURTLE)?;
+        if entries.iter().any(|entry| self.is_foreign(&self.data_dir.join(entry.name()))) {
+            return Err(io::Error::other("the staged data has a directory per database, unlike this member"));
         }
         if !has_begun {
             self.begin_member(staged.member)?;
         }
         self.write_note(VERSION, &staged.version)?;
-        volume.create_directories(&self.data_dir)?;
-        for entry in volume.entries(&source)?.iter().filter(|entry| entry.name() != TURTLE) {
-            let target = self.data_dir.join(entry.path.file_name().unwrap_or_default());
-            if self.is_foreign(&target) {
-                return Err(io::Error::other("the staged data has a directory per database, unlike this member"));
-            }
-            volume.rename(&entry.path, &target)?;
-        }
-        volume.sync_file_system(&self.data_dir)?;
-        volume.rename(&source.join(TURTLE), &self.data_dir.join(TURTLE))?;
-        volume.sync_directory(&self.data_dir)
+        staging::move_in(self.volume(), &source, &self.data_dir, TURTLE)
     }
 }
 

@@ -5,7 +5,7 @@ use crate::details::Details;
 use crate::probe::{ProbeError, Prober};
 use crate::volume::{COMPATIBILITY, KNOWN_AS};
 use crate::wire::WireError;
-use crate::{Mongo, election, tool};
+use crate::{Mongo, election};
 use driver_core::{Driver, Look};
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState};
@@ -190,7 +190,7 @@ impl Mongo {
         let tools = look.tools.clone();
         watched.reload = Some(tokio::spawn(async move {
             if Bundle::read(&secret).is_ok_and(|bundle| !bundle.is_loaded(&config)) {
-                match tool::run(&*tools, &program).await {
+                match driver_core::task::run(&*tools, &program).await {
                     Ok(_) => tracing::info!("the server has loaded the renewed certificate"),
                     Err(error) => tracing::warn!(%error, "the server still uses the last certificate"),
                 }

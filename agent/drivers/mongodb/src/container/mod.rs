@@ -60,9 +60,7 @@ fn failed(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> TaskErr
 impl Task {
     /// Runs the task. `Start` returns only if it fails.
     pub(crate) async fn run(self) -> Result<(), TaskError> {
-        let launch = env::var(VARIABLE).ok().and_then(|json| serde_json::from_str::<Launch>(&json).ok());
-        let launch =
-            launch.ok_or_else(|| TaskError::Refused(format!("{VARIABLE} is unusable: only the launcher runs this")))?;
+        let launch: Launch = driver_core::task::description(VARIABLE).map_err(TaskError::Refused)?;
         match self {
             Self::Start => start::run(&launch).await,
             Self::Leave => leave(&launch).await,

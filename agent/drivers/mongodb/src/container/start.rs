@@ -7,11 +7,11 @@ use crate::primary::{Primary, refuse_alias};
 use crate::volume::{FORM, SYNCING, identity};
 use bootstrap::database::Protection;
 use bootstrap::database::mongodb::PROFILE;
-use driver_core::requests::{self, Given};
+use driver_core::requests;
 use driver_core::volume::Volume;
+use std::fs;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
 use steps::database::mongodb::membership::{self, Next, ReplicaSet};
 
 pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
@@ -99,10 +99,8 @@ fn check_requests(launch: &Launch, forms: bool) -> Result<(), TaskError> {
     if launch.access.tls.is_some() {
         provided.extend([Protection::ClientTls, Protection::InternodeTls]);
     }
-    let given: Vec<Given> =
-        env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()))).collect();
     requests::check_mount(bootstrap::pod::CREDENTIALS_AT, has_passwords, forms).map_err(TaskError::Refused)?;
-    requests::check(&PROFILE, &given, &provided, forms).map_err(TaskError::Refused)
+    requests::check(&PROFILE, &requests::environment(), &provided, forms).map_err(TaskError::Refused)
 }
 
 #[cfg(test)]
