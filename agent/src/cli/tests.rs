@@ -281,7 +281,7 @@ fn all_faults_of_the_arguments_are_named_together() {
         gossip_listen: Some("7302".into()),
         seeds: vec!["pilots".into(), "a:b:1".into()],
         claim_template: "data".into(),
-        database: "mysql".into(),
+        database: "oracle".into(),
         config_dir: "/c".into(),
         data_center: "dc\n1".into(),
         rack: String::new(),

@@ -1,1 +1,176 @@
-//! The MySQL driver.
+//! MySQL with single-primary Group Replication.
+//!
+//! The driver probes the local member over [`sql`], and makes the calls that [`steps::database::mysql`] derives from that. The
+//! launcher starts the server through `pilot mysql`, which first builds any new data directory beside the live one.
+
+mod access;
+mod archive;
+mod backup;
+mod container;
+mod entry;
+mod launch;
+mod leave;
+mod live;
+mod overrides;
+mod prepare;
+mod progress;
+mod settings;
+pub mod sql;
+mod upgrade;
+mod volume;
+
+pub use driver_core::member::Certificate;
+pub use entry::MYSQL;
+pub use settings::{Settings, Tls};
+
+use access::Access;
+use driver_core::{
+    AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
+    UpgradeDriver, VolumeError, member, task,
+};
+use overrides::Overrides;
+use policies::database::DatabaseTraits;
+use policies::database::mysql::{CAPABILITIES, TRAITS};
+use policies::version::Version;
+use policies::world::Capabilities;
+use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
+use protocol::id::DatabaseIdentity;
+use protocol::launcher::DatabaseProgram;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use volume::Files;
+
+const NAME: &str = "mysql";
+
+/// The driver of one member. Clones share its state.
+#[derive(Clone)]
+struct Mysql {
+    /// The pod's name.
+    name: String,
+    adopted: bool,
+    settings: Settings,
+    overrides: Overrides,
+    access: Access,
+    files: Files,
+    backups: Option<Arc<backup::Backups>>,
+    live: Arc<live::Live>,
+    starts: Arc<Mutex<Starts>>,
+}
+
+/// What one start leaves for the next.
+#[derive(Default)]
+struct Starts {
+    /// The version in the image.
+    installed: Option<Version>,
+    /// The `server_uuid` that was last drawn for an empty volume.
+    joins_as: Option<String>,
+}
+
+impl Mysql {
+    fn new(args: &DriverArgs, settings: Settings, overrides: Overrides) -> Self {
+        let access = Access {
+            config: settings.config.clone(),
+            tls: settings.client_tls(),
+            credentials: settings.credentials.clone(),
+        };
+        Self {
+            name: args.pod.clone(),
+            adopted: args.adopt,
+            files: Files { root: settings.volume.clone(), data_dir: settings.data_dir() },
+            settings,
+            overrides,
+            access,
+            backups: None,
+            live: Arc::default(),
+            starts: Arc::default(),
+        }
+    }
+
+    fn starts(&self) -> MutexGuard<'_, Starts> {
+        self.starts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The version in the image, once it is known.
+    fn installed(&self) -> Option<Version> {
+        self.starts().installed.clone()
+    }
+
+    /// Reads or writes the volume on a thread that may block.
+    async fn on_volume<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Files) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        member::unblocked(self.files.clone(), work).await
+    }
+}
+
+impl Driver for Mysql {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn traits(&self) -> &'static DatabaseTraits {
+        &TRAITS
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        CAPABILITIES
+    }
+
+    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
+        Box::pin(async move {
+            match self.get_ready(&context).await {
+                Ok(()) => Ok(context),
+                Err(error) => Err(error.to_string()),
+            }
+        })
+    }
+
+    /// There is no drain: on SIGTERM the server leaves the group, which elects another primary at once.
+    fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
+        let launch = self.launch(context.address)?;
+        Ok(task::without_drain(self.command(&["start"], &launch)?, self.command(&["leave"], &launch)?))
+    }
+
+    fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {
+        member::as_reported(self.files.state(known), self.adopted, known)
+    }
+
+    fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError> {
+        self.files.move_aside(label)
+    }
+
+    fn probe<'a>(&'a self, look: Look<'a>) -> BoxFuture<'a, DatabaseState> {
+        Box::pin(self.look(look))
+    }
+
+    fn probe_due(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.next_probe())
+    }
+
+    fn fastest_probe_interval(&self) -> Option<Duration> {
+        Some(member::OPERATION_PROBE_EVERY)
+    }
+
+    fn stopped(&self) -> DatabaseState {
+        self.process_has_ended();
+        DatabaseState::bare(DatabasePhase::Stopped)
+    }
+
+    fn figures(&self) -> Vec<Figure> {
+        self.last_figures()
+    }
+
+    fn backups(&self) -> Option<&dyn BackupDriver> {
+        Some(self.backups.as_deref()?)
+    }
+
+    fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
+    fn upgrades(&self) -> Option<&dyn UpgradeDriver> {
+        Some(self)
+    }
+}

@@ -1,0 +1,119 @@
+//! `pilot mysql`: what the launcher runs in the database's container, which has the server.
+
+pub(crate) mod accounts;
+mod clone;
+mod config;
+mod form;
+mod persisted;
+mod private;
+pub(crate) mod replay;
+mod restore;
+mod start;
+
+use crate::access::PRIVATE;
+use crate::launch::{Launch, Progress, VARIABLE};
+use crate::sql::SqlError;
+use driver_core::task;
+use driver_core::volume::Volume;
+use policies::version::Version;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// A task of `pilot mysql`.
+#[derive(Debug, Clone, clap::Subcommand)]
+pub(crate) enum Task {
+    /// Initialize or clone the data if the pilot has allowed it, and replace this process with the server.
+    Start,
+    /// Finish a decommission that the coordinator has granted.
+    Leave,
+    /// Clone the running member into the staging directory of this kind.
+    Copy { kind: String },
+    #[command(flatten)]
+    Backup(restore::BackupTask),
+}
+
+/// Why a task failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TaskError {
+    #[error(transparent)]
+    Sql(#[from] SqlError),
+    #[error("cannot {doing} {}: {source}", path.display())]
+    Io { doing: &'static str, path: PathBuf, source: io::Error },
+    /// The message names the problem and its remedy.
+    #[error("{0}")]
+    Refused(String),
+}
+
+pub(crate) fn failed(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> TaskError + use<> {
+    let path = path.to_owned();
+    move |source| TaskError::Io { doing, path, source }
+}
+
+impl Task {
+    /// Runs the task. `Start` returns only if it fails.
+    pub(crate) async fn run(self) -> Result<(), TaskError> {
+        let launch: Launch = task::description(VARIABLE).map_err(TaskError::Refused)?;
+        match self {
+            Self::Start => start::run(&launch).await,
+            Self::Copy { kind } => clone::copy_own(&launch, &kind).await,
+            Self::Leave => crate::leave::run(&launch).await,
+            Self::Backup(task) => task.run(&launch).await,
+        }
+    }
+}
+
+/// The path of the server's program.
+pub(crate) fn program_path(bin: Option<&Path>) -> PathBuf {
+    bin.unwrap_or(Path::new("")).join("mysqld")
+}
+
+/// `mysqld` with this option file and no other.
+fn program(launch: &Launch, option_file: &Path) -> Command {
+    let mut command = Command::new(program_path(launch.bin.as_deref()));
+    command.env_remove(VARIABLE);
+    command.arg(format!("--defaults-file={}", option_file.display()));
+    command
+}
+
+/// The version in the output of `mysqld --version`. MariaDB, which has no Group Replication, has none.
+pub(crate) fn parse_version(output: &str) -> Option<Version> {
+    if output.contains("MariaDB") {
+        return None;
+    }
+    let word = output.split_once(" Ver ")?.1.split_whitespace().next()?;
+    Version::parse(word.split('-').next()?)
+}
+
+/// Writes a file that only this user can read, and returns its path.
+fn write_private(directory: &Path, name: &str, text: &str) -> Result<PathBuf, TaskError> {
+    let path = directory.join(name);
+    Volume::new(directory).replace(&path, text.as_bytes(), PRIVATE).map_err(failed("write", &path))?;
+    Ok(path)
+}
+
+/// Shows a step of the start in the container's log and in the pilot's reports.
+fn announce(launch: &Launch, doing: &str) {
+    tracing::info!("{doing}");
+    Progress::step(doing).publish(&launch.config);
+}
+
+fn installed_version(launch: &Launch) -> Result<Version, TaskError> {
+    let path = program_path(launch.bin.as_deref());
+    let output = Command::new(&path).args(["--no-defaults", "--version"]).output().map_err(failed("run", &path))?;
+    let unknown =
+        || TaskError::Refused("`mysqld --version` names no version of MySQL: use the official image".to_owned());
+    parse_version(&String::from_utf8_lossy(&output.stdout)).ok_or_else(unknown)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn version_is_read_without_its_suffix() {
+        assert_eq!(parse_version("/usr/sbin/mysqld  Ver 8.4.2 for Linux on x86_64"), Version::parse("8.4.2"));
+        assert_eq!(parse_version("mysqld  Ver 9.6.0-commercial for Linux"), Version::parse("9.6.0"));
+        assert_eq!(parse_version("mysqld  Ver 11.4.2-MariaDB for debian-linux-gnu"), None);
+    }
+}

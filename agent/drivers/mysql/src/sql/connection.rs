@@ -1,0 +1,110 @@
+//! One session on a server.
+
+use super::{Endpoint, Row, SESSION, Security, SqlError, transport, within};
+use driver_core::credentials::Credentials;
+use mysql_async::Conn;
+use mysql_async::prelude::Queryable;
+use std::time::Duration;
+
+/// The deadline of a statement that takes as long as the data demands.
+pub const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3600);
+
+const OPEN_WITHIN: Duration = Duration::from_secs(5);
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+const CLOSE_WITHIN: Duration = Duration::from_secs(1);
+/// Finds a peer that has lost its power while a statement without a deadline runs.
+const KEEPALIVE: Duration = Duration::from_secs(30);
+/// The protocol's limit. Naming it saves a query at each login.
+const LARGEST_PACKET: usize = 1 << 30;
+
+/// A session. After a lost connection, a passed deadline or a cancelled call, every further statement fails.
+#[derive(Debug)]
+pub struct Connection {
+    /// Taken while a statement runs, so that cancelling it closes the socket.
+    session: Option<Conn>,
+    id: u32,
+    deadline: Duration,
+}
+
+impl Connection {
+    /// Connects and logs in, within five seconds. Each statement then has ten.
+    ///
+    /// # Errors
+    /// If the server cannot be reached, or refuses the login.
+    pub async fn open(endpoint: &Endpoint, user: &Credentials, security: &Security) -> Result<Self, SqlError> {
+        let (options, _socket) = transport::options(endpoint, security)?;
+        let options = options
+            .user(Some(user.username.clone()))
+            .pass(Some(user.password.clone()))
+            .tcp_keepalive(Some(KEEPALIVE))
+            .max_allowed_packet(Some(LARGEST_PACKET))
+            .wait_timeout(Some(0))
+            .stmt_cache_size(0_usize)
+            .init(vec![SESSION]);
+        let opening = Conn::new(options);
+        let session = within(OPEN_WITHIN, async { opening.await.map_err(SqlError::from) }).await?;
+        Ok(Self { id: session.id(), session: Some(session), deadline: ANSWER_WITHIN })
+    }
+
+    /// The session's ID in the server's process list.
+    pub fn id(&self) -> u32 {
+        self.id
+    }
+
+    /// Sets how long each further statement may take.
+    pub fn set_deadline(&mut self, deadline: Duration) {
+        self.deadline = deadline;
+    }
+
+    /// Whether the connection is known to be of no more use.
+    pub fn is_broken(&self) -> bool {
+        self.session.is_none()
+    }
+
+    /// Runs one statement, and returns its rows.
+    ///
+    /// # Errors
+    /// If the server refuses it, or does not answer.
+    pub async fn rows(&mut self, statement: &str) -> Result<Vec<Row>, SqlError> {
+        let closed = || SqlError::Unreachable("the connection is closed".to_owned());
+        let mut session = self.session.take().ok_or_else(closed)?;
+        let query = session.query::<mysql_async::Row, _>(statement.to_owned());
+        let result = within(self.deadline, async { query.await.map_err(SqlError::from) }).await;
+        if !matches!(result, Err(SqlError::Unreachable(_) | SqlError::TimedOut)) {
+            self.session = Some(session);
+        }
+        Ok(result?.iter().map(Row::new).collect())
+    }
+
+    /// Runs one statement.
+    ///
+    /// # Errors
+    /// As [`Self::rows`].
+    pub async fn execute(&mut self, statement: &str) -> Result<(), SqlError> {
+        self.rows(statement).await.map(drop)
+    }
+
+    /// The first row of a query.
+    ///
+    /// # Errors
+    /// As [`Self::rows`].
+    pub async fn row(&mut self, query: &str) -> Result<Option<Row>, SqlError> {
+        Ok(self.rows(query).await?.into_iter().next())
+    }
+
+    /// The first value of a query. `None` if it is NULL, or there is no row.
+    ///
+    /// # Errors
+    /// As [`Self::rows`].
+    pub async fn value(&mut self, query: &str) -> Result<Option<String>, SqlError> {
+        Ok(self.row(query).await?.and_then(|row| row.get(0).map(str::to_owned)))
+    }
+
+    /// Ends the session, so that the server does not count it as aborted.
+    pub async fn close(self) {
+        if let Some(session) = self.session {
+            // The socket is closed either way.
+            let _ = tokio::time::timeout(CLOSE_WITHIN, session.disconnect()).await;
+        }
+    }
+}

@@ -1,0 +1,57 @@
+//! Why a statement has no result.
+
+use std::time::Duration;
+
+/// The codes of a wrong password, an expired one, and a locked account.
+const DENIED: [u16; 3] = [1045, 1862, 3118];
+
+/// A failed connection or statement.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum SqlError {
+    /// There is no connection, or it was lost. A statement may have taken effect.
+    #[error("cannot reach MySQL: {0}")]
+    Unreachable(String),
+    /// The deadline has passed. A statement may still take effect.
+    #[error("MySQL did not answer in time")]
+    TimedOut,
+    /// The credentials or certificates are refused, or cannot be read.
+    #[error("cannot log in to MySQL: {0}")]
+    Denied(String),
+    /// The server refused the statement.
+    #[error("MySQL error {code}: {message}")]
+    Server {
+        /// The server's error number.
+        code: u16,
+        /// The server's text.
+        message: String,
+    },
+    /// The answer does not have the expected form.
+    #[error("unexpected answer from MySQL: {0}")]
+    Unexpected(String),
+}
+
+impl SqlError {
+    /// The server's error number, if it refused a statement.
+    pub fn code(&self) -> Option<u16> {
+        if let Self::Server { code, .. } = self { Some(*code) } else { None }
+    }
+}
+
+impl From<mysql_async::Error> for SqlError {
+    fn from(error: mysql_async::Error) -> Self {
+        let mysql_async::Error::Server(refusal) = error else { return Self::Unreachable(error.to_string()) };
+        if DENIED.contains(&refusal.code) {
+            return Self::Denied(refusal.message);
+        }
+        Self::Server { code: refusal.code, message: refusal.message }
+    }
+}
+
+/// Cancels `work` after `limit`.
+///
+/// # Errors
+/// Those of `work`, or [`SqlError::TimedOut`].
+pub async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, SqlError>>) -> Result<T, SqlError> {
+    tokio::time::timeout(limit, work).await.unwrap_or(Err(SqlError::TimedOut))
+}

@@ -1,0 +1,44 @@
+//! Puts text into statements.
+
+/// Begins every session. The quoting below depends on this character set and SQL mode, whatever the server's defaults are.
+pub(crate) const SESSION: &str =
+    "SET NAMES utf8mb4, SESSION sql_mode = 'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION', SESSION autocommit = 1";
+
+/// A string literal. It has no line break, so it also fits into an `--init-file`.
+pub fn literal(text: &str) -> String {
+    let mut quoted = String::from("'");
+    for character in text.chars() {
+        match character {
+            '\'' => quoted.push_str("''"),
+            '\\' => quoted.push_str("\\\\"),
+            '\0' => quoted.push_str("\\0"),
+            '\n' => quoted.push_str("\\n"),
+            '\r' => quoted.push_str("\\r"),
+            other => quoted.push(other),
+        }
+    }
+    quoted.push('\'');
+    quoted
+}
+
+/// The quoted name of a database, table or column.
+pub fn identifier(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}
+
+/// The quoted name of an account.
+pub fn account(user: &str, host: &str) -> String {
+    format!("{}@{}", literal(user), literal(host))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_cannot_end_its_quotes() {
+        assert_eq!(literal("a'\\\n;"), r"'a''\\\n;'");
+        assert_eq!(identifier("a`.`b"), "`a``.``b`");
+        assert_eq!(account("o'neil", "%"), "'o''neil'@'%'");
+    }
+}
