@@ -15,6 +15,7 @@ pub mod layout;
 pub mod manifests;
 pub mod multicall;
 pub mod process;
+pub(crate) mod python;
 pub mod relay;
 pub mod running;
 pub mod s3;

@@ -41,12 +41,17 @@ pub(crate) fn create(layout: &Layout, octet: u8) -> io::Result<()> {
 /// Creates the Secrets of the users. Pods that start afterwards use them.
 pub(crate) fn create_passwords(layout: &Layout) -> io::Result<()> {
     for user in [PILOT_USER, ADMIN_USER] {
-        let directory = secret(layout, user);
-        fs::create_dir_all(&directory)?;
-        fs::write(directory.join("username"), user)?;
-        fs::write(directory.join("password"), format!("{:032x}", rand::random::<u128>()))?;
+        create_password(layout, user)?;
     }
     Ok(())
+}
+
+/// Writes a Secret with this user's name and a new password.
+pub(crate) fn create_password(layout: &Layout, user: &str) -> io::Result<()> {
+    let directory = secret(layout, user);
+    fs::create_dir_all(&directory)?;
+    fs::write(directory.join("username"), user)?;
+    fs::write(directory.join("password"), format!("{:032x}", rand::random::<u128>()))
 }
 
 pub(crate) fn has_passwords(layout: &Layout) -> bool {

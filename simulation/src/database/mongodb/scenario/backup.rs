@@ -1,18 +1,17 @@
 //! Physical backups: their size, the lock, exports, and the restore of one database or collection.
 
-use super::{Mongo, files, fill, find_data, member, primary};
+use super::{Mongo, fill, find_data, member, primary};
 use crate::database::mongodb::client::ROWS;
 use crate::database::mongodb::plain::Member;
 use crate::database::mongodb::pymongo::{Connection, PATIENT};
 use crate::sandbox::addresses;
-use crate::sandbox::backups::folder;
 use crate::sandbox::client::WriterSettings;
 use crate::sandbox::engine::wall;
 use crate::sandbox::process::{self, Signal};
-use crate::scenario::sandbox::backup::{backup, pilot};
-use crate::scenario::sandbox::voters::backup::Saved;
+use crate::scenario::sandbox::backup::backup;
+use crate::scenario::sandbox::voters::backup::{Saved, export, restore_with_approval, second_stores_less};
 use crate::scenario::sandbox::voters::writer::{self, Written};
-use crate::scenario::sandbox::voters::{Inspector, approve, eventually, items};
+use crate::scenario::sandbox::voters::{Inspector, eventually, items};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use policies::job::backup::time;
 use serde_json::{Value, json};
@@ -28,25 +27,8 @@ const AROUND_TARGET: Duration = Duration::from_millis(200);
 
 /// After a backup of 16 MiB, the next one stores only a fraction of that.
 pub(super) async fn is_incremental(stage: &mut Stage) -> Result<(), StoryError> {
-    let begun = Instant::now();
     fill(stage, 64, 256).await?;
-    Mongo::await_clean(stage).await?;
-    let first = stored_by_backup(stage).await?;
-    let second = stored_by_backup(stage).await?;
-    let seen = format!("the first stored {first} bytes, and the second {second}");
-    must(second < first / 2, seen.as_str())?;
-    backup(stage, "verify").await?;
-    stage.evidence.step("two backups, and a verification", begun.elapsed(), None, seen);
-    Ok(())
-}
-
-/// Takes a backup, and returns how much the destination has grown.
-async fn stored_by_backup(stage: &Stage) -> Result<u64, StoryError> {
-    let destination = folder(&stage.sandbox.options().layout);
-    let size = || -> u64 { files(&destination).iter().flat_map(|file| file.metadata()).map(|file| file.len()).sum() };
-    let before = size();
-    backup(stage, "create").await?;
-    Ok(size().saturating_sub(before))
+    second_stores_less::<Mongo>(stage).await
 }
 
 /// The locked member is a secondary. Its pilot and the pilot's tools are killed, and the lock is released all the same.
@@ -152,9 +134,7 @@ async fn restore_views_and_a_deep_document(stage: &mut Stage) -> Result<(), Stor
     }
     run("drop", json!({ "drop": ROWS })).await?;
 
-    let pending = backup(stage, &format!("restore --to {target} --only odd --replace")).await?;
-    let operation = pending["approval"].as_str().ok_or_else(|| failed(format!("no approval in {pending}")))?;
-    approve(stage, operation).await?;
+    restore_with_approval(stage, &format!("restore --to {target} --only odd --replace")).await?;
     backup(stage, "wait").await?;
     let reply = run("count", json!({ "count": "first" })).await?;
     must(reply["n"] == 1, format!("the restored views do not show the document: {reply}"))?;
@@ -167,10 +147,7 @@ pub(super) async fn export_is_opened_by_a_plain_server(stage: &mut Stage) -> Res
     let saved = Saved::take::<Mongo>(stage).await?;
     let begun = Instant::now();
     let options = stage.sandbox.options();
-    let export = options.layout.root().join("export");
-    let destination = format!("--backup-destination=file://{}", folder(&options.layout).display());
-    let to = format!("--to={}", export.display());
-    pilot(stage, &["backup", "export", stage.sandbox.set_name(), destination.as_str(), to.as_str()]).await?;
+    let export = export(stage).await?;
 
     let data = find_data(&export).ok_or_else(|| failed("the export has no data directory"))?;
     let exported = Member { name: "exported".to_owned(), address: addresses::spare(options.octet, 0), data };

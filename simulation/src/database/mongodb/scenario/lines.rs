@@ -4,6 +4,8 @@ use super::{Mongo, adoption, archive, backup, operations, recovery, security, sy
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
 use crate::scenario::runner::Scenario;
+use crate::scenario::sandbox::voters::archive::gap_is_reported_first;
+use crate::scenario::sandbox::voters::recovery::two_of_three;
 use crate::scenario::sandbox::voters::{backup as restores, certificates, operations as shared, writer};
 use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, returns, rows};
 
@@ -30,7 +32,7 @@ pub const OPERATIONS: &[Story] = &[
     WRITE,
     (Members(3), "switchover_moves_the_primary_and_its_label", |s| Box::pin(shared::switchover::<Mongo>(s))),
     ROLL,
-    (Members(3), "scale_to_one_and_back_on_old_volumes", |s| Box::pin(operations::scale_to_one_and_back(s))),
+    (Members(3), "scale_to_one_and_back_on_old_volumes", |s| Box::pin(shared::scale_to_one_and_back::<Mongo>(s))),
     (Members(3), "killed_coordinator_is_replaced", |s| Box::pin(coordinators::kill_idle_coordinator(s))),
     (Members(3), "killed_server_returns_without_api_or_agent", |s| Box::pin(deaths::kill_database_alone(s))),
     (Members(3), "all_pods_killed_at_once_return_as_the_same_members", |s| Box::pin(returns::all_pods_killed(s))),
@@ -58,7 +60,7 @@ pub const RECOVERY: &[Story] = &[
     WRITE,
     (Members(3), "empty_voter_loses_no_write_with_pilots", |s| Box::pin(recovery::empty_voter_with_pilots(s))),
     (Members(3), "launcher_does_not_restart_an_empty_voter", |s| Box::pin(recovery::wiped_below_the_launcher(s))),
-    (Members(3), "two_of_three_lose_their_volumes", |s| Box::pin(recovery::two_of_three(s))),
+    (Members(3), "two_of_three_lose_their_volumes", |s| Box::pin(two_of_three::<Mongo>(s))),
     EPOCHS,
     READ,
 ];
@@ -120,7 +122,7 @@ pub const BACKUP: &[Story] = &[
 pub const ARCHIVE: &[Story] = &[
     FORM,
     WRITE,
-    (Members(3), "gap_is_reported_before_data_is_touched", |s| Box::pin(archive::gap_is_reported_first(s))),
+    (Members(3), "gap_is_reported_before_data_is_touched", |s| Box::pin(gap_is_reported_first::<Mongo>(s))),
     (Members(3), "restore_to_a_time_is_exact", |s| Box::pin(archive::restore_to_a_time(s))),
     READ,
 ];

@@ -3,7 +3,6 @@
 mod adoption;
 mod archive;
 mod backup;
-mod ledger;
 pub mod lines;
 pub(super) mod operations;
 mod recovery;
@@ -13,12 +12,11 @@ mod upgrade;
 
 use super::ENTRY;
 use super::pymongo::{Connection, PATIENT};
-use crate::scenario::sandbox::voters::{Inspector, WITHIN, admin, contacts, eventually, items};
+use crate::scenario::sandbox::voters::{Inspector, WITHIN, admin, contacts, eventually, files, items};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use policies::database::mongodb::MOST_VOTERS;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -78,12 +76,6 @@ fn member(stage: &Stage, pod: &str) -> Result<Connection, StoryError> {
     Ok(Connection::to_member(address, &admin(stage)?))
 }
 
-/// The pods of the secondaries, in order of ordinal.
-async fn secondaries(stage: &Stage) -> Result<Vec<String>, StoryError> {
-    let primary = Mongo::leader(stage).await?;
-    Ok(stage.seen().pods.into_iter().map(|pod| pod.name).filter(|pod| *pod != primary).collect())
-}
-
 async fn configured_members(connection: &Connection) -> Result<Vec<Value>, StoryError> {
     let reply = connection.admin("replSetGetConfig").await.map_err(failed)?;
     Ok(items(&reply["config"]["members"]).to_vec())
@@ -98,20 +90,6 @@ async fn fill(stage: &Stage, documents: usize, kibibytes: usize) -> Result<(), S
         primary.insert("filler", "filler", vec![document], PATIENT).await.map_err(failed)?;
     }
     Ok(())
-}
-
-/// All files below a directory. What cannot be listed is left out, because the pilots may delete it meanwhile.
-fn files(directory: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-        let path = entry.path();
-        if path.is_dir() {
-            found.extend(files(&path));
-        } else {
-            found.push(path);
-        }
-    }
-    found
 }
 
 /// A data directory of `mongod` in or below this directory.

@@ -4,7 +4,6 @@ use super::{Mongo, find_data, primary};
 use crate::database::mongodb::pymongo::{Connection, PATIENT};
 use crate::kubernetes::Request;
 use crate::sandbox::manifests::NAMESPACE;
-use crate::scenario::sandbox::voters::operations::switch_to;
 use crate::scenario::sandbox::voters::{Inspector, WITHIN, admin, contacts, eventually, faults, items};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must, steps};
 use serde_json::json;
@@ -32,21 +31,6 @@ pub(super) async fn form_with_interruption(stage: &mut Stage) -> Result<(), Stor
 pub(super) async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
     steps::scale(stage, members).await?;
     Mongo::await_clean(stage).await.map(drop)
-}
-
-/// The primary is among the two members that one `kubectl scale` removes. They return on their old volumes, as new members.
-pub(super) async fn scale_to_one_and_back(stage: &mut Stage) -> Result<(), StoryError> {
-    switch_to::<Mongo>(stage, &stage.pod_name(2)).await?;
-    let before = stage.seen();
-    // The shared step audits only a single removal.
-    stage.sandbox.scale(1)?;
-    stage.until("a single member", WITHIN, |seen| seen.is_settled(1)).await?;
-    Mongo::await_clean(stage).await?;
-    scale(stage, 3).await?;
-    for pod in [stage.pod_name(1), stage.pod_name(2)] {
-        must(stage.seen().identity(&pod) != before.identity(&pod), format!("{pod} returned with its removed ID"))?;
-    }
-    Ok(())
 }
 
 /// The eighth member has no vote, and its pod is ready like the others.

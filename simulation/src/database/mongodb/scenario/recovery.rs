@@ -1,6 +1,6 @@
 //! Members that lose their data.
 
-use super::{Mongo, member, secondaries};
+use super::{Mongo, member};
 use crate::database::mongodb::client::{ROWS, numbers};
 use crate::database::mongodb::plain::{Member, PlainSet};
 use crate::database::mongodb::pymongo::PATIENT;
@@ -8,11 +8,9 @@ use crate::database::mongodb::servers::DATA;
 use crate::sandbox::addresses;
 use crate::sandbox::process::{Signal, signal};
 use crate::scenario::sandbox::voters::faults::{self, Loss};
-use crate::scenario::sandbox::voters::recovery::approve_recovery;
-use crate::scenario::sandbox::voters::{Inspector, WITHIN, await_no_condition, eventually, writer};
-use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must, steps};
-use crate::scenario::steps as shared;
-use policies::replace::DATA_LOST;
+use crate::scenario::sandbox::voters::recovery::await_replacement;
+use crate::scenario::sandbox::voters::{Inspector, WITHIN, eventually, secondaries, writer};
+use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::fs;
@@ -62,7 +60,7 @@ pub(super) async fn empty_voter_with_pilots(stage: &mut Stage) -> Result<(), Sto
     let before = Mongo::await_clean(stage).await?;
     let begun = Instant::now();
     let primary = Mongo::leader(stage).await?;
-    let secondaries = secondaries(stage).await?;
+    let secondaries = secondaries::<Mongo>(stage).await?;
     let [wiped, behind] = secondaries.as_slice() else { return Err(failed("there are not two secondaries")) };
     writer::stop(stage).await?;
     faults::take_down(stage, slice::from_ref(behind)).await?;
@@ -76,7 +74,7 @@ pub(super) async fn empty_voter_with_pilots(stage: &mut Stage) -> Result<(), Sto
     watch_that_none_is_elected(stage, behind).await?;
     faults::release(stage);
 
-    await_replacement(stage, &before, wiped).await?;
+    await_replacement::<Mongo>(stage, &before, wiped).await?;
     written.check(stage).await?;
     let seen = format!("{behind} was not elected; all {} documents are there", written.numbers.len());
     stage.evidence.step("an empty voter with pilots", begun.elapsed(), None, seen);
@@ -103,42 +101,13 @@ async fn watch_that_none_is_elected(stage: &Stage, behind: &str) -> Result<(), S
 pub(super) async fn wiped_below_the_launcher(stage: &mut Stage) -> Result<(), StoryError> {
     let before = Mongo::await_clean(stage).await?;
     let begun = Instant::now();
-    let pod = secondaries(stage).await?.pop().unwrap_or_default();
+    let pod = secondaries::<Mongo>(stage).await?.pop().unwrap_or_default();
     let pid = before.database_pid(&pod).ok_or_else(|| format!("{pod} runs no server"))?;
     signal(pid, Signal::Stop);
     let removed = fs::remove_dir_all(stage.sandbox.data_directory(&pod).join(DATA));
     signal(pid, Signal::Kill);
     removed.map_err(failed)?;
-    await_replacement(stage, &before, &pod).await?;
+    await_replacement::<Mongo>(stage, &before, &pod).await?;
     stage.evidence.step("data deleted in a running pod", begun.elapsed(), None, "it joined under a new ID");
-    Ok(())
-}
-
-/// Waits until the member that this pod had is retired, and another serves in its place.
-pub(super) async fn await_replacement(stage: &Stage, before: &Snapshot, pod: &str) -> Result<(), StoryError> {
-    let lost = before.identity(pod).ok_or_else(|| format!("{pod} had no member ID"))?;
-    let is_replaced = |seen: &Snapshot| seen.is_settled(before.pods.len()) && shared::is_retired(seen, &lost);
-    stage.until(&format!("the replacement of {pod}"), WITHIN, is_replaced).await?;
-    Mongo::await_clean(stage).await.map(drop)
-}
-
-/// Two of three members lose their volumes while the third is down. The first member is one of the two.
-pub(super) async fn two_of_three(stage: &mut Stage) -> Result<(), StoryError> {
-    let written = writer::write_some(stage).await?;
-    let before = Mongo::await_clean(stage).await?;
-    let wiped = [0, 2].map(|ordinal| stage.pod_name(ordinal));
-    faults::take_down(stage, &[0, 1, 2].map(|ordinal| stage.pod_name(ordinal))).await?;
-    for pod in &wiped {
-        faults::destroy(stage, pod, Loss::Volume)?;
-    }
-    // From here on, a client tries to write.
-    writer::start(stage).await?;
-    let (operation, begun) = approve_recovery(stage, &before, &wiped, &stage.pod_name(1)).await?;
-    await_no_condition(stage, DATA_LOST).await?;
-    Mongo::await_clean(stage).await?;
-    written.check(stage).await?;
-    steps::first_rows(stage).await?;
-    let seen = format!("{operation} approved; all {} documents kept", written.numbers.len());
-    stage.evidence.step("2 of 3 members wiped", begun.elapsed(), None, seen);
     Ok(())
 }

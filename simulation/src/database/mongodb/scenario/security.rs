@@ -4,11 +4,9 @@ use super::Mongo;
 use crate::database::mongodb::pymongo::{Connection, PATIENT, PymongoError};
 use crate::sandbox::client::WriterSettings;
 use crate::sandbox::secrets::{PILOT_USER, secret};
-use crate::scenario::sandbox::voters::{Inspector, admin, contacts};
+use crate::scenario::sandbox::voters::{Inspector, admin, contacts, security};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
-use crate::scenario::steps as shared;
 use serde_json::json;
-use std::cell::Cell;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -21,33 +19,12 @@ async fn read(member: SocketAddr, settings: &WriterSettings, limit: Duration) ->
     connection.command("orders", "find", json!({ "find": "orders" }), limit).await.map(drop)
 }
 
-/// A client without a user tries to read all the time while the replica set forms.
 pub(super) async fn form_closed(stage: &mut Stage) -> Result<(), StoryError> {
-    let refusals = Cell::new(0);
-    let change = tokio::select! {
-        formed = shared::form(&*stage, 3) => formed?,
-        error = watch_for_open_member(stage, &refusals) => return Err(error),
-    };
-    must(refusals.get() > 0, "the anonymous client never reached a member")?;
-    let seen = format!("all {} anonymous reads were refused", refusals.get());
-    stage.evidence.step("form 3 members", change.took, Some(change.in_database), seen);
-    Mongo::await_clean(stage).await.map(drop)
+    security::form_closed::<Mongo>(stage, read_briefly, UNAUTHORIZED).await
 }
 
-/// Returns only if an anonymous read succeeds.
-async fn watch_for_open_member(stage: &Stage, refusals: &Cell<u32>) -> StoryError {
-    loop {
-        tokio::time::sleep(PROBE_EVERY).await;
-        // The certificates are created with the first pod.
-        let Ok(admin) = admin(stage) else { continue };
-        let anonymous = WriterSettings { role: None, ..admin };
-        for member in contacts(stage) {
-            match read(member, &anonymous, PROBE_EVERY).await {
-                Ok(()) => return failed(format!("{member} answered a client without a user")),
-                Err(error) => refusals.set(refusals.get() + u32::from(error.has_code(UNAUTHORIZED))),
-            }
-        }
-    }
+async fn read_briefly(member: SocketAddr, settings: WriterSettings) -> Result<(), PymongoError> {
+    read(member, &settings, PROBE_EVERY).await
 }
 
 /// Only the administrator reads an application's data, and only with TLS.

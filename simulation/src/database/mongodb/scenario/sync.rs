@@ -1,11 +1,11 @@
 //! Initial syncs and the oplog window.
 
-use super::recovery::await_replacement;
-use super::{Mongo, configured_members, fill, member, primary, secondaries};
+use super::{Mongo, configured_members, fill, member, primary};
 use crate::database::mongodb::pymongo::{Connection, PATIENT};
 use crate::database::mongodb::servers::SYNC_FAIL_POINT;
 use crate::sandbox::process::Signal;
-use crate::scenario::sandbox::voters::{HELD_FOR, Inspector, WITHIN, eventually, faults};
+use crate::scenario::sandbox::voters::recovery::await_replacement;
+use crate::scenario::sandbox::voters::{HELD_FOR, Inspector, WITHIN, eventually, faults, secondaries};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use crate::scenario::steps as shared;
 use serde_json::json;
@@ -59,12 +59,12 @@ async fn process_id(member: &Connection) -> Result<u64, StoryError> {
 pub(super) async fn stale_member_is_synced_again(stage: &mut Stage) -> Result<(), StoryError> {
     let before = Mongo::await_clean(stage).await?;
     let begun = Instant::now();
-    let pod = secondaries(stage).await?.pop().unwrap_or_default();
+    let pod = secondaries::<Mongo>(stage).await?.pop().unwrap_or_default();
     faults::take_down(stage, slice::from_ref(&pod)).await?;
     let others = before.pids_but(&pod);
     turn_oplogs_over(stage, others.keys()).await?;
     faults::release(stage);
-    await_replacement(stage, &before, &pod).await?;
+    await_replacement::<Mongo>(stage, &before, &pod).await?;
     stage.seen().must_run(&others, "by the new sync")?;
     stage.evidence.step("a member outside the oplog window", begun.elapsed(), None, "synced again without approval");
     Ok(())

@@ -1,14 +1,14 @@
 //! Backups to a directory, and restores from it.
 
 use super::writer::{self, Written};
-use super::{Inspector, WITHIN, approve};
+use super::{Inspector, WITHIN, approve, files};
 use crate::sandbox::backups::{folder, variables_file};
 use crate::sandbox::engine::{Options, Sandbox};
 use crate::sandbox::layout::Layout;
 use crate::sandbox::process::Signal;
-use crate::scenario::sandbox::backup::backup;
+use crate::scenario::sandbox::backup::{backup, pilot};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must, steps};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 use std::{fs, io};
 
@@ -60,6 +60,45 @@ pub(crate) async fn is_verified<D: Inspector>(stage: &mut Stage) -> Result<(), S
     stage.seen().must_run(&before.pids_but(""), "by the backup")?;
     stage.evidence.step("back up and verify", begun.elapsed(), None, format!("{bytes} bytes"));
     Ok(())
+}
+
+/// Of two backups of the same data, the second stores only a fraction.
+pub(crate) async fn second_stores_less<D: Inspector>(stage: &mut Stage) -> Result<(), StoryError> {
+    D::await_clean(stage).await?;
+    let begun = Instant::now();
+    let first = stored_by_backup(stage).await?;
+    let second = stored_by_backup(stage).await?;
+    let seen = format!("the first stored {first} bytes, and the second {second}");
+    must(second < first / 2, seen.as_str())?;
+    backup(stage, "verify").await?;
+    stage.evidence.step("two backups, and a verification", begun.elapsed(), None, seen);
+    Ok(())
+}
+
+/// Takes a backup, and returns how much the destination has grown.
+async fn stored_by_backup(stage: &Stage) -> Result<u64, StoryError> {
+    let destination = folder(&stage.sandbox.options().layout);
+    let size = || -> u64 { files(&destination).iter().flat_map(|file| file.metadata()).map(|file| file.len()).sum() };
+    let before = size();
+    backup(stage, "create").await?;
+    Ok(size().saturating_sub(before))
+}
+
+/// Exports the latest backup without the cluster, and returns the directory.
+pub(crate) async fn export(stage: &Stage) -> Result<PathBuf, StoryError> {
+    let options = stage.sandbox.options();
+    let export = options.layout.root().join("export");
+    let destination = format!("--backup-destination=file://{}", folder(&options.layout).display());
+    let to = format!("--to={}", export.display());
+    pilot(stage, &["backup", "export", stage.sandbox.set_name(), destination.as_str(), to.as_str()]).await?;
+    Ok(export)
+}
+
+/// Requests a restore that needs an approval, and gives it.
+pub(crate) async fn restore_with_approval(stage: &Stage, command: &str) -> Result<(), StoryError> {
+    let pending = backup(stage, command).await?;
+    let operation = pending["approval"].as_str().ok_or_else(|| failed(format!("no approval in {pending}")))?;
+    approve(stage, operation).await
 }
 
 pub(crate) async fn restore_needs_replace<D: Inspector>(stage: &mut Stage) -> Result<(), StoryError> {

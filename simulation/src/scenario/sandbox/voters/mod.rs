@@ -1,17 +1,22 @@
 //! Scenarios and checks for any database whose members vote for a leader and each have all data.
 
+pub(crate) mod archive;
 pub(crate) mod backup;
 pub(crate) mod certificates;
 pub(crate) mod faults;
+pub(crate) mod ledger;
 pub(crate) mod operations;
 pub(crate) mod recovery;
+pub(crate) mod security;
 pub(crate) mod upgrade;
 pub(crate) mod writer;
 
 use super::{Snapshot, Stage, StoryError, backup as cli, failed};
 use crate::sandbox::client::WriterSettings;
 use serde_json::Value;
+use std::fs;
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// How long a scenario waits for something. It only ends a hung one.
@@ -47,6 +52,26 @@ pub(crate) async fn eventually<T>(check: impl AsyncFn() -> Result<T, StoryError>
 
 pub(crate) fn items(list: &Value) -> &[Value] {
     list.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// All files below a directory. What cannot be listed is left out, because the pilots may delete it meanwhile.
+pub(crate) fn files(directory: &Path) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+        let path = entry.path();
+        if path.is_dir() {
+            found.extend(files(&path));
+        } else {
+            found.push(path);
+        }
+    }
+    found
+}
+
+/// The pods of all members but the leader, in order of ordinal.
+pub(crate) async fn secondaries<D: Inspector>(stage: &Stage) -> Result<Vec<String>, StoryError> {
+    let leader = D::leader(stage).await?;
+    Ok(stage.seen().pods.into_iter().map(|pod| pod.name).filter(|pod| *pod != leader).collect())
 }
 
 /// The settings of a client with all privileges.

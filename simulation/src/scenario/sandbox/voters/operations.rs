@@ -44,12 +44,22 @@ pub(crate) async fn switch_to<D: Inspector>(stage: &Stage, pod: &str) -> Result<
     }
     let found = D::leader(stage).await?;
     must(found == pod, format!("{pod} was requested, and the leader is {found}"))?;
+    await_primary_label(stage, pod).await
+}
+
+/// Waits until the write Service leads to this pod.
+pub(crate) async fn await_primary_label(stage: &Stage, pod: &str) -> Result<(), StoryError> {
     eventually(async || {
-        let object = stage.sandbox.ask(Request::get("admin", &format!("/api/v1/namespaces/{NAMESPACE}/pods/{pod}")))?;
-        let label = &object["metadata"]["labels"][ROLE_LABEL];
-        must(label.as_str() == Some(RoleLabel::Primary.as_str()), format!("the leader {pod} has the label {label}"))
+        let label = role_label(stage, pod)?;
+        must(label == RoleLabel::Primary.as_str(), format!("the leader {pod} has the label {label:?}"))
     })
     .await
+}
+
+/// The label on which the Services select, or an empty text.
+pub(crate) fn role_label(stage: &Stage, pod: &str) -> Result<String, StoryError> {
+    let object = stage.sandbox.ask(Request::get("admin", &format!("/api/v1/namespaces/{NAMESPACE}/pods/{pod}")))?;
+    Ok(object["metadata"]["labels"][ROLE_LABEL].as_str().unwrap_or_default().to_owned())
 }
 
 /// The leader restarts last, although it would be the first by its ordinal.
@@ -112,5 +122,32 @@ pub(crate) async fn replace<D: Inspector>(stage: &mut Stage, pod: &str) -> Resul
     D::await_clean(stage).await?.must_run(&before.pids_but(pod), "by the replacement")?;
     let seen = "replaced without approval; all members have the same data";
     stage.evidence.step(&format!("volume of {pod} lost"), begun.elapsed(), None, seen);
+    Ok(())
+}
+
+/// The leader is among the two members that one `kubectl scale` removes. They return on their old volumes, as new members.
+pub(crate) async fn scale_to_one_and_back<D: Inspector>(stage: &mut Stage) -> Result<(), StoryError> {
+    let before = scale_to_one::<D>(stage).await?;
+    scale_back::<D>(stage, &before).await
+}
+
+/// Removes the leader and another of three members, and returns the cluster as it was.
+pub(crate) async fn scale_to_one<D: Inspector>(stage: &Stage) -> Result<Snapshot, StoryError> {
+    switch_to::<D>(stage, &stage.pod_name(2)).await?;
+    let before = stage.seen();
+    // The shared step audits only a single removal.
+    stage.sandbox.scale(1)?;
+    stage.until("a single member", WITHIN, |seen| seen.is_settled(1)).await?;
+    D::await_clean(stage).await?;
+    Ok(before)
+}
+
+/// Undoes [`scale_to_one`].
+pub(crate) async fn scale_back<D: Inspector>(stage: &mut Stage, before: &Snapshot) -> Result<(), StoryError> {
+    steps::scale(stage, 3).await?;
+    let after = D::await_clean(stage).await?;
+    for pod in [stage.pod_name(1), stage.pod_name(2)] {
+        must(after.identity(&pod) != before.identity(&pod), format!("{pod} returned with its removed ID"))?;
+    }
     Ok(())
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Usage: fetch.sh DIRECTORY PACKAGE=VERSION...
-# Installs pinned packages from conda-forge into DIRECTORY/bin. pymongo, ruff and mypy come from PyPI, and need `python` and `pip`
-# among the others. It changes nothing outside DIRECTORY and the package managers' caches, and needs no root.
+# Installs pinned packages from conda-forge into DIRECTORY/bin. Those given as PACKAGE==VERSION come from PyPI, and need `python` and
+# `pip` among the others. It changes nothing outside DIRECTORY and the package managers' caches, and needs no root.
 set -euo pipefail
 directory=$1
 shift
@@ -20,7 +20,7 @@ flock 9
 from_conda=() from_pypi=()
 for package in "$@"; do
   case $package in
-    pymongo=* | ruff=* | mypy=*) from_pypi+=("${package/=/==}") ;;
+    *==*) from_pypi+=("$package") ;;
     *) from_conda+=("$package") ;;
   esac
 done

@@ -1,21 +1,24 @@
 //! Writes and transactions with their times, to judge a point-in-time restore.
 
-use crate::database::mongodb::client::numbers;
-use crate::database::mongodb::pymongo::Connection;
 use crate::sandbox::engine::wall;
-use crate::scenario::sandbox::{StoryError, failed, must};
-use serde_json::json;
+use crate::scenario::sandbox::{Stage, StoryError, must};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
-const DATABASE: &str = "ledger";
-/// Every write inserts its number here.
-const DEBITS: &str = "debits";
-/// A transaction also inserts it here.
-const CREDITS: &str = "credits";
 const PAUSE: Duration = Duration::from_millis(20);
-const LIMIT: Duration = Duration::from_secs(5);
+
+/// An application's client of two sets of numbers, the debits and the credits.
+pub(crate) trait Books: Sized {
+    /// Connects a client that follows failovers, and creates the sets if they are missing.
+    async fn open(stage: &Stage) -> Result<Self, StoryError>;
+
+    /// Inserts a number into the debits, or in one transaction into both sets. Returns whether that was acknowledged.
+    async fn insert(&self, number: u64, is_transaction: bool) -> bool;
+
+    /// The debits and the credits.
+    async fn read(&self) -> Result<[BTreeSet<u64>; 2], StoryError>;
+}
 
 /// One write. Times are Unix milliseconds.
 struct Write {
@@ -32,27 +35,22 @@ pub(super) struct Ledger {
 
 impl Ledger {
     /// Writes until the future is dropped. Every other write is a transaction.
-    pub(super) async fn write(&mut self, connection: &Connection) -> Infallible {
+    pub(super) async fn write(&mut self, books: &impl Books) -> Infallible {
         loop {
             let index = self.writes.len();
             let number = index as u64;
             let is_transaction = self.writes.last().is_some_and(|last| !last.is_transaction);
             self.writes.push(Write { number, is_transaction, began: wall().0, acknowledged: None });
-            let document = json!({ "_id": number });
-            let result = if is_transaction {
-                connection.insert_atomically(DATABASE, &[DEBITS, CREDITS], &document, LIMIT).await
-            } else {
-                connection.insert(DATABASE, DEBITS, vec![document], LIMIT).await
-            };
-            self.writes[index].acknowledged = result.is_ok().then(|| wall().0);
+            if books.insert(number, is_transaction).await {
+                self.writes[index].acknowledged = Some(wall().0);
+            }
             tokio::time::sleep(PAUSE).await;
         }
     }
 
-    /// Checks a replica set that was restored to this time, and describes what it has.
-    pub(super) async fn check(&self, primary: &Connection, target: u64) -> Result<String, StoryError> {
-        let debits = numbers(primary, DATABASE, DEBITS).await.map_err(failed)?;
-        let credits = numbers(primary, DATABASE, CREDITS).await.map_err(failed)?;
+    /// Checks a cluster that was restored to this time, and describes what it has.
+    pub(super) async fn check(&self, books: &impl Books, target: u64) -> Result<String, StoryError> {
+        let [debits, credits] = books.read().await?;
         self.judge(&debits, &credits, target)
     }
 
