@@ -1,7 +1,7 @@
 //! The clients that use the cluster during the faults.
 
 use super::history::{Call, Caller, Connection, History, Outcome, Reply};
-use super::workload::{CasPromise, REQUEST_TIMEOUT, Workload};
+use super::workload::{ACCOUNTS, CasPromise, REQUEST_TIMEOUT, Workload};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::net::SocketAddr;
@@ -71,6 +71,11 @@ impl Clients {
                 tasks.spawn(use_registers(session(CLIENTS + number)));
             }
         }
+        if shared.workload.has_transfers() {
+            for number in 0..CLIENTS {
+                tasks.spawn(use_accounts(session(2 * CLIENTS + number)));
+            }
+        }
         Self { shared, tasks }
     }
 
@@ -118,6 +123,24 @@ async fn use_registers(mut session: Session) {
         if session.next_turn().await {
             session.call(Call::CompareAndSet { key, expected, new }).await;
         }
+    }
+}
+
+/// Makes transfers between random accounts, and reads their total after every few.
+async fn use_accounts(mut session: Session) {
+    let mut transfers = 0;
+    while session.next_turn().await {
+        if transfers == MOST_ERRORS {
+            // With fewer transfers between two successful reads, a client whose transfers fail would never reconnect.
+            transfers = 0;
+            session.call(Call::ReadTotal).await;
+            continue;
+        }
+        let from = session.random.random_range(0..ACCOUNTS);
+        let to = (from + session.random.random_range(1..ACCOUNTS)) % ACCOUNTS;
+        let amount = session.random.random_range(1..=100);
+        transfers += 1;
+        session.call(Call::Transfer { from, to, amount }).await;
     }
 }
 

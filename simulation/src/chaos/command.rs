@@ -102,6 +102,12 @@ pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitC
     if plan.skip_repair && replacement == Replacement::FromCompleteReplica {
         return Err(ChaosError::NoRepair(name));
     }
+    let mut usual = FaultKind::value_variants().to_vec();
+    if !workload.kills_all_members() {
+        let reason = format!("the workload of {name} keeps a majority of the members running");
+        leave_out(FaultKind::KillAll, reason, &arguments, &mut plan)?;
+        usual.retain(|kind| *kind != FaultKind::KillAll);
+    }
 
     let stop = Stop::listen().map_err(|source| RunError::System { doing: "install signal handlers", source })?;
     let (home, mut temporary) = new_home(arguments.database, &globals)?;
@@ -125,7 +131,7 @@ pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitC
     // A wrong path must not be found only after the run.
     File::create(&report).map_err(write_error(&report))?;
 
-    let command = command_line(&arguments, &plan);
+    let command = command_line(&arguments, &plan, &usual);
     console.note(&command);
     for note in &notes {
         console.note(note);
@@ -187,11 +193,11 @@ fn leave_out(kind: FaultKind, reason: String, arguments: &Arguments, plan: &mut 
     Ok(format!("This run leaves out the fault {}: {reason}.", kind.name()))
 }
 
-/// The command that draws the same faults on any machine.
-fn command_line(arguments: &Arguments, plan: &Plan) -> String {
+/// The command that draws the same faults on any machine. `usual` are the kinds that the database gets without `--faults`.
+fn command_line(arguments: &Arguments, plan: &Plan, usual: &[FaultKind]) -> String {
     let Arguments { database, minutes, .. } = arguments;
     let mut line = format!("sandbox chaos --database {} --minutes {minutes} --seed {}", database.name, plan.seed);
-    if plan.kinds != FaultKind::value_variants() {
+    if plan.kinds != usual {
         let names: Vec<String> = plan.kinds.iter().map(|kind| kind.name()).collect();
         line.push_str(&format!(" --faults {}", names.join(",")));
     }

@@ -117,6 +117,7 @@ impl<'a> Injector<'a> {
             FaultKind::KillPilot => self.kill_pilot(fault).await,
             FaultKind::FreezePilot => self.freeze_pilot(fault).await,
             FaultKind::StopApi => self.stop_api(fault).await,
+            FaultKind::KillAll => self.kill_all(fault).await,
         }
     }
 
@@ -124,6 +125,27 @@ impl<'a> Injector<'a> {
         let (pod, pid) = self.database(member).await?;
         let entry = self.begin(FaultKind::KillDatabase, format!("kill the database of {}", pod.name));
         process::signal(pid, Signal::Kill);
+        self.end(entry);
+        Ok(())
+    }
+
+    async fn kill_all(&self, fault: Fault) -> Result<(), FaultError> {
+        let mut pids = Vec::new();
+        let mut containers = Vec::new();
+        for member in 0..self.members.get() {
+            let (pod, pid) = self.database(member).await?;
+            pids.push(pid);
+            containers.extend(pod.processes.into_values());
+        }
+        let mut description = "kill all databases at once".to_owned();
+        if fault.hits_coordinator {
+            pids.extend(containers);
+            description.push_str(", with their pilots and launchers");
+        }
+        let entry = self.begin(fault.kind, description);
+        for pid in pids {
+            process::signal(pid, Signal::Kill);
+        }
         self.end(entry);
         Ok(())
     }

@@ -16,6 +16,8 @@ pub(super) enum Call {
     Read { key: u64 },
     ReadRegister { key: u64 },
     CompareAndSet { key: u64, expected: Option<u64>, new: u64 },
+    Transfer { from: u64, to: u64, amount: u64 },
+    ReadTotal,
 }
 
 /// The database's answer.
@@ -29,6 +31,8 @@ pub(super) enum Reply {
     Value(Option<u64>),
     /// A compare-and-set found this other value.
     Rejected(Option<u64>),
+    /// The sum of all balances.
+    Total(i64),
 }
 
 /// How a call ended.
@@ -143,6 +147,8 @@ async fn send(client: &dyn Client, call: Call) -> Result<Reply, CallError> {
             CasResult::Applied => Ok(Reply::Applied),
             CasResult::Rejected(found) => Ok(Reply::Rejected(found)),
         },
+        Call::Transfer { from, to, amount } => client.transfer(from, to, amount).await.map(|()| Reply::Applied),
+        Call::ReadTotal => client.read_total().await.map(Reply::Total),
     }
 }
 
@@ -184,6 +190,8 @@ impl fmt::Display for Call {
             Self::CompareAndSet { key, expected, new } => {
                 write!(f, "set register {key} from {} to {new}", value_text(expected))
             }
+            Self::Transfer { from, to, amount } => write!(f, "transfer {amount} from account {from} to {to}"),
+            Self::ReadTotal => f.write_str("read the total of the accounts"),
         }
     }
 }
@@ -196,6 +204,7 @@ impl fmt::Display for Outcome {
             Self::Ok(Reply::Absent) => f.write_str("absent"),
             Self::Ok(Reply::Value(value)) => f.write_str(&value_text(*value)),
             Self::Ok(Reply::Rejected(found)) => write!(f, "rejected, found {}", value_text(*found)),
+            Self::Ok(Reply::Total(total)) => write!(f, "{total}"),
             Self::Fail(reason) => write!(f, "failed: {reason}"),
             Self::Unknown(reason) => write!(f, "unknown: {reason}"),
         }

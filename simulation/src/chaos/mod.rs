@@ -17,4 +17,7 @@ mod schedule;
 mod workload;
 
 pub(crate) use command::{Arguments, Globals, main};
-pub(crate) use workload::{CallError, CasPromise, CasResult, Client, Promises, REQUEST_TIMEOUT, Replacement, Workload};
+pub(crate) use workload::{
+    ACCOUNTS, CallError, CasPromise, CasResult, Client, OPENING_BALANCE, Promises, REQUEST_TIMEOUT, Replacement,
+    Workload,
+};

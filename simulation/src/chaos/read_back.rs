@@ -1,4 +1,4 @@
-//! Reads every row and register once more, after the cluster has converged.
+//! Reads every row, register and account once more, after the cluster has converged.
 
 use super::clients::connect;
 use super::history::{Call, Caller, History, Operation, Outcome};
@@ -31,14 +31,23 @@ pub(super) async fn read_back(workload: &Arc<dyn Workload>, history: &Arc<Histor
 fn final_reads(operations: &[Operation]) -> Vec<Call> {
     let mut rows = BTreeSet::new();
     let mut registers = BTreeSet::new();
+    let mut has_accounts = false;
     for operation in operations {
         match operation.call {
-            Call::Write { key } | Call::Delete { key } | Call::Read { key } => rows.insert(key),
-            Call::ReadRegister { key } | Call::CompareAndSet { key, .. } => registers.insert(key),
-        };
+            Call::Write { key } | Call::Delete { key } | Call::Read { key } => {
+                rows.insert(key);
+            }
+            Call::ReadRegister { key } | Call::CompareAndSet { key, .. } => {
+                registers.insert(key);
+            }
+            Call::Transfer { .. } | Call::ReadTotal => has_accounts = true,
+        }
     }
     let mut calls: Vec<Call> = rows.into_iter().map(|key| Call::Read { key }).collect();
     calls.extend(registers.into_iter().map(|key| Call::ReadRegister { key }));
+    if has_accounts {
+        calls.push(Call::ReadTotal);
+    }
     calls
 }
 

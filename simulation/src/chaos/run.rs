@@ -96,6 +96,9 @@ pub(super) async fn run(
     let promises = cluster.workload.promises();
     let mut verdicts = vec![convergence(&result, plan, &faults)];
     verdicts.extend(tokio::task::block_in_place(|| check::all(&operations, promises, duration)));
+    if cluster.workload.has_transfers() {
+        verdicts.push(check::accounts::check(&operations));
+    }
     if unread > 0 {
         let detail = format!("{unread} final reads got no answer");
         verdicts.push(Verdict::new("Every member answers the final reads", Status::Undecided, detail));

@@ -26,6 +26,8 @@ pub(super) enum FaultKind {
     FreezePilot,
     /// Stop the Kubernetes API.
     StopApi,
+    /// Send SIGKILL to all databases at once, and sometimes to their pilots and launchers. Only some databases have it.
+    KillAll,
 }
 
 impl FaultKind {
@@ -35,7 +37,7 @@ impl FaultKind {
         value.map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
 
-    /// Whether it leaves all databases running. Only such a fault may overlap another, so that at most one member is ever down.
+    /// Whether it leaves all databases running. Only such a fault may overlap another, so that two never take members down.
     fn spares_databases(self) -> bool {
         matches!(self, Self::KillPilot | Self::FreezePilot | Self::StopApi)
     }
@@ -47,7 +49,7 @@ pub(super) struct Fault {
     pub(super) kind: FaultKind,
     /// Selects the member, modulo the number of members.
     pub(super) member: usize,
-    /// Whether a fault of a pilot hits the coordinator instead of that member.
+    /// Whether a fault of a pilot hits the coordinator instead of that member, and whether `kill-all` hits the pilots too.
     pub(super) hits_coordinator: bool,
     /// How long a freeze, a partition or an outage lasts.
     pub(super) lasts: Duration,

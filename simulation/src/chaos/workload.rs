@@ -7,6 +7,10 @@ use std::time::Duration;
 
 /// A call that takes longer is abandoned, and its outcome is unknown.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The number of accounts for transfers, which are numbered from zero.
+pub(crate) const ACCOUNTS: u64 = 8;
+/// What each account holds at first. A balance may become negative.
+pub(crate) const OPENING_BALANCE: u64 = 1000;
 
 /// What a database guarantees besides keeping acknowledged writes and deletes, which all must do.
 #[derive(Debug, Clone, Copy)]
@@ -93,6 +97,16 @@ pub trait Workload: Send + Sync {
         false
     }
 
+    /// Whether the clients also make transfers between accounts, which [`Self::prepare`] then creates.
+    fn has_transfers(&self) -> bool {
+        false
+    }
+
+    /// Whether the run also kills all members at once.
+    fn kills_all_members(&self) -> bool {
+        false
+    }
+
     /// Server settings for the new cluster.
     fn server_settings(&self) -> Option<&'static str> {
         None
@@ -132,5 +146,15 @@ pub trait Client: Send + Sync {
     /// Sets a register to `new` if it holds `expected`. Required unless the promise is [`CasPromise::Unsupported`].
     async fn compare_and_set(&self, _key: u64, _expected: Option<u64>, _new: u64) -> Result<CasResult, CallError> {
         Err(CallError::failed("this database has no registers"))
+    }
+
+    /// Moves an amount between two accounts in one transaction. Required with [`Workload::has_transfers`].
+    async fn transfer(&self, _from: u64, _to: u64, _amount: u64) -> Result<(), CallError> {
+        Err(CallError::failed("this database has no accounts"))
+    }
+
+    /// The sum of all balances in one snapshot, which may be old. Required with [`Workload::has_transfers`].
+    async fn read_total(&self) -> Result<i64, CallError> {
+        Err(CallError::failed("this database has no accounts"))
     }
 }

@@ -1,5 +1,6 @@
 //! Checks a history against a database's promises. Every function here expects the operations in order of invocation.
 
+pub(super) mod accounts;
 mod progress;
 mod registers;
 mod rows;

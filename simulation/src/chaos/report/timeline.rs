@@ -22,9 +22,10 @@ const LATENCY_HEIGHT: f64 = 4.0 * DECADE_HEIGHT;
 /// The shortest time without an acknowledged write that counts as a gap.
 const SHORTEST_GAP: Duration = Duration::from_secs(2);
 /// The CSS class and legend of each series of latencies, in drawing order.
-const SERIES: [(&str, &str); 4] = [
+const SERIES: [(&str, &str); 5] = [
     ("rows", "row operation"),
     ("registers", "register operation"),
+    ("accounts", "account operation"),
     ("failed", "failed"),
     ("unknown", "unknown outcome"),
 ];
@@ -73,6 +74,7 @@ fn series(operation: &Operation) -> &'static str {
         (Outcome::Unknown(_), _) => "unknown",
         (Outcome::Ok(_), Call::Write { .. } | Call::Delete { .. } | Call::Read { .. }) => "rows",
         (Outcome::Ok(_), Call::ReadRegister { .. } | Call::CompareAndSet { .. }) => "registers",
+        (Outcome::Ok(_), Call::Transfer { .. } | Call::ReadTotal) => "accounts",
     }
 }
 
