@@ -2,12 +2,14 @@
 //!
 //! | variable | meaning |
 //! | --- | --- |
-//! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default: `model`, `model-primary`, `etcd`, `mongodb` and the smoke lines |
+//! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default: `model`, `model-primary`, `etcd`, `mongodb`, `mysql` and the smoke lines |
 //! | `PILOT_STORIES_BINARY` | another build of `pilot` to run, for example to see a test fail before its fix |
 //! | `PILOT_RESTORE_SEEDS` | the seeds of `cassandra-random-restores`, as `FIRST..END` |
 //! | `PILOT_E2E_ETCD`, `PILOT_E2E_ETCD_BEFORE` | directories with etcd 3.5 and 3.4, instead of Debian's packages |
 //! | `PILOT_E2E_MONGODB`, `PILOT_E2E_MONGODB_BEFORE` | directories with `mongod` 8.0 and 7.0, instead of conda-forge's packages |
 //! | `PILOT_E2E_PYMONGO` | a directory with a `python3` that has pymongo |
+//! | `PILOT_E2E_MYSQL`, `PILOT_E2E_MYSQL_NEXT` | directories with `mysqld` and `mysql` 8.4 and 9, instead of conda-forge's packages |
+//! | `PILOT_E2E_PYMYSQL` | a directory with a `python3` that has PyMySQL and `cryptography` |
 //! | `PILOT_E2E_KUBE_APISERVER` | the `kube-apiserver` of `etcd-apiserver` |
 //! | `PILOT_E2E_KEEP` | keep the logs and data of a line that passed |
 //! | `PILOT_STOCK_TIMING` | use Cassandra's default delays |
@@ -20,6 +22,8 @@ mod backup;
 mod etcd;
 #[path = "stories/mongodb.rs"]
 mod mongodb;
+#[path = "stories/mysql.rs"]
+mod mysql;
 #[path = "stories/search.rs"]
 mod search;
 
@@ -106,7 +110,7 @@ const LINES: &[Line] = &[
 ];
 
 /// The lines that run if `PILOT_STORIES` is not set.
-const DEFAULT: &str = "model,model-primary,smoke,opensearch-smoke,elasticsearch-smoke,etcd,mongodb";
+const DEFAULT: &str = "model,model-primary,smoke,opensearch-smoke,elasticsearch-smoke,etcd,mongodb,mysql";
 
 /// The policy of the gate: quick to drain, short pauses, everything else balanced.
 const POLICY: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: gate }\nspec:\n  restart: { timeToDrain: 10s, stopTimeout: 30s }\n  scale: { settle: 1s }\n  rollout: { settle: 2s }\n";
@@ -344,7 +348,7 @@ async fn run() -> ExitCode {
 }
 
 fn all_lines() -> impl Iterator<Item = &'static Line> {
-    LINES.iter().chain(search::LINES).chain(backup::LINES).chain(etcd::LINES).chain(mongodb::LINES)
+    LINES.iter().chain(search::LINES).chain(backup::LINES).chain(etcd::LINES).chain(mongodb::LINES).chain(mysql::LINES)
 }
 
 impl Line {

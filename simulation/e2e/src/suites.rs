@@ -284,10 +284,27 @@ pub(crate) const SUITES: &[Suite] = &[
         "mongodb-archive",
         "real MongoDB: point-in-time restore across a failover and a storage outage, and a gap"
     ),
+    stories!("mysql-9", "real MySQL 9: a failover, a complete outage and a restore"),
+    stories!("mysql-operations", "real MySQL: an interrupted formation, switchovers, restarts, API outages"),
+    stories!("mysql-scale", "real MySQL: plans, scaling to one member and back, a lost volume"),
+    stories!("mysql-large", "real MySQL: nine members, and their complete outage"),
+    stories!("mysql-clone", "real MySQL: slow and interrupted clones"),
+    stories!("mysql-outage", "real MySQL: complete outages and a lost majority, ended without approval"),
+    stories!("mysql-recovery", "real MySQL: a shrunken group, a missing member and lost volumes"),
+    stories!("mysql-rejoin", "real MySQL: expelled, errant and stale members"),
+    stories!("mysql-replica", "real MySQL: an external replica follows a failover and an outage"),
+    stories!("mysql-upgrade", "real MySQL from 8.4 to 9: the pause, the approval, a refused downgrade"),
+    stories!("mysql-adopt", "real MySQL: a single server becomes a group, and runs alone again"),
+    stories!("mysql-security", "real MySQL: passwords, TLS, their renewal, and a restore with them"),
+    stories!("mysql-backup", "real MySQL: incremental backups, an export, and partial restores"),
+    stories!("mysql-restore", "real MySQL: refused and interrupted restores"),
+    stories!("mysql-archive", "real MySQL: only archived binary logs are purged, and a gap is reported"),
+    stories!("mysql-pitr", "real MySQL: point-in-time restore across a failover and a storage outage"),
     chaos!("cassandra", "real Cassandra under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("opensearch", "real OpenSearch under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("etcd", "real etcd under 20 minutes of faults: no lost write, and linearizable reads and compare-and-set"),
     chaos!("mongodb", "real MongoDB under 20 minutes of faults: no lost write, and linearizable reads and updates"),
+    chaos!("mysql", "real MySQL under 20 minutes of faults and complete outages: no lost write, and a constant total"),
     Suite {
         name: "chaos-guard",
         tier: Tier::E2e,
@@ -326,6 +343,13 @@ pub(crate) const SUITES: &[Suite] = &[
         about: "MongoDB on Kubernetes: the Helm chart with TLS, power cuts, a restore, and adoption",
         inputs: REAL_AND_PAGES,
         command: ".ci/kubernetes-mongodb",
+    },
+    Suite {
+        name: "kubernetes-mysql",
+        tier: Tier::E2e,
+        about: "MySQL on Kubernetes: the Helm chart with TLS, power cuts, a restore, and adoption",
+        inputs: REAL_AND_PAGES,
+        command: ".ci/kubernetes-mysql",
     },
     Suite {
         name: "kubernetes-cli",
@@ -393,7 +417,8 @@ pub(crate) const SUITES: &[Suite] = &[
         command: "cargo run --release --bin sandbox && cargo run --release --bin sandbox -- --database opensearch && \
                   cargo run --release --bin sandbox -- --database elasticsearch && \
                   cargo run --release --bin sandbox -- --database etcd && \
-                  cargo run --release --bin sandbox -- --database mongodb",
+                  cargo run --release --bin sandbox -- --database mongodb && \
+                  cargo run --release --bin sandbox -- --database mysql",
     },
     Suite {
         name: "pages",

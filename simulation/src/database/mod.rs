@@ -7,6 +7,7 @@ pub(crate) mod cassandra;
 pub mod etcd;
 pub(crate) mod model;
 pub mod mongodb;
+pub mod mysql;
 pub(crate) mod search;
 
 mod client;
@@ -30,6 +31,7 @@ pub static ALL: &[&Entry] = &[
     &search::ELASTICSEARCH,
     &etcd::ENTRY,
     &mongodb::ENTRY,
+    &mysql::ENTRY,
 ];
 
 /// What `sandbox` runs without `--database`.

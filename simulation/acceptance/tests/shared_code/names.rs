@@ -11,7 +11,7 @@ const NAMES: &[&str] = &[
     "opensearch", "elasticsearch", "search", "shard", "_cat/", "_cluster/",
     "etcd", "hashkv", "bbolt",
     "mongo", "pymongo", "oplog", "wiredtiger", "replset",
-    "mysql", "binlog", "innodb",
+    "mysql", "pymysql", "binlog", "innodb", "myisam", "gtid", "group_replication", "server_uuid",
     "postgres", "psql", "pg_",
 ];
 

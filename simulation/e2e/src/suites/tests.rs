@@ -64,6 +64,7 @@ fn prefix_prefers_the_suites_of_the_running_command() {
             "kubernetes-search",
             "kubernetes-etcd",
             "kubernetes-mongodb",
+            "kubernetes-mysql",
             "kubernetes-cli",
             "kubernetes-maintenance"
         ]
