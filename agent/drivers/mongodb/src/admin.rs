@@ -67,7 +67,9 @@ impl AdminDriver for Mongo {
                 }
                 NamedCall::Maintain(name) => self.maintain(name, context.address).await,
                 NamedCall::StageRecovery(recovery) => self.stage_recovery(recovery, context).await,
-                other => Err(AdminError::NoSuchCall(other.to_string())),
+                other @ (NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } | _) => {
+                    Err(AdminError::NoSuchCall(other.to_string()))
+                }
             };
             self.called.notify_one();
             result

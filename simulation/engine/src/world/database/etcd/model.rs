@@ -105,7 +105,9 @@ impl DatabaseModel for Etcd {
             NamedCall::RemoveMember(identity) => world.remove_listed_member(pod, life, local, identity),
             NamedCall::Maintain(name) => world.maintain_etcd(pod, life, local, name),
             NamedCall::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
-            unknown => world.end_admin_call(life, local, Err(format!("the model does not support `{unknown}`"))),
+            unknown @ (NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } | _) => {
+                world.end_admin_call(life, local, Err(format!("the model does not support `{unknown}`")))
+            }
         }
     }
 

@@ -121,7 +121,9 @@ impl DatabaseModel for MongoDb {
             }
             NamedCall::Maintain(name) => world.maintain_replica_set(pod, life, local, name),
             NamedCall::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
-            unknown => world.end_admin_call(life, local, Err(format!("the model does not support `{unknown}`"))),
+            unknown @ (NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } | _) => {
+                world.end_admin_call(life, local, Err(format!("the model does not support `{unknown}`")))
+            }
         }
     }
 
