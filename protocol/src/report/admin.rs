@@ -58,6 +58,7 @@ fn shorten(report: &mut AdminReport) -> bool {
     }
     texts.extend(report.maintenance.iter_mut().map(|maintenance| &mut maintenance.reason));
     texts.extend(report.conditions.values_mut());
+    texts.extend(report.checks.values_mut().flatten());
     let longest = texts.into_iter().max_by_key(|text| text.len());
     let all_are_short = longest.as_ref().is_none_or(|text| text.len() <= SHORT_TEXT);
     if all_are_short && (report.notes.pop().is_some() || report.columns.pop().is_some()) {

@@ -2,6 +2,7 @@
 
 mod bundle;
 mod certificates;
+mod database;
 mod deployment;
 mod sizing;
 #[cfg(test)]
@@ -55,7 +56,7 @@ enum Outcome {
 
 #[derive(Debug, Serialize)]
 struct Check {
-    check: &'static str,
+    check: String,
     #[serde(flatten)]
     outcome: Outcome,
 }
@@ -91,6 +92,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
     let template = Template(&first["spec"]["template"]);
     let state = async { Source::best(cluster, timeout).await?.get::<ClusterState>("/state").await }.await;
     let health = state.as_ref().map_or_else(|error| Outcome::Failed(error.clone()), |s| health(s, &cluster.namespace));
+    let reported = state.as_ref().map(database::checks).unwrap_or_default();
     let state = || state.as_ref().map(|state| &state.document).map_err(|_| "no pilot answered".to_owned());
     let outcomes = [
         ("health", Ok(health)),
@@ -102,7 +104,9 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
         ("certificates", certificates::check(cluster, template, SystemTime::now()).await),
         ("backup", Ok(backup(state().ok(), template))),
     ];
-    Ok(outcomes.map(|(check, outcome)| Check { check, outcome: outcome.unwrap_or_else(Outcome::Skipped) }).into())
+    let checks = outcomes
+        .map(|(check, outcome)| Check { check: check.to_owned(), outcome: outcome.unwrap_or_else(Outcome::Skipped) });
+    Ok(checks.into_iter().chain(reported).collect())
 }
 
 fn health(state: &ClusterState, namespace: &str) -> Outcome {
@@ -137,7 +141,7 @@ fn render(checks: &[Check], paint: Paint) -> String {
             Outcome::Failed(message) => (Tone::Bad, "failed", message),
             Outcome::Skipped(message) => (Tone::Dim, "skipped", message),
         };
-        vec![Cell::plain(check.check), Cell::new(tone, word), Cell::plain(quiet(message))]
+        vec![Cell::plain(quiet(&check.check)), Cell::new(tone, word), Cell::plain(quiet(message))]
     };
     table::render(paint, &["CHECK", "RESULT", "DETAILS"], &checks.iter().map(row).collect::<Vec<_>>())
 }
