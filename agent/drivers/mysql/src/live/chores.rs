@@ -1,0 +1,135 @@
+//! The work that goes on beside the probes for as long as a process runs. Each task has its own connection.
+
+use super::accounts::Accounts;
+use super::certificate::Renewal;
+use super::process::{Duty, Process};
+use super::schema::Findings;
+use super::{Task, figures, read};
+use crate::Mysql;
+use crate::sql::{Connection, SqlError};
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Between two reads of the group's members. An election is noticed within this time.
+const MEMBERS_EVERY: Duration = Duration::from_millis(100);
+/// Between two reads of the Secrets and the metrics.
+const UPKEEP_EVERY: Duration = Duration::from_secs(3);
+/// The shortest time between two inspections of the tables.
+const INSPECT_EVERY: Duration = Duration::from_secs(5);
+/// An inspection is followed by a pause so many times as long, up to [`INSPECT_AT_LEAST_EVERY`].
+const INSPECTION_SHARE: u32 = 100;
+const INSPECT_AT_LEAST_EVERY: Duration = Duration::from_secs(600);
+const INSPECT_WITHIN: Duration = Duration::from_secs(600);
+const PURGE_EVERY: Duration = Duration::from_secs(60);
+const RECONNECT_EVERY: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Clone, Copy)]
+enum Chore {
+    WatchMembers,
+    Upkeep,
+    Inspect,
+}
+
+pub(super) fn start(mysql: &Mysql, process: &Arc<Process>) -> Vec<Task> {
+    let mut tasks = vec![Task::spawn(purge(mysql.clone(), process.clone()))];
+    for chore in [Chore::WatchMembers, Chore::Upkeep, Chore::Inspect] {
+        tasks.push(Task::spawn(repeat(chore, mysql.clone(), process.clone())));
+    }
+    tasks
+}
+
+async fn repeat(chore: Chore, mysql: Mysql, process: Arc<Process>) {
+    loop {
+        let Err(error) = run(chore, &mysql, &process).await;
+        tracing::debug!(%error, ?chore, "background work is interrupted");
+        sleep(RECONNECT_EVERY).await;
+    }
+}
+
+async fn run(chore: Chore, mysql: &Mysql, process: &Process) -> Result<Infallible, SqlError> {
+    let mut connection = mysql.access.local().await?;
+    match chore {
+        Chore::WatchMembers => watch_members(mysql, &mut connection).await,
+        Chore::Upkeep => keep_up(mysql, process, &mut connection).await,
+        Chore::Inspect => inspect(mysql, process, &mut connection).await,
+    }
+}
+
+/// Wakes the probe when a member's state or role changes. That is far cheaper than probing as often.
+async fn watch_members(mysql: &Mysql, connection: &mut Connection) -> Result<Infallible, SqlError> {
+    let mut last = Vec::new();
+    loop {
+        let members = read::members(connection).await?;
+        if members != last {
+            mysql.live.changed.notify_one();
+            last = members;
+        }
+        sleep(MEMBERS_EVERY).await;
+    }
+}
+
+async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) -> Result<Infallible, SqlError> {
+    let mut renewal = Renewal::default();
+    let mut accounts = Accounts::default();
+    loop {
+        let figures = match figures::read(connection).await {
+            Err(error) if connection.is_broken() => return Err(error),
+            figures => figures.unwrap_or_default(),
+        };
+        process.facts().figures = figures;
+        if let Some(secret) = &mysql.access.tls {
+            let followed = renewal.follow(secret, connection).await;
+            let problem = followed.err().map(|error| format!("the server keeps its last certificate: {error}"));
+            record(process, "tls", problem);
+        }
+        let duty = process.facts().duty;
+        let followed = accounts.follow(mysql, duty, connection).await;
+        record(process, "accounts", followed.err().map(|error| error.to_string()));
+        sleep(UPKEEP_EVERY).await;
+    }
+}
+
+/// Keeps a problem for `pilot doctor`, and logs it once.
+fn record(process: &Process, check: &'static str, problem: Option<String>) {
+    let mut facts = process.facts();
+    let Some(problem) = problem else {
+        facts.problems.remove(check);
+        return;
+    };
+    if facts.problems.get(check) != Some(&problem) {
+        tracing::warn!(check, "{problem}");
+        facts.problems.insert(check, problem);
+    }
+}
+
+async fn inspect(mysql: &Mysql, process: &Process, connection: &mut Connection) -> Result<Infallible, SqlError> {
+    connection.set_deadline(INSPECT_WITHIN);
+    loop {
+        let began = Instant::now();
+        let duty = process.facts().duty;
+        // Only the primary reports its findings.
+        let findings = if duty == Duty::Reads { None } else { Some(Findings::read(connection).await?) };
+        let previous = std::mem::replace(&mut process.facts().findings, findings.clone());
+        if let Some(findings) = findings
+            && previous.as_ref() != Some(&findings)
+        {
+            findings.log();
+            mysql.live.changed.notify_one();
+        }
+        let size = figures::data_size(connection).await?;
+        process.facts().data_size = size;
+        sleep(began.elapsed().saturating_mul(INSPECTION_SHARE).clamp(INSPECT_EVERY, INSPECT_AT_LEAST_EVERY)).await;
+    }
+}
+
+async fn purge(mysql: Mysql, process: Arc<Process>) {
+    loop {
+        sleep(PURGE_EVERY).await;
+        let duty = process.facts().duty;
+        if duty != Duty::None {
+            crate::archive::purge(&mysql).await;
+        }
+    }
+}

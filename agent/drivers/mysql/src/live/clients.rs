@@ -1,0 +1,76 @@
+//! Disconnects clients, so that they connect again through the Service and reach the new primary.
+
+use crate::access::{Access, REPLICATION_USER};
+use crate::sql::{Connection, SqlError, literal};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// For how long a former primary disconnects the clients that try to write.
+const WATCH_FOR: Duration = Duration::from_secs(600);
+const CHECK_EVERY: Duration = Duration::from_millis(100);
+const RETRY_EVERY: Duration = Duration::from_secs(1);
+/// `ER_NO_SUCH_THREAD`: the client has disconnected by itself.
+const NO_SUCH_THREAD: u16 = 1094;
+
+/// Error 1290 is the refusal of a write on a read-only server.
+const REFUSED_WRITES: &str =
+    "SELECT SUM_ERROR_RAISED FROM performance_schema.events_errors_summary_global_by_error WHERE ERROR_NUMBER = 1290";
+const HAS_TRIED_TO_WRITE: &str = "THREAD_ID IN (SELECT THREAD_ID FROM \
+    performance_schema.events_errors_summary_by_thread_by_error WHERE ERROR_NUMBER = 1290 AND SUM_ERROR_RAISED > 0)";
+
+/// Closes the connections of all clients, including administrators, which `offline_mode` spares.
+pub(super) async fn disconnect(connection: &mut Connection) -> Result<(), SqlError> {
+    disconnect_if(connection, "TRUE").await
+}
+
+/// Disconnects the clients of a server that is no longer the primary.
+///
+/// The Service leads here for a moment longer, and a pool would keep such a connection for ever. So a client that connects later is
+/// disconnected once a write of it is refused.
+pub(super) async fn follow_demotion(access: Access) {
+    let until = Instant::now() + WATCH_FOR;
+    let mut has_disconnected = false;
+    while Instant::now() < until {
+        if let Err(error) = watch(&access, &mut has_disconnected, until).await {
+            tracing::debug!(%error, "cannot disconnect the former primary's clients");
+            sleep(RETRY_EVERY).await;
+        }
+    }
+}
+
+async fn watch(access: &Access, has_disconnected: &mut bool, until: Instant) -> Result<(), SqlError> {
+    let mut connection = access.local().await?;
+    if !*has_disconnected {
+        disconnect(&mut connection).await?;
+        *has_disconnected = true;
+        tracing::info!("the server is no longer the primary, and its clients were disconnected");
+    }
+    let mut handled = None;
+    while Instant::now() < until {
+        sleep(CHECK_EVERY).await;
+        let refused = connection.value(REFUSED_WRITES).await?;
+        if refused != handled {
+            disconnect_if(&mut connection, HAS_TRIED_TO_WRITE).await?;
+            handled = refused;
+        }
+    }
+    connection.close().await;
+    Ok(())
+}
+
+/// Sessions over the socket did not come through a Service, and are kept like those of pilots and members.
+async fn disconnect_if(connection: &mut Connection, condition: &str) -> Result<(), SqlError> {
+    let query = format!(
+        "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS') \
+         AND PROCESSLIST_USER NOT IN (SUBSTRING_INDEX(CURRENT_USER(), '@', 1), {}) AND {condition}",
+        literal(REPLICATION_USER)
+    );
+    let ids: Vec<u64> = connection.rows(&query).await?.iter().filter_map(|row| row.number(0)).collect();
+    for id in ids {
+        match connection.execute(&format!("KILL CONNECTION {id}")).await {
+            Err(error) if error.code() == Some(NO_SUCH_THREAD) => {}
+            killed => killed?,
+        }
+    }
+    Ok(())
+}

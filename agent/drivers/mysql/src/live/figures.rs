@@ -1,0 +1,103 @@
+//! The server's metrics, and the size of its data.
+
+use crate::sql::{Connection, SqlError};
+use driver_core::{Figure, FigureKind};
+use std::collections::BTreeMap;
+use steps::database::mysql::observe::Observation;
+
+const STATUS: &str = "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME IN \
+    ('Threads_connected', 'Threads_running', 'Questions', 'Slow_queries', 'Innodb_buffer_pool_bytes_data') \
+    UNION ALL SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_variables WHERE VARIABLE_NAME IN \
+    ('max_connections', 'innodb_buffer_pool_size')";
+const DATA_SIZE: &str = "SELECT SUM(FILE_SIZE) FROM information_schema.INNODB_TABLESPACES";
+
+/// A variable of the server, and its figure's name, kind, unit and help.
+type Exported = (&'static str, &'static str, FigureKind, &'static str, &'static str);
+
+const EXPORTED: [Exported; 7] = [
+    ("Threads_connected", "mysql_connections", FigureKind::Gauge, "", "Open connections."),
+    ("max_connections", "mysql_max_connections", FigureKind::Gauge, "", "The limit of open connections."),
+    ("Threads_running", "mysql_threads_running", FigureKind::Gauge, "", "Threads that are not sleeping."),
+    ("Questions", "mysql_queries", FigureKind::Counter, "", "Statements from clients and pilots."),
+    ("Slow_queries", "mysql_slow_queries", FigureKind::Counter, "", "Statements that exceeded long_query_time."),
+    (
+        "Innodb_buffer_pool_bytes_data",
+        "mysql_buffer_pool_used_bytes",
+        FigureKind::Gauge,
+        "bytes",
+        "The used part of InnoDB's buffer pool.",
+    ),
+    (
+        "innodb_buffer_pool_size",
+        "mysql_buffer_pool_size_bytes",
+        FigureKind::Gauge,
+        "bytes",
+        "The size of InnoDB's buffer pool.",
+    ),
+];
+
+/// The figures that a probe does not read.
+pub(super) async fn read(connection: &mut Connection) -> Result<Vec<Figure>, SqlError> {
+    let rows = connection.rows(STATUS).await?;
+    let values = rows.iter().filter_map(|row| Some((row.text(0), row.number(1)?))).collect();
+    let mut figures = exported(&values);
+    let logs: u64 = connection.rows("SHOW BINARY LOGS").await?.iter().filter_map(|row| row.number(1)).sum();
+    figures.push(gauge("mysql_binary_log_bytes", "bytes", "The size of the binary logs on the volume.", logs as f64));
+    Ok(figures)
+}
+
+/// The size of InnoDB's files. The server inspects each of them for this.
+pub(super) async fn data_size(connection: &mut Connection) -> Result<Option<u64>, SqlError> {
+    Ok(connection.row(DATA_SIZE).await?.and_then(|row| row.number(0)))
+}
+
+/// The figures that follow from a probe.
+pub(super) fn of_probe(seen: &Observation) -> Vec<Figure> {
+    let online = if seen.has_majority() { seen.view.online().count() } else { 0 };
+    let help = "ONLINE members of this member's group, or 0 if it is in no group with a majority.";
+    let mut figures = vec![gauge("mysql_group_members_online", "", help, online as f64)];
+    if seen.has_majority() {
+        let help = "Transactions that the member has received and not applied.";
+        figures.push(gauge("mysql_applier_queue_transactions", "", help, seen.backlog as f64));
+        let help = "The age of the oldest transaction that the member is applying.";
+        let delay = seen.delay.unwrap_or_default().as_secs_f64();
+        figures.push(gauge("mysql_replication_lag_seconds", "seconds", help, delay));
+    }
+    figures
+}
+
+pub(super) fn of_unsupported_tables(count: usize) -> Figure {
+    gauge("mysql_unsupported_tables", "", "Tables that Group Replication cannot take.", count as f64)
+}
+
+fn gauge(name: &'static str, unit: &'static str, help: &'static str, value: f64) -> Figure {
+    Figure { name, unit, kind: FigureKind::Gauge, help, label: "", parts: vec![("", value)] }
+}
+
+fn exported(values: &BTreeMap<&str, u64>) -> Vec<Figure> {
+    let figure = |(variable, name, kind, unit, help): Exported| {
+        let value = *values.get(variable)?;
+        Some(Figure { kind, ..gauge(name, unit, help, value as f64) })
+    };
+    EXPORTED.into_iter().filter_map(figure).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_exported_variable_is_queried() {
+        for (variable, ..) in EXPORTED {
+            assert!(STATUS.contains(&format!("'{variable}'")), "{variable}");
+        }
+    }
+
+    #[test]
+    fn variable_without_a_value_has_no_figure() {
+        let figures = exported(&BTreeMap::from([("Questions", 7)]));
+        let [figure] = figures.as_slice() else { panic!("{figures:?}") };
+        assert_eq!((figure.name, figure.kind), ("mysql_queries", FigureKind::Counter));
+        assert_eq!(figure.parts, [("", 7.0)]);
+    }
+}

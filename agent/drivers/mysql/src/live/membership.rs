@@ -1,0 +1,248 @@
+//! The steps that change the server's membership: those that a member takes by itself, and those of a regroup.
+//!
+//! One runs at a time. Each reads the ledger and the server again, because the probe that led to it is older.
+
+use super::notes::{self, Notes};
+use super::process::{Clients, Process};
+use super::read::{self, Server};
+use super::{LiveError, accounts, peers, replication, schema};
+use crate::Mysql;
+use crate::sql::{Connection, Endpoint};
+use protocol::regroup::Group;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use steps::database::mysql::group::GroupName;
+use steps::database::mysql::gtid::GtidSet;
+use steps::database::mysql::join::{self, Admission, Obstacle};
+use steps::database::mysql::regroup::{self, Ledger};
+use steps::database::mysql::view::State;
+use tokio::time::{sleep, timeout};
+
+/// The pause after a step that waits for the peers.
+const RETRY_SOON: Duration = Duration::from_millis(300);
+/// The pause after a step that has failed or was refused.
+const RETRY_LATER: Duration = Duration::from_secs(3);
+/// For how long a new group stays closed to clients while its accounts are set up.
+const ACCOUNTS_WITHIN: Duration = Duration::from_secs(10);
+
+/// What a member does without a command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Step {
+    /// Stop replication, unless the server's group has changed since it was seen in this one.
+    Leave(Option<GroupName>),
+    Join,
+    /// Compare the holdings with the peers' again.
+    Compare,
+    /// Let an adopted server take writes outside any group.
+    ServeAlone,
+}
+
+/// The steps of one process.
+#[derive(Clone)]
+pub(super) struct Membership {
+    pub(super) mysql: Mysql,
+    pub(super) process: Arc<Process>,
+}
+
+impl Membership {
+    /// Takes the step, and pauses until the next may follow. `endpoints` are those of the peers that answer.
+    pub(super) async fn take(self, step: Step, endpoints: BTreeSet<Endpoint>) {
+        let pause = match self.try_step(step, &endpoints).await {
+            Ok(pause) => pause,
+            Err(error) => {
+                let why = error.to_string();
+                let previous = self.process.facts().waiting.replace(why.clone());
+                if previous != Some(why) {
+                    tracing::warn!(%error, ?step, "a change of the server's membership has failed, and will be repeated");
+                }
+                RETRY_LATER
+            }
+        };
+        self.mysql.live.changed.notify_one();
+        sleep(pause).await;
+    }
+
+    async fn try_step(&self, step: Step, endpoints: &BTreeSet<Endpoint>) -> Result<Duration, LiveError> {
+        let _turn = self.process.membership.lock().await;
+        let notes = self.mysql.on_volume(Notes::read).await?;
+        let mut connection = replication::connect(&self.mysql.access).await?;
+        let server = Server::read_without_statistics(&mut connection).await?;
+        let is_outside = server.state() == State::Offline && !notes.has_left;
+        let mut pause = Duration::ZERO;
+        match step {
+            Step::Leave(group) if group == server.peer.view.group && server.state() != State::Offline => {
+                tracing::info!(state = server.state().name(), "stopping Group Replication, to join the group again");
+                self.stop(&mut connection).await?;
+            }
+            Step::Join if is_outside => pause = self.join(&mut connection, &server, notes.ledger, endpoints).await?,
+            Step::Compare if is_outside => {
+                let executed = read::executed(&mut connection).await?;
+                let peers = peers::read_with_sets(&self.mysql, server.peer.id, endpoints).await;
+                if let Some(holdings) = &mut self.process.facts().holdings {
+                    *holdings = regroup::holdings(holdings.generation, &executed, &peers);
+                }
+                pause = RETRY_SOON;
+            }
+            Step::ServeAlone if is_outside && notes.is_untouched => {
+                connection.execute("SET GLOBAL read_only = OFF, GLOBAL offline_mode = OFF").await?;
+            }
+            Step::Leave(_) | Step::Join | Step::Compare | Step::ServeAlone => {}
+        }
+        connection.close().await;
+        Ok(pause)
+    }
+
+    async fn stop(&self, connection: &mut Connection) -> Result<(), LiveError> {
+        let _change = self.process.begin_change(Clients::KeptOut);
+        Ok(replication::stop(connection).await?)
+    }
+
+    /// The server's GTID set, with everything that it has received.
+    async fn drain(&self, connection: &mut Connection) -> Result<GtidSet, LiveError> {
+        let is_drained = self.process.facts().is_drained;
+        if is_drained {
+            return Ok(read::executed(connection).await?);
+        }
+        self.process.facts().waiting = Some("applying its backlog".to_owned());
+        let executed = replication::apply_backlog(connection).await?;
+        let mut facts = self.process.facts();
+        facts.is_drained = true;
+        facts.waiting = None;
+        Ok(executed)
+    }
+
+    async fn join(
+        &self,
+        connection: &mut Connection,
+        server: &Server,
+        mut ledger: Ledger,
+        endpoints: &BTreeSet<Endpoint>,
+    ) -> Result<Duration, LiveError> {
+        let executed = self.drain(connection).await?;
+        let peers = peers::read_with_sets(&self.mysql, server.peer.id, endpoints).await;
+        let (group, seeds) = match join::admission(server.peer.id, &executed, ledger.floor(), &peers) {
+            Admission::Join { group, seeds } => (group, seeds),
+            Admission::Refused(obstacle) => {
+                self.hold(obstacle);
+                return Ok(RETRY_LATER);
+            }
+            Admission::Wait(why) => {
+                self.process.facts().waiting = Some(why.to_owned());
+                return Ok(RETRY_SOON);
+            }
+            _ => return Ok(RETRY_LATER),
+        };
+        accounts::catch_up(&self.mysql).await?;
+        let account = self.mysql.access.replication()?;
+        let _change = self.process.begin_change(Clients::Allowed);
+        ledger.last = Some(group.group());
+        self.record_start(ledger).await?;
+        tracing::info!(%group, "joining the group");
+        replication::join(connection, &account, group, &seeds).await?;
+        self.process.facts().waiting = None;
+        Ok(Duration::ZERO)
+    }
+
+    fn hold(&self, obstacle: Obstacle) {
+        let mut facts = self.process.facts();
+        if facts.obstacle.as_ref() == Some(&obstacle) {
+            return;
+        }
+        if let Obstacle::Errant(extra) = &obstacle {
+            tracing::warn!(transactions = %extra, "the member has errant transactions, and stays outside the group");
+        } else {
+            tracing::warn!("the group has purged binary logs that the member needs");
+        }
+        facts.obstacle = Some(obstacle);
+    }
+
+    /// Persists the group that replication is about to be started in.
+    async fn record_start(&self, ledger: Ledger) -> Result<(), LiveError> {
+        self.mysql.on_volume(move |files| notes::write_ledger(files, ledger)).await?;
+        let mut facts = self.process.facts();
+        facts.holdings = None;
+        facts.failure = None;
+        facts.obstacle = None;
+        Ok(())
+    }
+
+    /// [`NamedCall::PrepareRegroup`](protocol::named_call::NamedCall::PrepareRegroup).
+    pub(super) async fn prepare(&self, generation: u32) -> Result<(), LiveError> {
+        let _turn = self.process.membership.lock().await;
+        let notes = self.mysql.on_volume(Notes::read).await?;
+        let Some(ledger) = notes.ledger.prepare(generation) else { return Ok(()) };
+        if notes.is_untouched && self.mysql.adopted {
+            self.require_supported_tables().await?;
+        }
+        {
+            let mut facts = self.process.facts();
+            facts.holdings.take_if(|holdings| holdings.generation != generation);
+            if ledger != notes.ledger {
+                facts.failure = None;
+            }
+        }
+        let result = self.promise_and_stop(ledger).await;
+        let mut facts = self.process.facts();
+        facts.failure = result.as_ref().err().map(ToString::to_string);
+        facts.holdings = result.as_ref().ok().map(|executed| regroup::holdings(generation, executed, &[]));
+        result.map(drop)
+    }
+
+    async fn promise_and_stop(&self, ledger: Ledger) -> Result<GtidSet, LiveError> {
+        self.mysql.on_volume(move |files| notes::write_ledger(files, ledger)).await?;
+        let mut connection = replication::connect(&self.mysql.access).await?;
+        // A server that looks stopped may still be running a start that an earlier pilot requested.
+        self.stop(&mut connection).await?;
+        let executed = self.drain(&mut connection).await?;
+        connection.close().await;
+        Ok(executed)
+    }
+
+    /// A table may have been created since the last inspection.
+    async fn require_supported_tables(&self) -> Result<(), LiveError> {
+        let mut connection = replication::connect(&self.mysql.access).await?;
+        let findings = schema::Findings::read(&mut connection).await?;
+        connection.close().await;
+        let first = findings.tables.first().cloned();
+        self.process.facts().findings = Some(findings);
+        match first {
+            Some(table) => {
+                Err(LiveError::Refused(format!("Group Replication cannot take {table}: run `pilot doctor`")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// [`NamedCall::StartGroup`](protocol::named_call::NamedCall::StartGroup).
+    pub(super) async fn start_group(&self, group: Group, digest: &str) -> Result<(), LiveError> {
+        let _turn = self.process.membership.lock().await;
+        let notes = self.mysql.on_volume(Notes::read).await?;
+        let mut connection = replication::connect(&self.mysql.access).await?;
+        let executed = read::executed(&mut connection).await?;
+        if let Some(holdings) = &mut self.process.facts().holdings
+            && holdings.digest != executed.digest()
+        {
+            *holdings = regroup::holdings(holdings.generation, &executed, &[]);
+        }
+        let Some(ledger) = notes.ledger.start(group, digest, &executed)? else { return Ok(()) };
+        let account = self.mysql.access.replication()?;
+        let name = GroupName::of(group);
+        let _change = self.process.begin_change(Clients::KeptOut);
+        self.record_start(ledger).await?;
+        tracing::info!(group = %name, "bootstrapping the group");
+        replication::bootstrap(&mut connection, &account, name).await?;
+        self.process.facts().waiting = None;
+        // A ready cluster must accept the application's login. If this fails, the chores repeat and report it.
+        let _ = timeout(ACCOUNTS_WITHIN, self.set_up_accounts(&mut connection)).await;
+        connection.close().await;
+        Ok(())
+    }
+
+    async fn set_up_accounts(&self, connection: &mut Connection) -> Result<(), LiveError> {
+        while !Server::read_without_statistics(connection).await?.is_writable {
+            sleep(RETRY_SOON).await;
+        }
+        accounts::apply(&self.mysql, &accounts::Secrets::read(&self.mysql)?).await
+    }
+}

@@ -1,0 +1,117 @@
+//! The running server: its probe, its membership of the group, and the work that the pilot does beside both.
+//!
+//! A probe only reads, and opens or closes the server to clients. Whatever can take long runs in a task of its own.
+
+mod accounts;
+mod admin;
+mod certificate;
+mod chores;
+mod clients;
+mod figures;
+pub(crate) mod local_account;
+mod membership;
+mod notes;
+pub(crate) mod peers;
+mod probe;
+mod process;
+pub(crate) mod read;
+pub(crate) mod replication;
+mod schema;
+
+use crate::Mysql;
+use crate::sql::SqlError;
+use driver_core::{Figure, member};
+use process::Process;
+use protocol::admin::AdminReport;
+use protocol::regroup::Peer as Pod;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use steps::database::mysql::regroup::StartRefused;
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+/// What the driver knows about the running server.
+#[derive(Default)]
+pub(crate) struct Live {
+    watched: tokio::sync::Mutex<Option<probe::Watched>>,
+    shared: Mutex<Shared>,
+    /// Wakes the probe.
+    changed: Notify,
+}
+
+/// What probes and admin calls share.
+#[derive(Default)]
+struct Shared {
+    report: AdminReport,
+    figures: Vec<Figure>,
+    early_probe: Option<Instant>,
+    /// The other pods, as gossip shows them.
+    pods: Vec<Pod>,
+    process: Option<Arc<Process>>,
+}
+
+/// Why a probe or a step has failed.
+#[derive(Debug, thiserror::Error)]
+enum LiveError {
+    #[error(transparent)]
+    Sql(#[from] SqlError),
+    #[error("cannot use the notes on the volume: {0}")]
+    Volume(#[from] io::Error),
+    #[error(transparent)]
+    Start(#[from] StartRefused),
+    /// The message names the problem and its remedy.
+    #[error("{0}")]
+    Refused(String),
+}
+
+/// A background task that ends when this is dropped.
+struct Task(JoinHandle<()>);
+
+impl Task {
+    fn spawn(work: impl Future<Output = ()> + Send + 'static) -> Self {
+        Self(tokio::spawn(work))
+    }
+
+    fn is_running(&self) -> bool {
+        !self.0.is_finished()
+    }
+}
+
+impl Drop for Task {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Live {
+    fn shared(&self) -> MutexGuard<'_, Shared> {
+        lock(&self.shared)
+    }
+}
+
+impl Mysql {
+    /// Completes when a probe is likely to find something new.
+    pub(crate) async fn next_probe(&self) {
+        let early = self.live.shared().early_probe;
+        member::next_probe(early, &self.live.changed).await;
+    }
+
+    /// Forgets the process, and ends its tasks. The next container may give its process the same ID.
+    pub(crate) fn process_has_ended(&self) {
+        if let Ok(mut watched) = self.live.watched.try_lock() {
+            *watched = None;
+        }
+        let mut shared = self.live.shared();
+        let pods = std::mem::take(&mut shared.pods);
+        *shared = Shared { pods, ..Shared::default() };
+    }
+
+    pub(crate) fn last_figures(&self) -> Vec<Figure> {
+        self.live.shared().figures.clone()
+    }
+}

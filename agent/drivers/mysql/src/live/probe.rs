@@ -1,0 +1,288 @@
+//! Probes the server, opens or closes it to clients, and starts the step that follows from its state.
+
+use super::membership::{Membership, Step};
+use super::notes::Notes;
+use super::peers::{self, Peers};
+use super::process::{Duty, Facts, Process};
+use super::read::{self, Server};
+use super::{LiveError, Task, chores, clients, figures};
+use crate::Mysql;
+use crate::sql::{Connection, SqlError};
+use crate::volume::{Files, GROUP, JOIN, identity};
+use driver_core::{Driver, Look};
+use protocol::admin::{AdminReport, MemberRole};
+use protocol::database::{DatabasePhase, DatabaseState};
+use protocol::launcher::ProcessState;
+use std::sync::Arc;
+use std::time::Duration;
+use steps::database::mysql::join::{self, Course, Obstacle};
+use steps::database::mysql::observe::Observation;
+use steps::database::mysql::view::State;
+use tokio::time::{Instant, timeout};
+
+/// The limit for each statement of a probe.
+const ANSWER_WITHIN: Duration = Duration::from_secs(4);
+/// For how long a probe waits for a majority to confirm the primary.
+const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
+const CONFIRM_EVERY: Duration = Duration::from_millis(30);
+/// Between two probes while the coordinator is likely to be waiting for this member.
+const BUSY_PROBE_EVERY: Duration = Duration::from_millis(200);
+
+/// The process that is being probed.
+pub(super) struct Watched {
+    pid: u32,
+    process: Arc<Process>,
+    connection: Option<Connection>,
+    peers: Peers,
+    has_served: bool,
+    was_primary: bool,
+    step: Option<Task>,
+    demotion: Option<Task>,
+    _chores: Vec<Task>,
+}
+
+impl Watched {
+    fn new(mysql: &Mysql, pid: u32) -> Self {
+        let process = Arc::new(Process::default());
+        mysql.live.shared().process = Some(process.clone());
+        Self {
+            pid,
+            _chores: chores::start(mysql, &process),
+            process,
+            connection: None,
+            peers: Peers::default(),
+            has_served: false,
+            was_primary: false,
+            step: None,
+            demotion: None,
+        }
+    }
+
+    async fn observe(&mut self, mysql: &Mysql) -> Result<Observation, LiveError> {
+        let mut connection = match self.connection.take() {
+            Some(connection) => connection,
+            None => mysql.access.local().await?,
+        };
+        connection.set_deadline(ANSWER_WITHIN);
+        let before = self.process.facts().changes;
+        let server = if before.is_running() {
+            Server::read_without_statistics(&mut connection).await?
+        } else {
+            Server::read(&mut connection).await?
+        };
+        let notes = mysql.on_volume(Notes::read).await?;
+        let facts = self.process.facts().clone();
+        let mut seen = observation(&server, notes, &facts, mysql.adopted);
+        if server.state().votes() && !seen.claims_primary() {
+            seen.delay = read::delay(&mut connection).await?;
+        }
+        self.add_peers(mysql, &server, &mut seen).await;
+        if let Some(group) = seen.view.group
+            && server.state() == State::Online
+            && !notes.has_been_online
+        {
+            mysql.on_volume(move |files| files.write_note(GROUP, &group.to_string())).await?;
+            seen.is_new = false;
+        }
+        // A decommission closes the server itself, and a step opens one that serves alone, because that must not overlap a regroup.
+        if !notes.has_left && !seen.is_standalone {
+            admit_clients(&self.process, &mut connection, &mut seen).await?;
+        }
+        self.connection = Some(connection);
+        seen.is_changing |= self.process.facts().changes.overlap(before);
+        self.follow_role(mysql, &server, &seen);
+        Ok(seen)
+    }
+
+    /// Only a primary that the last answers do not confirm waits for new ones.
+    async fn add_peers(&mut self, mysql: &Mysql, server: &Server, seen: &mut Observation) {
+        let endpoints = peers::endpoints(&mysql.live.shared().pods, &server.peer);
+        let deadline = Instant::now() + CONFIRM_WITHIN;
+        loop {
+            self.peers.request(mysql, &endpoints);
+            seen.peers = self.peers.recent(seen.id);
+            let is_open_question = seen.claims_primary() && seen.has_majority() && !seen.is_confirmed_primary();
+            if !is_open_question || Instant::now() >= deadline {
+                return;
+            }
+            self.peers.wait(CONFIRM_EVERY).await;
+        }
+    }
+
+    fn follow_role(&mut self, mysql: &Mysql, server: &Server, seen: &Observation) {
+        let is_primary = seen.claims_primary() && seen.has_majority();
+        if is_primary {
+            self.demotion = None;
+        } else if self.was_primary {
+            self.demotion = Some(Task::spawn(clients::follow_demotion(mysql.access.clone())));
+        }
+        self.was_primary = is_primary;
+        let takes_writes = server.is_writable && (seen.is_standalone || seen.is_confirmed_primary());
+        let mut facts = self.process.facts();
+        facts.duty = match (seen.may_serve() && seen.is_open, takes_writes) {
+            (false, _) => Duty::None,
+            (true, false) => Duty::Reads,
+            (true, true) => Duty::Writes,
+        };
+        // Replication may have been started by hand.
+        if server.state().votes() && !seen.is_changing {
+            facts.is_drained = false;
+            facts.holdings = None;
+            facts.obstacle = None;
+        }
+    }
+
+    fn take_step(&mut self, mysql: &Mysql, seen: &Observation) {
+        let step = next_step(seen);
+        if step != Some(Step::Join) {
+            // Without a group there is nothing to clone, and its data may be the best that is left.
+            self.process.facts().obstacle.take_if(|obstacle| *obstacle == Obstacle::Stale);
+        }
+        if let Some(step) = step
+            && !self.step.as_ref().is_some_and(Task::is_running)
+        {
+            let membership = Membership { mysql: mysql.clone(), process: self.process.clone() };
+            self.step = Some(Task::spawn(membership.take(step, self.peers.answering())));
+        }
+    }
+}
+
+async fn admit_clients(process: &Process, connection: &mut Connection, seen: &mut Observation) -> Result<(), SqlError> {
+    let may_serve = seen.may_serve() && !process.facts().changes.keep_clients_out();
+    if may_serve == seen.is_open {
+        return Ok(());
+    }
+    let mode = if may_serve { "OFF" } else { "ON" };
+    connection.execute(&format!("SET GLOBAL offline_mode = {mode}")).await?;
+    seen.is_open = may_serve;
+    Ok(())
+}
+
+/// What the server, the volume and the background tasks say, without the peers.
+fn observation(server: &Server, notes: Notes, facts: &Facts, is_adopted: bool) -> Observation {
+    let is_offline = server.state() == State::Offline;
+    let mut seen = Observation::new(server.peer.id, server.peer.view.clone());
+    seen.version = Some(server.version.clone());
+    seen.is_open = server.is_open;
+    seen.backlog = server.peer.backlog;
+    seen.ledger = notes.ledger;
+    seen.is_new = notes.is_new;
+    seen.has_left = notes.has_left && !server.state().votes();
+    seen.is_standalone = is_adopted && notes.is_untouched && is_offline;
+    seen.waiting.clone_from(&facts.waiting);
+    seen.failure.clone_from(&facts.failure);
+    if is_offline {
+        seen.obstacle.clone_from(&facts.obstacle);
+        seen.holdings.clone_from(&facts.holdings);
+    }
+    if seen.is_standalone {
+        match &facts.findings {
+            Some(findings) => seen.unsupported_tables.clone_from(&findings.tables),
+            // No regroup may begin before the tables are inspected.
+            None => seen.is_changing = true,
+        }
+    }
+    seen
+}
+
+fn next_step(seen: &Observation) -> Option<Step> {
+    if seen.has_left {
+        return None;
+    }
+    if seen.is_standalone {
+        return if seen.is_open { None } else { Some(Step::ServeAlone) };
+    }
+    match join::course(seen.id, &seen.view, seen.ledger.floor(), &seen.peers) {
+        Course::Leave => Some(Step::Leave(seen.view.group)),
+        Course::Prepare => Some(Step::Join),
+        Course::Wait if seen.holdings.is_some() => Some(Step::Compare),
+        Course::Stay | Course::Wait | _ => None,
+    }
+}
+
+impl Mysql {
+    pub(crate) async fn look(&self, look: Look<'_>) -> DatabaseState {
+        let (ProcessState::Running { pid, .. } | ProcessState::Draining { pid } | ProcessState::Stopping { pid }) =
+            *look.process
+        else {
+            return self.stopped();
+        };
+        let mut watched = self.live.watched.lock().await;
+        watched.take_if(|watched| watched.pid != pid);
+        let watched = watched.get_or_insert_with(|| Watched::new(self, pid));
+        let probed = timeout(look.deadline, watched.observe(self)).await;
+        let mut state = match probed.unwrap_or(Err(LiveError::Sql(SqlError::TimedOut))) {
+            Ok(seen) => {
+                if matches!(look.process, ProcessState::Running { .. }) {
+                    watched.take_step(self, &seen);
+                }
+                self.publish(&seen, &watched.process)
+            }
+            Err(error) => {
+                watched.process.facts().duty = Duty::None;
+                self.publish_silence(&error, watched.has_served).await
+            }
+        };
+        state.disk = self.files.disk();
+        watched.has_served |= state.phase == DatabasePhase::Serving;
+        state
+    }
+
+    fn publish(&self, seen: &Observation, process: &Process) -> DatabaseState {
+        let facts = process.facts();
+        let mut state = seen.state();
+        let mut report = seen.report();
+        let mut figures = figures::of_probe(seen);
+        figures.extend(facts.figures.iter().cloned());
+        state.load = facts.data_size;
+        if let Some(findings) = &facts.findings
+            && report.role == Some(MemberRole::Primary)
+        {
+            report.checks = findings.checks();
+            figures.push(figures::of_unsupported_tables(findings.tables.len()));
+        }
+        for (check, problem) in &facts.problems {
+            report.checks.insert((*check).to_owned(), Some(problem.clone()));
+        }
+        let is_settled = state.phase == DatabasePhase::Serving && report.role.is_some();
+        let is_held = seen.has_left || seen.obstacle.is_some();
+        let mut shared = self.live.shared();
+        shared.early_probe = if is_settled || is_held { None } else { Some(Instant::now() + BUSY_PROBE_EVERY) };
+        shared.report = report;
+        shared.figures = figures;
+        state
+    }
+
+    /// Reports a server that does not answer, which may be because its data is still being initialized or cloned.
+    async fn publish_silence(&self, error: &LiveError, has_served: bool) -> DatabaseState {
+        tracing::debug!(%error, "cannot probe MySQL");
+        let phase = if has_served { DatabasePhase::Unresponsive } else { DatabasePhase::Starting };
+        let mut state = DatabaseState::bare(phase);
+        let mut report = AdminReport::default();
+        if !matches!(error, LiveError::Sql(SqlError::Unreachable(_) | SqlError::TimedOut)) {
+            report.notes.push(error.to_string());
+        }
+        if !has_served {
+            report.notes.extend(self.progress().map(|progress| progress.to_string()));
+            if let Ok(Some(member)) = self.on_volume(joining_member).await {
+                state.phase = DatabasePhase::Joining;
+                state.identity = Some(identity(&member));
+                report.role = Some(MemberRole::Learner);
+            }
+        }
+        let mut shared = self.live.shared();
+        shared.report = report;
+        shared.figures.clear();
+        shared.early_probe = Some(Instant::now() + BUSY_PROBE_EVERY);
+        state
+    }
+}
+
+/// The `server_uuid` of a member that is cloning, or has cloned and never been `ONLINE`.
+fn joining_member(files: &Files) -> std::io::Result<Option<String>> {
+    let is_cloning = !files.has_data()? && files.volume().exists(&files.staging_dir(JOIN))?;
+    if is_cloning || Notes::read(files)?.is_new { files.member() } else { Ok(None) }
+}
+
+#[cfg(test)]
+mod tests;
