@@ -16,6 +16,7 @@ mod remedy;
 mod repository;
 mod settings;
 pub mod single;
+pub mod staging;
 mod store;
 pub mod upload;
 mod workspace;

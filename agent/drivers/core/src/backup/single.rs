@@ -6,9 +6,13 @@ use super::upload::Target;
 use super::{Backup, BackupSettings, Meter, Repository, Result, Workspace};
 use crate::JobContext;
 use protocol::backup::{Failure, Step, Summary};
+use protocol::launcher::Program;
 use protocol::restore::pinned;
 use std::path::Path;
 use steps::backup::StepRun;
+
+/// Starts the line that a task in the database's container prints, instead of failing, if another attempt would end alike.
+pub const REFUSED: &str = "refused: ";
 
 /// A step that this member has been assigned, with the database's own `driver`.
 #[non_exhaustive]
@@ -43,6 +47,15 @@ pub fn only_member(marker: &Marker) -> Result<(&str, &MemberSummary)> {
         Some((host, summary)) => Ok((host, summary)),
         None => Err(Failure::permanent(format!("backup {} has no member: name another", marker.name))),
     }
+}
+
+/// Runs a task in the database's container, and returns what it has printed. Only a [`REFUSED`] line is a permanent failure.
+pub async fn in_container(context: JobContext<'_>, program: &Program) -> Result<String> {
+    let output = crate::task::run(context.tools, program).await.map_err(Failure::transient)?;
+    if let Some(refusal) = output.lines().find_map(|line| line.strip_prefix(REFUSED)) {
+        return Err(Failure::permanent(refusal));
+    }
+    Ok(output)
 }
 
 /// Exports the one member's files into `target`, which is `folder` or a directory in it.

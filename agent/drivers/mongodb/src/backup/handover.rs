@@ -9,18 +9,15 @@ use super::server::Seniority;
 use driver_core::backup::log::Point;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use driver_core::backup::single::REFUSED;
+pub(crate) use driver_core::backup::staging::{OPENED, PROOF};
+
 /// The [`Moment`] of a backup's copy.
 pub(crate) const MOMENT: &str = "moment";
 /// The [`Order`].
 pub(crate) const ORDER: &str = "order";
 /// The oplog entries to replay, one BSON document after another.
 pub(crate) const ENTRIES: &str = "entries.bson";
-/// Exists once a server may have changed the downloaded files.
-pub(crate) const OPENED: &str = "opened";
-/// The [`Proof`], which is written last.
-pub(crate) const PROOF: &str = "proof";
-/// Starts the line that a task prints, instead of failing, if another attempt would end in the same way.
-pub(crate) const REFUSED: &str = "refused: ";
 
 /// What to make of the downloaded files.
 #[derive(Debug, Clone, Serialize, Deserialize)]

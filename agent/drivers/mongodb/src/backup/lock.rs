@@ -5,11 +5,11 @@
 
 use super::need::Need;
 use super::server;
-use super::staging::{lock_file, try_lock_file};
 use crate::Mongo;
 use crate::volume::Files;
 use crate::wire::{Client, WireError, integer, within};
 use bson::doc;
+use driver_core::backup::staging::{lock_file, try_lock_file};
 use std::fs::File;
 use std::io;
 use std::net::IpAddr;
@@ -54,7 +54,7 @@ pub(crate) struct Lock<'a> {
 
 impl<'a> Lock<'a> {
     pub(crate) async fn acquire(files: &'a Files, mut client: Client) -> Result<Self, LockError> {
-        let holder = lock_file(files, &holder_file(files)).await?;
+        let holder = lock_file(files.volume(), &holder_file(files)).await?;
         let has_inherited = files.note(NOTE)?.is_some();
         // A new text renews the note's age.
         files.write_note(NOTE, &format!("{:08x}", rand::random::<u32>()))?;
@@ -96,7 +96,7 @@ async fn try_release(mongo: &Mongo, address: IpAddr) -> Result<(), LockError> {
     if !files.volume().exists(&note)? {
         return Ok(());
     }
-    let Some(_holder) = try_lock_file(files, &holder_file(files))? else { return Ok(()) };
+    let Some(_holder) = try_lock_file(files.volume(), &holder_file(files))? else { return Ok(()) };
     let written = files.volume().metadata(&note)?.modified()?;
     let release = async { unlock_all(&mut mongo.connect(address).await?).await };
     match within(ABANDONED_WITHIN, release).await {

@@ -18,9 +18,9 @@ pub(crate) mod staging;
 
 pub(crate) use offline::Offline;
 
+use crate::Mongo;
 use crate::archive::Oplog;
 use crate::wire::{Client, WireError, within};
-use crate::{Mongo, tool};
 use driver_core::backup::format::{Marker, MemberSummary};
 use driver_core::backup::log::LogSource;
 use driver_core::backup::single::{self, Snapshots};
@@ -30,7 +30,7 @@ use files::Moment;
 use futures_util::future::LocalBoxFuture;
 use protocol::backup::{Failure, Summary};
 use protocol::restore::RestoreStep;
-use staging::{BACKUP, Staging};
+use staging::BACKUP;
 use std::net::IpAddr;
 use std::time::Duration;
 use steps::backup::StepRun;
@@ -79,17 +79,13 @@ impl Backups {
     async fn in_container(&self, context: JobContext<'_>, arguments: &[&str]) -> Result<()> {
         let launch = self.mongo.launch(context.address).map_err(Failure::transient)?;
         let program = self.mongo.command(arguments, &launch).map_err(Failure::permanent)?;
-        let output = tool::run(context.tools, &program).await.map_err(Failure::transient)?;
-        match output.lines().find_map(|line| line.strip_prefix(handover::REFUSED)) {
-            Some(refusal) => Err(Failure::permanent(refusal)),
-            None => Ok(()),
-        }
+        single::in_container(context, &program).await.map(drop)
     }
 
     /// Removes the copy of a backup. A task that is still making it fails, and unlocks the server.
     async fn remove_copy(&self) -> Result<()> {
         self.copied.forget();
-        let staging = Staging::new(&self.mongo.files, BACKUP);
+        let staging = self.mongo.files.staging(BACKUP);
         let directory = staging.directory();
         staging.remove().map_err(io_failure("remove", &directory))?;
         let _turn = staging.take_turn().await.map_err(io_failure("lock", &directory))?;

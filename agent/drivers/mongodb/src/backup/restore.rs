@@ -2,7 +2,7 @@
 
 use super::catalog::{self, Item, Namespace};
 use super::files::RESERVE;
-use super::handover::{ENTRIES, OPENED, ORDER, Order, PROOF, Proof};
+use super::handover::{ENTRIES, ORDER, Order, PROOF, Proof};
 use super::selection::Part;
 use super::staging::Staging;
 use super::{Backups, Contents, Task, ask, in_container, local, primary, server};
@@ -19,8 +19,6 @@ use protocol::restore::{RestoreStep, task_name, with_notes};
 use serde::{Deserialize, Serialize};
 use std::io::{BufWriter, Write};
 
-/// The workspace entry that says that the staging directory belongs to this task.
-const BEGUN: &str = "begun";
 /// The workspace entry with the [`Staged`].
 const STAGED: &str = "staged";
 /// Replayed entries are on the volume as a file, in the oplog, and as the data that they write.
@@ -64,7 +62,7 @@ pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> 
 /// Removes what a restore has staged, on the volume and in the live replica set.
 pub(super) async fn clean_up(backups: &Backups, context: JobContext<'_>) -> Result<()> {
     let files = &backups.mongo.files;
-    let staging = Staging::new(files, Reseed::Restore.word());
+    let staging = files.staging(Reseed::Restore.word());
     let directory = staging.directory();
     // This also ends a task that is still staging.
     files.volume().remove_all(&staging.data()).map_err(io_failure("remove", &directory))?;
@@ -182,22 +180,10 @@ fn check_replaceable(task: &Task<'_>, live: &[Item]) -> Result<()> {
 }
 
 async fn stage(task: &Task<'_>) -> Result<Staged> {
-    let staging = Staging::new(&task.driver.mongo.files, Reseed::Restore.word());
+    let staging = task.driver.mongo.files.staging(Reseed::Restore.word());
     let directory = staging.directory();
     let failed = &io_failure("prepare", &directory);
-    let turn = staging.take_turn().await.map_err(failed)?;
-    // An earlier task's files would be taken for a finished download.
-    task.workspace().once(BEGUN, async { staging.clear().map(|()| true).map_err(failed) }).await?;
-    // A task that has outlived its agent may have finished.
-    if !staging.has(PROOF).map_err(failed)? {
-        // The private server works on the downloaded files themselves.
-        if staging.has(OPENED).map_err(failed)? {
-            let volume = task.driver.mongo.files.volume();
-            volume.remove_file(&staging.path("ready")).map_err(failed)?;
-            volume.remove_all(&staging.data()).map_err(failed)?;
-            volume.sync_directory(&directory).map_err(failed)?;
-            volume.remove_file(&staging.path(OPENED)).map_err(failed)?;
-        }
+    if let Some(turn) = staging.begin_download(task.workspace()).await? {
         let order = download(task, &staging).await?;
         staging.save(ORDER, &order).map_err(failed)?;
         drop(turn);
@@ -261,7 +247,7 @@ async fn describe(task: &Task<'_>, staged: &Staged) -> Result<Vec<String>> {
 async fn recheck(task: &Task<'_>) -> Result<()> {
     let staged: Staged = task.workspace().require(STAGED)?;
     let files = &task.driver.mongo.files;
-    let staging = Staging::new(files, Reseed::Restore.word());
+    let staging = files.staging(Reseed::Restore.word());
     let is_intact = files.staged(staging.kind()).is_ok()
         && staging.load::<Proof>(PROOF).is_ok_and(|proof| proof == staged.proof)
         && staging.has("data/WiredTiger.turtle").unwrap_or(false);

@@ -7,7 +7,7 @@ use super::files::{self, Moment};
 use super::handover::MOMENT;
 use super::lock::{ASK_EVERY, Lock};
 use super::need::Need;
-use super::staging::{BACKUP, Staging};
+use super::staging::BACKUP;
 use super::{Task, ask, catalog, followers, in_container, local, primary, server};
 use crate::wire::Client;
 use bson::doc;
@@ -82,7 +82,7 @@ pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<(
         }
     };
     record_base(task, repository, &snapshot.moment).await?;
-    let data = Staging::new(&task.driver.mongo.files, BACKUP).data();
+    let data = task.driver.mongo.files.staging(BACKUP).data();
     send(task, repository, snapshot.manifest, &data).await
 }
 
@@ -114,7 +114,7 @@ async fn require_secondary(client: &mut Client, bytes: u64) -> Result<()> {
 async fn copy(task: &Task<'_>, bytes: u64) -> Result<Snapshot> {
     let mut client = local(task).await?;
     catch_up(task, &mut client).await?;
-    let staging = Staging::new(&task.driver.mongo.files, BACKUP);
+    let staging = task.driver.mongo.files.staging(BACKUP);
     let mut copying = std::pin::pin!(in_container(task, &["copy-data"]));
     loop {
         match timeout(PROGRESS_EVERY, &mut copying).await {

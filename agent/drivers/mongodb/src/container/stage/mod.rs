@@ -19,7 +19,6 @@ use crate::wire::{Client, WireError, integer};
 use bson::doc;
 use protocol::reseed::Reseed;
 use std::fs::File;
-use std::time::Duration;
 
 /// The server's codes for a failover, a shutdown and a write that reached no majority in time.
 const PASSING: [i32; 8] = [64, 91, 189, 10107, 11600, 11602, 13435, 13436];
@@ -27,7 +26,6 @@ const PASSING: [i32; 8] = [64, 91, 189, 10107, 11600, 11602, 13435, 13436];
 const LEAST_RESIZE_MB: i64 = 990;
 /// The server's codes for a collection that is locked, or has an index build or another change under way.
 const BUSY: [i32; 7] = [24, 46, 112, 117, 262, 12586, 12587];
-const CANCEL_CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// A task of `pilot mongodb` for a backup or a restore.
 #[derive(Debug, Clone, Copy, clap::Subcommand)]
@@ -49,7 +47,7 @@ pub(crate) enum BackupTask {
 impl BackupTask {
     /// Runs the task. It fails if another attempt may succeed, and prints a refusal if none will.
     pub(super) async fn run(self, launch: &Launch) -> Result<(), TaskError> {
-        let restore = Staging::new(&launch.files, Reseed::Restore.word());
+        let restore = launch.files.staging(Reseed::Restore.word());
         let result = match self {
             Self::CopyData => return copy_for_backup(launch).await,
             Self::UnstagePart => return switch::unstage(launch, &restore).await,
@@ -76,7 +74,7 @@ fn may_pass(error: &TaskError) -> bool {
 
 /// Stages an empty replica set with its users. No client ever finds it without passwords.
 pub(super) async fn form(launch: &Launch) -> Result<(), TaskError> {
-    let staging = Staging::new(&launch.files, FORM);
+    let staging = launch.files.staging(FORM);
     let _turn = begin(&staging).await?;
     let member = new_member_id();
     let mut server = PrivateServer::start(launch, &staging, Mode::Member).await?;
@@ -89,7 +87,7 @@ pub(super) async fn form(launch: &Launch) -> Result<(), TaskError> {
 
 /// Stages everything in this member's oplog. Its server keeps running, and must be idle for want of a majority.
 pub(super) async fn recovery(launch: &Launch) -> Result<(), TaskError> {
-    let staging = Staging::new(&launch.files, Reseed::Recover.word());
+    let staging = launch.files.staging(Reseed::Recover.word());
     let _turn = begin(&staging).await?;
     let result = stage_copy(launch, &staging).await;
     if result.is_err() {
@@ -110,7 +108,7 @@ async fn stage_copy(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskEr
 }
 
 async fn copy_for_backup(launch: &Launch) -> Result<(), TaskError> {
-    let staging = Staging::new(&launch.files, BACKUP);
+    let staging = launch.files.staging(BACKUP);
     let _turn = begin(&staging).await?;
     let moment = copy::under_lock(launch, &staging).await?;
     staging.save(MOMENT, &moment).map_err(failed("write to", &staging.directory()))
@@ -121,14 +119,9 @@ async fn stage_restore(launch: &Launch, staging: &Staging<'_>) -> Result<(), Tas
     let _turn = staging.take_turn().await.map_err(failed("lock", &directory))?;
     let order: Order = staging.load(ORDER).map_err(failed("read the order in", &directory))?;
     staging.save(OPENED, &true).map_err(failed("write to", &directory))?;
-    let cancelled = async {
-        while staging.has("data").unwrap_or(true) {
-            tokio::time::sleep(CANCEL_CHECK_EVERY).await;
-        }
-    };
     let proof = tokio::select! {
         proof = prove(launch, staging, &order) => proof?,
-        () = cancelled => return Err(TaskError::Refused("the restore was cancelled".to_owned())),
+        () = staging.cancelled() => return Err(TaskError::Refused("the restore was cancelled".to_owned())),
     };
     if order.part.is_some() {
         launch.files.volume().remove_all(&staging.data()).map_err(failed("remove the data in", &directory))?;
