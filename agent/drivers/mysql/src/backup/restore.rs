@@ -1,0 +1,256 @@
+//! The member's steps of a restore. The switch to a whole backup is the coordinator's reseed.
+
+use super::catalog::{Catalog, Kind};
+use super::description::{self, Description, Server};
+use super::files::{DICTIONARY, RESERVE};
+use super::handover::{LOADING, NOTE, ORDER, Order, PROGRESS, Proof, RELAY};
+use super::selection::Part;
+use super::{Task, notes, server};
+use crate::sql::SqlError;
+use crate::{Mysql, archive};
+use driver_core::JobContext;
+use driver_core::backup::download::Reader;
+use driver_core::backup::single::{self, only_member};
+use driver_core::backup::staging::{PROOF, Staging};
+use driver_core::backup::{Result, io_failure};
+use policies::version::Version;
+use protocol::archive::target_time;
+use protocol::backup::{Action, Failure, Summary};
+use protocol::reseed::Reseed;
+use protocol::restore::{RestoreStep, with_notes};
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// The workspace entry with the [`Proof`].
+const STAGED: &str = "staged";
+/// The log is on the volume as relay logs, and as the data that they write.
+const COPIES_OF_LOG: u64 = 2;
+const PROGRESS_EVERY: Duration = Duration::from_secs(1);
+const ACCOUNTS_NOTE: &str = "the superuser, the pilot and the application keep the passwords of this cluster's Secrets";
+const NO_REPLAY_NOTE: &str = "writes after the backup are not replayed: to get them, restore to a time";
+const LATER_NOTE: &str = "which tables existed at that time is known only after the replay";
+
+/// The cluster that is restored into.
+struct Live {
+    server: Server,
+    catalog: Catalog,
+    persisted: Vec<String>,
+}
+
+pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> {
+    let is_whole = task.run.task.work.only.is_empty();
+    let run = |name| in_container(task.driver, task.context, name);
+    let notes = match step {
+        RestoreStep::Pin => return task.pin().await,
+        RestoreStep::Plan => plan(task).await?,
+        RestoreStep::Fetch => stage(task).await?,
+        RestoreStep::Recheck if is_whole => recheck(task).await.map(|()| Vec::new())?,
+        RestoreStep::Recheck => run("check-part").await?,
+        RestoreStep::Load if !is_whole => run("switch-part").await?,
+        RestoreStep::Confirm if is_whole => confirm(task).await.map(|()| Vec::new())?,
+        RestoreStep::Confirm => run("confirm-part").await?,
+        RestoreStep::Reconcile
+        | RestoreStep::Seal
+        | RestoreStep::Unstage
+        | RestoreStep::Approval
+        | RestoreStep::Prepare
+        | RestoreStep::Load
+        | RestoreStep::Finish => Vec::new(),
+    };
+    Ok(with_notes(Summary::default(), notes))
+}
+
+/// Removes what a restore has staged, on the volume and in the live group.
+pub(super) async fn clean_up(mysql: &Mysql, context: JobContext<'_>) -> Result<()> {
+    let staging = staging(mysql);
+    let directory = staging.directory();
+    let failed = &io_failure("remove", &directory);
+    // This also ends a task that is still staging.
+    mysql.files.volume().remove_all(&staging.data()).map_err(failed)?;
+    drop(staging.take_turn().await.map_err(failed)?);
+    if staging.has(LOADING).map_err(failed)? {
+        in_container(mysql, context, "unstage-part").await?;
+    }
+    staging.remove().map_err(failed)
+}
+
+fn staging(mysql: &Mysql) -> Staging<'_> {
+    mysql.files.staging(Reseed::Restore.word())
+}
+
+/// Runs a task of `pilot mysql` in the database's container, and returns its notes.
+async fn in_container(mysql: &Mysql, context: JobContext<'_>, name: &'static str) -> Result<Vec<String>> {
+    let launch = mysql.launch(context.address).map_err(Failure::transient)?;
+    let program = mysql.command(&[name], &launch).map_err(Failure::permanent)?;
+    let output = single::in_container(context, &program).await?;
+    Ok(output.lines().filter_map(|line| line.strip_prefix(NOTE)).map(str::to_owned).collect())
+}
+
+async fn read_live(mysql: &Mysql) -> std::result::Result<Live, SqlError> {
+    let mut local = server::local(&mysql.access).await?;
+    let facts = server::facts(&mut local).await?;
+    let persisted = server::persisted(&mut local).await?;
+    local.close().await;
+    let mut primary = server::primary(&mysql.access).await?;
+    let catalog = Catalog::read(&mut primary).await?;
+    primary.close().await;
+    Ok(Live { server: facts, catalog, persisted })
+}
+
+/// Checks that the restore can succeed, and says what it will do. The notes that matter most come first.
+async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
+    let work = &task.run.task.work;
+    let repository = task.repository()?;
+    let backup = task.backup(&repository).await?;
+    let (_, saved) = description::read(&repository, &backup).await?;
+    let live = read_live(task.driver).await.map_err(Failure::transient)?;
+    saved.server.require_readable_by(&live.server)?;
+    let target = target_time(work)?;
+    let mut needed = backup.marker.summary().bytes.saturating_add(RESERVE);
+    if let Some(target) = target {
+        needed = needed.saturating_add(repository.replay(&backup, target).await?.bytes().saturating_mul(COPIES_OF_LOG));
+    }
+    task.workspace().require_space(needed)?;
+
+    let mut notes = match Part::of(work) {
+        None => {
+            check_replaceable(work.action, &live.catalog)?;
+            plan_whole(&saved, &live)
+        }
+        Some(_) if task.driver.settings.superuser.is_none() => {
+            return Err(Failure::permanent(
+                "a restore of a part creates tables as the superuser, but driver.yaml names no `superuser` Secret: add it, \
+                 or restore into a new cluster and copy the tables with mysqldump",
+            ));
+        }
+        Some(_) if target.is_some() => vec![LATER_NOTE.to_owned()],
+        Some(part) => plan_part(&part, &saved.catalog, &live.catalog)?,
+    };
+    if target.is_none() {
+        notes.push(NO_REPLAY_NOTE.to_owned());
+    }
+    Ok(notes)
+}
+
+fn plan_whole(saved: &Description, live: &Live) -> Vec<String> {
+    let tables = live.catalog.of_kind(Kind::Table).count();
+    let mut lines = Vec::from_iter(notes::other_engines(&saved.catalog));
+    lines.push(format!("{tables} live tables and all accounts are replaced; the old files are kept on each volume"));
+    lines.extend(notes::missing_keys(&saved.catalog));
+    lines.extend(notes::about("repeat SET PERSIST afterwards for", &live.persisted));
+    if saved.server.version != live.server.version {
+        lines.push(format!("the data is upgraded from {} to {}", saved.server.version, live.server.version));
+    }
+    lines.push(ACCOUNTS_NOTE.to_owned());
+    lines
+}
+
+/// A preview. Staging decides, because only there are triggers and the sources of views visible.
+fn plan_part(part: &Part, saved: &Catalog, live: &Catalog) -> Result<Vec<String>> {
+    let selected = part.select(saved).map_err(Failure::permanent)?;
+    let surplus = part.fit(&selected, live).map_err(Failure::permanent)?;
+    Ok(notes::of_part(&selected, &surplus))
+}
+
+fn check_replaceable(action: Action, live: &Catalog) -> Result<()> {
+    if live.items.is_empty() || action == Action::Replace {
+        return Ok(());
+    }
+    Err(Failure::permanent(format!(
+        "the cluster has {}, which a restore would replace: add `--replace`, name a part with `--only`, or restore into a \
+         new cluster",
+        notes::listed(&live.items)
+    )))
+}
+
+/// Downloads the backup, and has the database's container prove it. Returns the notes of that task.
+async fn stage(task: &Task<'_>) -> Result<Vec<String>> {
+    let staging = staging(task.driver);
+    let directory = staging.directory();
+    if let Some(_turn) = staging.begin_download(task.workspace()).await? {
+        let order = download(task, &staging).await?;
+        staging.save(ORDER, &order).map_err(io_failure("write to", &directory))?;
+    }
+    let (_, downloaded) = task.meter.progress();
+    let mut proving = std::pin::pin!(in_container(task.driver, task.context, "stage-restore"));
+    let notes = loop {
+        if let Ok(result) = timeout(PROGRESS_EVERY, &mut proving).await {
+            break result?;
+        }
+        if let Ok((done, total)) = staging.load::<(u64, u64)>(PROGRESS) {
+            task.meter.set(downloaded.saturating_add(done), downloaded.saturating_add(total));
+        }
+    };
+    let proof: Proof = staging.load(PROOF).map_err(io_failure("read", &directory))?;
+    task.workspace().save(STAGED, &proof)?;
+    Ok(notes)
+}
+
+async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Order> {
+    let work = &task.run.task.work;
+    let volume = task.driver.files.volume();
+    let repository = task.repository()?;
+    let backup = task.backup(&repository).await?;
+    let (host, summary) = only_member(&backup.marker)?;
+    let (manifest, saved) = description::read(&repository, &backup).await?;
+    task.meter.set(0, summary.bytes);
+    let mut relay = None;
+    if let Some(target) = target_time(work)? {
+        relay = Some(archive::download(&repository, &backup, target, volume, &staging.path(RELAY), task.meter).await?);
+    }
+    let data = staging.data();
+    let reader = Reader { repository: &repository, backup: &backup, host, meter: task.meter };
+    reader.download_to(volume, &manifest.files, &data).await?;
+    for directory in &saved.directories {
+        volume.create_directories(&data.join(directory)).map_err(io_failure("write to", &data))?;
+    }
+    let events = saved.catalog.of_kind(Kind::Event).cloned().collect();
+    Ok(Order { executed: saved.executed, events, relay, part: Part::of(work) })
+}
+
+async fn recheck(task: &Task<'_>) -> Result<()> {
+    let proof: Proof = task.workspace().require(STAGED)?;
+    let staging = staging(task.driver);
+    let has_files = staging.has(&format!("data/{DICTIONARY}")).unwrap_or(false);
+    let staged = task.driver.files.staged(staging.kind()).ok();
+    let Some(staged) = staged.filter(|staged| has_files && staged.member == proof.member) else {
+        return Err(Failure::permanent("the staged data is gone: start the restore again"));
+    };
+    let live = read_live(task.driver).await.map_err(Failure::transient)?;
+    if Version::parse(&live.server.version) != Version::parse(&staged.version) {
+        return Err(Failure::permanent("MySQL's version has changed since the staging: start the restore again"));
+    }
+    check_replaceable(task.run.task.work.action, &live.catalog)
+}
+
+/// Rows cannot be compared, because clients and events may be changing them already.
+async fn confirm(task: &Task<'_>) -> Result<()> {
+    let proof: Proof = task.workspace().require(STAGED)?;
+    let mut local = server::local(&task.driver.access).await.map_err(Failure::transient)?;
+    let member = local.value("SELECT @@server_uuid").await.map_err(Failure::transient)?;
+    local.close().await;
+    let mut primary = server::primary(&task.driver.access).await.map_err(Failure::transient)?;
+    let executed = server::executed(&mut primary).await.map_err(Failure::transient)?;
+    primary.close().await;
+    if member != Some(proof.member) || !executed.contains(&proof.executed) {
+        return Err(Failure::permanent("the cluster does not serve the staged data: restore again"));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::catalog::{Item, Name};
+
+    #[test]
+    fn only_a_cluster_without_objects_is_replaced_without_approval() {
+        let mut live = Catalog::default();
+        live.databases.insert("shop".to_owned(), "utf8mb4_bin".to_owned());
+        assert_eq!(check_replaceable(Action::Restore, &live), Ok(()));
+        live.items.push(Item::new(Name::new("shop", "close_day"), Kind::Procedure));
+        let refusal = check_replaceable(Action::Restore, &live).unwrap_err();
+        assert!(refusal.message.starts_with("the cluster has procedure shop.close_day,"), "{refusal}");
+        assert_eq!(check_replaceable(Action::Replace, &live), Ok(()));
+    }
+}

@@ -1,0 +1,74 @@
+//! Gives events the status that they had on the primary.
+//!
+//! An event that arrives by replication is `REPLICA_SIDE_DISABLED`, whether it runs on the primary or not. That applies to the
+//! secondary that took the backup, and to the private server that replays the log.
+
+use crate::backup::catalog::{Catalog, DISABLED, ENABLED, Item, Kind};
+use crate::backup::notes;
+use crate::backup::server::require_row;
+use crate::sql::{Connection, SqlError, account, literal};
+
+/// The status that an event should have, if it is known.
+fn intended<'a>(event: &'a Item, recorded: &'a [Item]) -> Option<&'a str> {
+    let known = |item: &'a Item| item.status.as_deref().filter(|status| [ENABLED, DISABLED].contains(status));
+    let unchanged = recorded.iter().find(|other| other.at == event.at && other.altered == event.altered);
+    known(event).or_else(|| known(unchanged?))
+}
+
+/// Sets each event's status, also in `catalog`. Returns those whose status is not known.
+pub(super) async fn enable(
+    saved: &mut Connection,
+    catalog: &mut Catalog,
+    recorded: &[Item],
+) -> Result<Vec<Item>, SqlError> {
+    let mut stopped = Vec::new();
+    for event in catalog.items.iter_mut().filter(|item| item.kind == Kind::Event) {
+        let Some(status) = intended(event, recorded).map(str::to_owned) else {
+            stopped.push(event.clone());
+            continue;
+        };
+        if event.status.as_ref() == Some(&status) {
+            continue;
+        }
+        alter(saved, event, if status == ENABLED { "ENABLE" } else { "DISABLE" }).await?;
+        event.status = Some(status);
+    }
+    Ok(stopped)
+}
+
+/// `ALTER EVENT` also gives the event the session's account and collation, so both are named.
+async fn alter(saved: &mut Connection, event: &Item, verb: &str) -> Result<(), SqlError> {
+    let name = event.at.quoted();
+    let (user, host) = event.definer.as_deref().and_then(|definer| definer.rsplit_once('@')).unwrap_or_default();
+    let definition = require_row(saved, &format!("SHOW CREATE EVENT {name}")).await?;
+    let collation = literal(definition.named("collation_connection").unwrap_or_default());
+    saved.execute(&format!("SET SESSION collation_connection = {collation}")).await?;
+    saved.execute(&format!("ALTER DEFINER = {} EVENT {name} {verb}", account(user, host))).await?;
+    saved.execute("SET NAMES utf8mb4").await
+}
+
+pub(super) fn stopped_note(stopped: &[Item]) -> Option<String> {
+    notes::about("these events do not run until you enable them with ALTER EVENT:", stopped.iter().map(|item| &item.at))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::catalog::Name;
+
+    const REPLICATED: &str = "REPLICA_SIDE_DISABLED";
+
+    fn event(status: &str, altered: u64) -> Item {
+        let status = Some(status.to_owned());
+        Item { status, altered: Some(altered), ..Item::new(Name::new("shop", "nightly"), Kind::Event) }
+    }
+
+    #[test]
+    fn replicated_event_gets_the_primarys_status_unless_it_has_changed_since() {
+        assert_eq!(intended(&event(REPLICATED, 1), &[event(ENABLED, 1)]), Some(ENABLED));
+        assert_eq!(intended(&event(REPLICATED, 1), &[event(DISABLED, 1)]), Some(DISABLED));
+        assert_eq!(intended(&event(REPLICATED, 2), &[event(ENABLED, 1)]), None);
+        assert_eq!(intended(&event(REPLICATED, 1), &[event(REPLICATED, 1)]), None);
+        assert_eq!(intended(&event(ENABLED, 1), &[]), Some(ENABLED));
+    }
+}

@@ -1,0 +1,171 @@
+//! Copies tables from a private server into databases of the live group that have temporary names.
+//!
+//! The tables first get those names in the private server. So MySQL itself rewrites their foreign keys and constraints, and no
+//! definition is edited as text.
+
+use super::programs::Definition;
+use super::rows::{Rows, SESSION};
+use super::switch::{self, SWITCH, Switch};
+use super::{explain, refused};
+use crate::backup::catalog::{Catalog, Item, Kind, Name};
+use crate::backup::handover::{LOADING, PROGRESS};
+use crate::backup::notes;
+use crate::backup::selection::{Part, Selected};
+use crate::backup::server::require_row;
+use crate::container::{TaskError, failed};
+use crate::launch::Launch;
+use crate::sql::{Connection, SqlError, identifier, literal};
+use driver_core::backup::staging::Staging;
+
+/// A loaded table is on each member's volume as itself, and in the binary log.
+const COPIES: u64 = 2;
+const NEW_CLUSTER: &str = "name the other tables with `--only`, or restore into a new cluster";
+
+/// Loads what the user has named, and returns the notes. No live object changes.
+pub(super) async fn part(
+    launch: &Launch,
+    staging: &Staging<'_>,
+    saved: &mut Connection,
+    part: &Part,
+    selected: Selected,
+) -> Result<Vec<String>, TaskError> {
+    let directory = staging.directory();
+    saved.execute(SESSION).await?;
+    let mut live = switch::primary(launch).await?;
+    let catalog = Catalog::read(&mut live).await?;
+    let surplus = part.fit(&selected, &catalog).map_err(refused)?;
+    switch::require_definers(&mut live, &selected).await?;
+    let definitions = read_definitions(saved, &selected).await?;
+    let switch = Switch { part: part.clone(), selected, surplus, definitions };
+    let mut lines = notes::of_part(&switch.selected, &switch.surplus);
+    lines.extend(side_effects(&mut live, &catalog, &switch).await?);
+    let sizes = require_space(launch, saved, &switch.selected).await?;
+
+    staging.save(LOADING, &true).map_err(failed("write to", &directory))?;
+    switch::drop_staged(&mut live).await?;
+    for (database, collation) in &switch.selected.databases {
+        let name = identifier(&switch.staged_database(database));
+        let create = format!("CREATE DATABASE {name} COLLATE {}", literal(collation));
+        saved.execute(&create).await?;
+        live.execute(&create).await?;
+    }
+    try_routines(&mut live, &switch).await?;
+    rename_in_backup(saved, &switch).await?;
+    let total: u64 = sizes.iter().sum();
+    let mut done = 0;
+    for (one, bytes) in switch.selected.moves.iter().zip(sizes) {
+        let progress = |rows: u64, all: u64| {
+            let share = bytes / 1000 * (rows * 1000 / all.max(1));
+            staging.save(PROGRESS, &(done + share, total)).map_err(failed("write to", &directory))
+        };
+        let at = switch.staged(&one.to);
+        let created = create_table(saved, &mut live, &at).await;
+        created.map_err(|error| explain(error, &format!("this cluster cannot create {}", one.from), NEW_CLUSTER))?;
+        Rows::of(saved, &at).await?.copy(saved, &mut live, &one.from, progress).await?;
+        // The first queries after the switch need statistics.
+        live.execute(&format!("ANALYZE TABLE {}", at.quoted())).await?;
+        done += bytes;
+    }
+    live.close().await;
+    staging.save(SWITCH, &switch).map_err(failed("write to", &directory))?;
+    Ok(lines)
+}
+
+async fn read_definitions(saved: &mut Connection, selected: &Selected) -> Result<Vec<Definition>, TaskError> {
+    let mut definitions = Vec::new();
+    for item in &selected.programs {
+        if item.kind == Kind::View {
+            // A broken view could not be created in the switch.
+            let read = saved.execute(&format!("SELECT 1 FROM {} LIMIT 0", item.at.quoted())).await;
+            read.map_err(|error| explain(error, &format!("the {item} is broken in the backup"), NEW_CLUSTER))?;
+        }
+        let definition = Definition::read(saved, item).await?;
+        definitions.push(definition.ok_or_else(|| refused(format!("the backup has no definition of the {item}")))?);
+    }
+    Ok(definitions)
+}
+
+fn is_routine(item: &Item) -> bool {
+    matches!(item.kind, Kind::Function | Kind::Procedure)
+}
+
+/// Notes on what the switch loses, or leaves unlike the backup.
+async fn side_effects(live: &mut Connection, catalog: &Catalog, switch: &Switch) -> Result<Vec<String>, SqlError> {
+    let mut replaced = Vec::new();
+    for definition in switch.definitions.iter().filter(|one| is_routine(&one.item)) {
+        let item = &definition.item;
+        if catalog.databases.contains_key(&item.at.database)
+            && Definition::read(live, item).await?.is_some_and(|current| current != *definition)
+        {
+            replaced.push(&item.at);
+        }
+    }
+    let mut unlike = Vec::new();
+    for (database, collation) in &switch.selected.databases {
+        if catalog.databases.get(database).is_some_and(|current| current != collation) {
+            unlike.push(database.escape_debug().to_string());
+        }
+    }
+    let lines = [
+        notes::about("MySQL drops the grants on a routine that is replaced, so repeat those on", replaced),
+        notes::about("the default collation for new tables stays unlike the backup's in", unlike),
+    ];
+    Ok(lines.into_iter().flatten().collect())
+}
+
+/// The size of each table, if all fit. The other members' volumes hold no backup, so this one has the least room.
+async fn require_space(launch: &Launch, saved: &mut Connection, selected: &Selected) -> Result<Vec<u64>, TaskError> {
+    let mut sizes = Vec::new();
+    for one in &selected.moves {
+        saved.execute(&format!("ANALYZE TABLE {}", one.from.quoted())).await?;
+        let query = format!(
+            "SELECT DATA_LENGTH + INDEX_LENGTH FROM information_schema.TABLES WHERE TABLE_SCHEMA = {} AND TABLE_NAME = {}",
+            literal(&one.from.database),
+            literal(&one.from.name)
+        );
+        sizes.push(require_row(saved, &query).await?.number(0).unwrap_or(0));
+    }
+    let needed = COPIES * sizes.iter().sum::<u64>();
+    let free = launch.files.disk().map_or(u64::MAX, |disk| disk.total.saturating_sub(disk.used));
+    if free < needed {
+        return Err(refused(format!(
+            "loading the tables needs {} MiB on each volume, but {} MiB are free beside the backup: expand the volumes",
+            needed >> 20,
+            free >> 20
+        )));
+    }
+    Ok(sizes)
+}
+
+/// Proves that the live server accepts the routines. They go with the staged databases.
+async fn try_routines(live: &mut Connection, switch: &Switch) -> Result<(), TaskError> {
+    for definition in switch.definitions.iter().filter(|one| is_routine(&one.item)) {
+        let item = &definition.item;
+        let created = definition.create_in(live, &switch.staged_database(&item.at.database)).await;
+        created.map_err(|error| explain(error, &format!("this cluster cannot create the {item}"), NEW_CLUSTER))?;
+    }
+    Ok(())
+}
+
+async fn rename_in_backup(saved: &mut Connection, switch: &Switch) -> Result<(), SqlError> {
+    let Selected { moves, programs, left_out, cut, .. } = &switch.selected;
+    // A table with a trigger cannot leave its database.
+    for trigger in programs.iter().chain(left_out).filter(|item| item.kind == Kind::Trigger) {
+        saved.execute(&format!("DROP TRIGGER {}", trigger.at.quoted())).await?;
+    }
+    for key in cut {
+        saved
+            .execute(&format!("ALTER TABLE {} DROP FOREIGN KEY {}", key.table.quoted(), identifier(&key.name)))
+            .await?;
+    }
+    for one in moves {
+        saved.execute(&format!("RENAME TABLE {} TO {}", one.from.quoted(), switch.staged(&one.to).quoted())).await?;
+    }
+    Ok(())
+}
+
+async fn create_table(saved: &mut Connection, live: &mut Connection, at: &Name) -> Result<(), SqlError> {
+    let definition = require_row(saved, &format!("SHOW CREATE TABLE {}", at.quoted())).await?;
+    live.execute(&format!("USE {}", identifier(&at.database))).await?;
+    live.execute(definition.text(1)).await
+}
