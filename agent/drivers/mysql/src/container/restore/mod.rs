@@ -107,7 +107,7 @@ async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<
     let proof = examine(launch, staging, order, &mut server.client).await;
     let mut proof = server.checked(proof).await?;
     if order.part.is_some() {
-        server.kill().await?;
+        server.kill().await;
         return Ok(proof);
     }
     server.stop().await?;
