@@ -11,7 +11,7 @@ pub(super) const PRIVATE_USER: &str = "pilotmesh_private";
 
 /// What the pilot may do. It can read no table of the user's: `REFERENCES` and `EVENT` let it list tables and events.
 const PILOT_GRANTS: &[&str] = &[
-    "PROCESS, REPLICATION CLIENT, REFERENCES, EVENT, SHOW DATABASES ON *.*",
+    "PROCESS, REPLICATION CLIENT, REFERENCES, EVENT, SHOW DATABASES, SHOW_ROUTINE ON *.*",
     "GROUP_REPLICATION_ADMIN, REPLICATION_SLAVE_ADMIN, SYSTEM_VARIABLES_ADMIN ON *.*",
     "CONNECTION_ADMIN, SYSTEM_USER, BACKUP_ADMIN, BINLOG_ADMIN ON *.*",
     "SELECT ON performance_schema.*",

@@ -100,6 +100,11 @@ impl Connection {
         Ok(self.row(query).await?.and_then(|row| row.get(0).map(str::to_owned)))
     }
 
+    /// The session itself, to read a result that is too large to hold. Its statements have no deadline.
+    pub(crate) fn session(&mut self) -> Result<&mut Conn, SqlError> {
+        self.session.as_mut().ok_or_else(|| SqlError::Unreachable("the connection is closed".to_owned()))
+    }
+
     /// Ends the session, so that the server does not count it as aborted.
     pub async fn close(self) {
         if let Some(session) = self.session {
