@@ -3,6 +3,7 @@
 //! ```text
 //! HOME/log/bases/BACKUP.json                  where in the log a backup ends
 //! HOME/log/segments/HISTORY/FOLDER/SEGMENT    consecutive entries
+//! HOME/log/pieces/HISTORY/PIECE               a part of an entry that is too large for a segment
 //! ```
 //!
 //! A segment starts with the last entry of the one before, which proves that nothing lies between them. Its name states all
@@ -17,6 +18,7 @@ mod archiver;
 mod base;
 mod choose;
 mod inventory;
+mod pieces;
 mod prune;
 mod replay;
 mod segment;
@@ -30,6 +32,8 @@ pub use replay::Replay;
 
 use super::Result;
 use futures_util::future::LocalBoxFuture;
+use pieces::Upload;
+use protocol::backup::Failure;
 use serde::{Deserialize, Serialize};
 use std::time::UNIX_EPOCH;
 
@@ -64,12 +68,21 @@ pub struct Entry {
     pub point: Point,
     /// The entry in the database's own format, at most 24 MiB.
     pub content: Vec<u8>,
+    /// The number of bytes that follow `content`. They pass through [`LogSource::read_rest`] and [`Replay::read_rest`].
+    pub rest: u64,
+    /// Where those bytes are stored, once they are.
+    upload: Option<Upload>,
 }
 
 impl Entry {
     /// An entry at this place.
     pub fn new(point: Point, content: Vec<u8>) -> Self {
-        Self { point, content }
+        Self::with_rest(point, content, 0)
+    }
+
+    /// An entry of any size, which starts with `content` and has `rest` more bytes.
+    pub fn with_rest(point: Point, content: Vec<u8>, rest: u64) -> Self {
+        Self { point, content, rest, upload: None }
     }
 }
 
@@ -83,6 +96,23 @@ pub trait LogSource {
     ///
     /// Unless the log ends before, the entries after the first have at least `bytes` bytes.
     fn read(&mut self, from: u64, bytes: usize) -> LocalBoxFuture<'_, Result<Vec<Entry>>>;
+
+    /// Like [`Self::read`] from the position of `tail`. No restore needs the member's log up to that entry any more.
+    ///
+    /// A source that has all that follows `tail` may return it without its content.
+    fn read_from(&mut self, tail: Point, bytes: usize) -> LocalBoxFuture<'_, Result<Vec<Entry>>> {
+        self.read(tail.position, bytes)
+    }
+
+    /// Exactly `bytes` bytes at `offset` in the [`Entry::rest`] of an entry that the last read has returned.
+    fn read_rest(&mut self, position: u64, _offset: u64, _bytes: usize) -> LocalBoxFuture<'_, Result<Vec<u8>>> {
+        Box::pin(async move { Err(Failure::permanent(format!("the log entry at position {position} has no rest"))) })
+    }
+
+    /// Reports that the archive takes none of the member's present log, because it waits for a backup and none is running.
+    fn release(&mut self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
 }
 
 /// The wall clock.

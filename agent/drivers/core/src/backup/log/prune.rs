@@ -22,11 +22,13 @@ impl Repository {
         for history in self.store.folders(&histories_folder(home)).await? {
             let needed = bases.iter().filter(|(name, base)| base.history == history && is_needed(name));
             let oldest = needed.map(|(_, base)| base.point.position).min();
-            let is_unused = |segment: Segment| match oldest {
-                Some(oldest) => segment.last.position < oldest,
-                None => segment.last.time / 1000 < newest.created,
+            let is_old = |position: u64, time: u64| match oldest {
+                Some(oldest) => position < oldest,
+                None => time / 1000 < newest.created,
             };
+            let is_unused = |segment: Segment| is_old(segment.last.position, segment.last.time);
             let log = Log { repository: self, home, history: &history };
+            log.delete_pieces(|piece| is_old(piece.position, piece.time)).await?;
             for folder in log.folders().await? {
                 if oldest.is_some_and(|oldest| folder >= oldest) {
                     break;

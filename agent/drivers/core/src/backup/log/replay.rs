@@ -1,5 +1,6 @@
 //! Reads the log from the end of a backup to a target time.
 
+use super::pieces::Piece;
 use super::segment::{Log, Segment};
 use super::{Base, Entry, Point};
 use crate::backup::format::DAMAGED;
@@ -23,6 +24,8 @@ pub struct Replay<'a> {
     segments: VecDeque<Segment>,
     bytes: u64,
     reached: Point,
+    /// The first entry that was written after the target.
+    beyond: Option<Entry>,
     /// Whether a corrupt segment is marked, so that listings show the gap.
     marks_damage: bool,
 }
@@ -83,14 +86,17 @@ impl Repository {
                 Failure::permanent(format!("cannot read the log after {}: {failure}", time::format(segment.first.time)))
             })?;
         }
+        let end = segments.back().map_or(base.point.position, |segment| segment.last.position);
+        let in_pieces = log.bytes_in_pieces(base.point.position, end).await?;
         Ok(Replay {
             repository: self,
             home: home.to_owned(),
             history: base.history,
             target,
-            bytes: segments.iter().map(|segment| segment.bytes).sum(),
+            bytes: segments.iter().map(|segment| segment.bytes).fold(in_pieces, u64::saturating_add),
             segments,
             reached: base.point,
+            beyond: None,
             marks_damage: false,
         })
     }
@@ -116,7 +122,7 @@ fn chain(mut candidates: Vec<Segment>, start: Point, target: u64) -> VecDeque<Se
 }
 
 impl Replay<'_> {
-    /// The size of all segments before compression, which is more than that of the entries.
+    /// The size of all segments and pieces before compression, which is more than that of the entries.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -124,6 +130,11 @@ impl Replay<'_> {
     /// The last entry that was returned, or the backup's base.
     pub fn reached(&self) -> Point {
         self.reached
+    }
+
+    /// The entry that has ended the replay by being later than the target, for a database whose entries span some time.
+    pub fn beyond(&self) -> Option<&Entry> {
+        self.beyond.as_ref()
     }
 
     /// The next entries in order, which may be none. `None` once the target is reached. After an error, plan the replay again.
@@ -148,6 +159,7 @@ impl Replay<'_> {
             for entry in entries.into_iter().skip(known + 1) {
                 if entry.point.time > self.target {
                     self.segments.clear();
+                    self.beyond = Some(entry);
                     return Ok(Some(next));
                 }
                 self.reached = entry.point;
@@ -155,6 +167,50 @@ impl Replay<'_> {
             }
         }
         Ok(Some(next))
+    }
+
+    /// Passes the [`Entry::rest`] of a returned entry to `write`, a few megabytes at a time.
+    ///
+    /// # Errors
+    /// If a piece is missing or corrupt, or `write` fails.
+    pub async fn read_rest(&self, entry: &Entry, meter: &Meter, write: impl FnMut(&[u8]) -> Result<()>) -> Result<()> {
+        match self.read_pieces(entry, meter, write).await? {
+            Some(key) => Err(damaged(entry.point.time.saturating_sub(1), &key)),
+            None => Ok(()),
+        }
+    }
+
+    /// Stops at a piece that is missing or corrupt, and returns its key.
+    async fn read_pieces(
+        &self,
+        entry: &Entry,
+        meter: &Meter,
+        mut write: impl FnMut(&[u8]) -> Result<()>,
+    ) -> Result<Option<String>> {
+        let Some(upload) = &entry.upload else { return Ok(None) };
+        let log = Log { repository: self.repository, home: &self.home, history: &self.history };
+        let mut offset = 0;
+        while let Some(piece) = Piece::at(entry, upload, offset) {
+            meter.throttle(piece.length()).await;
+            let Some(content) = log.read_piece(piece, upload).await? else { return Ok(Some(log.piece_key(piece))) };
+            write(&content)?;
+            meter.advance(piece.bytes);
+            offset += piece.bytes;
+        }
+        Ok(None)
+    }
+
+    /// The key of the first bad piece of a segment's entries. Only a verification reads them ahead.
+    async fn find_bad_piece(&self, entries: &[Entry], meter: &Meter) -> Result<Option<String>> {
+        if !self.marks_damage {
+            return Ok(None);
+        }
+        for entry in entries.iter().skip(1).filter(|entry| entry.point.position > self.reached.position) {
+            if let Some(key) = self.read_pieces(entry, meter, |_| Ok(())).await? {
+                return Ok(Some(key));
+            }
+        }
+        Ok(None)
     }
 
     fn next_group(&mut self) -> Vec<Segment> {
@@ -173,19 +229,27 @@ impl Replay<'_> {
     async fn read(&self, segment: &Segment, meter: &Meter) -> Result<Vec<Entry>> {
         let log = Log { repository: self.repository, home: &self.home, history: &self.history };
         meter.throttle(usize::try_from(segment.bytes).unwrap_or_default()).await;
-        if let Some(entries) = log.read(segment).await? {
-            meter.advance(segment.bytes);
-            return Ok(entries);
-        }
         let key = log.key(segment);
+        let bad_object = match log.read(segment).await? {
+            Some(entries) => {
+                meter.advance(segment.bytes);
+                let Some(piece) = self.find_bad_piece(&entries, meter).await? else { return Ok(entries) };
+                piece
+            }
+            None => key.clone(),
+        };
         if self.marks_damage
             && let Err(error) = self.repository.store.put(&format!("{key}{DAMAGED}"), Vec::new()).await
         {
             tracing::warn!(%error, key, "cannot mark a corrupt segment of the log");
         }
-        Err(Failure::permanent(format!(
-            "the log after {} is missing or corrupt: restore to an earlier time, and take a new backup. The object is {key}",
-            time::format(segment.first.time)
-        )))
+        Err(damaged(segment.first.time, &bad_object))
     }
+}
+
+fn damaged(after: u64, key: &str) -> Failure {
+    Failure::permanent(format!(
+        "the log after {} is missing or corrupt: restore to an earlier time, and take a new backup. The object is {key}",
+        time::format(after)
+    ))
 }

@@ -4,8 +4,10 @@
 //! the position, term and time of its first entry, the same of its last, and its size before compression.
 //!
 //! Its content is one Zstandard frame, encrypted like a chunk. In the frame, each entry follows its position, term, time and
-//! length, as big-endian numbers of eight bytes.
+//! length, as big-endian numbers of eight bytes. If the length's highest bit is set, the entry goes on in pieces, and
+//! their total size and the number of their upload come before its content.
 
+use super::pieces::Upload;
 use super::{Entry, Point};
 use crate::backup::format::DAMAGED;
 use crate::backup::{Repository, Result};
@@ -14,6 +16,10 @@ use std::io::{self, Read, Write};
 
 /// The bytes before each entry.
 const HEADER: usize = 32;
+/// The further bytes before an entry that has pieces.
+const PIECES_HEADER: usize = 16;
+/// The bit in the length of such an entry.
+const HAS_PIECES: u64 = 1 << 63;
 /// The largest segment before compression, in bytes. Compressed, it must still fit the store's limit.
 const LARGEST: u64 = 60 << 20;
 /// Stands for the key ID of a segment that is not encrypted.
@@ -62,7 +68,7 @@ impl Segment {
     }
 }
 
-fn parse_number(digits: &str) -> Option<u64> {
+pub(super) fn parse_number(digits: &str) -> Option<u64> {
     let is_number = digits.len() == 16 && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
     if !is_number {
         return None;
@@ -72,7 +78,8 @@ fn parse_number(digits: &str) -> Option<u64> {
 
 /// The bytes that an entry takes in a segment before compression.
 pub(super) fn stored_size(entry: &Entry) -> usize {
-    HEADER + entry.content.len()
+    let header = if entry.upload.is_some() { HEADER + PIECES_HEADER } else { HEADER };
+    header + entry.content.len()
 }
 
 pub(super) fn histories_folder(home: &str) -> String {
@@ -151,9 +158,13 @@ fn encode(entries: &[Entry], bytes: u64) -> io::Result<Vec<u8>> {
     encoder.include_checksum(true)?;
     // Most segments are small, and the encoder then allocates little.
     encoder.set_pledged_src_size(Some(bytes))?;
-    for Entry { point, content } in entries {
-        let header = [point.position, point.term, point.time, content.len() as u64].map(u64::to_be_bytes);
+    for Entry { point, content, rest, upload } in entries {
+        let flag = if upload.is_some() { HAS_PIECES } else { 0 };
+        let header = [point.position, point.term, point.time, content.len() as u64 | flag].map(u64::to_be_bytes);
         encoder.write_all(header.as_flattened())?;
+        if let Some(upload) = upload {
+            encoder.write_all([*rest, upload.number].map(u64::to_be_bytes).as_flattened())?;
+        }
         encoder.write_all(content)?;
     }
     encoder.finish()
@@ -167,10 +178,19 @@ fn decode(compressed: &[u8], segment: &Segment) -> Option<Vec<Entry>> {
         let mut header = [[0; 8]; 4];
         decoder.read_exact(header.as_flattened_mut()).ok()?;
         let [position, term, time, length] = header.map(u64::from_be_bytes);
-        left = left.checked_sub(HEADER as u64)?.checked_sub(length)?;
-        let mut content = vec![0; usize::try_from(length).ok()?];
-        decoder.read_exact(&mut content).ok()?;
-        entries.push(Entry::new(Point::new(position, term, time), content));
+        let mut entry = Entry::new(Point::new(position, term, time), Vec::new());
+        if length & HAS_PIECES != 0 {
+            let mut header = [[0; 8]; 2];
+            decoder.read_exact(header.as_flattened_mut()).ok()?;
+            let [rest, number] = header.map(u64::from_be_bytes);
+            entry.rest = rest;
+            entry.upload = Some(Upload { number, key_id: segment.key_id.clone() });
+        }
+        let length = length & !HAS_PIECES;
+        left = left.checked_sub(stored_size(&entry) as u64)?.checked_sub(length)?;
+        entry.content = vec![0; usize::try_from(length).ok()?];
+        decoder.read_exact(&mut entry.content).ok()?;
+        entries.push(entry);
     }
     // Reading to the end makes the decoder compare the checksum.
     let is_at_end = decoder.read(&mut [0]).ok()? == 0;

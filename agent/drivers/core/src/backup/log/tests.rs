@@ -1,5 +1,6 @@
 //! The log archive on a directory, with a log in memory.
 
+use super::pieces::PIECE_BYTES;
 use super::writer::{Progress, SEGMENT_BYTES};
 use super::{Archiver, Base, Entry, LogSource, Point, Tasks, now};
 use crate::backup::format::{Manifest, Member};
@@ -7,7 +8,7 @@ use crate::backup::upload::Target;
 use crate::backup::{Backup, Meter, Repository, Result, StorageArgs, parse_source};
 use futures_util::future::LocalBoxFuture;
 use protocol::archive::{ArchiveStatus, TimeRange, with_target_time};
-use protocol::backup::{Action, Assignment, LATEST, Step, Work};
+use protocol::backup::{Action, Assignment, Failure, LATEST, Step, Work};
 use protocol::id::{ClusterId, OperationId};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -499,4 +500,99 @@ async fn running_archiver_reports_the_range_after_its_survey() {
     };
     assert_eq!(status.surveyed, Some(1));
     assert_eq!(seconds(&status.restorable), [(10, 20)]);
+}
+
+/// A member whose entry 11 has more than two pieces, all of one byte that differs between members.
+struct LargeEntry {
+    byte: u8,
+    /// The number of pieces that it returns before it fails.
+    pieces_left: Rc<Cell<usize>>,
+}
+
+const LARGE: u64 = 2 * PIECE_BYTES + 1;
+
+impl LogSource for LargeEntry {
+    fn history(&mut self) -> LocalBoxFuture<'_, Result<String>> {
+        Box::pin(async { Ok("h".to_owned()) })
+    }
+
+    fn read(&mut self, from: u64, _bytes: usize) -> LocalBoxFuture<'_, Result<Vec<Entry>>> {
+        let entry = |number| Entry::with_rest(point(number), b"head".to_vec(), if number == 11 { LARGE } else { 0 });
+        let entries: Vec<Entry> = (from..=12).map(entry).collect();
+        Box::pin(async { Ok(entries) })
+    }
+
+    fn read_rest(&mut self, _position: u64, _offset: u64, bytes: usize) -> LocalBoxFuture<'_, Result<Vec<u8>>> {
+        Box::pin(async move {
+            let left = self.pieces_left.get().checked_sub(1).ok_or_else(|| Failure::transient("the member is down"))?;
+            self.pieces_left.set(left);
+            Ok(vec![self.byte; bytes])
+        })
+    }
+}
+
+impl Site {
+    fn large_archiver(&self, byte: u8, pieces_left: &Rc<Cell<usize>>) -> Archiver<'_> {
+        let source = LargeEntry { byte, pieces_left: Rc::clone(pieces_left) };
+        Archiver::new(&self.storage, HOME.to_owned(), Box::new(source))
+    }
+
+    fn pieces(&self) -> Vec<PathBuf> {
+        files_below(&self.path("orders/1/log/pieces"))
+    }
+
+    async fn restore_large(&self) -> Result<Vec<u8>> {
+        let (name, entries) = self.restore(12_000).await?;
+        let backup = self.find(&name, 12_000).await?;
+        let repository = self.open();
+        let replay = repository.replay(&backup, 12_000).await?;
+        assert!(replay.bytes() > LARGE);
+        let mut rest = Vec::new();
+        let collect = |piece: &[u8]| {
+            rest.extend_from_slice(piece);
+            Ok(())
+        };
+        replay.read_rest(&entries[0], &Meter::new(None), collect).await?;
+        Ok(rest)
+    }
+}
+
+#[tokio::test]
+async fn pieces_of_two_primaries_never_mix() {
+    let site = Site::encrypted();
+    site.back_up("h", point(10)).await;
+    assert_eq!(site.large_archiver(1, &Rc::new(Cell::new(1))).pass(site.tasks()).await, None);
+    assert_eq!(site.large_archiver(2, &Rc::new(Cell::new(3))).pass(site.tasks()).await, Some(Progress::Behind));
+    assert!(site.restore_large().await.unwrap() == vec![2; usize::try_from(LARGE).unwrap()]);
+
+    assert_eq!(site.pieces().len(), 4);
+    site.back_up("h", point(12)).await;
+    site.open().delete(HOME, "b010").await.unwrap();
+    assert_eq!(site.pieces().len(), 0);
+}
+
+#[tokio::test]
+async fn interrupted_upload_of_pieces_goes_on_where_it_was() {
+    let site = Site::new();
+    site.back_up("h", point(10)).await;
+    let pieces_left = Rc::new(Cell::new(2));
+    let mut archiver = site.large_archiver(1, &pieces_left);
+    assert_eq!(archiver.pass(site.tasks()).await, None);
+    pieces_left.set(1);
+    assert_eq!(archiver.pass(site.tasks()).await, Some(Progress::Behind));
+    assert_eq!(site.restore_large().await.unwrap().len() as u64, LARGE);
+}
+
+#[tokio::test]
+async fn verification_marks_a_missing_piece_as_a_gap() {
+    let site = Site::new();
+    site.back_up("h", point(10)).await;
+    site.large_archiver(1, &Rc::new(Cell::new(3))).pass(site.tasks()).await;
+    let backup = site.find(LATEST, 12_000).await.unwrap();
+    site.open().verify_log(&backup, &Meter::new(None)).await.unwrap();
+    fs::remove_file(&site.pieces()[2]).unwrap();
+
+    refused(site.restore_large().await, "log/pieces/h/");
+    refused(site.open().verify_log(&backup, &Meter::new(None)).await, "missing or corrupt");
+    assert!(site.ranges().await.is_empty());
 }

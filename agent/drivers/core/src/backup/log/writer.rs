@@ -4,6 +4,7 @@
 //! no restore could use the entries between the gap and that backup.
 
 use super::inventory::Spans;
+use super::pieces::{Piece, Upload};
 use super::segment::{Log, is_in_order, stored_size};
 use super::{Entry, LogSource, Point, Tasks, now};
 use crate::backup::{Repository, Result};
@@ -38,11 +39,20 @@ struct Tail {
     segments: usize,
 }
 
+/// The upload of an entry's pieces, which may take several passes.
+struct Uploading {
+    point: Point,
+    rest: u64,
+    upload: Upload,
+    done: u64,
+}
+
 pub(super) struct Writer<'a> {
     source: Box<dyn LogSource + 'a>,
     pub(super) home: String,
     pub(super) history: String,
     tail: Option<Tail>,
+    uploading: Option<Uploading>,
     /// The state of the backup tasks when the writer last found nothing to go on from.
     stranded: Option<Tasks>,
     /// The archive has everything that was committed before this time.
@@ -60,6 +70,7 @@ impl<'a> Writer<'a> {
             home,
             history: String::new(),
             tail: None,
+            uploading: None,
             stranded: None,
             complete_until: None,
             written: Spans::default(),
@@ -82,6 +93,7 @@ impl<'a> Writer<'a> {
         check_name(&history).map_err(Failure::permanent)?;
         if history != self.history {
             self.history = history;
+            self.uploading = None;
             self.tail = None;
             self.stranded = None;
             self.complete_until = None;
@@ -94,6 +106,7 @@ impl<'a> Writer<'a> {
         self.tail = None;
         // Only a backup can change the answer.
         if self.stranded == Some(tasks) && !tasks.is_running {
+            self.source.release().await;
             return Ok(Progress::Stranded);
         }
         let progress = self.resume(repository).await?;
@@ -141,8 +154,8 @@ impl<'a> Writer<'a> {
     /// Stores the entries from this one on. `None` if the member's log has passed it, or has another in its place.
     async fn copy_from(&mut self, repository: &Repository, mut tail: Tail) -> Result<Option<Progress>> {
         let started = now();
-        let entries = self.source.read(tail.point.position, SEGMENT_BYTES).await?;
-        let Some((first, new)) = entries.split_first() else { return Ok(Some(Progress::Waiting)) };
+        let mut entries = self.source.read_from(tail.point, SEGMENT_BYTES).await?;
+        let Some(first) = entries.first() else { return Ok(Some(Progress::Waiting)) };
         if !first.point.is_same_entry(tail.point) {
             return Ok(None);
         }
@@ -152,6 +165,9 @@ impl<'a> Writer<'a> {
         self.has_moved |= self.tail.is_none();
         self.stranded = None;
         self.tail = Some(tail);
+        for entry in entries.iter_mut().skip(1).filter(|entry| entry.rest > 0) {
+            entry.upload = Some(self.upload_rest(repository, entry).await?);
+        }
 
         let log = Log { repository, home: &self.home, history: &self.history };
         let mut rest = entries.as_slice();
@@ -168,11 +184,33 @@ impl<'a> Writer<'a> {
             self.written.add_segments(log.history, &[segment]);
             rest = &rest[last..];
         }
-        if new.iter().map(|entry| entry.content.len()).sum::<usize>() >= SEGMENT_BYTES {
+        let new_bytes: u64 = entries.iter().skip(1).map(|entry| entry.content.len() as u64 + entry.rest).sum();
+        if new_bytes >= SEGMENT_BYTES as u64 {
             return Ok(Some(Progress::Behind));
         }
         self.complete_until = Some(started);
         Ok(Some(Progress::CaughtUp))
+    }
+
+    /// Stores an entry's pieces. It continues an interrupted upload, so that a slow destination gets them all in the end.
+    async fn upload_rest(&mut self, repository: &Repository, entry: &Entry) -> Result<Upload> {
+        let key_id = repository.keys.current().id();
+        self.uploading.take_if(|known| {
+            known.point != entry.point || known.rest != entry.rest || known.upload.key_id.as_deref() != key_id
+        });
+        let uploading = self.uploading.get_or_insert_with(|| Uploading {
+            point: entry.point,
+            rest: entry.rest,
+            upload: Upload { number: rand::random(), key_id: key_id.map(str::to_owned) },
+            done: 0,
+        });
+        let log = Log { repository, home: &self.home, history: &self.history };
+        while let Some(piece) = Piece::at(entry, &uploading.upload, uploading.done) {
+            let content = self.source.read_rest(piece.position, piece.offset, piece.length()).await?;
+            log.write_piece(piece, &content).await?;
+            uploading.done += piece.bytes;
+        }
+        Ok(uploading.upload.clone())
     }
 }
 
