@@ -1,0 +1,181 @@
+//! Applies the archived transactions to a private server, as the relay logs of a channel that has no source.
+
+use super::{TaskError, failed};
+use crate::archive::Relay;
+use crate::sql::{Connection, Row, SqlError, literal};
+use driver_core::volume::{ORDINARY, Volume};
+use std::path::Path;
+use std::time::{Duration, Instant};
+use steps::database::mysql::gtid::GtidSet;
+
+const CHANNEL: &str = "pilot_restore";
+const POLL_EVERY: Duration = Duration::from_millis(100);
+const REPORT_EVERY: Duration = Duration::from_secs(10);
+/// One worker keeps the archive's order. A replay that is interrupted starts over, so no commit has to be durable.
+const SETTINGS: &str = "SET GLOBAL replica_parallel_workers = 1, replica_preserve_commit_order = ON, \
+    relay_log_purge = ON, innodb_flush_log_at_trx_commit = 2";
+/// A new channel inherits the server's filters, and a filtered transaction counts as applied.
+const NO_FILTERS: &str = "CHANGE REPLICATION FILTER REPLICATE_DO_DB = (), REPLICATE_IGNORE_DB = (), \
+    REPLICATE_DO_TABLE = (), REPLICATE_IGNORE_TABLE = (), REPLICATE_WILD_DO_TABLE = (), \
+    REPLICATE_WILD_IGNORE_TABLE = (), REPLICATE_REWRITE_DB = ()";
+
+/// Moves the relay logs from `directory` into the server's `data` directory, applies them, and proves that by the GTIDs.
+///
+/// After an error or an interruption, start again from a fresh copy of the backup.
+pub(crate) async fn apply(
+    connection: &mut Connection,
+    volume: Volume<'_>,
+    directory: &Path,
+    data: &Path,
+    relay: &Relay,
+) -> Result<(), TaskError> {
+    if relay.files > 0 {
+        let prefix = file_prefix(connection).await?;
+        install(volume, directory, data, &prefix, relay.files)?;
+        start(connection, &prefix, relay).await?;
+        await_end(connection, relay).await?;
+        on_channel(connection, "STOP REPLICA").await?;
+        on_channel(connection, "RESET REPLICA ALL").await?;
+        connection.execute("SET GLOBAL innodb_flush_log_at_trx_commit = 1").await?;
+    }
+    prove(&executed(connection).await?, relay)?;
+    volume.remove_all(directory).map_err(failed("remove", directory))
+}
+
+/// The name that the server expects before the number of each of the channel's files.
+async fn file_prefix(connection: &mut Connection) -> Result<String, SqlError> {
+    let path = connection.value("SELECT @@global.relay_log_basename").await?.unwrap_or_default();
+    let name = path.rsplit('/').next().unwrap_or_default();
+    Ok(format!("{name}-{CHANNEL}"))
+}
+
+/// The server reads the index when the channel is created.
+fn install(volume: Volume<'_>, directory: &Path, data: &Path, prefix: &str, files: u32) -> Result<(), TaskError> {
+    let mut index = String::new();
+    for number in (1..=files).map(Relay::file_name) {
+        let name = format!("{prefix}.{number}");
+        let downloaded = directory.join(number);
+        volume.rename(&downloaded, &data.join(&name)).map_err(failed("move", &downloaded))?;
+        index.push_str(&format!("./{name}\n"));
+    }
+    let path = data.join(format!("{prefix}.index"));
+    volume.replace(&path, index.as_bytes(), ORDINARY).map_err(failed("write", &path))
+}
+
+async fn start(connection: &mut Connection, prefix: &str, relay: &Relay) -> Result<(), SqlError> {
+    let file = |number| literal(&format!("{prefix}.{}", Relay::file_name(number)));
+    connection.execute(SETTINGS).await?;
+    // A channel needs a host, but only the applier is started.
+    let source = format!(
+        "CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'restore.invalid', SOURCE_AUTO_POSITION = 0, RELAY_LOG_FILE = {}, \
+         RELAY_LOG_POS = 4",
+        file(1)
+    );
+    on_channel(connection, &source).await?;
+    on_channel(connection, NO_FILTERS).await?;
+    let until = format!("RELAY_LOG_FILE = {}, RELAY_LOG_POS = {}", file(relay.files), relay.end);
+    on_channel(connection, &format!("START REPLICA SQL_THREAD UNTIL {until}")).await.map(drop)
+}
+
+async fn await_end(connection: &mut Connection, relay: &Relay) -> Result<(), TaskError> {
+    let mut reported = Instant::now();
+    loop {
+        let rows = on_channel(connection, "SHOW REPLICA STATUS").await?;
+        let column = |name: &str| rows.first().and_then(|status| status.named(name)).unwrap_or_default();
+        if column("Replica_SQL_Running") != "Yes" {
+            return match column("Last_SQL_Error") {
+                "" => Ok(()),
+                error => Err(explain(connection, error).await),
+            };
+        }
+        if reported.elapsed() >= REPORT_EVERY {
+            reported = Instant::now();
+            let left = relay.gtids.subtract(&executed(connection).await?).count();
+            tracing::info!(left, total = relay.gtids.count(), "replaying the archived transactions");
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+}
+
+/// The channel's own error only refers to that of its worker.
+async fn explain(connection: &mut Connection, channel_error: &str) -> TaskError {
+    let query = format!(
+        "SELECT LAST_ERROR_MESSAGE FROM performance_schema.replication_applier_status_by_worker \
+         WHERE CHANNEL_NAME = '{CHANNEL}' AND LAST_ERROR_NUMBER <> 0"
+    );
+    let worker_error = connection.value(&query).await.unwrap_or_default();
+    TaskError::Refused(format!(
+        "MySQL cannot apply an archived transaction, so restore to an earlier time or from a later backup: {}",
+        worker_error.as_deref().unwrap_or(channel_error)
+    ))
+}
+
+async fn on_channel(connection: &mut Connection, statement: &str) -> Result<Vec<Row>, SqlError> {
+    connection.rows(&format!("{statement} FOR CHANNEL '{CHANNEL}'")).await
+}
+
+async fn executed(connection: &mut Connection) -> Result<GtidSet, SqlError> {
+    let text = connection.value("SELECT @@global.gtid_executed").await?.unwrap_or_default();
+    text.parse::<GtidSet>().map_err(|error| SqlError::Unexpected(error.to_string()))
+}
+
+fn prove(executed: &GtidSet, relay: &Relay) -> Result<(), TaskError> {
+    let missing = relay.gtids.subtract(executed);
+    if !missing.is_empty() {
+        return Err(TaskError::Refused(format!(
+            "MySQL has not applied the archived transactions {}: start the restore again",
+            missing.abbreviated()
+        )));
+    }
+    match relay.total.saturating_sub(executed.count()) {
+        0 => Ok(()),
+        lacking => Err(TaskError::Refused(format!(
+            "the backup and the log archive lack {lacking} transactions whose GTIDs have a tag or another UUID than the \
+             group's: restore from another backup, or to an earlier time"
+        ))),
+    }
+}
+
+/// Rolls back the XA transactions that are prepared but not committed, and returns their number.
+///
+/// They would keep their locks in the restored cluster, and their transaction manager has long forgotten them.
+pub(crate) async fn roll_back_prepared(connection: &mut Connection) -> Result<usize, TaskError> {
+    let prepared = connection.rows("XA RECOVER CONVERT XID").await?;
+    for row in &prepared {
+        let unreadable = || SqlError::Unexpected(format!("XA RECOVER returned the ID {:?}", row.text(3)));
+        let id = xid(row.text(0), row.text(1), row.text(3)).ok_or_else(unreadable)?;
+        connection.execute(&format!("XA ROLLBACK {id}")).await?;
+    }
+    Ok(prepared.len())
+}
+
+/// An XA transaction's ID in SQL. `data` has its global part and then its branch, in hexadecimal.
+fn xid(format: &str, global_length: &str, data: &str) -> Option<String> {
+    let format: i64 = format.parse().ok()?;
+    let bytes = hex::decode(data.trim_start_matches("0x")).ok()?;
+    let (global, branch) = bytes.split_at_checked(global_length.parse().ok()?)?;
+    Some(format!("X'{}', X'{}', {format}", hex::encode(global), hex::encode(branch)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn set(numbers: &str) -> GtidSet {
+        format!("aaaaaaaa-0000-0000-0000-000000000001:{numbers}").parse().unwrap()
+    }
+
+    #[test]
+    fn proof_needs_every_archived_transaction_and_the_total() {
+        let relay = Relay { gtids: set("5-9"), total: 10, ..Relay::default() };
+        assert!(prove(&set("1-9:tag:1"), &relay).is_ok());
+        assert!(prove(&set("1-7:9:tag:1-5"), &relay).unwrap_err().to_string().contains("0001:8:"));
+        assert!(prove(&set("1-9"), &relay).unwrap_err().to_string().contains("lack 1 transactions"));
+    }
+
+    #[test]
+    fn xid_is_split_into_its_global_part_and_branch() {
+        assert_eq!(xid("7", "2", "0x27FF62").as_deref(), Some("X'27ff', X'62', 7"));
+        assert_eq!(xid("1", "4", "0x27"), None);
+    }
+}
