@@ -10,7 +10,7 @@ use simulation::sandbox::client::{Rest, RowWriter, WriterSettings};
 use simulation::scenario::evidence::Evidence;
 use simulation::scenario::runner::{Fixture, Verdict};
 use simulation::scenario::{Database, ScenarioError, Target, must, rows, steps, wait_until};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
@@ -102,6 +102,11 @@ impl Site {
 
     pub(crate) fn view(&self) -> View {
         self.views.borrow().clone()
+    }
+
+    pub(crate) fn address_of(&self, pod: &str) -> Result<IpAddr, String> {
+        let found = self.view().mesh.pods.into_iter().find(|one| one.name == pod);
+        found.map(|one| one.address).ok_or_else(|| format!("{pod} has no address"))
     }
 
     pub(crate) async fn until(&self, what: &str, holds: impl FnMut(&View) -> bool) -> Result<View, ScenarioError> {

@@ -3,9 +3,9 @@
 use super::pymongo::{self, Pymongo};
 use crate::Outcome;
 use crate::site::Site;
-use crate::voters::install::{create_secrets, shrink};
-use crate::voters::{SET, await_clean, backup, eventually};
-use serde_json::{Value, json};
+use crate::voters::install::{create_secrets, release};
+use crate::voters::{SET, backup, eventually};
+use serde_json::Value;
 use simulation::sandbox::client::WriterSettings;
 use simulation::scenario::must;
 
@@ -24,16 +24,7 @@ pub(super) async fn with_backups(site: &mut Site) -> Outcome {
 async fn with_values(site: &mut Site, change: impl FnOnce(&mut Value)) -> Outcome {
     create_secrets(site)?;
     create_key(site)?;
-    let mut values: Value = serde_saphyr::from_str(VALUES).map_err(|error| error.to_string())?;
-    if let Some(fields) = values.as_object_mut() {
-        fields.remove("backup");
-    }
-    shrink(site, &mut values);
-    values["resources"] = json!({ "requests": { "cpu": "10m", "memory": "256Mi" }, "limits": { "memory": "1Gi" } });
-    change(&mut values);
-    site.shell.write("values.yaml", &values.to_string())?;
-    site.shell.run(&format!("helm install {SET} bootstrap/chart -n {} -f values.yaml", site.cluster.namespace))?;
-    await_clean::<Pymongo>(site, 3).await.map(drop)
+    release::<Pymongo>(site, VALUES, change).await
 }
 
 /// Creates the Secret with the members' key, and returns the key.

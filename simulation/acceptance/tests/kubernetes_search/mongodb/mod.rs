@@ -3,7 +3,6 @@
 mod adopt;
 mod install;
 mod pymongo;
-mod restore;
 
 use crate::voters::{PERMITTED, READ, SET, WRITE, backup, operations, power};
 use crate::{Line, Part};
@@ -44,7 +43,7 @@ const BACKUP: &[Part] = &[
     (Setup, "helm_installs_three_members_with_backups", |s| Box::pin(install::with_backups(s))),
     WRITE,
     (Members(3), "restore_returns_to_the_backup", |s| Box::pin(backup::back_up_and_restore::<Pymongo>(s))),
-    (Members(3), "restore_returns_to_a_point_in_time", |s| Box::pin(restore::to_a_time(s))),
+    (Members(3), "restore_returns_to_a_point_in_time", |s| Box::pin(backup::restore_to_a_time::<Pymongo>(s))),
     PERMITTED,
     READ,
     COMPARE,

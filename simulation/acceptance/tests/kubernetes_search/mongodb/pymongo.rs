@@ -40,10 +40,8 @@ pub(super) fn run_as(
     database: &str,
     command: &str,
 ) -> Result<Value, String> {
-    let view = site.view();
-    let found = view.mesh.pods.iter().find(|one| one.name == pod).ok_or_else(|| format!("{pod} has no address"))?;
     let request = json!({
-        "address": SocketAddr::new(found.address, site.database.client_port),
+        "address": SocketAddr::new(site.address_of(pod)?, site.database.client_port),
         "user": client.role,
         "tls": client.tls.is_some(),
         "database": database,

@@ -7,8 +7,11 @@ use crate::site::Site;
 use serde_json::{Value, json};
 use simulation::scenario::must;
 use std::collections::BTreeSet;
+use std::time::{Duration, SystemTime};
 
 pub(crate) const RESTORE: &str = "pilot backup restore -n shop orders latest --replace";
+/// How far the nodes' clocks may differ from this machine's.
+const CLOCK_SKEW: Duration = Duration::from_millis(200);
 
 /// Creates the PVC, and returns the change to the Helm values that sends backups to it.
 ///
@@ -33,6 +36,22 @@ pub(crate) async fn back_up_and_restore<I: Inspector>(site: &mut Site) -> Outcom
     let first_unsaved = keys::writer(site)?.tried();
     run_pilot(site, &site.command("pilot backup verify ")?)?;
     let command = site.command(RESTORE)?;
+    restore::<I>(site, &command, &saved, first_unsaved).await
+}
+
+/// A restore to a time after the backup, from the log archive.
+pub(crate) async fn restore_to_a_time<I: Inspector>(site: &mut Site) -> Outcome {
+    run_pilot(site, &site.command("pilot backup create ")?)?;
+    // Only the archive has these.
+    keys::await_more(site).await?;
+    let saved = keys::writer(site)?.numbers();
+    tokio::time::sleep(CLOCK_SKEW).await;
+    let target = humantime::format_rfc3339_millis(SystemTime::now());
+    tokio::time::sleep(CLOCK_SKEW).await;
+    let first_unsaved = keys::writer(site)?.tried();
+    keys::await_more(site).await?;
+
+    let command = format!("{} --to {target}", site.command(RESTORE)?);
     restore::<I>(site, &command, &saved, first_unsaved).await
 }
 

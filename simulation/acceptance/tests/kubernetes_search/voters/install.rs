@@ -1,6 +1,6 @@
 //! What every installation needs.
 
-use super::SET;
+use super::{Inspector, SET, await_clean};
 use crate::Outcome;
 use crate::site::Site;
 use serde_json::{Value, json};
@@ -19,6 +19,20 @@ pub(crate) fn shrink(site: &Site, spec: &mut Value) {
     spec["network"] = json!({ "clients": "anybody" });
     // Uneven zones could put two members on one node.
     spec["spread"] = json!({ "zones": "off" });
+}
+
+/// Installs an example's Helm values without their backups, on three members with 1 GiB of memory each.
+pub(crate) async fn release<I: Inspector>(site: &Site, example: &str, change: impl FnOnce(&mut Value)) -> Outcome {
+    let mut values: Value = serde_saphyr::from_str(example).map_err(|error| error.to_string())?;
+    if let Some(fields) = values.as_object_mut() {
+        fields.remove("backup");
+    }
+    shrink(site, &mut values);
+    values["resources"] = json!({ "requests": { "cpu": "10m", "memory": "256Mi" }, "limits": { "memory": "1Gi" } });
+    change(&mut values);
+    site.shell.write("values.yaml", &values.to_string())?;
+    site.shell.run(&format!("helm install {SET} bootstrap/chart -n {} -f values.yaml", site.cluster.namespace))?;
+    await_clean::<I>(site, 3).await.map(drop)
 }
 
 /// Creates the users' Secrets and a certificate with the names of the security page, and gives them to the client.

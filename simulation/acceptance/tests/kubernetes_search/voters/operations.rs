@@ -1,6 +1,6 @@
 //! Scaling, hand-overs, evictions and deleted pods.
 
-use super::{Inspector, await_clean, check_same, eventually, keys, node_of, run_pilot};
+use super::{Inspector, SET, await_clean, check_same, eventually, keys, node_of, run_pilot};
 use crate::Outcome;
 use crate::cluster::kubectl;
 use crate::observe::View;
@@ -75,4 +75,16 @@ pub(crate) async fn delete_all_pods<I: Inspector>(site: &Site) -> Outcome {
     let (_, members_after) = await_clean::<I>(site, 3).await?;
     check_same(&members, &members_after)?;
     keys::await_more(site).await
+}
+
+/// It ends when the claim template has the new size, because not every StorageClass lets the PVCs grow.
+pub(crate) async fn expand_volumes<I: Inspector>(site: &Site) -> Outcome {
+    let (before, members) = await_clean::<I>(site, 3).await?;
+    run_pilot(site, &format!("pilot expand -n {} {SET} 2Gi", site.cluster.namespace))?;
+    let field = "-ojsonpath={.spec.volumeClaimTemplates[0].spec.resources.requests.storage}";
+    let size = site.cluster.kubectl(&["get", "statefulset", SET, field])?;
+    must(size == "2Gi", format!("the claim template has the size {size}"))?;
+    keys::await_more(site).await?;
+    check_same(&members, &I::await_agreement(site).await?)?;
+    Site::check_not_restarted(&before, &site.view())
 }
