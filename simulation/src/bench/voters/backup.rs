@@ -1,10 +1,11 @@
 //! Times the pilots' backups and restores.
 
+use super::memory::with_peak;
 use super::{MEMBERS, figure};
 use crate::bench::figures::{Figure, Load};
-use crate::bench::mesh::Mesh;
-use crate::scenario::sandbox::StoryError;
+use crate::bench::mesh::{BenchError, Mesh};
 use crate::scenario::sandbox::backup::run_pilot;
+use crate::scenario::sandbox::{StoryError, failed};
 use std::time::{Duration, Instant};
 
 /// The ratio of the two sizes, which is also the most that the times should grow.
@@ -40,4 +41,97 @@ pub(crate) async fn restore_latest(mesh: &Mesh) -> Result<f64, StoryError> {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     Ok(begun.elapsed().as_secs_f64())
+}
+
+/// A database's own programs for logical dumps.
+pub(crate) trait DumpTools {
+    /// How the figures name the two steps.
+    const DUMP: &'static str;
+    const LOAD: &'static str;
+    /// The most that a backup and a restore should take, as multiples of those steps.
+    const BACKUP_AIM: Option<f64>;
+    const RESTORE_AIM: f64;
+
+    /// Loads a new dump of this size into the empty cluster, and returns the seconds that this took.
+    async fn load(&self, megabytes: u32) -> Result<f64, StoryError>;
+
+    /// Dumps that data, and returns the seconds that this took.
+    async fn dump(&self) -> Result<f64, StoryError>;
+
+    /// Checks that the cluster has all data and indexes of a dump of this size.
+    async fn check(&self, megabytes: u32) -> Result<(), StoryError>;
+}
+
+/// Measures two sizes once each, and compares the larger with the tools.
+///
+/// The larger is first, because the first backup starts the log archive, which would slow the tools.
+pub(crate) async fn compare<T: DumpTools>(
+    mesh: &Mesh,
+    tools: &T,
+    megabytes: u32,
+    figures: &mut Vec<Figure>,
+) -> Result<(), BenchError> {
+    let load = Load::begin();
+    let loading = refill(mesh, tools, megabytes).await?;
+    eprintln!("{}", T::DUMP);
+    let dumping = tools.dump().await?;
+    let large = with_pilots(mesh, tools, megabytes, figures).await?;
+    for (what, unit, aim, value) in [
+        (T::DUMP.to_owned(), "s", None, dumping),
+        (T::LOAD.to_owned(), "s", None, loading),
+        (format!("backup, against {}", T::DUMP), "x", T::BACKUP_AIM, large.backup / dumping),
+        (format!("restore, against {}", T::LOAD), "x", Some(T::RESTORE_AIM), large.restore / loading),
+    ] {
+        figures.push(figure(&format!("{megabytes} MB: {what}"), unit, aim, vec![value], load.end()));
+    }
+
+    refill(mesh, tools, megabytes / GROWTH).await?;
+    let small = with_pilots(mesh, tools, megabytes / GROWTH, figures).await?;
+    figures.extend(growth(&small, &large, load.end()));
+    Ok(())
+}
+
+/// Replaces all data with a new dump of this size, and returns the seconds that loading it took.
+async fn refill<T: DumpTools>(mesh: &Mesh, tools: &T, megabytes: u32) -> Result<f64, BenchError> {
+    eprintln!("{} of {megabytes} MB", T::LOAD);
+    delete_all(mesh).await?;
+    let seconds = tools.load(megabytes).await?;
+    tools.check(megabytes).await?;
+    mesh.rest().await?;
+    Ok(seconds)
+}
+
+async fn with_pilots(
+    mesh: &Mesh,
+    tools: &impl DumpTools,
+    megabytes: u32,
+    figures: &mut Vec<Figure>,
+) -> Result<Seconds, BenchError> {
+    eprintln!("backup and restore of {megabytes} MB");
+    let load = Load::begin();
+    let mut add = |what: &str, unit: &'static str, aim: Option<f64>, value: f64| {
+        figures.push(figure(&format!("{megabytes} MB: {what}"), unit, aim, vec![value], load.end()));
+    };
+
+    let (backup, peak) = with_peak(mesh, create(mesh)).await?;
+    add("backup", "s", None, backup);
+    add("peak memory of an agent, after the backup", "MB", Some(MEMORY_AIM), peak);
+    add("backup of the unchanged data", "s", None, create(mesh).await?);
+
+    // Only a restore into an empty cluster needs no approval.
+    delete_all(mesh).await?;
+    let (restore, peak) = with_peak(mesh, restore_latest(mesh)).await?;
+    mesh.rest().await?;
+    tools.check(megabytes).await?;
+    add("restore, until all members are back", "s", None, restore);
+    add("peak memory of an agent, after the restore", "MB", Some(MEMORY_AIM), peak);
+
+    // The pilots take a backup after a restore. This one waits for it, so that it does not run beside the next measurement.
+    create(mesh).await?;
+    Ok(Seconds { backup, restore })
+}
+
+async fn delete_all(mesh: &Mesh) -> Result<(), StoryError> {
+    let members = mesh.sandbox.contacts().borrow().clone();
+    mesh.sandbox.database().delete_rows(&members, &mesh.sandbox.options().layout).await.map_err(failed)
 }

@@ -1,5 +1,7 @@
 //! The longest pause in acknowledged writes during a disruption.
 
+use super::{figure, ratios};
+use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::BenchError;
 use crate::database::Entry;
 use crate::sandbox::client::{RowWriter, WriterSettings};
@@ -16,9 +18,10 @@ const WRITES_PER_SECOND: u32 = 100;
 pub(crate) async fn start_writer(
     database: &'static Entry,
     contacts: watch::Receiver<Vec<SocketAddr>>,
+    user: WriterSettings,
 ) -> Result<RowWriter, StoryError> {
     let keyspace = format!("gap-{:08x}", rand::random::<u32>());
-    let settings = WriterSettings { keyspace, rows_per_second: WRITES_PER_SECOND, ..WriterSettings::default() };
+    let settings = WriterSettings { keyspace, rows_per_second: WRITES_PER_SECOND, ..user };
     let writer = RowWriter::start_for(database, contacts, settings);
     await_first(&writer, PATIENCE).await?;
     Ok(writer)
@@ -31,7 +34,7 @@ pub(crate) async fn longest_gap(
     contacts: watch::Receiver<Vec<SocketAddr>>,
     disruption: impl Future<Output = Result<(), BenchError>>,
 ) -> Result<f64, BenchError> {
-    let mut writer = start_writer(database, contacts).await?;
+    let mut writer = start_writer(database, contacts, WriterSettings::default()).await?;
     disruption.await?;
     // More than the answers that can have been under way.
     let wanted = writer.acknowledged() + u64::from(WRITES_PER_SECOND);
@@ -44,4 +47,14 @@ pub(crate) async fn longest_gap(
     let missing = writer.read_back().await.map_err(failed)?.missing;
     must(missing.is_empty(), format!("{} acknowledged writes were lost", missing.len()))?;
     Ok(longest.unwrap_or_default().as_secs_f64())
+}
+
+/// The gaps after a killed primary with pilots and without, and their ratio, which should be at most `aim`.
+pub(crate) fn failover_figures(piloted: Vec<f64>, plain: Vec<f64>, aim: f64, load: Load) -> [Figure; 3] {
+    let ratios = ratios(&piloted, &plain);
+    [
+        figure("killed primary: write gap", "s", None, piloted, load),
+        figure("killed primary, without pilots: write gap", "s", None, plain, load),
+        figure("killed primary: write gap, against that without pilots", "x", Some(aim), ratios, load),
+    ]
 }

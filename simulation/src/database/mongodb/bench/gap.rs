@@ -3,8 +3,8 @@
 use super::to_primary;
 use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::{BenchError, Mesh};
-use crate::bench::voters::gap::longest_gap;
-use crate::bench::voters::{figure, ratios, roll};
+use crate::bench::voters::gap::{failover_figures, longest_gap};
+use crate::bench::voters::{figure, roll};
 use crate::database::mongodb::ENTRY;
 use crate::database::mongodb::plain::{Member, PlainSet};
 use crate::sandbox::addresses;
@@ -35,17 +35,7 @@ pub(super) async fn of_failover(mesh: &Mesh, repeat: usize, figures: &mut Vec<Fi
         mesh.rest().await?;
         plain_gaps.push(longest_gap(&ENTRY, plain_contacts.clone(), kill_plain_primary(&mut plain)).await?);
     }
-    let load = load.end();
-    let ratios = ratios(&piloted_gaps, &plain_gaps);
-    figures.push(figure("killed primary: write gap", "s", None, piloted_gaps, load));
-    figures.push(figure("killed primary, without pilots: write gap", "s", None, plain_gaps, load));
-    figures.push(figure(
-        "killed primary: write gap, against that without pilots",
-        "x",
-        Some(FAILOVER_AIM),
-        ratios,
-        load,
-    ));
+    figures.extend(failover_figures(piloted_gaps, plain_gaps, FAILOVER_AIM, load.end()));
     Ok(())
 }
 

@@ -1,6 +1,5 @@
 //! Benchmarks the pilots on a real replica set, against MongoDB and its tools without pilots on the same machine.
 
-mod archive;
 mod backup;
 mod dump;
 mod gap;
@@ -10,7 +9,7 @@ use super::pymongo::Connection;
 use crate::bench::family::{Benchmark, Benchmarks, Selection};
 use crate::bench::figures::Figure;
 use crate::bench::mesh::{BenchError, Mesh};
-use crate::bench::voters::{MEMBERS, memory, share};
+use crate::bench::voters::{MEMBERS, archive, memory, selected, share};
 use crate::sandbox::client::WriterSettings;
 use async_trait::async_trait;
 use clap::{ArgMatches, Args, FromArgMatches, ValueEnum};
@@ -53,8 +52,7 @@ enum Part {
 fn select(matches: &ArgMatches) -> Result<Option<Selection>, clap::Error> {
     let flags = Flags::from_arg_matches(matches)?;
     let Some(megabytes) = flags.mongodb else { return Ok(None) };
-    let mut parts = Part::value_variants().to_vec();
-    parts.retain(|part| flags.mongodb_parts.is_empty() || flags.mongodb_parts.contains(part));
+    let parts = selected(&flags.mongodb_parts);
     Ok(Some(Selection { database: &ENTRY, benchmark: Some(Box::new(Comparison { megabytes, parts })) }))
 }
 

@@ -1,11 +1,10 @@
 //! How far the newest time that can be restored is behind, while a client writes.
 
+use super::backup::create;
+use super::gap::start_writer;
+use super::{admin, figure};
 use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::{BenchError, Mesh};
-use crate::bench::voters::backup::create;
-use crate::bench::voters::figure;
-use crate::bench::voters::gap::start_writer;
-use crate::database::mongodb::ENTRY;
 use crate::sandbox::backups::folder;
 use crate::scenario::sandbox::backup::run_pilot;
 use crate::scenario::sandbox::{StoryError, failed};
@@ -17,9 +16,9 @@ const SAMPLES: usize = 30;
 /// No whole number of seconds, so that the samples fall on all moments between two uploads.
 const SAMPLE_EVERY: Duration = Duration::from_millis(700);
 
-pub(super) async fn measure(mesh: &Mesh) -> Result<Figure, BenchError> {
+pub(crate) async fn measure(mesh: &Mesh) -> Result<Figure, BenchError> {
     eprintln!("lag of the log archive");
-    let mut writer = start_writer(&ENTRY, mesh.sandbox.contacts()).await?;
+    let mut writer = start_writer(mesh.sandbox.database().entry(), mesh.sandbox.contacts(), admin(mesh)?).await?;
     // The archive begins with a backup.
     create(mesh).await?;
     let load = Load::begin();
