@@ -1,5 +1,6 @@
 //! MySQL with Group Replication.
 
+mod bench;
 mod chaos;
 mod client;
 mod distribution;
@@ -24,5 +25,5 @@ pub(crate) static ENTRY: Entry = Entry {
     find_server: |progress| Setup::Plain.server(progress),
     connect: client::connect,
     tour: Tour { subject: "real MySQL", chapters: tour::CHAPTERS },
-    benchmarks: None,
+    benchmarks: Some(bench::BENCHMARKS),
 };

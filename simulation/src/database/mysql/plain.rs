@@ -81,6 +81,12 @@ impl PlainServer {
         exit.map_err(|_| failed(format!("{} does not shut down", self.name)))?.map(drop).map_err(failed)
     }
 
+    /// Sends SIGKILL, and waits for the exit.
+    pub(super) async fn kill(&mut self) -> Result<(), StoryError> {
+        let Some(mut process) = self.process.take() else { return Ok(()) };
+        process.kill().await.map_err(failed)
+    }
+
     fn own_file(&self, extension: &str) -> PathBuf {
         self.layout.root().join(format!("{}.{extension}", self.name))
     }
