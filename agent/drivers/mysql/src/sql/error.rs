@@ -1,9 +1,10 @@
 //! Why a statement has no result.
 
+use mysql_async::DriverError;
 use std::time::Duration;
 
-/// The codes of a wrong password, an expired one, and a locked account.
-const DENIED: [u16; 3] = [1045, 1862, 3118];
+/// The codes of a wrong password, an authentication plugin that is not loaded, an expired password, and a locked account.
+const DENIED: [u16; 4] = [1045, 1524, 1862, 3118];
 
 /// A failed connection or statement.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -40,6 +41,12 @@ impl SqlError {
 
 impl From<mysql_async::Error> for SqlError {
     fn from(error: mysql_async::Error) -> Self {
+        // The server hides that an account does not exist by requesting a random authentication plugin.
+        if matches!(error, mysql_async::Error::Driver(DriverError::UnknownAuthPlugin { .. })) {
+            return Self::Denied(format!(
+                "the account does not exist, or does not use caching_sha2_password ({error})"
+            ));
+        }
         let mysql_async::Error::Server(refusal) = error else { return Self::Unreachable(error.to_string()) };
         if DENIED.contains(&refusal.code) {
             return Self::Denied(refusal.message);
@@ -54,4 +61,15 @@ impl From<mysql_async::Error> for SqlError {
 /// Those of `work`, or [`SqlError::TimedOut`].
 pub async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, SqlError>>) -> Result<T, SqlError> {
     tokio::time::timeout(limit, work).await.unwrap_or(Err(SqlError::TimedOut))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unknown_authentication_plugin_is_a_refused_login() {
+        let error = DriverError::UnknownAuthPlugin { name: "sha256_password".to_owned() };
+        assert!(matches!(SqlError::from(mysql_async::Error::Driver(error)), SqlError::Denied(_)));
+    }
 }
