@@ -42,6 +42,8 @@ pub(crate) struct Selected {
     pub(crate) left_out: Vec<Item>,
     /// The foreign keys that it lacks, because they refer to tables that are not copied.
     pub(crate) cut: Vec<Constraint>,
+    /// The foreign keys of tables under their own names that refer to live tables.
+    pub(crate) outward: Vec<Constraint>,
 }
 
 /// Why a part cannot be restored.
@@ -67,8 +69,7 @@ pub(crate) enum SelectionError {
     #[error("`{0}` has no table, and only tables are restored under another name: leave out `--as`")]
     NoTable(String),
     #[error(
-        "{child} has a foreign key to {parent}, so restoring only one of them could leave rows without a parent: name both \
-         with `--only`, or restore a copy with `--as` and take the rows from there"
+        "{child} has a foreign key to {parent}, which would not exist: name both with `--only`, or restore a copy with `--as`"
     )]
     ForeignKey { child: Name, parent: Name },
     #[error(
@@ -160,7 +161,10 @@ impl Part {
                         selected.cut.push(constraint.clone());
                         continue;
                     }
-                    None => return Err(SelectionError::ForeignKey { child: table.clone(), parent: before.clone() }),
+                    None => {
+                        parent = Some(before.clone());
+                        selected.outward.push(constraint.clone());
+                    }
                 }
             }
             selected.constraints.push(Constraint { table: table.clone(), name: renamed(constraint, table), parent });
@@ -210,6 +214,7 @@ impl Part {
         let mut gone = tables;
         gone.extend(surplus.iter().filter(|item| item.kind == Kind::Table).map(|item| &item.at));
         check_constraints(selected, live, &gone)?;
+        check_parents(selected, &staying)?;
         check_sources(selected, &staying)?;
         Ok(surplus)
     }
@@ -220,6 +225,20 @@ impl Selected {
     pub(crate) fn targets(&self) -> impl Iterator<Item = Item> {
         let tables = self.moves.iter().map(|one| Item::new(one.to.clone(), Kind::Table));
         tables.chain(self.programs.iter().cloned())
+    }
+
+    /// The foreign keys to restored tables, of the live tables that are neither replaced nor `surplus`.
+    pub(crate) fn inward(&self, live: &Catalog, surplus: &[Item]) -> Vec<Constraint> {
+        let tables: BTreeSet<&Name> = self.moves.iter().map(|one| &one.to).collect();
+        let is_dropped = |table: &Name| surplus.iter().any(|item| item.kind == Kind::Table && item.at == *table);
+        let mut keys = Vec::new();
+        for key in &live.constraints {
+            let is_awaited = key.parent.as_ref().is_some_and(|parent| tables.contains(parent));
+            if is_awaited && !tables.contains(&key.table) && !is_dropped(&key.table) {
+                keys.push(key.clone());
+            }
+        }
+        keys
     }
 }
 
@@ -257,16 +276,33 @@ fn renamed(constraint: &Constraint, table: &Name) -> String {
 }
 
 /// Checks the constraints of the live tables that are not `gone` after the switch.
+///
+/// A parent that was dropped may return, because its children can have got no new rows. One that exists cannot be replaced.
 fn check_constraints(selected: &Selected, live: &Catalog, gone: &BTreeSet<&Name>) -> Result<(), SelectionError> {
     let place = |one: &Constraint| (one.parent.is_some(), Name::new(&one.table.database, &one.name.to_lowercase()));
     let wanted: BTreeSet<(bool, Name)> = selected.constraints.iter().map(place).collect();
+    let existing: BTreeSet<&Name> = live.of_kind(Kind::Table).map(|item| &item.at).collect();
     for constraint in live.constraints.iter().filter(|constraint| !gone.contains(&constraint.table)) {
         let table = constraint.table.clone();
-        if let Some(parent) = constraint.parent.as_ref().filter(|parent| gone.contains(*parent)) {
+        if let Some(parent) = &constraint.parent
+            && gone.contains(parent)
+            && existing.contains(parent)
+        {
             return Err(SelectionError::Referenced { child: table, parent: parent.clone() });
         }
         if wanted.contains(&place(constraint)) {
             return Err(SelectionError::NameTaken { table, name: constraint.name.clone() });
+        }
+    }
+    Ok(())
+}
+
+fn check_parents(selected: &Selected, staying: &[&Item]) -> Result<(), SelectionError> {
+    for key in &selected.outward {
+        if let Some(parent) = &key.parent
+            && !staying.iter().any(|item| item.kind == Kind::Table && item.at == *parent)
+        {
+            return Err(SelectionError::ForeignKey { child: key.table.clone(), parent: parent.clone() });
         }
     }
     Ok(())
@@ -369,12 +405,36 @@ mod tests {
         assert!(matches!(select("mysql.user"), Err(SelectionError::Missing(_))));
         assert!(matches!(select("legacy.old"), Err(SelectionError::Engine(..))));
         assert!(matches!(select("legacy.log"), Err(SelectionError::NoKey(_))));
-        assert!(matches!(select("shop.orders"), Err(SelectionError::ForeignKey { .. })));
-        assert!(select("shop.orders,shop.customers").is_ok());
         assert!(matches!(select("shop.open as shop.other"), Err(SelectionError::NoTable(_))));
         for only in ["shop as a.b", "shop.prices as old", "shop as MySQL", "shop as pilotmesh-staged-0"] {
             assert!(matches!(select(only), Err(SelectionError::BadName(_))), "{only}");
         }
+    }
+
+    fn shop_without(dropped: &str) -> Catalog {
+        let mut live = shop();
+        live.items.retain(|item| item.at != name(dropped));
+        live.constraints.retain(|constraint| constraint.table != name(dropped));
+        live
+    }
+
+    #[test]
+    fn dropped_child_returns_with_its_key_if_the_parent_exists() {
+        assert_eq!(select("shop.orders").unwrap().outward, shop().constraints[..1]);
+        assert_eq!(fit("shop.orders", Action::Restore, &shop_without("shop.orders")), Ok(Vec::new()));
+        let empty = Catalog::default();
+        assert!(matches!(fit("shop.orders", Action::Restore, &empty), Err(SelectionError::ForeignKey { .. })));
+        assert_eq!(fit("shop.orders,shop.customers", Action::Restore, &empty), Ok(Vec::new()));
+    }
+
+    #[test]
+    fn dropped_parent_returns_to_the_children_that_stay() {
+        let live = shop_without("shop.customers");
+        assert_eq!(fit("shop.customers", Action::Restore, &live), Ok(Vec::new()));
+        let parent = select("shop.customers").unwrap();
+        assert_eq!(parent.inward(&live, &[]), shop().constraints[..1]);
+        assert!(parent.inward(&live, &[table("shop.orders")]).is_empty());
+        assert!(select("shop").unwrap().inward(&live, &[]).is_empty());
     }
 
     #[test]

@@ -12,6 +12,25 @@ use crate::scenario::sandbox::voters::{Inspector, files};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use std::time::Instant;
 
+/// A parent and a child, with values and definitions that change when they travel as plain text.
+const STORE: &str = "CREATE DATABASE store; \
+    CREATE TABLE store.orders (id INT PRIMARY KEY, details JSON); \
+    CREATE TABLE store.items (id INT PRIMARY KEY, order_id INT, weight DOUBLE, \
+        label VARCHAR(20) AS (CONCAT(id, '\u{1f4e6}')) STORED, \
+        FOREIGN KEY (order_id) REFERENCES store.orders (id) ON DELETE CASCADE); \
+    INSERT INTO store.orders VALUES (1, JSON_OBJECT('price', 12.50)), (2, NULL); \
+    INSERT INTO store.items (id, order_id, weight) \
+        VALUES (1, 1, -1.0529028555036128e-186), (2, 2, -0e0), (3, NULL, NULL); \
+    CREATE TABLE store.gone (id INT PRIMARY KEY); \
+    CREATE VIEW store.stale AS SELECT id FROM store.gone; \
+    DROP TABLE store.gone; \
+    ALTER DATABASE store READ ONLY = 1";
+/// Counts the rows of [`STORE`] that are as they were written.
+const INTACT: &str = "SELECT COUNT(*) FROM store.items JOIN store.orders ON orders.id = order_id \
+    WHERE weight = -1.0529028555036128e-186 AND HEX(label) = '31F09F93A6' AND details->'$.price' = 12.5";
+const KEYS: &str = "SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS \
+    WHERE CONSTRAINT_SCHEMA = 'store' AND UNIQUE_CONSTRAINT_SCHEMA = 'store' AND DELETE_RULE = 'CASCADE'";
+
 pub(super) async fn is_incremental(stage: &mut Stage) -> Result<(), StoryError> {
     fill(stage, 32).await?;
     second_stores_less::<MySql>(stage).await
@@ -34,6 +53,27 @@ pub(super) async fn part_is_restored_under_another_name(stage: &mut Stage) -> Re
     MySql::await_clean(stage).await?;
     saved.check_untouched::<MySql>(stage, &before).await?;
     stage.evidence.step("restore under other names", begun.elapsed(), None, "all rows and the index");
+    writer::write(stage).await
+}
+
+/// A dropped child, parent and database come back with their foreign key, but never with a row that lacks its parent.
+pub(super) async fn dropped_tables_return_exactly(stage: &mut Stage) -> Result<(), StoryError> {
+    primary(stage)?.execute(STORE).await?;
+    Saved::take::<MySql>(stage).await?;
+    primary(stage)?.execute("ALTER DATABASE store READ ONLY = 0").await?;
+    let begun = Instant::now();
+    for (kind, name) in [("TABLE", "store.items"), ("TABLE", "store.orders"), ("DATABASE", "store")] {
+        let sql = format!("SET foreign_key_checks = 0; DROP {kind} {name}; SET foreign_key_checks = 1");
+        primary(stage)?.execute(&sql).await?;
+        backup(stage, &format!("restore latest --only {name}")).await?;
+        must(primary(stage)?.value(INTACT).await? == 1, format!("a value differs after the restore of {name}"))?;
+        must(primary(stage)?.value(KEYS).await? == 1, format!("the foreign key is gone after the restore of {name}"))?;
+    }
+    primary(stage)?.execute("DROP TABLE store.items; DELETE FROM store.orders WHERE id = 2").await?;
+    let refusal = backup(stage, "restore latest --only store.items").await.err();
+    let is_refused = refusal.is_some_and(|error| error.to_string().contains("rows without a parent"));
+    must(is_refused, "a row without its parent was not refused")?;
+    stage.evidence.step("restore dropped tables", begun.elapsed(), None, "exact values and the foreign key");
     writer::write(stage).await
 }
 

@@ -1,7 +1,7 @@
 //! The lists of scenarios. Each runs on a group of its own, with `Setup::Plain` unless it names another setup.
 
 use super::{
-    MySql, adoption, archive, backup, clone, failover, operations, outage, rejoin, replica, security, upgrade,
+    MySql, adoption, archive, backup, clone, failover, mistakes, operations, outage, rejoin, replica, security, upgrade,
     with_pause,
 };
 use crate::scenario::ScenarioError;
@@ -112,6 +112,9 @@ pub const REJOIN: &[Story] = &[
     (Members(3), "thawed_primary_rejoins_without_its_label", |s| Box::pin(with_pause(s, failover::freeze_primary))),
     (Members(3), "lagging_member_is_not_called_errant", |s| Box::pin(rejoin::stopped_member_rejoins(s))),
     (Members(3), "errant_member_is_held_until_approval", |s| Box::pin(rejoin::errant_member_is_held(s))),
+    (Members(3), "member_with_conflicting_rows_is_held", |s| Box::pin(mistakes::unlogged_write(s))),
+    (Members(3), "dropped_accounts_are_restored", |s| Box::pin(with_pause(s, mistakes::dropped_accounts))),
+    (Members(3), "changed_variables_do_not_stop_the_pilots", |s| Box::pin(with_pause(s, mistakes::changed_variables))),
     (Members(3), "stale_member_is_cloned_again", |s| Box::pin(with_pause(s, rejoin::stale_member_is_cloned))),
     READ,
 ];
@@ -156,6 +159,7 @@ pub const BACKUP: &[Story] = &[
     (Members(3), "second_backup_stores_only_changes", |s| Box::pin(backup::is_incremental(s))),
     (Members(3), "export_is_opened_by_a_plain_server", |s| Box::pin(backup::export_is_opened_by_a_plain_server(s))),
     (Members(3), "part_is_restored_under_another_name", |s| Box::pin(backup::part_is_restored_under_another_name(s))),
+    (Members(3), "dropped_tables_return_exactly", |s| Box::pin(backup::dropped_tables_return_exactly(s))),
     READ,
 ];
 

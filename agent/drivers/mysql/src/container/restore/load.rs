@@ -3,10 +3,11 @@
 //! The tables first get those names in the private server. So MySQL itself rewrites their foreign keys and constraints, and no
 //! definition is edited as text.
 
+use super::keys::ForeignKey;
 use super::programs::Definition;
 use super::rows::{Rows, SESSION};
 use super::switch::{self, SWITCH, Switch};
-use super::{explain, refused};
+use super::{PASSING, explain, refused};
 use crate::backup::catalog::{Catalog, Item, Kind, Name};
 use crate::backup::handover::{LOADING, PROGRESS};
 use crate::backup::notes;
@@ -16,6 +17,7 @@ use crate::container::{TaskError, failed};
 use crate::launch::Launch;
 use crate::sql::{Connection, SqlError, identifier, literal};
 use driver_core::backup::staging::Staging;
+use mysql_async::prelude::Queryable;
 
 /// A loaded table is on each member's volume as itself, and in the binary log.
 const COPIES: u64 = 2;
@@ -27,17 +29,20 @@ pub(super) async fn part(
     staging: &Staging<'_>,
     saved: &mut Connection,
     part: &Part,
-    selected: Selected,
+    mut selected: Selected,
 ) -> Result<Vec<String>, TaskError> {
     let directory = staging.directory();
     saved.execute(SESSION).await?;
+    let broken = take_broken_views(saved, &mut selected).await?;
     let mut live = switch::primary(launch).await?;
     let catalog = Catalog::read(&mut live).await?;
     let surplus = part.fit(&selected, &catalog).map_err(refused)?;
     switch::require_definers(&mut live, &selected).await?;
     let definitions = read_definitions(saved, &selected).await?;
-    let switch = Switch { part: part.clone(), selected, surplus, definitions };
-    let mut lines = notes::of_part(&switch.selected, &switch.surplus);
+    let keys = ForeignKey::read_all(saved, &selected.outward).await?;
+    let switch = Switch { part: part.clone(), selected, surplus, definitions, keys };
+    let mut lines = Vec::from_iter(notes::about("leaves out what is broken in the backup:", &broken));
+    lines.extend(notes::of_part(&switch.selected, &switch.surplus));
     lines.extend(side_effects(&mut live, &catalog, &switch).await?);
     let sizes = require_space(launch, saved, &switch.selected).await?;
 
@@ -53,6 +58,7 @@ pub(super) async fn part(
     rename_in_backup(saved, &switch).await?;
     let total: u64 = sizes.iter().sum();
     let mut done = 0;
+    let mut retyped = Vec::new();
     for (one, bytes) in switch.selected.moves.iter().zip(sizes) {
         let progress = |rows: u64, all: u64| {
             let share = bytes / 1000 * (rows * 1000 / all.max(1));
@@ -61,24 +67,42 @@ pub(super) async fn part(
         let at = switch.staged(&one.to);
         let created = create_table(saved, &mut live, &at).await;
         created.map_err(|error| explain(error, &format!("this cluster cannot create {}", one.from), NEW_CLUSTER))?;
-        Rows::of(saved, &at).await?.copy(saved, &mut live, &one.from, progress).await?;
+        let rows = Rows::of(saved, &at).await?;
+        rows.copy(saved, &mut live, &one.from, progress).await?;
+        if rows.changes_documents(saved).await? {
+            retyped.push(&one.to);
+        }
         // The first queries after the switch need statistics.
         live.execute(&format!("ANALYZE TABLE {}", at.quoted())).await?;
         done += bytes;
     }
+    switch.require_parents(&mut live, &catalog).await?;
     live.close().await;
+    lines.extend(notes::about("dates, blobs and long decimals inside JSON become strings and doubles in", retyped));
     staging.save(SWITCH, &switch).map_err(failed("write to", &directory))?;
     Ok(lines)
+}
+
+/// Removes and returns the views that cannot be read in the backup. The switch could not create them.
+async fn take_broken_views(saved: &mut Connection, selected: &mut Selected) -> Result<Vec<Item>, TaskError> {
+    let mut broken = Vec::new();
+    for view in selected.programs.iter().filter(|item| item.kind == Kind::View) {
+        match saved.execute(&format!("SELECT 1 FROM {} LIMIT 0", view.at.quoted())).await {
+            Ok(()) => {}
+            Err(error) if error.code().is_some_and(|code| !PASSING.contains(&code)) => broken.push(view.clone()),
+            Err(error) => return Err(error.into()),
+        }
+    }
+    selected.programs.retain(|item| !broken.contains(item));
+    if !broken.is_empty() && selected.targets().next().is_none() {
+        return Err(refused(format!("the backup cannot read the {}: use an earlier one", notes::listed(&broken))));
+    }
+    Ok(broken)
 }
 
 async fn read_definitions(saved: &mut Connection, selected: &Selected) -> Result<Vec<Definition>, TaskError> {
     let mut definitions = Vec::new();
     for item in &selected.programs {
-        if item.kind == Kind::View {
-            // A broken view could not be created in the switch.
-            let read = saved.execute(&format!("SELECT 1 FROM {} LIMIT 0", item.at.quoted())).await;
-            read.map_err(|error| explain(error, &format!("the {item} is broken in the backup"), NEW_CLUSTER))?;
-        }
         let definition = Definition::read(saved, item).await?;
         definitions.push(definition.ok_or_else(|| refused(format!("the backup has no definition of the {item}")))?);
     }
@@ -148,12 +172,13 @@ async fn try_routines(live: &mut Connection, switch: &Switch) -> Result<(), Task
 }
 
 async fn rename_in_backup(saved: &mut Connection, switch: &Switch) -> Result<(), SqlError> {
-    let Selected { moves, programs, left_out, cut, .. } = &switch.selected;
+    let Selected { moves, programs, left_out, cut, outward, .. } = &switch.selected;
     // A table with a trigger cannot leave its database.
     for trigger in programs.iter().chain(left_out).filter(|item| item.kind == Kind::Trigger) {
         saved.execute(&format!("DROP TRIGGER {}", trigger.at.quoted())).await?;
     }
-    for key in cut {
+    // A key to a live table would restrict its clients while the restore waits for approval.
+    for key in cut.iter().chain(outward) {
         saved
             .execute(&format!("ALTER TABLE {} DROP FOREIGN KEY {}", key.table.quoted(), identifier(&key.name)))
             .await?;
@@ -164,8 +189,13 @@ async fn rename_in_backup(saved: &mut Connection, switch: &Switch) -> Result<(),
     Ok(())
 }
 
+/// The definition travels as bytes. Its expressions have literals in their own character sets, which a conversion garbles.
 async fn create_table(saved: &mut Connection, live: &mut Connection, at: &Name) -> Result<(), SqlError> {
-    let definition = require_row(saved, &format!("SHOW CREATE TABLE {}", at.quoted())).await?;
+    saved.execute("SET SESSION character_set_results = 'binary'").await?;
+    let show = format!("SHOW CREATE TABLE {}", at.quoted());
+    let shown: Option<(Vec<u8>, Vec<u8>)> = saved.session()?.query_first(show).await?;
+    saved.execute(SESSION).await?;
+    let (_, definition) = shown.ok_or_else(|| SqlError::Unexpected(format!("{at} has no definition")))?;
     live.execute(&format!("USE {}", identifier(&at.database))).await?;
-    live.execute(definition.text(1)).await
+    Ok(live.session()?.query_drop(definition).await?)
 }

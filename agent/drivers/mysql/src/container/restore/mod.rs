@@ -1,6 +1,7 @@
 //! The tasks of a restore. Each works on the backup in a private server, or on the live group as the superuser.
 
 mod events;
+mod keys;
 mod load;
 mod programs;
 mod rows;
@@ -12,7 +13,7 @@ use crate::backup::catalog::{Catalog, Kind};
 use crate::backup::handover::{NOTE, ORDER, Order, Proof, RELAY};
 use crate::backup::{notes, server};
 use crate::launch::Launch;
-use crate::sql::{Connection, SqlError};
+use crate::sql::{Connection, SqlError, identifier};
 use crate::volume::{Staged, new_member_id};
 use driver_core::backup::single::REFUSED;
 use driver_core::backup::staging::{OPENED, PROOF, Staging};
@@ -25,6 +26,8 @@ const PASSING: [u16; 12] = [1053, 1040, 1205, 1213, 1290, 1836, 3032, 1317, 3169
 /// The servers outside the group that the data has replicated from.
 const SOURCES: &str = "SELECT Host FROM mysql.slave_master_info \
                        WHERE Host NOT IN ('', '<NULL>') AND Channel_name NOT LIKE 'group_replication%'";
+const READ_ONLY: &str =
+    "SELECT SCHEMA_NAME FROM information_schema.SCHEMATA_EXTENSIONS WHERE OPTIONS LIKE '%READ ONLY=1%'";
 
 /// A task of `pilot mysql` for a restore.
 #[derive(Debug, Clone, Copy, clap::Subcommand)]
@@ -138,6 +141,10 @@ async fn examine(
     if undecided > 0 {
         lines.push(format!("{undecided} XA transactions were prepared but not committed, and are rolled back"));
     }
+    let read_only: Vec<String> = saved.rows(READ_ONLY).await?.iter().map(|row| identifier(row.text(0))).collect();
+    for database in &read_only {
+        saved.execute(&format!("ALTER DATABASE {database} READ ONLY = 0")).await?;
+    }
     // The backup may have been taken while a failed restore's tables were left.
     switch::drop_staged(saved).await?;
     let mut catalog = Catalog::read(saved).await?;
@@ -152,6 +159,9 @@ async fn examine(
         None => {
             lines.extend(events::stopped_note(&stopped));
             lines.extend(prepare_whole(saved, &catalog).await?);
+            for database in &read_only {
+                saved.execute(&format!("ALTER DATABASE {database} READ ONLY = 1")).await?;
+            }
         }
     }
     Ok(Proof { executed: server::executed(saved).await?, notes: lines, ..Proof::default() })

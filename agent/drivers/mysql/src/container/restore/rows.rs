@@ -16,7 +16,7 @@ pub(super) const SESSION: &str = "SET NAMES utf8mb4, SESSION time_zone = '+00:00
     sql_generate_invisible_primary_key = OFF, show_gipk_in_create_table_and_information_schema = ON, \
     explicit_defaults_for_timestamp = ON, sql_quote_show_create = ON, sql_safe_updates = OFF, \
     sql_select_limit = 18446744073709551615, max_execution_time = 0, net_write_timeout = 86400, wait_timeout = 86400, \
-    lock_wait_timeout = 10";
+    lock_wait_timeout = 10, restrict_fk_on_non_standard_key = OFF";
 /// The size of one `INSERT`, which is one transaction of the group.
 const BATCH: usize = 1 << 20;
 
@@ -28,6 +28,8 @@ pub(super) struct Rows {
     literal: String,
     /// The expression for what is compared.
     compared: String,
+    /// For each JSON column, the condition that a document differs from what its text parses to.
+    retyped: Vec<String>,
 }
 
 /// The expression that writes a column's value as a literal.
@@ -35,13 +37,36 @@ fn value_literal(column: &str, data_type: &str) -> String {
     let value = match data_type {
         "tinyint" | "smallint" | "mediumint" | "int" | "bigint" | "decimal" => column.to_owned(),
         "bit" | "enum" | "set" | "year" => format!("CAST({column} AS UNSIGNED)"),
-        // As text, a FLOAT is rounded to six digits.
-        "float" | "double" => format!("CAST({column} AS DOUBLE)"),
+        // Other conversions to text round a FLOAT to six digits, and a DOUBLE to 22 characters. The quotes keep `-0.0`.
+        "float" | "double" => format!("CONCAT('''', CAST(CAST({column} AS DOUBLE) AS JSON), '''')"),
         "date" | "time" | "datetime" | "timestamp" => format!("CONCAT('''', {column}, '''')"),
         "json" => format!("CONCAT('_utf8mb4 x''', HEX({column}), '''')"),
         _ => format!("CONCAT('_binary x''', HEX({column}), '''')"),
     };
     format!("IF({column} IS NULL, 'NULL', {value})")
+}
+
+/// A JSON document as its text is read back: `12.50` has become a double, and a date a string.
+fn reparsed(column: &str) -> String {
+    format!("CAST(CAST({column} AS CHAR) AS JSON)")
+}
+
+/// The expression for a column's value that must be equal on both servers.
+fn value_compared(column: &str, data_type: &str) -> String {
+    match data_type {
+        "json" => value_literal(&reparsed(column), data_type),
+        // A point has the number's eight bytes, so no rounding can hide a difference.
+        "float" | "double" => format!("IFNULL(HEX(POINT({column}, 0)), 'NULL')"),
+        // `SHOW CREATE TABLE` can garble a label, which the value's number would not show.
+        "enum" | "set" => format!("{}, ':', IFNULL(HEX(CONCAT({column})), '')", value_literal(column, data_type)),
+        _ => value_literal(column, data_type),
+    }
+}
+
+/// The length of the longest literal that the server takes after `start` bytes. It has two digits for each byte of a row.
+fn longest_literal(packet: u64, transaction: u64, start: usize) -> u64 {
+    let limit = if transaction == 0 { packet } else { packet.min(transaction.saturating_mul(2)) };
+    limit.saturating_sub(start as u64 + 1024)
 }
 
 impl Rows {
@@ -54,19 +79,29 @@ impl Rows {
         );
         let mut columns = Vec::new();
         let mut values = Vec::new();
-        let mut labels = String::new();
+        let mut compared = Vec::new();
+        let mut retyped = Vec::new();
         for row in saved.rows(&query).await? {
             let column = identifier(row.text(0));
             values.push(value_literal(&column, row.text(1)));
-            // `SHOW CREATE TABLE` can garble a label, which the value's number would not show.
-            if ["enum", "set"].contains(&row.text(1)) {
-                labels.push_str(&format!(", IFNULL(HEX(CONCAT({column})), '')"));
+            compared.push(value_compared(&column, row.text(1)));
+            if row.text(1) == "json" {
+                retyped.push(format!("{column} <> {}", reparsed(&column)));
             }
             columns.push(column);
         }
         let row = format!("CONCAT('(', {}, ')')", values.join(", ',', "));
-        let compared = format!("CONCAT({row}{labels})");
-        Ok(Self { table: table.quoted(), columns: columns.join(", "), literal: row, compared })
+        let compared = format!("CONCAT({})", compared.join(", ',', "));
+        Ok(Self { table: table.quoted(), columns: columns.join(", "), literal: row, compared, retyped })
+    }
+
+    /// Whether a JSON document has a value that its text cannot express.
+    pub(super) async fn changes_documents(&self, saved: &mut Connection) -> Result<bool, SqlError> {
+        if self.retyped.is_empty() {
+            return Ok(false);
+        }
+        let query = format!("SELECT 1 FROM {} WHERE {} LIMIT 1", self.table, self.retyped.join(" OR "));
+        Ok(saved.row(&query).await?.is_some())
     }
 
     /// The number of rows, a digest of them in any order, and the length of the longest literal.
@@ -91,18 +126,21 @@ impl Rows {
         mut progress: impl FnMut(u64, u64) -> Result<(), TaskError>,
     ) -> Result<(), TaskError> {
         let start = format!("INSERT INTO {} ({}) VALUES ", self.table, self.columns);
-        let packet = require_row(live, "SELECT @@max_allowed_packet").await?.number(0).unwrap_or(0);
-        let room = packet.saturating_sub(start.len() as u64 + 1024);
+        let limits =
+            require_row(live, "SELECT @@max_allowed_packet, @@group_replication_transaction_size_limit").await?;
+        let room = longest_literal(limits.number(0).unwrap_or(0), limits.number(1).unwrap_or(0), start.len());
         let expected = self.measure(saved).await?;
         let [count, _, longest] = expected;
         if longest.is_none_or(|longest| longest > room) {
             return Err(refused(format!(
-                "{shown} has a row of more than {} kB, which is too large to load: raise `max_allowed_packet` to \
-                 twice the size of the largest row, or restore into a new cluster",
+                "{shown} has a row of more than {} kB, which is too large to load: raise `max_allowed_packet` and \
+                 `group_replication_transaction_size_limit` to twice the size of the largest row, or restore into a new \
+                 cluster",
                 room / 2000
             )));
         }
-        let batch = usize::try_from(room).unwrap_or(BATCH).min(BATCH);
+        // In the binary log, a short number takes several times the bytes of its literal.
+        let batch = usize::try_from(room / 16).unwrap_or(BATCH).min(BATCH);
         let query = format!("SELECT {} FROM {}", self.literal, self.table);
         let mut result = saved.session()?.query_iter(query).await.map_err(SqlError::from)?;
         let mut values = String::new();
@@ -143,6 +181,12 @@ mod tests {
         for data_type in ["varchar", "longblob", "point", "vector"] {
             assert_eq!(value_literal("c", data_type), "IF(c IS NULL, 'NULL', CONCAT('_binary x''', HEX(c), ''''))");
         }
-        assert_eq!(value_literal("c", "float"), "IF(c IS NULL, 'NULL', CAST(c AS DOUBLE))");
+    }
+
+    #[test]
+    fn row_must_fit_a_packet_and_a_transaction() {
+        assert_eq!(longest_literal(64 << 20, 150_000_000, 0), (64 << 20) - 1024);
+        assert_eq!(longest_literal(1 << 30, 150_000_000, 76), 300_000_000 - 1100);
+        assert_eq!(longest_literal(1 << 30, 0, 0), (1 << 30) - 1024);
     }
 }
