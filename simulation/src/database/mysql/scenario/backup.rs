@@ -73,6 +73,9 @@ pub(super) async fn dropped_tables_return_exactly(stage: &mut Stage) -> Result<(
     let refusal = backup(stage, "restore latest --only store.items").await.err();
     let is_refused = refusal.is_some_and(|error| error.to_string().contains("rows without a parent"));
     must(is_refused, "a row without its parent was not refused")?;
+    primary(stage)?.execute("INSERT INTO store.orders VALUES (2, NULL)").await?;
+    backup(stage, "restore latest --only store.items").await?;
+    must(primary(stage)?.value(INTACT).await? == 1, "a value differs after the refused restore was repeated")?;
     stage.evidence.step("restore dropped tables", begun.elapsed(), None, "exact values and the foreign key");
     writer::write(stage).await
 }
