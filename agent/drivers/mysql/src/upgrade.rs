@@ -65,7 +65,8 @@ impl UpgradeDriver for Mysql {
         Box::pin(async move {
             let Some(installed) = self.installed() else { return Ok(()) };
             let data = self.on_volume(|files| Ok(versions(files).last)).await.unwrap_or_default();
-            check(&installed.to_string(), data.as_deref())
+            check(&installed.to_string(), data.as_deref())?;
+            check_options(&installed.to_string(), &self.overrides)
         })
     }
 }
@@ -110,6 +111,18 @@ fn check(installed: &str, data: Option<&str>) -> Result<(), UpgradeError> {
     }
 }
 
+/// The server would upgrade the data first, and only then stop at an option that it does not know.
+fn check_options(installed: &str, overrides: &[String]) -> Result<(), UpgradeError> {
+    let has_old_plugin = overrides.iter().any(|line| line.split('=').next() == Some("mysql_native_password"));
+    if has_old_plugin && VERSION_RULES.line_of(installed) > VERSION_RULES.line_of(OLDEST) {
+        return Err(UpgradeError::NotPrepared(format!(
+            "the image has MySQL {installed}, which lacks the plugin that the setting mysql_native_password names: change its \
+             accounts to caching_sha2_password, and then remove the setting"
+        )));
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -137,5 +150,13 @@ mod tests {
         fs::write(pod.at(HISTORY), r#"{"upgrade_history":[{"version":"8.4.2"},{"version":"9.6.0"}]}"#).unwrap();
         assert_eq!(versions(&files).last.unwrap(), "9.6.0");
         assert_eq!(versions(&files).readable_from.unwrap(), "9.6");
+    }
+
+    #[test]
+    fn data_is_not_upgraded_while_the_old_password_plugin_is_set() {
+        let overrides = ["mysql_native_password=ON".to_owned()];
+        assert_eq!(check_options("8.4.10", &overrides), Ok(()));
+        assert!(check_options("9.6.0", &overrides).is_err());
+        assert_eq!(check_options("9.6.0", &[]), Ok(()));
     }
 }

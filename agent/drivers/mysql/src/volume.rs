@@ -24,9 +24,9 @@ use steps::database::mysql::uuid::Uuid;
 pub(crate) const MEMBER: &str = "mysql-member";
 /// The note with the version that last ran.
 pub(crate) const VERSION: &str = "mysql-version";
-/// The note with the generation below which this member joins no group.
+/// The note with the member's promise and its last group.
 pub(crate) const PROMISE: &str = "mysql-promise";
-/// The note with the member's last group.
+/// The note with the first group in which the member was `ONLINE`.
 pub(crate) const GROUP: &str = "mysql-group";
 /// A note that exists once the member has been decommissioned.
 pub(crate) const LEFT: &str = "mysql-left";
@@ -213,6 +213,7 @@ impl Files {
         if self.is_whole_volume() {
             let failed = |source| VolumeError::Io { doing: "inspect", path: self.root.clone(), source };
             names.extend(self.own_entries().map_err(failed)?.iter().map(|entry| entry.name().to_owned()));
+            names.extend(self.tables_in_shared_directories().map_err(failed)?);
             // An interrupted move must leave nothing to start on.
             names.sort_by_key(|name| name != DICTIONARY);
         } else {
@@ -238,9 +239,36 @@ impl Files {
         staging::read_ready(self.volume(), &self.staging_dir(kind))
     }
 
+    /// Fails unless the data in `source` can be installed. A restore must learn that before the live data is moved aside.
+    fn check_fits(&self, source: &Path) -> io::Result<()> {
+        let entries = staging::entries(self.volume(), source, DICTIONARY)?;
+        if let Some(entry) = entries.iter().find(|entry| self.is_foreign(&self.data_dir.join(entry.name()))) {
+            return Err(io::Error::other(format!(
+                "the data has a database `{}`, and the pilot needs that name on this volume: move its tables to another \
+                 database with RENAME TABLE, or restore them with --only and --as",
+                entry.name()
+            )));
+        }
+        Ok(())
+    }
+
+    /// The tables of an adopted server's databases that share their directory with the pilot, as paths within the volume.
+    fn tables_in_shared_directories(&self) -> io::Result<Vec<String>> {
+        let mut paths = Vec::new();
+        for directory in ["pilot", "launcher"] {
+            for entry in self.volume().entries(&self.root.join(directory))? {
+                if !entry.kind.is_dir() && self.has_tables(&entry)? {
+                    paths.push(format!("{directory}/{}", entry.name()));
+                }
+            }
+        }
+        Ok(paths)
+    }
+
     /// Gives the staged data its identity, and records that it is complete. No server may run on it.
     pub(crate) fn mark_staged(&self, kind: &str, staged: &Staged) -> io::Result<()> {
         let directory = self.staging_dir(kind);
+        self.check_fits(&directory.join("data"))?;
         let text = format!("[auto]\nserver-uuid={}\n", staged.member);
         // The server ignores an option file that everyone can write.
         self.volume().replace(&directory.join("data").join(IDENTITY_FILE), text.as_bytes(), ORDINARY & !0o002)?;
@@ -263,13 +291,7 @@ impl Files {
             return Ok(());
         }
         let source = self.staging_dir(kind).join("data");
-        let entries = staging::entries(self.volume(), &source, DICTIONARY)?;
-        if let Some(entry) = entries.iter().find(|entry| self.is_foreign(&self.data_dir.join(entry.name()))) {
-            return Err(io::Error::other(format!(
-                "the data has a database `{}`, and the pilot needs that name on this volume: rename the database",
-                entry.name()
-            )));
-        }
+        self.check_fits(&source)?;
         if !is_reserved {
             self.begin_member(&staged.member)?;
         }

@@ -1,6 +1,6 @@
 //! The accounts that each server gets before it takes connections.
 //!
-//! No statement here is logged. A member runs them outside the group, where a logged one would be an errant transaction.
+//! A start logs none of these statements. It runs them outside the group, where a logged one would be an errant transaction.
 
 use crate::access::replication_for;
 use crate::sql::{SESSION, account, literal};
@@ -10,16 +10,34 @@ use driver_core::credentials::Credentials;
 pub(super) const PRIVATE_USER: &str = "pilotmesh_private";
 
 /// What the pilot may do. It can read no table of the user's: `REFERENCES` and `EVENT` let it list tables and events.
-const PILOT_GRANTS: &[&str] = &[
+pub(crate) const PILOT_GRANTS: &[&str] = &[
     "PROCESS, REPLICATION CLIENT, REFERENCES, EVENT, SHOW DATABASES, SHOW_ROUTINE ON *.*",
     "GROUP_REPLICATION_ADMIN, REPLICATION_SLAVE_ADMIN, SYSTEM_VARIABLES_ADMIN ON *.*",
-    "CONNECTION_ADMIN, SYSTEM_USER, BACKUP_ADMIN, BINLOG_ADMIN ON *.*",
+    "CONNECTION_ADMIN, SERVICE_CONNECTION_ADMIN, SYSTEM_USER, BACKUP_ADMIN, BINLOG_ADMIN ON *.*",
     "SELECT ON performance_schema.*",
     "CREATE, SELECT, INSERT, UPDATE ON mysql.pilot_heartbeat",
 ];
-const REPLICATION_GRANT: &str = "REPLICATION SLAVE, CONNECTION_ADMIN, BACKUP_ADMIN, GROUP_REPLICATION_STREAM ON *.*";
+pub(crate) const REPLICATION_GRANT: &str =
+    "REPLICATION SLAVE, CONNECTION_ADMIN, SERVICE_CONNECTION_ADMIN, BACKUP_ADMIN, GROUP_REPLICATION_STREAM ON *.*";
 /// The same password is set at every start, which a server-wide policy could forbid.
 const EXEMPT: &str = "PASSWORD EXPIRE NEVER PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY ACCOUNT UNLOCK";
+/// Puts into `@relax` a statement that lowers the rules of `validate_password`, if it is installed, and its inverse into `@restore`.
+///
+/// The length comes last, because the server keeps it at or above the sum of the counts.
+const READ_POLICY: &str = "SELECT CONCAT_WS(', ', 'SET @pilot = 0', \
+    GROUP_CONCAT('GLOBAL ', VARIABLE_NAME, ' = 0' ORDER BY VARIABLE_NAME LIKE '%length')), \
+    CONCAT_WS(', ', 'SET @pilot = 0', GROUP_CONCAT('GLOBAL ', VARIABLE_NAME, ' = ', VARIABLE_VALUE)) INTO @relax, @restore \
+    FROM performance_schema.global_variables \
+    WHERE VARIABLE_NAME REGEXP '^validate_password[._](policy|length|check_user_name|.*_count|.*_percentage)$'";
+/// Puts into `@protect` a statement that gives the password with the digest `@hash` to each `root` that has none.
+const FIND_OPEN_ROOTS: &str = "SELECT IFNULL(CONCAT('ALTER USER ', \
+    GROUP_CONCAT('root@', QUOTE(Host), ' IDENTIFIED WITH caching_sha2_password AS 0x', @hash)), 'DO 0') INTO @protect \
+    FROM mysql.user WHERE User = 'root' AND authentication_string = '' AND plugin LIKE '%password'";
+
+/// Runs the statement in this user variable.
+fn execute(variable: &str) -> [String; 2] {
+    [format!("PREPARE step FROM {variable}"), "EXECUTE step".to_owned()]
+}
 
 /// Creates the account, or gives it this password.
 fn define(name: &str, password: &str, requirement: &str) -> Vec<String> {
@@ -38,6 +56,17 @@ pub(super) fn administrator(user: &Credentials, host: &str) -> Vec<String> {
     statements
 }
 
+/// Gives each `root` without a password, as adopted or restored data may have one, that of this administrator at `localhost`.
+pub(super) fn protect_root(administrator: &str) -> Vec<String> {
+    let read_digest = format!(
+        "SELECT HEX(authentication_string) INTO @hash FROM mysql.user WHERE User = {} AND Host = 'localhost'",
+        literal(administrator)
+    );
+    let mut statements = vec![read_digest, FIND_OPEN_ROOTS.to_owned()];
+    statements.extend(execute("@protect"));
+    statements
+}
+
 /// The `GRANT` statements for the pilot's account of this name.
 pub(crate) fn pilot_grants(username: &str) -> Vec<String> {
     let name = account(username, "%");
@@ -45,8 +74,8 @@ pub(crate) fn pilot_grants(username: &str) -> Vec<String> {
 }
 
 /// Defines the pilot's account and the one for replication, and removes what a private server has left.
-pub(super) fn for_member(pilot: &Credentials) -> Vec<String> {
-    let mut statements = define(&account(&pilot.username, "%"), &pilot.password, "");
+pub(crate) fn for_member(pilot: &Credentials) -> Vec<String> {
+    let mut statements = define(&account(&pilot.username, "%"), &pilot.password, " REQUIRE NONE");
     statements.extend(pilot_grants(&pilot.username));
     let replication = replication_for(pilot);
     let name = account(&replication.username, "%");
@@ -57,9 +86,13 @@ pub(super) fn for_member(pilot: &Credentials) -> Vec<String> {
 }
 
 /// The text of an `--init-file` with these statements.
+///
+/// After a statement that fails, the server skips the rest and runs without those accounts. So the user's password policy does
+/// not apply within the file.
 pub(super) fn init_file(statements: &[String]) -> String {
-    let mut text = format!("{SESSION}, SESSION sql_log_bin = 0;\n");
-    for statement in statements {
+    let mut text =
+        format!("{SESSION}, SESSION group_concat_max_len = 65536, SESSION sql_log_bin = 0;\n{READ_POLICY};\n");
+    for statement in execute("@relax").iter().chain(statements).chain(&execute("@restore")) {
         text.push_str(statement);
         text.push_str(";\n");
     }
@@ -76,7 +109,14 @@ mod tests {
         let statements = for_member(&pilot);
         let text = init_file(&statements);
         assert!(text.lines().next().unwrap().ends_with("sql_log_bin = 0;"));
-        assert_eq!(text.lines().count(), statements.len() + 1);
+        assert!(statements.iter().all(|statement| text.lines().any(|line| line == format!("{statement};"))));
         assert!(text.contains(r"ALTER USER 'pi''lot'@'%' IDENTIFIED WITH caching_sha2_password BY 'a'';\rb\\' "));
+    }
+
+    #[test]
+    fn password_policy_is_relaxed_only_within_the_file() {
+        let text = init_file(&["DO 1".to_owned()]);
+        let expected = "PREPARE step FROM @relax;\nEXECUTE step;\nDO 1;\nPREPARE step FROM @restore;\nEXECUTE step;\n";
+        assert!(text.ends_with(&format!("{READ_POLICY};\n{expected}")), "{text}");
     }
 }

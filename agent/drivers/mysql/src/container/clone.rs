@@ -25,6 +25,9 @@ const RECIPIENT: &str = "recipient";
 const POLL_EVERY: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
+/// The variables in which the recipient must agree with the donor, which may have persisted values or older settings.
+const SAME_AS_DONOR: [&str; 3] = ["character_set_filesystem", "character_set_server", "collation_server"];
+
 const COPIED: &str = "SELECT SUM(DATA), SUM(ESTIMATE), SUM(STAGE LIKE '%COPY' AND STATE = 'In Progress') \
     FROM performance_schema.clone_progress";
 
@@ -34,12 +37,12 @@ pub(super) async fn stage(launch: &Launch, member: String) -> Result<(), TaskErr
     let version = installed_version(launch)?.to_string();
     let staging = files.staging_dir(JOIN);
     announce(launch, "preparing to clone a member");
-    private::initialize(launch, RECIPIENT).await?;
+    private::initialize(launch, RECIPIENT, &recipient_options()).await?;
     for attempt in 0.. {
         files.volume().remove_file(&staging.join("ready")).map_err(failed("clear", &staging))?;
         files.volume().remove_all(&staging).map_err(failed("clear", &staging))?;
         files.volume().create_directories(&staging).map_err(failed("create", &staging))?;
-        let server = PrivateServer::start(launch, RECIPIENT, &[]).await?;
+        let server = PrivateServer::start(launch, RECIPIENT, &recipient_options()).await?;
         let host = await_donor(launch, &version, attempt).await;
         let doing = format!("cloning {host}");
         announce(launch, &doing);
@@ -65,11 +68,16 @@ pub(super) async fn copy_own(launch: &Launch, kind: &str) -> Result<(), TaskErro
     let target = staging.join("data");
     volume.create_directories(&staging).map_err(failed("create", &staging))?;
     volume.remove_all(&target).map_err(failed("remove", &target))?;
-    private::initialize(launch, RECIPIENT).await?;
-    let server = PrivateServer::start(launch, RECIPIENT, &[]).await?;
+    private::initialize(launch, RECIPIENT, &recipient_options()).await?;
+    let server = PrivateServer::start(launch, RECIPIENT, &recipient_options()).await?;
     let result = receive(launch, server, &launch.host, &target, &|_, _| {}).await;
     remove_recipient(launch)?;
     result
+}
+
+/// The recipient writes nothing of its own, but would allocate the user's whole redo log.
+fn recipient_options() -> [String; 1] {
+    ["--innodb-redo-log-capacity=8M".to_owned()]
 }
 
 fn remove_recipient(launch: &Launch) -> Result<(), TaskError> {
@@ -153,7 +161,11 @@ async fn run_clone(
         literal(&user.password),
         literal(&target.to_string_lossy()),
     );
-    let donor = launch.access.connect(&Endpoint::Host(host.to_owned())).await?;
+    let mut donor = launch.access.connect(&Endpoint::Host(host.to_owned())).await?;
+    for name in SAME_AS_DONOR {
+        let value = donor.value(&format!("SELECT @@GLOBAL.{name}")).await?.unwrap_or_default();
+        server.client.execute(&format!("SET GLOBAL {name} = {}", literal(&value))).await?;
+    }
     let observer = server.connect().await?;
     server.client.execute(&format!("SET GLOBAL clone_valid_donor_list = {}", literal(host))).await?;
     tokio::select! {

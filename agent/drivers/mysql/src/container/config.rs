@@ -72,6 +72,8 @@ const PRIVATE: &[&str] = &[
     "general_log=OFF",
     "slow_query_log=OFF",
     "performance_schema=ON",
+    // A server whose time zone tables are empty does not start with a named zone.
+    "default_time_zone=SYSTEM",
     "max_allowed_packet=1G",
     "innodb_dedicated_server=OFF",
     "innodb_buffer_pool_size=128M",
@@ -145,6 +147,8 @@ pub(super) fn live(launch: &Launch, member: &str, socket: &str, memory: Option<u
     options.set("log_bin", BINARY_LOG);
     options.set("server_id", server_id(member));
     options.set("port", PORT);
+    options.set("admin_address", launch.access.admin_interface().ip());
+    options.set("admin_port", launch.access.admin_interface().port());
     options.set("report_host", launch.host_name());
     options.set("group_replication_local_address", &launch.host);
     match launch.peer_address {
@@ -220,11 +224,26 @@ mod tests {
         assert_eq!(value(&options, "require_secure_transport").unwrap(), "ON");
     }
 
+    #[test]
+    fn admin_interface_is_reachable_only_within_the_pod() {
+        let options = live(&Launch::example(), "a", "/s", None);
+        assert_eq!(value(&options, "admin_address").unwrap(), "127.0.0.1");
+        assert_eq!(value(&options, "admin_port").unwrap(), "33062");
+    }
+
     /// Otherwise a persisted value would override them.
     #[test]
     fn options_that_a_member_needs_are_owned() {
         for line in ALWAYS.iter().chain(LIVE).filter(|line| !line.starts_with("plugin_load_add")) {
             assert!(is_owned(line.split('=').next().unwrap()), "{line}");
         }
+    }
+
+    #[test]
+    fn private_server_starts_without_time_zone_tables() {
+        let launch = Launch { overrides: vec!["default_time_zone=Europe/Berlin".to_owned()], ..Launch::example() };
+        assert_eq!(value(&live(&launch, "a", "/s", None), "default_time_zone").unwrap(), "Europe/Berlin");
+        let private = private(&launch, Path::new("/d"), Path::new("/h"), "/s", Path::new("/l"));
+        assert_eq!(value(&private, "default_time_zone").unwrap(), "SYSTEM");
     }
 }

@@ -27,6 +27,7 @@ shift 2
 docker_setup_env "$@"
 SOCKET="$pilot_socket"
 docker_verify_minimum_env
+if [ -e /docker-entrypoint-initdb.d ]; then ls /docker-entrypoint-initdb.d/ >/dev/null; fi
 docker_setup_db
 docker_process_init_files /docker-entrypoint-initdb.d/*
 mysql_expire_root_user
@@ -47,7 +48,7 @@ pub(super) async fn stage(launch: &Launch) -> Result<(), TaskError> {
     let staging = launch.files.staging_dir(FORM);
     launch.files.volume().remove_file(&staging.join("ready")).map_err(failed("clear", &staging))?;
     announce(launch, "initializing the first member");
-    private::initialize(launch, FORM).await?;
+    private::initialize(launch, FORM, &[]).await?;
     let mut server = PrivateServer::start(launch, FORM, &[]).await?;
     if let Some(script) = entry_point {
         announce(launch, "running the image's initialization scripts");

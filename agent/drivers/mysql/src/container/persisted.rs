@@ -24,8 +24,13 @@ pub(super) fn remove_owned(files: &Files) -> Result<(), TaskError> {
     };
     let mut removed = Vec::new();
     for variables in sections.values_mut().filter_map(Value::as_object_mut) {
-        removed.extend(variables.keys().filter(|name| is_owned(name)).cloned());
-        variables.retain(|name, _| !is_owned(name));
+        variables.retain(|name, variable| {
+            let stays = !is_owned(name) || requires_tls(name, variable);
+            if !stays {
+                removed.push(name.clone());
+            }
+            stays
+        });
     }
     if removed.is_empty() {
         return Ok(());
@@ -33,6 +38,11 @@ pub(super) fn remove_owned(files: &Files) -> Result<(), TaskError> {
     tracing::warn!(?removed, "removed persisted variables that the pilot sets itself");
     let json = Value::Object(sections).to_string();
     files.volume().replace(&path, json.as_bytes(), PRIVATE).map_err(failed("write", &path))
+}
+
+/// Without this variable, the server would admit the clients that it has refused so far.
+fn requires_tls(name: &str, variable: &Value) -> bool {
+    name == "require_secure_transport" && variable.get("Value").and_then(Value::as_str) == Some("ON")
 }
 
 #[cfg(test)]
@@ -53,5 +63,16 @@ mod tests {
         remove_owned(&files).unwrap();
         let left: Value = serde_json::from_slice(&fs::read(pod.at(FILE)).unwrap()).unwrap();
         assert_eq!(left, json!({ "Version": 2, "mysql_dynamic_variables": { "slow_query_log": on } }));
+    }
+
+    #[test]
+    fn tls_can_be_required_but_not_waived() {
+        for (value, stays) in [("ON", true), ("OFF", false)] {
+            let pod = Pod::new();
+            let variables = json!({ "require_secure_transport": { "Value": value } });
+            fs::write(pod.at(FILE), json!({ "mysql_dynamic_variables": variables }).to_string()).unwrap();
+            remove_owned(&Files { root: pod.volume.clone(), data_dir: pod.volume.clone() }).unwrap();
+            assert_eq!(fs::read_to_string(pod.at(FILE)).unwrap().contains("require_secure_transport"), stays);
+        }
     }
 }

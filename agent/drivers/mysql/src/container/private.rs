@@ -44,11 +44,13 @@ struct Home {
 }
 
 /// Makes the staging directory of this kind hold a new, empty server, whose `root@localhost` has no password.
-pub(super) async fn initialize(launch: &Launch, kind: &str) -> Result<(), TaskError> {
+pub(super) async fn initialize(launch: &Launch, kind: &str, options: &[String]) -> Result<(), TaskError> {
     let home = Home::create(launch, kind)?;
     launch.files.volume().remove_all(&home.data).map_err(failed("remove", &home.data))?;
     launch.files.volume().create_directories(&home.data).map_err(failed("create", &home.data))?;
-    let mut process = home.spawn(launch, &home.options(launch).loose(), &["--initialize-insecure".to_owned()])?;
+    let mut arguments = vec!["--initialize-insecure".to_owned()];
+    arguments.extend_from_slice(options);
+    let mut process = home.spawn(launch, &home.options(launch).loose(), &arguments)?;
     let status = wait(&mut process).await?;
     if status.success() { Ok(()) } else { Err(home.ended(status)) }
 }

@@ -99,13 +99,23 @@ fn write_accounts(launch: &Launch) -> Result<(), TaskError> {
         .extend(crate::live::local_account::statements(&launch.config).map_err(failed("write to", &launch.config))?);
     if let Some(superuser) = superuser(launch)? {
         statements.extend(accounts::administrator(&superuser, "localhost"));
-        let host = env::var("MYSQL_ROOT_HOST").unwrap_or_default();
+        statements.extend(accounts::protect_root(&superuser.username));
+        let host = root_host()?;
         if host != "localhost" {
             statements.extend(accounts::administrator(&superuser, if host.is_empty() { "%" } else { &host }));
         }
     }
     write_private(&launch.config, INIT_FILE, &accounts::init_file(&statements))?;
     launch.access.mark_applied(&pilot).map_err(failed("write to", &launch.config))
+}
+
+/// From where the image's variables let the administrator connect. Empty if they do not say.
+fn root_host() -> Result<String, TaskError> {
+    let Some(file) = env::var_os("MYSQL_ROOT_HOST_FILE").filter(|file| !file.is_empty()) else {
+        return Ok(env::var("MYSQL_ROOT_HOST").unwrap_or_default());
+    };
+    let host = fs::read_to_string(&file).map_err(failed("read", Path::new(&file)))?;
+    Ok(host.trim().to_owned())
 }
 
 fn prepare_directory(launch: &Launch) -> io::Result<()> {
@@ -166,5 +176,22 @@ mod tests {
         assert!(launch.files.has_data().unwrap());
         assert_eq!(launch.files.member().unwrap(), Some(member));
         assert!(!pod.at(MAY_CLONE).exists());
+    }
+
+    #[test]
+    fn root_gets_a_password_even_if_the_superuser_has_another_name() {
+        let pod = Pod::new();
+        let mut launch = Launch { superuser: Some(pod.at("admin")), ..launch(&pod) };
+        launch.access.config = pod.volume.clone();
+        launch.access.credentials = Some(pod.at("pilot"));
+        for name in ["admin", "pilot"] {
+            fs::write(pod.at(&format!("{name}/username")), name).unwrap();
+            fs::write(pod.at(&format!("{name}/password")), "secret").unwrap();
+        }
+        write_accounts(&launch).unwrap();
+        let text = fs::read_to_string(pod.at(INIT_FILE)).unwrap();
+        let (before, after) = text.split_once("INTO @hash FROM mysql.user WHERE User = 'admin'").unwrap();
+        assert!(before.contains("ALTER USER 'admin'@'localhost'"));
+        assert!(after.contains("PREPARE step FROM @protect"));
     }
 }

@@ -101,3 +101,27 @@ fn logs_of_a_wiped_member_do_not_reach_the_next() {
         assert!(!files.data_dir.join("binlog.000007").exists());
     });
 }
+
+#[test]
+fn database_with_a_name_of_the_pilots_is_refused_before_it_counts_as_staged() {
+    in_each_place(|_, files| {
+        let data = files.staging_dir("restore").join("data");
+        fs::create_dir_all(data.join("pilot")).unwrap();
+        fs::write(data.join(DICTIONARY), "x").unwrap();
+        let marked = files.mark_staged("restore", &Staged { member: new_member_id(), version: "8.4.2".to_owned() });
+        assert_eq!(marked.is_err(), files.is_whole_volume());
+        assert_eq!(files.staged("restore").is_err(), files.is_whole_volume());
+    });
+}
+
+#[test]
+fn tables_in_the_pilots_directory_are_moved_aside_without_its_state() {
+    let pod = Pod::new();
+    for path in [DICTIONARY, "pilot/crew.ibd", "pilot/pilot.state"] {
+        fs::write(pod.at(path), "x").unwrap();
+    }
+    Files { root: pod.volume.clone(), data_dir: pod.volume.clone() }.move_aside("old").unwrap();
+    assert!(pod.volume.join(".retired/old/pilot/crew.ibd").exists());
+    assert!(!pod.volume.join("pilot/crew.ibd").exists());
+    assert!(pod.volume.join("pilot/pilot.state").exists());
+}

@@ -12,6 +12,9 @@ use std::time::Instant;
 
 const UNSUPPORTED: &str = "CREATE TABLE legacy.keyless (id INT NOT NULL); \
                            CREATE TABLE legacy.isam (id INT PRIMARY KEY) ENGINE = MyISAM";
+/// A policy that the Secrets' passwords do not meet, and a collation that the members who clone the server do not have.
+const OWN_SETTINGS: &str =
+    "INSTALL COMPONENT 'file://component_validate_password'; SET PERSIST collation_server = utf8mb4_unicode_ci";
 const REPAIR: &str = "ALTER TABLE legacy.keyless ADD PRIMARY KEY (id); ALTER TABLE legacy.isam ENGINE = InnoDB";
 
 /// A server without a pilot on the first pod's volume.
@@ -27,6 +30,7 @@ pub(super) async fn adopt(stage: &mut Stage) -> Result<(), StoryError> {
     plain.start(&[]).await?;
     let rows = format!("INSERT INTO legacy.{ROWS} (id) VALUES (1), (2)");
     plain.connect().execute(&format!("{}; {rows}; {UNSUPPORTED}", create_table("legacy", ROWS))).await?;
+    plain.connect().execute(OWN_SETTINGS).await?;
     let id = plain.connect().text("SELECT @@server_uuid").await?;
     plain.stop().await?;
 
@@ -41,6 +45,9 @@ pub(super) async fn adopt(stage: &mut Stage) -> Result<(), StoryError> {
     let writes = format!("REPLACE INTO legacy.{ROWS} (id) VALUES (3); INSERT INTO legacy.keyless VALUES (1)");
     eventually(async || primary(stage)?.execute(&writes).await).await?;
 
+    let policy = primary(stage)?.text("SELECT @@validate_password.policy").await?;
+    must(policy == "MEDIUM", format!("the password policy has become {policy}"))?;
+    primary(stage)?.execute("UNINSTALL COMPONENT 'file://component_validate_password'").await?;
     primary(stage)?.execute(REPAIR).await?;
     await_no_condition(stage, UNSUPPORTED_TABLES).await?;
     let group = MySql::await_clean(stage).await?;
