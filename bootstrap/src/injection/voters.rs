@@ -20,7 +20,18 @@ pub(crate) fn member_service<'a>(judge: &mut Judge<'a>) -> Option<&'a str> {
                 each other before they are ready";
     match judge.other("Service", service) {
         Some(object) if can_discover(object, set) => {}
-        Some(_) => judge.conflict(&at, &format!("Service {}", quiet(service)), rule, "set these in the Service"),
+        Some(object) => {
+            let remedy = if object.get("spec").and_then(|spec| spec.text_at(&["clusterIP"])) == Some("None") {
+                "set these in the Service".to_owned()
+            } else {
+                format!(
+                    "set these in the Service if it does not exist yet. Otherwise its clusterIP is immutable: keep it for \
+                     clients, name a new Service here, and before you apply, run `{}`, which keeps pods and PVCs",
+                    orphan_command(set)
+                )
+            };
+            judge.conflict(&at, &format!("Service {}", quiet(service)), rule, &remedy);
+        }
         None => {
             judge.notes.push(format!("check Service {}, which is not in the input: it must {rule}", quiet(service)))
         }

@@ -97,6 +97,7 @@ fn specs_that_cannot_work_are_refused() {
         ),
         ("authentication: {secret: one, superuser: one}", "a Secret of its own"),
         ("authentication: {secret: one}", "superuser"),
+        ("version: 9.6.0\nsettings: {mysql_native_password: true}", "be a setting of"),
         ("image: mysql:8.0.40", "supported version"),
         ("members: 10", "9"),
     ] {

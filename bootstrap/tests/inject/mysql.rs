@@ -196,3 +196,22 @@ fn database_that_was_supported_earlier_is_still_chosen() {
     let both = changed("      volumes:\n", &format!("{other}      volumes:\n"));
     assert!(injected(&both, &options()).contains("--database=mongodb"));
 }
+
+#[test]
+fn service_with_a_cluster_address_is_kept_for_clients() {
+    assert_refused(&changed("  clusterIP: None\n", ""), &adopt(), "name a new Service here");
+    assert_refused(&changed("  publishNotReadyAddresses: true\n", ""), &adopt(), "set these in the Service");
+}
+
+#[test]
+fn small_memory_limit_and_x_protocol_are_named() {
+    let notes = |text: &str| inject_file(text, "orders.yaml", &adopt()).unwrap().notes.join("\n");
+    for (from, to, expected) in [
+        ("memory: 4Gi", "memory: 512Mi", "raise the memory limit"),
+        ("memory: 4Gi", "memory: 1073741824", "raise the memory limit"),
+        (ARGS, "ports: [{ containerPort: 33060 }]", "mysqlx=ON"),
+    ] {
+        assert!(notes(&changed(from, to)).contains(expected), "{to}");
+        assert!(!notes(SINGLE).contains(expected));
+    }
+}

@@ -83,7 +83,7 @@ pub(super) const RULES: Rules = Rules {
     stock_cluster_name: "",
     ignored_settings: REPLACED,
     // Any other name may belong to a plugin or a component.
-    invalid_settings: r"(binlog|character|collation|default|group_replication|innodb|log|max|performance_schema|relay|replica|slow|sql|table)_\w+",
+    invalid_settings: r"(binlog|character|collation|default|group_replication|innodb|log|max|performance_schema|relay|replica|slow|sql|table)_\w+|mysql_native_password",
     fixed_heap: false,
     requests: REQUESTS,
     security_remedy: "set `tls`, which is possible only when the cluster is created",

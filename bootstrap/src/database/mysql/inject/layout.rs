@@ -9,12 +9,15 @@ use crate::injection::facts::{Judge, in_container};
 use crate::manifest::{Map, Value};
 use crate::names;
 use crate::profile::rules::matches;
+use crate::resource::Quantity;
 use crate::resource::voters::even_size_warning;
 use policies::fault::{quiet, quoted};
 use protocol::primary::ROLE_LABEL;
 
 /// The names in the volume that the pilot uses.
 const TAKEN: &str = r"\..*|before-upgrade|launcher|pilot|retired|staged";
+/// The memory of a member and a private server, in bytes.
+const LEAST_MEMORY: u128 = 1280 << 20;
 
 fn replicas(judge: &Judge<'_>) -> Option<u32> {
     u32::try_from(judge.set.at(&["spec", "replicas"])?.whole()?).ok()
@@ -73,8 +76,18 @@ pub(super) fn data_directory(
 /// What the user should know about the size, the memory, unread files and the Services.
 pub(super) fn notes(judge: &Judge<'_>, container: &str) -> Vec<String> {
     let mut notes = Vec::from_iter(replicas(judge).and_then(|count| even_size_warning("spec.replicas", count)));
-    if find(judge.set, &in_container(container, &["resources", "limits", "memory"])).is_none() {
-        notes.push(format!("set a memory limit for container {container}: the pilot sizes the buffer pool from it"));
+    match find(judge.set, &in_container(container, &["resources", "limits", "memory"])) {
+        None => {
+            notes.push(format!("set a memory limit for container {container}: the pilot sizes the buffer pool from it"))
+        }
+        Some(limit) if bytes(limit).is_some_and(|bytes| bytes < LEAST_MEMORY) => notes.push(format!(
+            "warning: raise the memory limit of container {container} to 2Gi. A member needs about 600Mi, and a backup or \
+             restore runs a second server beside it"
+        )),
+        Some(_) => {}
+    }
+    if judge.in_database(container, "ports").iter().any(is_x_protocol) {
+        notes.push("X Protocol (port 33060) is off unless your options have mysqlx=ON".to_owned());
     }
     for path in files::unread_mounts(judge, container) {
         notes.push(format!(
@@ -99,6 +112,17 @@ pub(super) fn notes(judge: &Judge<'_>, container: &str) -> Vec<String> {
             .push(format!("warning: Service {} also leads to secondaries, which reject writes: {remedy}", quiet(name)));
     }
     notes
+}
+
+fn bytes(quantity: &Value) -> Option<u128> {
+    match quantity.text() {
+        Some(text) => Some(Quantity::parse(text)?.units()),
+        None => u128::try_from(quantity.whole()?).ok(),
+    }
+}
+
+fn is_x_protocol(port: &Value) -> bool {
+    port.at(&["containerPort"]).and_then(Value::whole) == Some(33060)
 }
 
 fn reaches_all_members(judge: &Judge<'_>, object: &Map) -> bool {

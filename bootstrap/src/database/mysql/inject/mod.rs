@@ -96,7 +96,8 @@ impl Injection for MySql {
     fn removal_note(&self) -> &'static str {
         "before you apply this, scale to one member, wait until `pilot status` shows no operation, and set spec.replicas to 1 \
          here. Without pilots there is no group, and each pod accepts writes on its own copy. The container's datadir must be \
-         the one in the annotation pilotmesh.io/driver. Remove pilotmesh.io/role from your Services' selectors"
+         the one in the annotation pilotmesh.io/driver. Remove pilotmesh.io/role from your Services' selectors. Afterwards \
+         drop the pilots' account, pilotmesh_replication and pilotmesh_local@localhost"
     }
 
     fn adopted_removal_note(&self) -> Option<&'static str> {

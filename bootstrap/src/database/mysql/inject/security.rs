@@ -74,7 +74,7 @@ pub(super) fn tls(judge: &mut Judge<'_>, container: &str, settings: &[Setting], 
     // Shared code makes this check for a cluster that was not adopted.
     if options.adopt && judge.had_pilots && !had_certificate {
         let rule = "be omitted as in the earlier injection, because members with it reject the others' certificates";
-        judge.conflict(&flag, "new", rule, "scale to one member, remove the pilots, and adopt the server again");
+        judge.conflict(&flag, "new", rule, "to add TLS, restore a backup into a new cluster");
     }
     judge.notes.push(format!(
         "all clients must use TLS. The certificate in Secret {} must be valid for each POD.SERVICE.NAMESPACE.svc, for server \
