@@ -6,6 +6,7 @@ use driver_core::volume::Volume;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 /// The account with which members join the group and clone each other.
@@ -18,6 +19,9 @@ pub(crate) const PRIVATE: u32 = 0o600;
 const APPLIED: &str = "applied-credentials";
 /// The longest password that replication takes.
 const LONGEST_REPLICATION_PASSWORD: usize = 32;
+const ADMIN_PORT: u16 = 33062;
+/// `ER_CON_COUNT_ERROR`.
+const TOO_MANY_CONNECTIONS: u16 = 1040;
 
 /// The paths of the mounted Secrets. They are read for each connection.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +30,8 @@ pub(crate) struct Access {
     pub(crate) config: PathBuf,
     pub(crate) tls: Option<PathBuf>,
     pub(crate) credentials: Option<PathBuf>,
+    /// The member's own address, if it shares the loopback interface with others.
+    pub(crate) own_address: Option<IpAddr>,
 }
 
 impl Access {
@@ -61,19 +67,33 @@ impl Access {
 
     /// Connects to the member in this pod. Its socket works even if its certificate has expired.
     pub(crate) async fn local(&self) -> Result<Connection, SqlError> {
-        self.connect(&Endpoint::Unix(self.config.join(SOCKET))).await
+        match self.connect(&Endpoint::Unix(self.config.join(SOCKET))).await {
+            // The socket has only one connection to spare for administrators.
+            Err(error) if error.code() == Some(TOO_MANY_CONNECTIONS) => {
+                self.log_in(&Endpoint::Tcp(self.admin_interface()), &Security::Encrypted).await
+            }
+            result => result,
+        }
+    }
+
+    /// Where the member in this pod takes administrators beyond `max_connections`.
+    pub(crate) fn admin_interface(&self) -> SocketAddr {
+        SocketAddr::new(self.own_address.unwrap_or(Ipv4Addr::LOCALHOST.into()), ADMIN_PORT)
     }
 
     /// Connects as the pilot. A server may not have the password of a changed Secret yet.
     pub(crate) async fn connect(&self, endpoint: &Endpoint) -> Result<Connection, SqlError> {
+        self.log_in(endpoint, &self.security()).await
+    }
+
+    async fn log_in(&self, endpoint: &Endpoint, security: &Security) -> Result<Connection, SqlError> {
         let pilot = self.pilot()?;
-        let security = self.security();
-        let result = Connection::open(endpoint, &pilot, &security).await;
+        let result = Connection::open(endpoint, &pilot, security).await;
         if matches!(result, Err(SqlError::Denied(_)))
             && let Some(previous) = self.applied()
             && previous != pilot
         {
-            return Connection::open(endpoint, &previous, &security).await;
+            return Connection::open(endpoint, &previous, security).await;
         }
         result
     }

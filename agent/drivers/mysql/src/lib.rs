@@ -73,6 +73,7 @@ impl Mysql {
             config: settings.config.clone(),
             tls: settings.client_tls(),
             credentials: settings.credentials.clone(),
+            own_address: settings.peer_address,
         };
         Self {
             name: args.pod.clone(),

@@ -3,6 +3,7 @@
 use super::accounts::Accounts;
 use super::certificate::Renewal;
 use super::process::{Duty, Process};
+use super::repair::Repair;
 use super::schema::Findings;
 use super::{Task, figures, read};
 use crate::Mysql;
@@ -23,6 +24,7 @@ const INSPECTION_SHARE: u32 = 100;
 const INSPECT_AT_LEAST_EVERY: Duration = Duration::from_secs(600);
 const INSPECT_WITHIN: Duration = Duration::from_secs(600);
 const PURGE_EVERY: Duration = Duration::from_secs(60);
+const REPAIR_EVERY: Duration = Duration::from_secs(15);
 const RECONNECT_EVERY: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Clone, Copy)]
@@ -33,7 +35,7 @@ enum Chore {
 }
 
 pub(super) fn start(mysql: &Mysql, process: &Arc<Process>) -> Vec<Task> {
-    let mut tasks = vec![Task::spawn(purge(mysql.clone(), process.clone()))];
+    let mut tasks = vec![Task::spawn(purge(mysql.clone(), process.clone())), Task::spawn(repair(mysql.clone()))];
     for chore in [Chore::WatchMembers, Chore::Upkeep, Chore::Inspect] {
         tasks.push(Task::spawn(repeat(chore, mysql.clone(), process.clone())));
     }
@@ -74,10 +76,11 @@ async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) 
     let mut renewal = Renewal::default();
     let mut accounts = Accounts::default();
     loop {
-        let figures = match figures::read(connection).await {
+        let mut figures = match figures::read(connection).await {
             Err(error) if connection.is_broken() => return Err(error),
             figures => figures.unwrap_or_default(),
         };
+        figures.extend(mysql.on_volume(figures::of_binary_logs).await.ok());
         process.facts().figures = figures;
         if let Some(secret) = &mysql.access.tls {
             let followed = renewal.follow(secret, connection).await;
@@ -124,12 +127,32 @@ async fn inspect(mysql: &Mysql, process: &Process, connection: &mut Connection) 
     }
 }
 
+/// Depends on no probe, which may be failing for the same reason.
+async fn repair(mysql: Mysql) {
+    let mut repair = Repair::default();
+    let mut last = Ok(());
+    loop {
+        sleep(REPAIR_EVERY).await;
+        let result = repair.run(&mysql.access).await;
+        if let Err(error @ (SqlError::Denied(_) | SqlError::Server { .. })) = &result
+            && result != last
+        {
+            tracing::warn!(%error, "cannot check the pilots' accounts");
+        }
+        last = result;
+    }
+}
+
 async fn purge(mysql: Mysql, process: Arc<Process>) {
     loop {
         sleep(PURGE_EVERY).await;
         let duty = process.facts().duty;
-        if duty != Duty::None {
-            crate::archive::purge(&mysql).await;
+        if duty == Duty::None {
+            continue;
+        }
+        match crate::archive::purge(&mysql).await {
+            Ok(logs_kept) => process.facts().logs_kept = logs_kept,
+            Err(error) => tracing::warn!(%error, "cannot purge the binary logs, retrying"),
         }
     }
 }

@@ -1,7 +1,11 @@
 //! Disconnects clients, so that they connect again through the Service and reach the new primary.
 
+use super::local_account::LOCAL_USER;
 use crate::access::{Access, REPLICATION_USER};
 use crate::sql::{Connection, SqlError, literal};
+use driver_core::volume::{ORDINARY, Volume};
+use std::io::Write;
+use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -11,7 +15,11 @@ const CHECK_EVERY: Duration = Duration::from_millis(100);
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 /// `ER_NO_SUCH_THREAD`: the client has disconnected by itself.
 const NO_SUCH_THREAD: u16 = 1094;
+/// A file in the configuration directory with the ID of a process that may have a primary's clients.
+const PRIMARY: &str = "primary";
 
+/// Sessions over the socket did not come through a Service.
+const IS_REMOTE: &str = "CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS')";
 /// Error 1290 is the refusal of a write on a read-only server.
 const REFUSED_WRITES: &str =
     "SELECT SUM_ERROR_RAISED FROM performance_schema.events_errors_summary_global_by_error WHERE ERROR_NUMBER = 1290";
@@ -20,7 +28,21 @@ const HAS_TRIED_TO_WRITE: &str = "THREAD_ID IN (SELECT THREAD_ID FROM \
 
 /// Closes the connections of all clients, including administrators, which `offline_mode` spares.
 pub(super) async fn disconnect(connection: &mut Connection) -> Result<(), SqlError> {
-    disconnect_if(connection, "TRUE").await
+    disconnect_if(connection, &format!("({IS_REMOTE} OR CONNECTION_TYPE = 'Socket')")).await
+}
+
+/// Notes that this process is the primary, for a pilot that starts after it has lost that role.
+pub(super) fn note_primary(config: &Path, pid: u32) {
+    let path = config.join(PRIMARY);
+    let file = Volume::new(config).create(&path, ORDINARY);
+    if let Err(error) = file.and_then(|mut file| write!(file, "{pid}")) {
+        tracing::warn!(%error, "cannot write {}", path.display());
+    }
+}
+
+/// Whether this process was the primary, and its clients have not been disconnected since.
+pub(super) fn was_primary(config: &Path, pid: u32) -> bool {
+    Volume::new(config).read(&config.join(PRIMARY), 16).is_ok_and(|noted| noted == pid.to_string().as_bytes())
 }
 
 /// Disconnects the clients of a server that is no longer the primary.
@@ -41,8 +63,10 @@ pub(super) async fn follow_demotion(access: Access) {
 async fn watch(access: &Access, has_disconnected: &mut bool, until: Instant) -> Result<(), SqlError> {
     let mut connection = access.local().await?;
     if !*has_disconnected {
-        disconnect(&mut connection).await?;
+        disconnect_if(&mut connection, IS_REMOTE).await?;
         *has_disconnected = true;
+        // If the note stays, the next pilot only disconnects them again.
+        let _ = Volume::new(&access.config).remove_file(&access.config.join(PRIMARY));
         tracing::info!("the server is no longer the primary, and its clients were disconnected");
     }
     let mut handled = None;
@@ -50,7 +74,7 @@ async fn watch(access: &Access, has_disconnected: &mut bool, until: Instant) -> 
         sleep(CHECK_EVERY).await;
         let refused = connection.value(REFUSED_WRITES).await?;
         if refused != handled {
-            disconnect_if(&mut connection, HAS_TRIED_TO_WRITE).await?;
+            disconnect_if(&mut connection, &format!("{IS_REMOTE} AND {HAS_TRIED_TO_WRITE}")).await?;
             handled = refused;
         }
     }
@@ -58,12 +82,13 @@ async fn watch(access: &Access, has_disconnected: &mut bool, until: Instant) -> 
     Ok(())
 }
 
-/// Sessions over the socket did not come through a Service, and are kept like those of pilots and members.
+/// The sessions of pilots and members are kept.
 async fn disconnect_if(connection: &mut Connection, condition: &str) -> Result<(), SqlError> {
     let query = format!(
-        "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS') \
-         AND PROCESSLIST_USER NOT IN (SUBSTRING_INDEX(CURRENT_USER(), '@', 1), {}) AND {condition}",
-        literal(REPLICATION_USER)
+        "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE {condition} \
+         AND PROCESSLIST_USER NOT IN (SUBSTRING_INDEX(CURRENT_USER(), '@', 1), {}, {})",
+        literal(REPLICATION_USER),
+        literal(LOCAL_USER)
     );
     let ids: Vec<u64> = connection.rows(&query).await?.iter().filter_map(|row| row.number(0)).collect();
     for id in ids {
@@ -73,4 +98,19 @@ async fn disconnect_if(connection: &mut Connection, condition: &str) -> Result<(
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn next_pilot_knows_which_process_was_the_primary() {
+        let config = tempfile::tempdir().unwrap();
+        assert!(!was_primary(config.path(), 7));
+        note_primary(config.path(), 700);
+        note_primary(config.path(), 7);
+        assert!(was_primary(config.path(), 7));
+        assert!(!was_primary(config.path(), 700));
+    }
 }

@@ -1,8 +1,11 @@
 //! The server's metrics, and the size of its data.
 
 use crate::sql::{Connection, SqlError};
+use crate::volume::{BINARY_LOG, Files};
+use driver_core::volume::if_found;
 use driver_core::{Figure, FigureKind};
 use std::collections::BTreeMap;
+use std::io;
 use steps::database::mysql::observe::Observation;
 
 const STATUS: &str = "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME IN \
@@ -40,10 +43,20 @@ const EXPORTED: [Exported; 7] = [
 pub(super) async fn read(connection: &mut Connection) -> Result<Vec<Figure>, SqlError> {
     let rows = connection.rows(STATUS).await?;
     let values = rows.iter().filter_map(|row| Some((row.text(0), row.number(1)?))).collect();
-    let mut figures = exported(&values);
-    let logs: u64 = connection.rows("SHOW BINARY LOGS").await?.iter().filter_map(|row| row.number(1)).sum();
-    figures.push(gauge("mysql_binary_log_bytes", "bytes", "The size of the binary logs on the volume.", logs as f64));
-    Ok(figures)
+    Ok(exported(&values))
+}
+
+/// `SHOW BINARY LOGS` would wait for any commit that a full disk has blocked.
+pub(super) fn of_binary_logs(files: &Files) -> io::Result<Figure> {
+    let mut bytes = 0;
+    for entry in files.volume().entries(&files.data_dir)? {
+        if let Some((BINARY_LOG, number)) = entry.name().split_once('.')
+            && number.parse::<u64>().is_ok()
+        {
+            bytes += if_found(files.volume().metadata(&entry.path))?.map_or(0, |file| file.len());
+        }
+    }
+    Ok(gauge("mysql_binary_log_bytes", "bytes", "The size of the binary logs on the volume.", bytes as f64))
 }
 
 /// The size of InnoDB's files. The server inspects each of them for this.
@@ -91,6 +104,16 @@ mod tests {
         for (variable, ..) in EXPORTED {
             assert!(STATUS.contains(&format!("'{variable}'")), "{variable}");
         }
+    }
+
+    #[test]
+    fn only_binary_logs_count_towards_their_size() {
+        let volume = tempfile::tempdir().unwrap();
+        for name in ["binlog.000001", "binlog.1000000", "binlog.index", "relay.000001"] {
+            std::fs::write(volume.path().join(name), "abc").unwrap();
+        }
+        let files = Files { root: volume.path().to_owned(), data_dir: volume.path().to_owned() };
+        assert_eq!(of_binary_logs(&files).unwrap().parts, [("", 6.0)]);
     }
 
     #[test]

@@ -10,6 +10,7 @@ use crate::Mysql;
 use crate::sql::{Connection, Endpoint};
 use protocol::regroup::Group;
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use steps::database::mysql::group::GroupName;
@@ -26,6 +27,9 @@ const RETRY_LATER: Duration = Duration::from_secs(3);
 /// For how long a new group stays closed to clients while its accounts are set up.
 const ACCOUNTS_WITHIN: Duration = Duration::from_secs(10);
 
+/// After this time, the coordinator offers to start the group without a member that is still being prepared.
+const PREPARE_WITHIN: Duration = Duration::from_secs(600);
+
 /// What a member does without a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
@@ -36,6 +40,8 @@ pub(super) enum Step {
     Compare,
     /// Let an adopted server take writes outside any group.
     ServeAlone,
+    /// Make a secondary read-only again.
+    Protect,
 }
 
 /// The steps of one process.
@@ -87,7 +93,15 @@ impl Membership {
             Step::ServeAlone if is_outside && notes.is_untouched => {
                 connection.execute("SET GLOBAL read_only = OFF, GLOBAL offline_mode = OFF").await?;
             }
-            Step::Leave(_) | Step::Join | Step::Compare | Step::ServeAlone => {}
+            Step::Protect if !server.is_protected => {
+                // An election may have made it writable after its role was read.
+                let later = Server::read_without_statistics(&mut connection).await?.peer;
+                if later.view.is_secondary(later.id) {
+                    tracing::warn!("the secondary was made writable, and is set back to super_read_only");
+                    connection.execute("SET GLOBAL super_read_only = ON").await?;
+                }
+            }
+            Step::Leave(_) | Step::Join | Step::Compare | Step::ServeAlone | Step::Protect => {}
         }
         connection.close().await;
         Ok(pause)
@@ -119,9 +133,15 @@ impl Membership {
         mut ledger: Ledger,
         endpoints: &BTreeSet<Endpoint>,
     ) -> Result<Duration, LiveError> {
-        let executed = self.drain(connection).await?;
+        let drained = self.drain(connection).await;
+        let errors = replication::last_errors(connection).await.unwrap_or_default();
+        let executed = match drained {
+            Err(_) if join::conflict(&errors).is_some() => read::executed(connection).await?,
+            drained => drained?,
+        };
         let peers = peers::read_with_sets(&self.mysql, server.peer.id, endpoints).await;
-        let (group, seeds) = match join::admission(server.peer.id, &executed, ledger.floor(), &peers) {
+        let admission = join::admission(server.peer.id, &executed, ledger.floor(), &peers);
+        let (group, seeds) = match admission.after_errors(&errors) {
             Admission::Join { group, seeds } => (group, seeds),
             Admission::Refused(obstacle) => {
                 self.hold(obstacle);
@@ -140,6 +160,10 @@ impl Membership {
         self.record_start(ledger).await?;
         tracing::info!(%group, "joining the group");
         replication::join(connection, &account, group, &seeds).await?;
+        // A decommission runs in another process, and may have found the server stopped just before.
+        if self.mysql.on_volume(Notes::read).await?.has_left {
+            replication::stop(connection).await?;
+        }
         self.process.facts().waiting = None;
         Ok(Duration::ZERO)
     }
@@ -151,6 +175,8 @@ impl Membership {
         }
         if let Obstacle::Errant(extra) = &obstacle {
             tracing::warn!(transactions = %extra, "the member has errant transactions, and stays outside the group");
+        } else if let Obstacle::Conflict(code) = obstacle {
+            tracing::warn!(code, "the member cannot apply the group's transactions: see the server's log");
         } else {
             tracing::warn!("the group has purged binary logs that the member needs");
         }
@@ -168,7 +194,19 @@ impl Membership {
     }
 
     /// [`NamedCall::PrepareRegroup`](protocol::named_call::NamedCall::PrepareRegroup).
+    ///
+    /// A slow preparation is reported as a failure, so that the user can go on without this member. It continues all the same.
     pub(super) async fn prepare(&self, generation: u32) -> Result<(), LiveError> {
+        let mut preparation = pin!(self.try_prepare(generation));
+        if let Ok(result) = timeout(PREPARE_WITHIN, preparation.as_mut()).await {
+            return result;
+        }
+        let why = "it has been applying its backlog for more than ten minutes: check its disk and the server's log";
+        self.process.facts().failure = Some(why.to_owned());
+        preparation.await
+    }
+
+    async fn try_prepare(&self, generation: u32) -> Result<(), LiveError> {
         let _turn = self.process.membership.lock().await;
         let notes = self.mysql.on_volume(Notes::read).await?;
         let Some(ledger) = notes.ledger.prepare(generation) else { return Ok(()) };
@@ -231,7 +269,10 @@ impl Membership {
         let _change = self.process.begin_change(Clients::KeptOut);
         self.record_start(ledger).await?;
         tracing::info!(group = %name, "bootstrapping the group");
-        replication::bootstrap(&mut connection, &account, name).await?;
+        if let Err(error) = replication::bootstrap(&mut connection, &account, name).await {
+            self.process.facts().failure = Some(error.to_string());
+            return Err(error.into());
+        }
         self.process.facts().waiting = None;
         // A ready cluster must accept the application's login. If this fails, the chores repeat and report it.
         let _ = timeout(ACCOUNTS_WITHIN, self.set_up_accounts(&mut connection)).await;

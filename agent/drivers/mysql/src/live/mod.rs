@@ -15,6 +15,7 @@ pub(crate) mod peers;
 mod probe;
 mod process;
 pub(crate) mod read;
+mod repair;
 pub(crate) mod replication;
 mod schema;
 

@@ -22,14 +22,20 @@ const READ_WITHIN: Duration = Duration::from_secs(4);
 /// The shortest time between two reads of one peer.
 const READ_EVERY: Duration = Duration::from_millis(25);
 const RETRY_EVERY: Duration = Duration::from_millis(300);
+/// How many characters of an error a report has room for.
+const LONGEST_FAILURE: usize = 160;
 
 /// The last answer from one endpoint, with the time at which it was requested.
 type Answer = Arc<Mutex<Option<(Instant, Peer)>>>;
+
+/// Why the last read of one endpoint has failed.
+type Failure = Arc<Mutex<Option<SqlError>>>;
 
 /// A connection to one endpoint, which reads it on request.
 struct Link {
     request: Arc<Notify>,
     answer: Answer,
+    failure: Failure,
     _task: Task,
 }
 
@@ -61,6 +67,14 @@ impl Peers {
         self.links.iter().filter(|(_, link)| is_fresh(link)).map(|(endpoint, _)| endpoint.clone()).collect()
     }
 
+    /// Why a peer cannot be read, if there is one.
+    pub(super) fn failure(&self) -> Option<String> {
+        self.links.iter().find_map(|(endpoint, link)| {
+            let error = lock(&link.failure).as_ref()?.to_string();
+            Some(format!("peer {endpoint}: {error:.LONGEST_FAILURE$}"))
+        })
+    }
+
     /// The latest answer of each server but `own`.
     pub(super) fn recent(&self, own: Uuid) -> Vec<Peer> {
         let mut answers: Vec<(Instant, Peer)> =
@@ -75,12 +89,20 @@ impl Link {
     fn open(mysql: Mysql, endpoint: Endpoint, answered: Arc<Notify>) -> Self {
         let request = Arc::new(Notify::new());
         let answer = Answer::default();
-        let task = Task::spawn(serve(mysql, endpoint, request.clone(), answer.clone(), answered));
-        Self { request, answer, _task: task }
+        let failure = Failure::default();
+        let task = Task::spawn(serve(mysql, endpoint, request.clone(), answer.clone(), failure.clone(), answered));
+        Self { request, answer, failure, _task: task }
     }
 }
 
-async fn serve(mysql: Mysql, endpoint: Endpoint, request: Arc<Notify>, answer: Answer, answered: Arc<Notify>) {
+async fn serve(
+    mysql: Mysql,
+    endpoint: Endpoint,
+    request: Arc<Notify>,
+    answer: Answer,
+    failure: Failure,
+    answered: Arc<Notify>,
+) {
     let mut kept = None;
     loop {
         request.notified().await;
@@ -94,6 +116,7 @@ async fn serve(mysql: Mysql, endpoint: Endpoint, request: Arc<Notify>, answer: A
             Ok::<_, SqlError>((connection, server.peer))
         };
         let result = within(READ_WITHIN, reading).await;
+        *lock(&failure) = result.as_ref().err().cloned();
         match result {
             Ok((connection, peer)) => {
                 kept = Some(connection);
@@ -170,6 +193,17 @@ mod tests {
         let pod = Pod::new(PilotName::parse("orders-1").unwrap(), address, Some(id(2).identity()));
         let expected = [Endpoint::member(address), Endpoint::Host("host-3:3306".to_owned())];
         assert_eq!(endpoints(&[pod], &own), BTreeSet::from(expected));
+    }
+
+    #[tokio::test]
+    async fn refused_login_is_named_with_its_peer() {
+        let mut peers = Peers::default();
+        assert_eq!(peers.failure(), None);
+        let failure = Arc::new(Mutex::new(Some(SqlError::Denied("x".repeat(1000)))));
+        let link = Link { request: Arc::default(), answer: Answer::default(), failure, _task: Task::spawn(async {}) };
+        peers.links.insert(Endpoint::Host("orders-1:3306".to_owned()), link);
+        let note = peers.failure().unwrap();
+        assert!(note.starts_with("peer orders-1:3306: cannot log in") && note.len() < 200, "{note}");
     }
 
     #[test]

@@ -10,6 +10,7 @@ use crate::Mysql;
 use crate::sql::{Connection, SqlError};
 use crate::volume::{Files, GROUP, JOIN, identity};
 use driver_core::{Driver, Look};
+use policies::database::mysql::BINARY_LOGS_KEPT;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::launcher::ProcessState;
@@ -52,7 +53,7 @@ impl Watched {
             connection: None,
             peers: Peers::default(),
             has_served: false,
-            was_primary: false,
+            was_primary: clients::was_primary(&mysql.access.config, pid),
             step: None,
             demotion: None,
         }
@@ -77,6 +78,9 @@ impl Watched {
             seen.delay = read::delay(&mut connection).await?;
         }
         self.add_peers(mysql, &server, &mut seen).await;
+        if seen.peers.is_empty() && seen.waiting.is_none() {
+            seen.waiting = self.peers.failure();
+        }
         if let Some(group) = seen.view.group
             && server.state() == State::Online
             && !notes.has_been_online
@@ -113,6 +117,9 @@ impl Watched {
         let is_primary = seen.claims_primary() && seen.has_majority();
         if is_primary {
             self.demotion = None;
+            if !self.was_primary {
+                clients::note_primary(&mysql.access.config, self.pid);
+            }
         } else if self.was_primary {
             self.demotion = Some(Task::spawn(clients::follow_demotion(mysql.access.clone())));
         }
@@ -164,6 +171,8 @@ fn observation(server: &Server, notes: Notes, facts: &Facts, is_adopted: bool) -
     let mut seen = Observation::new(server.peer.id, server.peer.view.clone());
     seen.version = Some(server.version.clone());
     seen.is_open = server.is_open;
+    seen.is_read_only = !server.is_writable;
+    seen.is_unprotected = !server.is_protected;
     seen.backlog = server.peer.backlog;
     seen.ledger = notes.ledger;
     seen.is_new = notes.is_new;
@@ -196,6 +205,7 @@ fn next_step(seen: &Observation) -> Option<Step> {
         Course::Leave => Some(Step::Leave(seen.view.group)),
         Course::Prepare => Some(Step::Join),
         Course::Wait if seen.holdings.is_some() => Some(Step::Compare),
+        Course::Stay if seen.is_writable_secondary() => Some(Step::Protect),
         Course::Stay | Course::Wait | _ => None,
     }
 }
@@ -241,10 +251,13 @@ impl Mysql {
             report.checks = findings.checks();
             figures.push(figures::of_unsupported_tables(findings.tables.len()));
         }
+        if let Some(message) = &facts.logs_kept {
+            report.conditions.insert(BINARY_LOGS_KEPT.to_owned(), message.clone());
+        }
         for (check, problem) in &facts.problems {
             report.checks.insert((*check).to_owned(), Some(problem.clone()));
         }
-        let is_settled = state.phase == DatabasePhase::Serving && report.role.is_some();
+        let is_settled = state.phase == DatabasePhase::Serving && report.role.is_some() && !seen.is_read_only_primary();
         let is_held = seen.has_left || seen.obstacle.is_some();
         let mut shared = self.live.shared();
         shared.early_probe = if is_settled || is_held { None } else { Some(Instant::now() + BUSY_PROBE_EVERY) };

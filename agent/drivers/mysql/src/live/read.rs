@@ -7,7 +7,7 @@ use steps::database::mysql::uuid::Uuid;
 use steps::database::mysql::view::{Member, Peer, State, View};
 
 const VARIABLES: &str = "SELECT @@server_uuid, CONCAT(@@report_host, ':', @@port), @@version, \
-    @@group_replication_group_name, @@offline_mode, @@read_only";
+    @@group_replication_group_name, @@offline_mode, @@read_only, @@super_read_only";
 const MEMBERS: &str = "SELECT MEMBER_ID, CONCAT(MEMBER_HOST, ':', MEMBER_PORT), MEMBER_STATE, MEMBER_ROLE, \
     MEMBER_VERSION FROM performance_schema.replication_group_members ORDER BY MEMBER_ID";
 const STATISTICS: &str = "SELECT VIEW_ID, COUNT_TRANSACTIONS_IN_QUEUE + COUNT_TRANSACTIONS_REMOTE_IN_APPLIER_QUEUE \
@@ -28,6 +28,8 @@ pub(crate) struct Server {
     pub(crate) is_open: bool,
     /// Whether `read_only` is off.
     pub(crate) is_writable: bool,
+    /// Whether `super_read_only` is on.
+    pub(crate) is_protected: bool,
 }
 
 impl Server {
@@ -54,6 +56,7 @@ impl Server {
             version: variables.text(2).split('-').next().unwrap_or_default().to_owned(),
             is_open: !variables.flag(4),
             is_writable: !variables.flag(5),
+            is_protected: variables.flag(6),
         })
     }
 

@@ -24,6 +24,8 @@ const APPLIER_THREADS: &str = "SELECT s.SERVICE_STATE, t.PROCESSLIST_STATE, s.LA
     SELECT CHANNEL_NAME, THREAD_ID, SERVICE_STATE, LAST_ERROR_NUMBER \
     FROM performance_schema.replication_applier_status_by_worker) s \
     LEFT JOIN performance_schema.threads t USING (THREAD_ID) WHERE s.CHANNEL_NAME = 'group_replication_applier'";
+const LAST_ERRORS: &str = "SELECT LAST_ERROR_NUMBER FROM performance_schema.replication_applier_status_by_worker \
+    WHERE CHANNEL_NAME IN ('group_replication_applier', 'group_replication_recovery') AND LAST_ERROR_NUMBER > 0";
 const READ_ALL: &str = "Replica has read all relay log";
 const WORKER_IS_IDLE: &str = "Waiting for an event from Coordinator";
 
@@ -40,6 +42,8 @@ pub(crate) async fn stop(connection: &mut Connection) -> Result<(), SqlError> {
     // An administrator's open transaction or table lock would block the stop.
     super::clients::disconnect(connection).await?;
     connection.execute("STOP GROUP_REPLICATION").await?;
+    // A bootstrap by hand would reuse the group's name, and so its GTIDs. Under another name, its writes are found to be errant.
+    connection.execute("SET GLOBAL group_replication_group_name = UUID()").await?;
     connection.execute("SET GLOBAL super_read_only = ON").await
 }
 
@@ -55,6 +59,11 @@ pub(super) async fn apply_backlog(connection: &mut Connection) -> Result<GtidSet
     let stopped = connection.execute(STOP_APPLIER).await;
     drained.and(stopped)?;
     read::executed(connection).await
+}
+
+/// The errors that have ended the last backlog and the last recovery. The server keeps them until it restarts.
+pub(super) async fn last_errors(connection: &mut Connection) -> Result<Vec<u64>, SqlError> {
+    Ok(connection.rows(LAST_ERRORS).await?.iter().filter_map(|row| row.number(0)).collect())
 }
 
 /// `RECEIVED_TRANSACTION_SET` is incomplete after a crash, so the threads' states must show the end.

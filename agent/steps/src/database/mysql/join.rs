@@ -25,8 +25,26 @@ pub fn course(id: Uuid, own: &View, promised: u64, peers: &[Peer]) -> Course {
     if state == State::Offline {
         return if target(promised, peers).is_some() { Course::Prepare } else { Course::Wait };
     }
-    let breaks_promise = own.group.is_some_and(|group| group.generation() < promised);
-    if state == State::Error || breaks_promise || is_superseded(own, peers) { Course::Leave } else { Course::Stay }
+    // A group with another kind of name was bootstrapped by hand.
+    let is_allowed = own.group.is_some_and(|group| group.generation() >= promised);
+    if state == State::Error || !is_allowed || is_superseded(own, peers) || is_second_group(id, own, peers) {
+        return Course::Leave;
+    }
+    Course::Stay
+}
+
+/// Whether it is alone in a group that also runs without it. Both would assign the same GTIDs.
+fn is_second_group(id: Uuid, own: &View, peers: &[Peer]) -> bool {
+    let Some(latest) = view::latest(peers) else { return false };
+    // The number is 0 while it cannot be read.
+    let is_alone = own.members.len() == 1 && own.number > 0;
+    is_alone && latest.term() > own.term() && latest.member(id).is_none()
+}
+
+/// Whether another member has all that this one has acknowledged, so that it can leave for good. No regroup waits for it afterwards.
+pub fn may_leave(id: Uuid, own: &View, peers: &[Peer]) -> bool {
+    let has_successor = own.has_majority() && own.online().any(|member| member.id != id);
+    has_successor || target(0, peers).is_some_and(|group| group.member(id).is_none())
 }
 
 /// Whether a peer is in a later generation than this view's.
@@ -53,6 +71,8 @@ pub enum Obstacle {
     Errant(GtidSet),
     /// Every member has purged binary logs that it needs.
     Stale,
+    /// Its data was changed without a GTID, so a transaction of the group fails on it with this error.
+    Conflict(u64),
 }
 
 /// Whether a member may start replication.
@@ -70,6 +90,30 @@ pub enum Admission {
     Wait(&'static str),
     /// It must be cloned again.
     Refused(Obstacle),
+}
+
+impl Admission {
+    /// The result for a member whose replication threads have stopped with these errors.
+    ///
+    /// A conflict counts only once the group is known to have all of the member's transactions.
+    #[must_use]
+    pub fn after_errors(self, errors: &[u64]) -> Self {
+        match conflict(errors) {
+            Some(code) if matches!(self, Self::Join { .. }) => Self::Refused(Obstacle::Conflict(code)),
+            Some(_) | None => self,
+        }
+    }
+}
+
+/// The first of these errors that shows different data. Others, such as a full disk or a lock's timeout, may pass.
+pub fn conflict(errors: &[u64]) -> Option<u64> {
+    const ROWS: &[u64] = &[1032, 1062, 1451, 1452];
+    const DATABASES_AND_TABLES: &[u64] = &[1007, 1008, 1049, 1050, 1051, 1146];
+    const COLUMNS_AND_INDEXES: &[u64] = &[1054, 1060, 1061, 1091, 1677, 13146];
+    const PROGRAMS: &[u64] = &[1304, 1305, 1359, 1360, 1537, 1539];
+    const ACCOUNTS: &[u64] = &[1133, 1141, 1147, 1396, 1410];
+    let kinds = [ROWS, DATABASES_AND_TABLES, COLUMNS_AND_INDEXES, PROGRAMS, ACCOUNTS];
+    errors.iter().copied().find(|code| kinds.iter().any(|kind| kind.contains(code)))
 }
 
 /// Compares a member's transactions with the group's.

@@ -32,6 +32,10 @@ pub struct Observation {
     pub version: Option<String>,
     /// Whether it accepts clients: `offline_mode` is off.
     pub is_open: bool,
+    /// Whether `read_only` is on.
+    pub is_read_only: bool,
+    /// Whether `super_read_only` is off, so that at least administrators can write.
+    pub is_unprotected: bool,
     /// Whether its data was cloned for a join, and it has never been `ONLINE`.
     pub is_new: bool,
     /// Whether it has left the group for good.
@@ -54,7 +58,7 @@ pub struct Observation {
     pub is_changing: bool,
     /// What it holds, from the end of its preparation for a regroup until it starts replication.
     pub holdings: Option<Holdings>,
-    /// Why that preparation has failed.
+    /// Why that preparation has failed, or the bootstrap after it.
     pub failure: Option<String>,
 }
 
@@ -67,6 +71,8 @@ impl Observation {
             peers: Vec::new(),
             version: None,
             is_open: false,
+            is_read_only: false,
+            is_unprotected: false,
             is_new: false,
             has_left: false,
             is_standalone: false,
@@ -104,6 +110,16 @@ impl Observation {
         let agrees = |member: &&Member| member.id == self.id || self.is_backed_by(member.id);
         let votes = self.view.members.iter().filter(agrees).count();
         self.claims_primary() && self.has_majority() && votes * 2 > self.view.members.len()
+    }
+
+    /// Whether it is the primary and refuses writes, as it does for a moment after an election.
+    pub fn is_read_only_primary(&self) -> bool {
+        self.claims_primary() && self.is_read_only
+    }
+
+    /// Whether it takes writes beside the primary. The group would apply them without checking for conflicts.
+    pub fn is_writable_secondary(&self) -> bool {
+        self.view.is_secondary(self.id) && self.is_unprotected
     }
 
     /// The member's phase, identity and view of the others.
@@ -204,6 +220,10 @@ impl Observation {
                 report.diverged = Some(format!("{count} {noun} that the group lacks ({})", extra.abbreviated()));
                 report.notes.push("has errant transactions".to_owned());
             }
+            Some(Obstacle::Conflict(code)) => {
+                report.diverged = Some(format!("changes that conflict with the group's transactions (error {code})"));
+                report.notes.push("cannot apply the group's transactions".to_owned());
+            }
             None => report.notes.extend(self.waiting.clone()),
         }
     }
@@ -246,6 +266,10 @@ impl Observation {
         }
         if self.view.primary().is_none() {
             return ClusterHealth::new(HealthLevel::Unavailable, NO_GROUP, "wait for the election");
+        }
+        if self.is_read_only_primary() {
+            let remedy = "if this lasts, run `SET GLOBAL read_only = OFF` on it";
+            return ClusterHealth::new(HealthLevel::Degraded, "the primary is read-only", remedy);
         }
         let online = self.view.online().count();
         let all = self.view.members.len();

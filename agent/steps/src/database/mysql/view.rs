@@ -108,6 +108,11 @@ impl View {
         self.online().find(|member| member.is_primary)
     }
 
+    /// Whether this member is `ONLINE`, and another one is the primary.
+    pub fn is_secondary(&self, id: Uuid) -> bool {
+        self.state_of(id) == State::Online && self.primary().is_some_and(|primary| primary.id != id)
+    }
+
     /// Whether the server reaches more than half of the listed members. A server that was frozen still claims that for a moment.
     pub fn has_majority(&self) -> bool {
         self.members.iter().filter(|member| member.state.votes()).count() * 2 > self.members.len()

@@ -1,8 +1,8 @@
 //! The lists of scenarios. Each runs on a group of its own, with `Setup::Plain` unless it names another setup.
 
 use super::{
-    MySql, adoption, archive, backup, clone, failover, mistakes, operations, outage, rejoin, replica, security, upgrade,
-    with_pause,
+    MySql, adoption, archive, backup, clone, failover, mistakes, operations, outage, rejoin, replica, security,
+    upgrade, with_pause,
 };
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};

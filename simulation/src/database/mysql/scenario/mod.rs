@@ -6,6 +6,7 @@ mod backup;
 mod clone;
 pub(super) mod failover;
 pub mod lines;
+mod mistakes;
 mod operations;
 mod outage;
 mod rejoin;

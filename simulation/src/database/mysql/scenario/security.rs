@@ -57,7 +57,7 @@ pub(super) async fn access_is_restricted(stage: &mut Stage) -> Result<(), StoryE
     Ok(())
 }
 
-/// New passwords in the Secrets take effect on every member without a restart, and the old ones stop working.
+/// New passwords in the Secrets take effect on every member without a restart, and the old ones stop working, except the pilot's.
 pub(super) async fn passwords_are_changed(stage: &mut Stage) -> Result<(), StoryError> {
     writer::stop(stage).await?;
     let before = MySql::await_clean(stage).await?;
@@ -68,7 +68,12 @@ pub(super) async fn passwords_are_changed(stage: &mut Stage) -> Result<(), Story
         let new = user(stage, name)?;
         for member in contacts(stage) {
             eventually(async || Connection::to_member(member, &new).execute("SELECT 1").await).await?;
-            eventually(async || check_refused(member, &old, "SELECT 1", code::LOGIN_DENIED).await).await?;
+            if name == PILOT_USER {
+                // Other pods may still have the last Secret.
+                Connection::to_member(member, &old).execute("SELECT 1").await?;
+            } else {
+                eventually(async || check_refused(member, &old, "SELECT 1", code::LOGIN_DENIED).await).await?;
+            }
         }
     }
     MySql::await_clean(stage).await?.must_run(&before.pids_but(""), "by a new password")?;

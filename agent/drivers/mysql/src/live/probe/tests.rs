@@ -16,7 +16,7 @@ fn server(number: u8, state: State) -> Server {
     let mut member = Member::new(id, "orders:3306", state);
     member.is_primary = state == State::Online;
     let peer = Peer::new(id, "orders:3306", View::new(Some(group()), "1:1", vec![member]));
-    Server { peer, version: "8.4.2".to_owned(), is_open: false, is_writable: false }
+    Server { peer, version: "8.4.2".to_owned(), is_open: false, is_writable: false, is_protected: true }
 }
 
 fn notes() -> Notes {
@@ -66,4 +66,16 @@ fn prepared_member_compares_instead_of_joining_an_older_group() {
     let mut seen = observation(&server(1, State::Offline), promised, &facts, false);
     seen.peers = vec![server(2, State::Online).peer];
     assert_eq!(next_step(&seen), Some(Step::Compare));
+}
+
+#[test]
+fn only_a_secondary_is_made_read_only_again() {
+    let mut writable = Server { is_protected: false, ..server(1, State::Online) };
+    let step = |server: &Server| next_step(&observation(server, notes(), &Facts::default(), false));
+    assert_eq!(step(&writable), None);
+    writable.peer.view.members[0].is_primary = false;
+    assert_eq!(step(&writable), None);
+    writable.peer.view.members.extend(server(2, State::Online).peer.view.members);
+    assert_eq!(step(&writable), Some(Step::Protect));
+    assert_eq!(step(&Server { is_protected: true, ..writable }), None);
 }

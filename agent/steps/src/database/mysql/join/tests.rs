@@ -91,3 +91,36 @@ fn donor_must_be_of_the_same_release_series() {
     assert_eq!(donor("9.6.0", &pair(), 0), Err(refusal));
     assert_eq!(donor("8.4.2", &[], 0), Err(NoDonor::NoGroup));
 }
+
+#[test]
+fn member_whose_rows_conflict_is_refused_but_not_for_a_passing_error() {
+    let admitted = admit(&up_to(7), &pair());
+    assert_eq!(admitted.clone().after_errors(&[1317, 1062]), Admission::Refused(Obstacle::Conflict(1062)));
+    assert_eq!(admitted.clone().after_errors(&[1021, 1205]), admitted);
+    assert!(matches!(admit(&up_to(7), &[]).after_errors(&[1062]), Admission::Wait(_)));
+    assert!(matches!(admit(&up_to(12), &pair()).after_errors(&[1062]), Admission::Refused(Obstacle::Errant(_))));
+}
+
+#[test]
+fn member_leaves_a_group_that_was_bootstrapped_by_hand() {
+    let mut own = view(1, 1, &[2]);
+    assert_eq!(course(id(2), &own, 1, &pair()), Course::Leave);
+    own.group = None;
+    assert_eq!(course(id(2), &own, 1, &[]), Course::Leave);
+    assert_eq!(
+        course(id(2), &view(1, 5, &[2]), 1, &pair()),
+        Course::Stay,
+        "the others have stopped since they answered"
+    );
+}
+
+#[test]
+fn member_that_may_have_the_only_copy_does_not_leave_for_good() {
+    assert!(may_leave(id(2), &view(1, 3, &[2, 0]), &[]));
+    assert!(may_leave(id(2), &View::default(), &pair()));
+    assert!(!may_leave(id(2), &view(1, 5, &[2]), &[]));
+    assert!(!may_leave(id(2), &View::default(), &peers(&View::default(), &[0, 1])));
+    let mut recovering = view(1, 6, &[2, 0]);
+    recovering.members[1].state = State::Recovering;
+    assert!(!may_leave(id(2), &recovering, &peers(&recovering, &[0])));
+}

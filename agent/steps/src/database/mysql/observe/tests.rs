@@ -85,3 +85,21 @@ fn member_is_outside_only_while_nothing_can_bring_it_into_a_group() {
     seen.is_changing = true;
     assert_eq!(standing(&seen), Standing::Changing);
 }
+
+#[test]
+fn read_only_primary_is_not_healthy() {
+    let mut primary = open(0, &view(1, 1, &[0]), &[]);
+    for (is_read_only, level) in [(false, HealthLevel::Healthy), (true, HealthLevel::Degraded)] {
+        primary.is_read_only = is_read_only;
+        assert_eq!(primary.health().level, level);
+    }
+}
+
+#[test]
+fn member_with_a_conflict_is_diverged() {
+    let mut seen = Observation::new(id(0), View::default());
+    seen.obstacle = Some(Obstacle::Conflict(1062));
+    let report = seen.report();
+    assert!(report.diverged.is_some_and(|changes| changes.contains("error 1062")));
+    assert!(!report.stale);
+}
