@@ -4,6 +4,7 @@ use super::{TaskError, failed};
 use crate::archive::Relay;
 use crate::sql::{Connection, Row, SqlError, literal};
 use driver_core::volume::{ORDINARY, Volume};
+use policies::job::backup::time;
 use std::path::Path;
 use std::time::{Duration, Instant};
 use steps::database::mysql::gtid::GtidSet;
@@ -33,7 +34,7 @@ pub(crate) async fn apply(
         let prefix = file_prefix(connection).await?;
         install(volume, directory, data, &prefix, relay.files)?;
         start(connection, &prefix, relay).await?;
-        await_end(connection, relay).await?;
+        await_end(connection, relay, data).await?;
         on_channel(connection, "STOP REPLICA").await?;
         on_channel(connection, "RESET REPLICA ALL").await?;
         connection.execute("SET GLOBAL innodb_flush_log_at_trx_commit = 1").await?;
@@ -77,15 +78,15 @@ async fn start(connection: &mut Connection, prefix: &str, relay: &Relay) -> Resu
     on_channel(connection, &format!("START REPLICA SQL_THREAD UNTIL {until}")).await.map(drop)
 }
 
-async fn await_end(connection: &mut Connection, relay: &Relay) -> Result<(), TaskError> {
+async fn await_end(connection: &mut Connection, relay: &Relay, data: &Path) -> Result<(), TaskError> {
     let mut reported = Instant::now();
     loop {
         let rows = on_channel(connection, "SHOW REPLICA STATUS").await?;
         let column = |name: &str| rows.first().and_then(|status| status.named(name)).unwrap_or_default();
         if column("Replica_SQL_Running") != "Yes" {
-            return match column("Last_SQL_Error") {
-                "" => Ok(()),
-                error => Err(explain(connection, error).await),
+            return match column("Last_SQL_Errno") {
+                "" | "0" => Ok(()),
+                code => Err(explain(connection, code, data).await),
             };
         }
         if reported.elapsed() >= REPORT_EVERY {
@@ -97,17 +98,28 @@ async fn await_end(connection: &mut Connection, relay: &Relay) -> Result<(), Tas
     }
 }
 
-/// The channel's own error only refers to that of its worker.
-async fn explain(connection: &mut Connection, channel_error: &str) -> TaskError {
+/// The server's message quotes rows and password hashes, so it stays in the server's log, beside the staging directory.
+async fn explain(connection: &mut Connection, code: &str, data: &Path) -> TaskError {
     let query = format!(
-        "SELECT LAST_ERROR_MESSAGE FROM performance_schema.replication_applier_status_by_worker \
-         WHERE CHANNEL_NAME = '{CHANNEL}' AND LAST_ERROR_NUMBER <> 0"
+        "SELECT APPLYING_TRANSACTION, FLOOR(UNIX_TIMESTAMP(APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP) * 1000) \
+         FROM performance_schema.replication_applier_status_by_worker \
+         WHERE CHANNEL_NAME = '{CHANNEL}' AND LAST_ERROR_NUMBER <> 0 AND APPLYING_TRANSACTION <> ''"
     );
-    let worker_error = connection.value(&query).await.unwrap_or_default();
-    TaskError::Refused(format!(
-        "MySQL cannot apply an archived transaction, so restore to an earlier time or from a later backup: {}",
-        worker_error.as_deref().unwrap_or(channel_error)
-    ))
+    let worker = connection.row(&query).await.unwrap_or_default();
+    let transaction = worker.as_ref().and_then(|row| Some((row.text(0), row.number(1)?)));
+    TaskError::Refused(cannot_apply(code, transaction, data))
+}
+
+/// `transaction` is a GTID and its time.
+fn cannot_apply(code: &str, transaction: Option<(&str, u64)>, data: &Path) -> String {
+    let what = match transaction {
+        Some((gtid, committed)) => format!("the archived transaction {gtid} of {}", time::format(committed)),
+        None => "an archived transaction".to_owned(),
+    };
+    format!(
+        "MySQL cannot apply {what} (error {code}): restore to an earlier time, or from a later backup. Its log is {}",
+        data.parent().unwrap_or(data).with_extension("log").display()
+    )
 }
 
 async fn on_channel(connection: &mut Connection, statement: &str) -> Result<Vec<Row>, SqlError> {
@@ -171,6 +183,13 @@ mod tests {
         assert!(prove(&set("1-9:tag:1"), &relay).is_ok());
         assert!(prove(&set("1-7:9:tag:1-5"), &relay).unwrap_err().to_string().contains("0001:8:"));
         assert!(prove(&set("1-9"), &relay).unwrap_err().to_string().contains("lack 1 transactions"));
+    }
+
+    #[test]
+    fn failed_transaction_is_named_with_its_time_and_the_log() {
+        let message = cannot_apply("1396", Some(("a:16", 86_400_000)), Path::new("/staged/restore/data"));
+        assert!(message.starts_with("MySQL cannot apply the archived transaction a:16 of 1970-01-02"), "{message}");
+        assert!(message.contains("(error 1396)") && message.ends_with("/staged/restore.log"), "{message}");
     }
 
     #[test]
