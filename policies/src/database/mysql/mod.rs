@@ -15,6 +15,8 @@ use protocol::record::ClusterRecord;
 
 /// The condition of an adopted server that has tables which Group Replication cannot take.
 pub const UNSUPPORTED_TABLES: &str = "UnsupportedTables";
+/// The condition of a member whose binary logs take more than their share of the volume, and cannot be purged.
+pub const BINARY_LOGS_KEPT: &str = "BinaryLogsKept";
 /// MySQL's limit for the number of members in a group.
 pub const MOST_MEMBERS: usize = 9;
 /// What is wrong with a cluster that takes no writes.
@@ -87,7 +89,7 @@ impl DatabaseRules for MysqlRules {
     }
 
     fn reported_conditions(&self) -> &'static [&'static str] {
-        &[UNSUPPORTED_TABLES]
+        &[UNSUPPORTED_TABLES, BINARY_LOGS_KEPT]
     }
 }
 

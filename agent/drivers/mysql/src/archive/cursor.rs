@@ -12,6 +12,7 @@ use driver_core::volume::Volume;
 use protocol::backup::Failure;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::rc::Rc;
 use steps::database::mysql::group::Lineage;
@@ -22,6 +23,11 @@ use steps::database::mysql::gtid::GtidSet;
 const OVERLAP: u64 = 60_000;
 /// A transaction that was committed this many milliseconds before one with a lower number got its own from `gtid_next`.
 const NOT_CONCURRENT: u64 = 1000;
+/// A transaction counts as missing once this many later ones were logged, each of which takes memory while it waits.
+pub(super) const MOST_OVERTAKING: u64 = 100_000;
+/// After such a purge the logs begin later than the archive ends, so it goes on from a new backup.
+const WAY_ON: &str = "Make another member the primary, or accept a gap in the archive: run `FLUSH BINARY LOGS`, then \
+                      `PURGE BINARY LOGS TO` the newest log";
 
 /// The binary logs that a member lists.
 #[derive(Clone, Copy)]
@@ -44,11 +50,12 @@ impl Logs<'_> {
 }
 
 fn unreadable(name: &str, error: &LogError) -> Failure {
-    let remedy = match error {
-        LogError::Corrupt(_) => ": make another member the primary, or replace this one",
-        LogError::Io(_) | LogError::Encrypted => "",
-    };
-    Failure::transient(format!("cannot read the binary log {name}: {error}{remedy}"))
+    let problem = format!("cannot read the binary log {name}: {error}");
+    if matches!(error, LogError::Io(error) if ![ErrorKind::NotFound, ErrorKind::UnexpectedEof].contains(&error.kind()))
+    {
+        return Failure::transient(problem);
+    }
+    Failure::transient(format!("{problem}. {WAY_ON}"))
 }
 
 /// A binary log that is being read.
@@ -62,7 +69,7 @@ pub(super) struct Open {
 struct Waiting {
     run: Run,
     position: Option<u64>,
-    /// The last transaction's time in the cluster.
+    /// The last transaction's time in the cluster, if it has a position.
     time: u64,
     /// Its time on this member.
     committed: u64,
@@ -198,9 +205,14 @@ impl Cursor {
     fn find(&mut self, logs: Logs<'_>, position: u64) -> Result<(usize, Waiting)> {
         let is_wanted = |waiting: &Waiting| waiting.position == Some(position);
         let mut index = self.waiting.iter().position(is_wanted);
+        let mut overtaking = 0;
         while index.is_none()
+            && overtaking < MOST_OVERTAKING
             && let Some(transaction) = self.next_transaction(logs)?
         {
+            if position::of(self.lineage, &transaction.start.source, transaction.start.number) > Some(position) {
+                overtaking += 1;
+            }
             self.add(transaction);
             if self.waiting.back().is_some_and(is_wanted) {
                 index = Some(self.waiting.len() - 1);
@@ -211,10 +223,8 @@ impl Cursor {
         {
             return Ok((index, found));
         }
-        Err(Failure::transient(format!(
-            "the binary logs lack the transaction {}: make another member the primary, or replace this one",
-            position::gtid(self.lineage, position)
-        )))
+        let gtid = position::gtid(self.lineage, position);
+        Err(Failure::transient(format!("the binary logs lack the transaction {gtid}. {WAY_ON}")))
     }
 
     fn next_transaction(&mut self, logs: Logs<'_>) -> Result<Option<Transaction>> {

@@ -1,7 +1,6 @@
 //! The few kinds of binary log events that the pilots interpret. All others are copied as they are.
 
 use std::ops::Range;
-use steps::database::mysql::group::GroupName;
 use steps::database::mysql::gtid::{GtidSet, Source};
 use steps::database::mysql::uuid::Uuid;
 
@@ -28,7 +27,7 @@ const IGNORABLE: u8 = 0x80;
 /// The field of a format description that is set in the first file after a server's start.
 const STARTED: Range<usize> = 71..75;
 /// The bit of a commit time that says that the original commit time follows.
-const HAS_ORIGINAL: u64 = 1 << 55;
+pub(super) const HAS_ORIGINAL: u64 = 1 << 55;
 
 /// The start of every event.
 #[derive(Debug, Clone, Copy)]
@@ -183,10 +182,9 @@ impl Start {
         Some(Self { source, number, committed, original, length, event: Vec::new(), clock })
     }
 
-    /// When the cluster committed it. The original time of a transaction from outside is that of another database.
+    /// When the first server committed it. For a transaction from outside that is another database, so use `committed`.
     pub(super) fn time(&self) -> u64 {
-        let is_own = self.original != 0 && GroupName::from_uuid(self.source.uuid()).is_some();
-        if is_own { self.original } else { self.committed }
+        if self.original == 0 { self.committed } else { self.original }
     }
 
     /// The same event, as that of a transaction that runs after the one with `sequence - 1`. `sequence` starts at 1.
@@ -322,7 +320,8 @@ mod tests {
         let start = start(FOREIGN);
         assert_eq!(start.source.to_string(), "bbbbbbbb-0000-0000-0000-000000000001");
         assert_eq!((start.number, start.length), (7, 288));
-        assert_eq!(start.time(), 0x0006_63ca_cc08_2f0d / 1000);
+        assert_eq!(start.committed, 0x0006_63ca_cc08_2f0d / 1000);
+        assert_eq!(start.time(), 0x0006_63ca_cc08_2caa / 1000);
     }
 
     #[test]
@@ -330,7 +329,8 @@ mod tests {
         let start = start(TAGGED);
         assert_eq!(start.source.to_string(), "aaaaaaaa-0000-0000-0000-000000000001:tg");
         assert_eq!((start.number, start.length), (1, 282));
-        assert_eq!(start.time(), 0x0006_63ca_cc08_2702 / 1000);
+        assert_eq!(start.committed, 0x0006_63ca_cc08_2702 / 1000);
+        assert_eq!(start.time(), 0x0006_63ca_cc08_22bd / 1000);
     }
 
     #[test]

@@ -35,6 +35,16 @@ pub(super) fn gtid(lineage: Lineage, position: u64) -> String {
     format!("{}:{}", GroupName::new(lineage, position >> NUMBER_BITS), position & LAST_NUMBER)
 }
 
+/// Whether a member's transactions lead up to a position.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    Reached,
+    /// It has yet to commit that transaction, or an earlier one.
+    Awaited,
+    /// It has gone on without it, as after `RESET BINARY LOGS AND GTIDS`.
+    Lost,
+}
+
 /// The positions in a GTID set, in order.
 #[derive(Debug)]
 pub(super) struct Positions(Vec<RangeInclusive<u64>>);
@@ -65,6 +75,20 @@ impl Positions {
         let first_of_newest = (self.highest() & !LAST_NUMBER) + 1;
         let last = self.0.iter().rfind(|range| *range.start() <= first_of_newest);
         last.map_or(BEGINNING, |range| *range.end())
+    }
+
+    /// `primary_of` is the group whose primary the member is. It has all that the groups before that have committed.
+    pub(super) fn reach(&self, position: u64, primary_of: Option<GroupName>) -> Reach {
+        let is_present = position == BEGINNING || self.0.iter().any(|range| range.contains(&position));
+        let is_settled = position <= self.settled();
+        let is_of_earlier_group = primary_of.is_some_and(|group| position >> NUMBER_BITS < group.generation());
+        if is_present && is_settled {
+            Reach::Reached
+        } else if !is_present && (is_settled || is_of_earlier_group) {
+            Reach::Lost
+        } else {
+            Reach::Awaited
+        }
     }
 
     /// The position that follows this one, once it is settled.
@@ -103,6 +127,20 @@ mod tests {
     #[test]
     fn new_generation_starts_with_its_first_number() {
         assert_eq!(positions(&format!("{}:1-2,{}:2", group(1), group(2))).settled(), at(1, 2));
+    }
+
+    #[test]
+    fn position_is_lost_after_a_reset_and_awaited_in_a_backlog() {
+        let behind = positions(&format!("{}:1-4:6", group(1)));
+        assert_eq!(behind.reach(at(1, 4), Some(group(1))), Reach::Reached);
+        assert_eq!(behind.reach(at(1, 5), Some(group(1))), Reach::Awaited);
+        assert_eq!(behind.reach(at(1, 6), Some(group(1))), Reach::Awaited);
+        assert_eq!(behind.reach(at(1, 9), None), Reach::Awaited);
+        assert_eq!(behind.reach(at(1, 9), Some(group(2))), Reach::Lost);
+
+        assert_eq!(positions("").reach(BEGINNING, Some(group(2))), Reach::Reached);
+        assert_eq!(positions("").reach(at(1, 9), Some(group(2))), Reach::Lost);
+        assert_eq!(positions(&format!("{}:1", group(2))).reach(at(1, 9), None), Reach::Lost);
     }
 
     #[test]

@@ -84,6 +84,8 @@ pub(super) struct RelayWriter<'a> {
     files: u32,
     /// The offset in the last file from which transactions may be later than the target.
     uncertain_from: u64,
+    /// How many of those come before the one at their entry's position, which is later than the target.
+    uncertain: u64,
     /// The number of transactions so far.
     sequence: u64,
     relay: Relay,
@@ -95,13 +97,24 @@ impl<'a> RelayWriter<'a> {
         volume.remove_all(directory).map_err(io_failure("remove", directory))?;
         volume.create_directories(directory).map_err(io_failure("create", directory))?;
         let relay = Relay { until: since, ..Relay::default() };
-        Ok(Self { volume, directory, target, output: None, files: 0, uncertain_from: u64::MAX, sequence: 0, relay })
+        Ok(Self {
+            volume,
+            directory,
+            target,
+            output: None,
+            files: 0,
+            uncertain_from: u64::MAX,
+            uncertain: 0,
+            sequence: 0,
+            relay,
+        })
     }
 
     /// Adds an entry's content. Pass its rest to [`Self::write`].
     pub(super) fn add(&mut self, entry: &Entry) -> Result<()> {
         let stored = parse(entry)?;
         self.relay.total = stored.head.total;
+        self.relay.until = self.relay.until.max(entry.point.time);
         if self.output.as_ref().is_some_and(|output| output.length >= FILE_BYTES) {
             self.close()?;
         }
@@ -115,6 +128,7 @@ impl<'a> RelayWriter<'a> {
             return Ok(false);
         }
         self.uncertain_from = self.output.as_ref().map_or(0, |output| output.length);
+        self.uncertain = stored.head.others;
         self.append(&stored)?;
         Ok(true)
     }
@@ -165,13 +179,15 @@ impl<'a> RelayWriter<'a> {
         let file = self.volume.open_writable(path)?;
         let mut reader = Reader::new(file.try_clone()?)?;
         while let Some(transaction) = reader.next_transaction()? {
-            let time = transaction.start.time();
-            if transaction.bytes.start >= self.uncertain_from && time > self.target {
-                file.set_len(transaction.bytes.start)?;
-                return Ok(file.sync_all()?);
+            if transaction.bytes.start >= self.uncertain_from {
+                if self.uncertain == 0 || transaction.start.committed > self.target {
+                    file.set_len(transaction.bytes.start)?;
+                    return Ok(file.sync_all()?);
+                }
+                self.uncertain -= 1;
+                self.relay.until = self.relay.until.max(transaction.start.committed);
             }
             self.relay.gtids.insert(&transaction.start.source, transaction.start.number);
-            self.relay.until = self.relay.until.max(time.min(self.target));
             self.relay.files = self.files;
             self.relay.end = transaction.bytes.end;
             self.sequence += 1;

@@ -2,7 +2,7 @@
 
 use super::cursor::{Cursor, Logs, Opened};
 use super::heartbeat;
-use super::position::{self, Positions};
+use super::position::{self, BEGINNING, Positions, Reach};
 use super::server::{self, State};
 use crate::Mysql;
 use crate::sql::{Connection, SqlError};
@@ -31,12 +31,22 @@ pub(crate) struct Source<'a> {
     lineage: Option<Lineage>,
     last_heartbeat: Option<Instant>,
     is_heartbeat_failing: bool,
+    /// The settled position before the last heartbeat that this connection has committed.
+    before_heartbeat: Option<u64>,
 }
 
 impl<'a> Source<'a> {
     /// It connects at the first call.
     pub(crate) fn new(mysql: &'a Mysql) -> Self {
-        Self { mysql, connection: None, cursor: None, lineage: None, last_heartbeat: None, is_heartbeat_failing: false }
+        Self {
+            mysql,
+            connection: None,
+            cursor: None,
+            lineage: None,
+            last_heartbeat: None,
+            is_heartbeat_failing: false,
+            before_heartbeat: None,
+        }
     }
 
     async fn take_connection(&mut self) -> Result<Connection> {
@@ -46,6 +56,7 @@ impl<'a> Source<'a> {
             return Ok(connection);
         }
         self.cursor = None;
+        self.before_heartbeat = None;
         self.mysql.access.local().await.map_err(failure)
     }
 
@@ -72,8 +83,26 @@ impl<'a> Source<'a> {
         let names = server::log_names(&mut connection).await.map_err(failure)?;
         self.connection = Some(connection);
         let executed = Positions::new(lineage, &state.executed);
-        if executed.settled() < tail.position {
-            return Ok(Vec::new());
+        let settled = executed.settled();
+        let primary_of = if state.is_primary { state.group } else { None };
+        match executed.reach(tail.position, primary_of) {
+            Reach::Reached => {}
+            Reach::Awaited => return Ok(Vec::new()),
+            Reach::Lost => {
+                self.cursor = None;
+                // Without a commit, the next backup's base would be among the entries from before the loss.
+                if settled < tail.position {
+                    self.beat(lineage, BEGINNING).await;
+                }
+                return Ok(gap_until(tail.position + 1));
+            }
+        }
+        if settled == tail.position && self.before_heartbeat == Some(settled) && self.is_due(HEARTBEAT_AFTER) {
+            return Err(Failure::transient(format!(
+                "the group's GTIDs have a hole after {}: check `gtid_executed`, and commit an empty transaction for each \
+                 missing one",
+                position::gtid(lineage, settled)
+            )));
         }
 
         let mysql = self.mysql;
@@ -83,14 +112,18 @@ impl<'a> Source<'a> {
             Some(cursor) => cursor,
             None => match Cursor::open(logs, lineage, &state.purged, tail)? {
                 Opened::At(cursor) => cursor,
-                Opened::Later(position) => return Ok(vec![Entry::new(Point::new(position, 0, 0), Vec::new())]),
+                Opened::Later(position) => return Ok(gap_until(position)),
             },
         };
         let mut entries = vec![Entry::new(tail, Vec::new())];
         entries.extend(cursor.entries(logs, &executed, bytes)?);
         self.cursor = Some(cursor);
         if state.is_primary && self.is_due(HEARTBEAT_AFTER) {
+            self.before_heartbeat = None;
             self.beat(lineage, tail.position).await;
+            if !self.is_heartbeat_failing {
+                self.before_heartbeat = Some(settled);
+            }
         }
         Ok(entries)
     }
@@ -124,6 +157,11 @@ impl<'a> Source<'a> {
         }
         self.is_heartbeat_failing = result.is_err();
     }
+}
+
+/// Entries that do not start with the archive's last, so that it goes on from the next backup.
+fn gap_until(position: u64) -> Vec<Entry> {
+    vec![Entry::new(Point::new(position, 0, 0), Vec::new())]
 }
 
 fn failure(error: SqlError) -> Failure {

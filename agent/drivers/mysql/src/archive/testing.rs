@@ -100,6 +100,12 @@ impl Member {
 
     /// The events of a transaction with these rows, which is committed in that second.
     pub(super) fn transaction(&mut self, source: &Source, number: u64, second: u64, rows: &[u8]) -> Vec<u8> {
+        self.replicated(source, number, [second, second], rows)
+    }
+
+    /// The same, with the seconds of its commit on this member and on the first server.
+    pub(super) fn replicated(&mut self, source: &Source, number: u64, seconds: [u64; 2], rows: &[u8]) -> Vec<u8> {
+        let [committed, original] = seconds.map(|second| second * 1_000_000);
         self.logged.insert(source, number);
         let rows = self.format.build(WRITE_ROWS, 0, rows);
         let mut body = vec![0];
@@ -107,7 +113,8 @@ impl Member {
         body.extend(number.to_le_bytes());
         body.push(2);
         body.extend([0; 16]);
-        body.extend(&(second * 1_000_000).to_le_bytes()[..7]);
+        body.extend(&(committed | event::HAS_ORIGINAL).to_le_bytes()[..7]);
+        body.extend(&original.to_le_bytes()[..7]);
         body.push(254);
         let length = event::HEADER + body.len() + 8 + self.format.trailer() + rows.len();
         body.extend((length as u64).to_le_bytes());

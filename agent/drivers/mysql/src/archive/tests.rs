@@ -2,7 +2,7 @@
 
 use super::base;
 use super::binlog::Reader;
-use super::cursor::{Cursor, Opened};
+use super::cursor::{Cursor, MOST_OVERTAKING, Opened};
 use super::entry::LARGEST_INLINE;
 use super::position::{BEGINNING, Positions};
 use super::purge::{Archived, count_archived};
@@ -12,6 +12,7 @@ use driver_core::backup::Result;
 use driver_core::backup::log::{Entry, Point};
 use driver_core::volume::Volume;
 use std::fs::{self, File};
+use steps::database::mysql::group::{GroupName, Lineage};
 
 fn open(member: &Member, position: u64) -> Box<Cursor> {
     match Cursor::open(member.logs(), lineage(), &member.purged, Point::new(position, 0, 0)).unwrap() {
@@ -144,6 +145,36 @@ fn outside_transactions_are_restored_up_to_the_exact_time() {
 }
 
 #[test]
+fn delayed_transactions_of_another_cluster_count_from_their_commit_in_this_one() {
+    let other = GroupName::new(Lineage::derive("other"), 1).source();
+    let mut member = Member::new(format());
+    member.commit_all(1, &[1], 100);
+    for (number, second) in [(71, 101), (72, 103)] {
+        let events = member.replicated(&other, number, [second, 5], b"row");
+        member.append(&events);
+    }
+    // This member's clock is behind that of the primary which committed it.
+    let events = member.replicated(&group(1).source(), 2, [104, 110], b"row");
+    member.append(&events);
+    let entries = entries_after(&member, at(1, 1));
+    let (relay, numbers) = restore(&entries, 102);
+    assert_eq!((numbers, relay.until), (vec![71], 101_000));
+    assert_eq!(restore(&entries, 109).1, [71, 72]);
+}
+
+#[test]
+fn search_for_a_missing_transaction_ends_before_it_fills_the_memory() {
+    let mut member = Member::new(format_without_checksums());
+    let source = group(1).source();
+    let later: Vec<u8> =
+        (2..MOST_OVERTAKING + 2).flat_map(|number| member.transaction(&source, number, 10, b"")).collect();
+    member.append(&later);
+    member.commit_all(1, &[1], 10);
+    let message = read(&member, &mut open(&member, BEGINNING)).unwrap_err().message;
+    assert!(message.starts_with(&format!("the binary logs lack the transaction {}:1.", group(1))), "{message}");
+}
+
+#[test]
 fn outside_transaction_stays_after_all_that_was_logged_before() {
     let mut member = Member::new(format());
     member.commit_all(1, &[2], 10);
@@ -192,7 +223,8 @@ fn corrupt_or_encrypted_log_is_refused() {
 
     bytes[0] = 0xfd;
     fs::write(member.newest_file(), &bytes).unwrap();
-    assert!(member.logs().open("binlog.000001").is_err_and(|failure| failure.message.contains("binlog_encryption")));
+    let message = member.logs().open("binlog.000001").err().unwrap().message;
+    assert!(message.contains("binlog_encryption") && message.contains("PURGE BINARY LOGS"), "{message}");
 }
 
 #[test]
@@ -204,9 +236,8 @@ fn log_is_purged_only_once_a_later_entry_is_archived() {
     member.commit_all(1, &[3, 5], 10);
     member.rotate();
     member.commit_all(1, &[4, 6], 10);
-    let count = |most, number| {
-        count_archived(member.logs(), most, Archived { lineage: lineage(), position: at(1, number) }).unwrap()
-    };
+    let count =
+        |most, number| count_archived(member.logs(), most, Archived { lineage: lineage(), position: at(1, number) });
     assert_eq!([count(2, 2), count(2, 3), count(2, 5), count(2, 6)], [0, 1, 1, 2]);
     assert_eq!([count(1, 6), count(0, 6)], [1, 0]);
 }
