@@ -35,13 +35,15 @@ pub(super) struct Facts {
     /// Why the server is in no group.
     pub(super) waiting: Option<String>,
     pub(super) holdings: Option<Holdings>,
-    /// Why the last preparation for a regroup has failed.
+    /// Why the last preparation for a regroup has failed, or the bootstrap after it.
     pub(super) failure: Option<String>,
     pub(super) findings: Option<Findings>,
     /// The problems with Secrets, by the name of their check in `pilot doctor`.
     pub(super) problems: BTreeMap<&'static str, String>,
     pub(super) figures: Vec<Figure>,
     pub(super) data_size: Option<u64>,
+    /// Why the binary logs take more than their share of the volume.
+    pub(super) logs_kept: Option<String>,
     pub(super) changes: Changes,
 }
 
