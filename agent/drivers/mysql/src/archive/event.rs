@@ -11,6 +11,7 @@ pub(super) const HEADER: usize = 19;
 /// The bytes after it, unless `binlog_checksum` is `NONE`.
 pub(super) const CHECKSUM: usize = 4;
 
+const ROTATE: u8 = 4;
 pub(super) const FORMAT: u8 = 15;
 pub(super) const GTID: u8 = 33;
 pub(super) const PREVIOUS_GTIDS: u8 = 35;
@@ -110,6 +111,16 @@ impl Format {
     pub(super) fn relay_log_head(&self) -> Vec<u8> {
         let no_gtids = self.build(PREVIOUS_GTIDS, IGNORABLE, &0_u64.to_le_bytes());
         [MAGIC.as_slice(), self.event.as_slice(), no_gtids.as_slice()].concat()
+    }
+
+    /// A relay log without transactions, in which the source moves on to a new file. It must follow the others.
+    ///
+    /// A server that opens a channel checks its logs from the last one back to the first that has a commit or such a move. It
+    /// silently cuts that log at the first repeated XID, and XIDs do repeat after a failover or a restart.
+    pub(super) fn closing_relay_log(&self) -> Vec<u8> {
+        let mut place = (MAGIC.len() as u64).to_le_bytes().to_vec();
+        place.extend_from_slice(b"archive.000001");
+        [self.relay_log_head(), self.build(ROTATE, 0, &place)].concat()
     }
 }
 

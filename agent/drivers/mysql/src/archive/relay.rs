@@ -33,6 +33,11 @@ pub(crate) struct Relay {
 }
 
 impl Relay {
+    /// The number of the file after the last transaction, which keeps the server from cutting the others.
+    pub(crate) fn closing_file(&self) -> u32 {
+        self.files + 1
+    }
+
     /// The name of a downloaded file, which is also the extension that the server expects.
     pub(crate) fn file_name(number: u32) -> String {
         format!("{number:06}")
@@ -88,6 +93,8 @@ pub(super) struct RelayWriter<'a> {
     uncertain: u64,
     /// The number of transactions so far.
     sequence: u64,
+    /// The content of [`Relay::closing_file`].
+    closing: Vec<u8>,
     relay: Relay,
 }
 
@@ -106,6 +113,7 @@ impl<'a> RelayWriter<'a> {
             uncertain_from: u64::MAX,
             uncertain: 0,
             sequence: 0,
+            closing: Vec::new(),
             relay,
         })
     }
@@ -147,6 +155,7 @@ impl<'a> RelayWriter<'a> {
 
     fn create(&mut self, description: &[u8]) -> Result<()> {
         let format = Format::parse(description.to_vec()).ok_or_else(unknown_form)?;
+        self.closing = format.closing_relay_log();
         self.files += 1;
         let path = self.directory.join(Relay::file_name(self.files));
         let file = BufWriter::new(self.volume.create(&path, ORDINARY).map_err(io_failure("create", &path))?);
@@ -199,6 +208,10 @@ impl<'a> RelayWriter<'a> {
 
     pub(super) fn finish(mut self) -> Result<Relay> {
         self.close()?;
+        if self.relay.files > 0 {
+            let path = self.directory.join(Relay::file_name(self.relay.closing_file()));
+            self.volume.replace(&path, &self.closing, ORDINARY).map_err(io_failure("write", &path))?;
+        }
         self.volume.sync_directory(self.directory).map_err(io_failure("write", self.directory))?;
         Ok(self.relay)
     }

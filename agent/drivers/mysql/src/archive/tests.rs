@@ -116,6 +116,25 @@ fn next_primary_continues_in_its_own_format_and_order() {
 }
 
 #[test]
+fn last_relay_log_has_only_a_rotation_so_that_the_server_cuts_no_other() {
+    let mut member = Member::new(format());
+    member.commit_all(1, &[1, 2], 10);
+    let folder = tempfile::tempdir().unwrap();
+    let directory = folder.path().join("relay");
+    let mut writer = RelayWriter::new(Volume::new(folder.path()), &directory, 10_000, 0).unwrap();
+    for entry in entries_after(&member, BEGINNING) {
+        writer.add(&entry).unwrap();
+    }
+    let relay = writer.finish().unwrap();
+    assert_eq!((relay.files, relay.closing_file()), (1, 2));
+    let closing = fs::read(directory.join("000002")).unwrap();
+    let rotation = closing.strip_prefix(format().relay_log_head().as_slice()).unwrap();
+    // MySQL 8.4 takes this event for the end of a transaction.
+    let expected = "0000000004000000002d0000000000000000000400000000000000617263686976652e3030303030312e30692d";
+    assert_eq!(hex::encode(rotation), expected);
+}
+
+#[test]
 fn cloned_member_continues_only_from_its_clone() {
     let mut member = Member::new(format());
     member.purged.insert_range(&group(1).source(), 1..=5);

@@ -32,7 +32,7 @@ pub(crate) async fn apply(
 ) -> Result<(), TaskError> {
     if relay.files > 0 {
         let prefix = file_prefix(connection).await?;
-        install(volume, directory, data, &prefix, relay.files)?;
+        install(volume, directory, data, &prefix, relay.closing_file())?;
         start(connection, &prefix, relay).await?;
         await_end(connection, relay, data).await?;
         on_channel(connection, "STOP REPLICA").await?;
