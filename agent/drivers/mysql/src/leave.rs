@@ -3,11 +3,14 @@
 use crate::access::Access;
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
+use crate::live::peers::is_in_domain;
 use crate::live::read::Server;
 use crate::live::replication;
 use crate::sql::{Endpoint, SqlError, within};
 use crate::volume::LEFT;
+use bootstrap::database::mysql::PORT;
 use std::time::Duration;
+use steps::database::mysql::join;
 use steps::database::mysql::view::{self, Peer};
 use tokio::time::{Instant, sleep};
 
@@ -18,6 +21,9 @@ const READ_EVERY: Duration = Duration::from_millis(200);
 
 /// Safe to repeat.
 pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
+    if launch.files.note(LEFT).map_err(failed("read from", &launch.files.root))?.is_none() {
+        require_other_copy(launch).await?;
+    }
     // Without the note, the pilot would join the member again.
     launch.files.write_note(LEFT, "left").map_err(failed("write to", &launch.files.root))?;
     let mut connection = match replication::connect(&launch.access).await {
@@ -39,6 +45,32 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     Ok(())
 }
 
+/// The other members may have stopped since the command, and this one may have been the primary meanwhile.
+async fn require_other_copy(launch: &Launch) -> Result<(), TaskError> {
+    let mut connection = launch.access.local().await?;
+    let own = Server::read_without_statistics(&mut connection).await?.peer;
+    connection.close().await;
+    if join::may_leave(own.id, &own.view, &[]) {
+        return Ok(());
+    }
+    for endpoint in launch.seeds().into_iter().chain(first_pod(launch)) {
+        if let Ok(peer) = within(READ_WITHIN, read_at(&launch.access, &endpoint)).await
+            && is_in_domain(&peer.host, launch.domain.as_deref())
+            && join::may_leave(own.id, &own.view, &[peer])
+        {
+            return Ok(());
+        }
+    }
+    let why = "no other member is ONLINE, so this one may have the only copy of some writes: bring the others back";
+    Err(TaskError::Refused(why.to_owned()))
+}
+
+/// The pod that no scale-in removes. The addresses of the seeds may have changed since this member started.
+fn first_pod(launch: &Launch) -> Option<Endpoint> {
+    let (set, _) = launch.name.rsplit_once('-')?;
+    Some(Endpoint::Host(format!("{set}-0.{}:{PORT}", launch.domain.as_ref()?)))
+}
+
 /// Whether the members of its last view have gone on without it.
 async fn is_forgotten(access: &Access, own: &Peer) -> bool {
     if own.view.members.iter().all(|member| member.id == own.id) {
@@ -47,14 +79,15 @@ async fn is_forgotten(access: &Access, own: &Peer) -> bool {
     let mut peers = Vec::new();
     for member in &own.view.members {
         if member.id != own.id {
-            peers.extend(within(READ_WITHIN, read(access, &member.host)).await.ok());
+            let endpoint = Endpoint::Host(member.host.clone());
+            peers.extend(within(READ_WITHIN, read_at(access, &endpoint)).await.ok());
         }
     }
     view::latest(&peers).is_some_and(|latest| latest.member(own.id).is_none())
 }
 
-async fn read(access: &Access, host: &str) -> Result<Peer, SqlError> {
-    let mut connection = access.connect(&Endpoint::Host(host.to_owned())).await?;
+async fn read_at(access: &Access, endpoint: &Endpoint) -> Result<Peer, SqlError> {
+    let mut connection = access.connect(endpoint).await?;
     let server = Server::read(&mut connection).await?;
     connection.close().await;
     Ok(server.peer)

@@ -108,8 +108,9 @@ impl World {
         let Some(claim) = self.databases.processes.get(pod).map(|process| process.claim.clone()) else {
             return self.leave_fails(pod, NO_ANSWER);
         };
-        if self.answering_mysqld(pod).is_none() {
-            return self.errand_again(errand);
+        let Some(seen) = self.observe_mysqld(pod) else { return self.errand_again(errand) };
+        if !seen.has_left && !join::may_leave(seen.id, &seen.view, &seen.peers) {
+            return self.leave_fails(pod, "it may have the only copy of some writes");
         }
         if let Some((_, disk)) = self.mysqld_mut(pod) {
             disk.has_left = true;
