@@ -29,6 +29,7 @@ type Step = fn(&Context<'_>, &mut Plan) -> Result<Option<Plan>, Outranked>;
 const ALWAYS: &[Step] = &[
     |cx, plan| fence_cluster_state(cx, plan),
     |cx, plan| fence_stateful_sets(cx.world, plan),
+    |cx, plan| diverged::record_members(cx, plan),
     routing::follow,
     |cx, plan| job::backup::enable(cx, plan),
     |cx, plan| report_pause(cx, plan),
@@ -41,7 +42,7 @@ const ALWAYS: &[Step] = &[
     replicas::refuse,
     replicas::give,
     |cx, plan| volumes::note(cx, plan),
-    |cx, plan| diverged::follow(cx, plan),
+    |cx, plan| diverged::await_approval(cx, plan),
     |cx, plan| stale::follow(cx, plan),
     regroup::advance,
     |cx, plan| reseed::recover(cx, plan),
@@ -87,8 +88,10 @@ const MAINTENANCE: &[Step] = &[
 /// Run instead of all others while the cluster is paused. A pod that a user deletes should not have to wait out its grace period.
 const WHILE_PAUSED: &[Step] = &[
     |cx, plan| fence_cluster_state(cx, plan),
+    |cx, plan| diverged::record_members(cx, plan),
     routing::follow,
     |cx, plan| report_pause(cx, plan),
+    regroup::advance_while_paused,
     |cx, plan| Ok(termination::drain_for_restart(cx, plan)),
     |cx, plan| switchover::handle(cx, plan),
     |cx, plan| job::request::handle(cx, plan),

@@ -6,6 +6,7 @@ use super::peers::phase_word;
 use crate::world::{ClaimFacts, Observed};
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
+use protocol::order::OrderName;
 use protocol::record::{ClusterRecord, IntentKind};
 use protocol::regroup::{Group, GroupReport, RegroupRecord, Standing};
 
@@ -17,6 +18,18 @@ pub(crate) struct Participant<'a> {
     pub(crate) report: &'a GroupReport,
     /// It is joining, and is not recorded yet. It has never had the write Service, so no regroup waits for it.
     pub(crate) is_new: bool,
+}
+
+impl Participant<'_> {
+    /// The generation that it last joined or started, or tried to. 0 if there is none.
+    pub(crate) fn last_generation(&self) -> u32 {
+        self.report.last.map_or(0, |last| last.generation)
+    }
+
+    /// The earliest generation that it may be in.
+    pub(crate) fn floor(&self) -> u32 {
+        self.report.promised.max(self.last_generation())
+    }
 }
 
 /// A member that cannot take part in a regroup now.
@@ -52,11 +65,11 @@ pub(crate) fn participants<'a>(world: &'a Observed<'_>, record: &'a ClusterRecor
     names.filter_map(|name| participant(world, record, name)).collect()
 }
 
-/// The newest group with a majority. One that some member has promised not to join does not count, or that member would stay out.
+/// The newest group with a majority. One that some member may not join does not count, or that member would stay out.
 pub(crate) fn running_group(world: &Observed<'_>, record: &ClusterRecord) -> Option<Group> {
     let participants = participants(world, record);
-    let promised = participants.iter().map(|member| member.report.promised).max()?;
-    participants.iter().filter_map(|member| member.report.active()).filter(|group| group.generation >= promised).max()
+    let floor = participants.iter().map(Participant::floor).max()?;
+    participants.iter().filter_map(|member| member.report.active()).filter(|group| group.generation >= floor).max()
 }
 
 /// Why no member can be added: the database needs a group for that, and has none.
@@ -158,10 +171,12 @@ fn participant<'a>(world: &'a Observed<'_>, record: &ClusterRecord, name: &'a Pi
 /// A decommissioned member left a group that had all of its transactions. It is only retired once a group runs again.
 fn has_left(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> bool {
     let Some(intent) = &record.intent else { return false };
-    let Some(database) = world.live_report(name).map(|report| &report.database) else { return false };
+    let Some(report) = world.live_report(name) else { return false };
+    let database = &report.database;
     let is_granted = matches!(&intent.kind, IntentKind::Leave { leaver, granted: true, .. } if leaver.name == *name);
     let is_done = database.leave.as_ref().is_some_and(|(operation, done)| *done && *operation == intent.operation);
-    is_granted && (is_done || database.phase == DatabasePhase::Left)
+    let was_stopped = report.mesh.obeyed == Some((intent.operation.clone(), OrderName::EndAfterLeave));
+    is_granted && (is_done || was_stopped || database.phase == DatabasePhase::Left)
 }
 
 /// Why a member that answers cannot take part.
@@ -169,7 +184,11 @@ fn obstacle<'a>(world: &Observed<'_>, state: &RegroupRecord, member: Participant
     let Participant { name, report, .. } = member;
     if state.open.is_some() {
         let failure = report.failure.as_ref()?;
-        if report.promised != state.generation {
+        // A step that never ends keeps the member from making its promise.
+        let is_stuck = hangs(world, name) && world.admin(name).is_some_and(|report| report.busy);
+        let is_current = report.promised == state.generation || is_stuck;
+        // Once it has tried to start the group, the failure is that of the start.
+        if !is_current || member.last_generation() >= state.generation {
             return None;
         }
         return Some(Missing { name, why: format!("{name} cannot be prepared: {failure}"), is_expected: false });

@@ -14,20 +14,14 @@ use std::collections::BTreeSet;
 
 const RULE: Rule = Rule::ReplaceByApproval;
 
-/// Returns a plan if the cluster state has to be written.
-pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    if !cx.world.traits().regroups {
+/// A member stays recorded until it is in a group again. After a restart it cannot tell, as long as no group runs.
+///
+/// A regroup ignores the transactions of a recorded member, so this must run before that member can get the write Service.
+pub(crate) fn record_members(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Context { world, record, .. } = *cx;
+    if !world.traits().regroups {
         return Ok(None);
     }
-    match record_members(cx, plan)? {
-        Some(plan) => Ok(Some(plan)),
-        None => await_approval(cx, plan),
-    }
-}
-
-/// A member stays recorded until it is in a group again. After a restart it cannot tell, as long as no group runs.
-fn record_members(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
-    let Context { world, record, .. } = *cx;
     let recorded = RegroupRecord::of(record).diverged;
     let mut names = Vec::new();
     let mut identities = BTreeSet::new();
@@ -52,8 +46,12 @@ fn record_members(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outrank
     cx.write(plan.clone(), change, RULE, fact).map(Some)
 }
 
-fn await_approval(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+/// Sets or clears the condition, and applies its approval.
+pub(crate) fn await_approval(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
+    if !world.traits().regroups {
+        return Ok(None);
+    }
     let mut stale = stale::members(record);
     let mut undecided = record.members.iter().filter(|(_, member)| !stale.contains(&member.identity));
     let found = undecided.find_map(|(name, member)| {

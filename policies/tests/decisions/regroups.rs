@@ -12,9 +12,10 @@ use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;
 use protocol::named_call::NamedCall;
 use protocol::order::{OrderKind, OrderName};
-use protocol::record::{Intent, IntentKind};
+use protocol::record::{Intent, IntentKind, Missed};
 use protocol::regroup::{FirstMember, Group, GroupReport, Holdings, RegroupRecord, Standing};
-use protocol::stale;
+use protocol::time::Millis;
+use protocol::{request, stale};
 
 const OLD: Group = Group { generation: 4, lineage: 77 };
 const NEXT: u32 = 5;
@@ -96,6 +97,10 @@ fn approves_what_is_offered(cluster: &mut Cluster, kind: &str, member: u32) {
     let approval = cluster.condition(kind).approval.expect("an approval");
     assert_eq!(approval.claim, format!("data-c-{member}"));
     cluster.approves(member, approval.operation.as_str());
+}
+
+fn pause(cluster: &mut Cluster) {
+    cluster.world.set.requests.insert(request::PAUSE.to_owned(), "maintenance".to_owned());
 }
 
 fn opens(cluster: &mut Cluster, operation: &str, kind: IntentKind) {
@@ -195,6 +200,20 @@ fn member_that_cannot_be_prepared_can_be_left_out() {
     cluster.world.told_to_administer.insert((name(2), NamedCall::GOAL));
     let condition = cluster.condition(GROUP_DOWN.name);
     assert!(condition.message.contains("the disk is full") && condition.approval.is_some(), "{condition:?}");
+}
+
+#[test]
+fn member_that_hangs_before_its_promise_can_be_left_out() {
+    let mut cluster = compared([7, 9, 8]);
+    let report = group(&mut cluster, 2);
+    report.promised = OLD.generation;
+    report.holdings = None;
+    report.failure = Some("it is still applying its backlog".to_owned());
+    cluster.admin(2).busy = true;
+    cluster.settle();
+    assert_eq!(cluster.record().condition(GROUP_DOWN.name), None);
+    pilot(&mut cluster.world, 2).database.hangs = true;
+    assert!(cluster.condition(GROUP_DOWN.name).approval.is_some());
 }
 
 #[test]
@@ -331,4 +350,90 @@ fn decommission_ends_while_another_member_is_out_of_the_view() {
     leaver.mesh.obeyed = Some((OperationId::new("8-leave-c-3"), OrderName::Leave));
     cluster.write();
     assert!(cluster.record().retired.contains_key(&identity(3)));
+}
+
+#[test]
+fn pause_holds_the_first_start_of_a_group_but_no_later_one() {
+    let mut cluster = outage();
+    pause(&mut cluster);
+    cluster.settle();
+    assert_eq!(cluster.call(), Some((name(0), NamedCall::PrepareRegroup(NEXT))));
+
+    let mut adopted = of(healthy(&[0], 1));
+    let report = group(&mut adopted, 0);
+    *report = GroupReport::default();
+    report.standing = Standing::Outside;
+    pause(&mut adopted);
+    adopted.settle();
+    assert_eq!(state(&mut adopted).open, None);
+}
+
+#[test]
+fn member_that_rejoins_during_a_pause_counts_in_the_next_regroup() {
+    let mut cluster = three();
+    RegroupRecord::change(cluster.record(), |state| state.diverged = [identity(1)].into());
+    pause(&mut cluster);
+    cluster.settle();
+    for member in 0..3 {
+        drops_out(&mut cluster, member);
+    }
+    cluster.settle();
+    for (member, size) in [(0, 7), (1, 9), (2, 8)] {
+        prepared(&mut cluster, member, size);
+    }
+    assert_eq!(first(&mut cluster).map(|first| first.name), Some(name(1)));
+}
+
+#[test]
+fn rebuilt_cluster_state_blocks_no_member_that_has_its_data() {
+    let mut cluster = outage();
+    cluster.record().missed.insert(identity(2), Missed { time: Millis(0), too_long: true });
+    cluster.settle();
+    assert!(cluster.record().missed.is_empty());
+}
+
+#[test]
+fn failed_start_is_reported_and_the_next_member_with_all_transactions_tries() {
+    for lineage in [OLD.lineage, 88] {
+        let mut cluster = compared([9, 7, 9]);
+        assert_eq!(first(&mut cluster).map(|first| first.name), Some(name(0)));
+        let report = group(&mut cluster, 0);
+        report.last = Some(Group { generation: NEXT, lineage });
+        report.failure = Some("the address is in use".to_owned());
+        cluster.settle();
+        for (member, size) in [(0, 9), (1, 7), (2, 9)] {
+            prepared(&mut cluster, member, size).generation = NEXT + 1;
+            let report = group(&mut cluster, member);
+            report.promised = NEXT + 1;
+            report.failure = None;
+        }
+        assert_eq!(first(&mut cluster).map(|first| first.name), Some(name(2)));
+        let message = cluster.condition(GROUP_DOWN.name).message;
+        assert!(message.contains("c-0 has failed to start one: the address is in use"), "{message}");
+
+        let report = group(&mut cluster, 2);
+        report.last = Some(Group { generation: NEXT + 1, lineage });
+        report.standing = Standing::Active;
+        cluster.settle();
+        assert_eq!(cluster.record().condition(GROUP_DOWN.name), None);
+    }
+}
+
+#[test]
+fn generation_that_another_member_has_been_in_is_not_started() {
+    let mut cluster = compared([7, 9, 8]);
+    cluster.settle();
+    group(&mut cluster, 0).last = Some(Group { generation: NEXT, ..OLD });
+    cluster.settle();
+    assert_eq!(state(&mut cluster).generation, NEXT + 1);
+}
+
+#[test]
+fn group_that_a_member_of_a_later_one_cannot_join_is_started_again() {
+    let mut cluster = three();
+    drops_out(&mut cluster, 2);
+    shrinks_to(&mut cluster, &[0, 1]);
+    group(&mut cluster, 2).last = Some(Group { generation: NEXT, ..OLD });
+    cluster.settle();
+    assert_eq!(cluster.call(), Some((name(0), NamedCall::PrepareRegroup(NEXT + 1))));
 }

@@ -1,5 +1,6 @@
 //! Chooses the member that starts the group, and the group's lineage.
 
+use super::condition;
 use crate::assess::regroup::Participant;
 use crate::assess::upgrade;
 use crate::world::Context;
@@ -82,7 +83,11 @@ fn candidates<'a>(cx: &Context<'_>, state: &RegroupRecord, present: &[Participan
         members.retain(|member| !state.diverged.contains(member.identity));
     }
     let lineage = members.iter().filter_map(|member| member.report.last).max().map(|newest| newest.lineage);
-    members.retain(|member| member.report.last.is_none_or(|last| Some(last.lineage) == lineage));
+    let is_current = |member: &Participant<'a>| member.report.last.is_none_or(|last| Some(last.lineage) == lineage);
+    let digest = |member: &Participant<'a>| member.report.holdings_for(state.generation).map(|held| &held.digest);
+    // After a failed start, the others have the same transactions under the earlier lineage.
+    let current: Vec<&String> = members.iter().filter(|member| is_current(member)).filter_map(digest).collect();
+    members.retain(|member| is_current(member) || digest(member).is_some_and(|own| current.contains(&own)));
 
     let mut candidates = Vec::new();
     members.sort_by_key(|member| preference(cx, member));
@@ -105,5 +110,6 @@ fn preference(cx: &Context<'_>, member: &Participant<'_>) -> impl Ord + use<> {
     let is_about_to_stop =
         is_subject || world.is_beyond(name) || world.pods.get(name).is_some_and(|pod| pod.terminating);
     let has_write_service = world.database.labels.get(name) == Some(&RoleLabel::Primary);
-    (member.is_new, release_line, is_about_to_stop, !has_write_service, name.ordinal())
+    let last_try = if condition::start_has_failed(cx.record) { member.last_generation() } else { 0 };
+    (member.is_new, release_line, last_try, is_about_to_stop, !has_write_service, name.ordinal())
 }

@@ -9,14 +9,15 @@ use crate::plan::condition::GROUP_DOWN;
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::Context;
 use protocol::id::Voter;
-use protocol::record::Approval;
+use protocol::record::{Approval, ClusterRecord, Condition};
 
 /// Names the members that the group waits for. Members that are only starting raise no condition.
 pub(super) fn report_missing<L>(cx: &Context<'_, L>, plan: &mut Plan, attendance: &Attendance<'_>) -> Next {
     let Context { world, record, .. } = *cx;
     let Some(Waiver { operation, claim }) = attendance.waiver(world, record) else { return Ok(None) };
     let reasons = attendance.missing.iter().map(|member| member.why.as_str()).collect::<Vec<_>>().join(", and ");
-    if attendance.missing.iter().all(|member| member.is_expected) && record.condition(GROUP_DOWN.name).is_none() {
+    let is_reported = record.condition(GROUP_DOWN.name).is_some() && !start_has_failed(record);
+    if attendance.missing.iter().all(|member| member.is_expected) && !is_reported {
         plan.note(
             Verdict::Wait,
             &world.set.object.name,
@@ -68,6 +69,32 @@ pub(super) fn report_fork(cx: &Context<'_>, plan: &mut Plan, candidates: &[Candi
         ahead = ahead.join(" and "),
     );
     set(cx, plan, message, Some(Approval { operation, claim }))
+}
+
+/// Reports the database's error, if the start of this generation has failed. The condition stays until a group runs.
+pub(super) fn report_failed_start(record: &mut ClusterRecord, generation: u32, attendance: &Attendance<'_>) {
+    let mut tried = attendance.present.iter().filter(|member| member.last_generation() == generation);
+    let Some((name, error)) = tried.find_map(|member| Some((member.name, member.report.failure.as_ref()?))) else {
+        return;
+    };
+    let message = format!(
+        "no replication group is running, because {name} has failed to start one: {error}. The members that have all \
+         transactions keep trying in turn. If this lasts, check the database's log on {name}"
+    );
+    let reason = RULE.word().to_owned();
+    record.say(Condition { kind: GROUP_DOWN.name.to_owned(), status: true, reason, message, approval: None });
+}
+
+/// Whether the condition is the one of [`report_failed_start`].
+pub(super) fn start_has_failed(record: &ClusterRecord) -> bool {
+    record.condition(GROUP_DOWN.name).is_some_and(|condition| condition.reason == RULE.word())
+}
+
+/// Clears the condition if it waits for members or for an approval.
+pub(super) fn withdraw_request(record: &mut ClusterRecord) {
+    if !start_has_failed(record) {
+        GROUP_DOWN.withdraw(record);
+    }
 }
 
 /// Whether a coordinator would have a majority once the members that have lost their PVCs no longer count.

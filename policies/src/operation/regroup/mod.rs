@@ -28,7 +28,15 @@ type Next = Result<Option<Plan>, Outranked>;
 /// Plans the next step, until a group runs.
 pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Next {
     let Context { world, record, .. } = *cx;
-    if !world.traits().regroups || regroup::standalone(world, record).is_some() {
+    if !world.traits().regroups {
+        return Ok(None);
+    }
+    // A rebuilt cluster state blocks the members that are down, as if they had missed deletes. One of them may have everything.
+    if !record.missed.is_empty() {
+        let fact = "members may start on their data, because it is compared before they enter a group";
+        return cx.write(plan.clone(), |record| record.missed.clear(), RULE, fact).map(Some);
+    }
+    if regroup::standalone(world, record).is_some() {
         return Ok(None);
     }
     let state = RegroupRecord::of(record);
@@ -41,13 +49,22 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Next {
     plan.operation = Some(describe(cx, generation, open));
     if let Some(why) = doubt(cx, generation, open, &attendance) {
         let fact = format!("abandoning generation {generation} of the group: {why}");
-        let change = |record: &mut ClusterRecord| RegroupRecord::change(record, |state| state.open = None);
+        let change = |record: &mut ClusterRecord| {
+            RegroupRecord::change(record, |state| state.open = None);
+            condition::report_failed_start(record, generation, &attendance);
+        };
         return cx.write(plan.clone(), change, RULE, fact).map(Some);
     }
     match &open.first {
         Some(first) => Ok(start(cx, plan, generation, first)),
         None => compare(cx, plan, &state, open, &attendance),
     }
+}
+
+/// A regroup takes the place of an election, so it continues during a pause. The first start of a group waits.
+pub(crate) fn advance_while_paused(cx: &Context<'_>, plan: &mut Plan) -> Next {
+    let has_begun = regroup::participants(cx.world, cx.record).iter().any(|member| member.floor() > 0);
+    if has_begun { advance(cx, plan) } else { Ok(None) }
 }
 
 /// Names the missing members. This needs no majority, which may be missing with them.
@@ -131,7 +148,7 @@ fn next_generation(cx: &Context<'_>) -> u32 {
 }
 
 fn open(record: &mut ClusterRecord, generation: u32, regroup: Regroup) {
-    GROUP_DOWN.withdraw(record);
+    condition::withdraw_request(record);
     RegroupRecord::change(record, |state| {
         state.generation = generation;
         state.open = Some(regroup);
@@ -154,7 +171,7 @@ fn doubt(cx: &Context<'_>, generation: u32, open: &Regroup, attendance: &Attenda
     if let Some(member) = attendance.present.iter().find(|member| member.report.promised > generation) {
         return Some(format!("{} has promised a later one", member.name));
     }
-    let has_tried = |member: &Participant<'_>| member.report.last.is_some_and(|last| last.generation >= generation);
+    let has_tried = |member: &Participant<'_>| member.last_generation() >= generation;
     let Some(FirstMember { name, digest, .. }) = &open.first else {
         let member = attendance.present.iter().find(|member| has_tried(member))?;
         return Some(format!("{} has been in it before", member.name));
@@ -165,6 +182,13 @@ fn doubt(cx: &Context<'_>, generation: u32, open: &Regroup, attendance: &Attenda
     let is_busy = cx.world.admin(name).is_some_and(|report| report.busy);
     if has_tried(first) && first.report.standing == Standing::Outside && !is_busy {
         return Some(format!("{name} has tried to start it, and is in no group"));
+    }
+    // The volume of the first member may have been set back to before its start.
+    let has_dropped_out = |member: &&Participant<'_>| has_tried(member) && member.report.standing == Standing::Outside;
+    if !has_tried(first)
+        && let Some(member) = attendance.present.iter().find(has_dropped_out)
+    {
+        return Some(format!("{} has been in it before", member.name));
     }
     if first.report.holdings_for(generation).is_some_and(|holdings| holdings.digest != *digest) {
         return Some(format!("the transactions of {name} have changed since it was chosen"));
@@ -217,7 +241,7 @@ fn compare(
 
 fn record_first(cx: &Context<'_>, plan: &Plan, first: &choice::Candidate<'_>, loses_data: bool, fact: String) -> Next {
     let change = |record: &mut ClusterRecord| {
-        GROUP_DOWN.withdraw(record);
+        condition::withdraw_request(record);
         RegroupRecord::change(record, |state| {
             state.gave_up_data |= loses_data;
             let lineage = choice::lineage(cx, state, first);
