@@ -21,6 +21,7 @@ const GENERATED: &[&str] = &[
     "docs/reference/elasticsearchcluster.md",
     "docs/reference/etcdcluster.md",
     "docs/reference/mongodbcluster.md",
+    "docs/reference/mysqlcluster.md",
     "docs/reference/opensearchcluster.md",
     "docs/reference/policy.md",
     "docs/reference/shared-fields.md",
@@ -54,6 +55,7 @@ const TYPED: &[(&str, &[&str])] = &[
             "cargo run --release --bin sandbox -- --database opensearch",
             "cargo run --release --bin sandbox -- --database etcd",
             "cargo run --release --bin sandbox -- --database mongodb",
+            "cargo run --release --bin sandbox -- --database mysql",
             "cargo test --workspace --test decoders",
         ],
     ),
@@ -288,6 +290,7 @@ const TYPED: &[(&str, &[&str])] = &[
     ("simulation/acceptance/tests/kubernetes_search/voters/operations.rs", &["pilot switchover -n shop "]),
     ("simulation/acceptance/tests/kubernetes_search/etcd/adopt.rs", &["pilot inject -f etcd.yaml "]),
     ("simulation/acceptance/tests/kubernetes_search/mongodb/adopt.rs", &["pilot inject -f mongodb.yaml "]),
+    ("simulation/acceptance/tests/kubernetes_search/mysql/inject.rs", &["pilot inject -f mysql.yaml "]),
     (
         "simulation/acceptance/tests/model_kubernetes/kubectl.rs",
         &[
@@ -344,6 +347,13 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ),
     ("kubectl -n shop create secret generic orders-key ", "the kubernetes-mongodb suite creates it with its own key"),
     ("kubectl -n shop exec -it orders-0 -c database -- mongosh ", "the tests' images have no mongosh"),
+    ("pilot render -f docs/examples/mysql.yaml ", "the chart's tests render this file, but none applies it"),
+    (
+        "helm install orders bootstrap/chart -n shop -f docs/examples/mysql-values.yaml",
+        "the kubernetes-mysql suite installs a smaller copy of these values",
+    ),
+    ("kubectl -n shop patch secret orders-application ", "the kubernetes-mysql suite applies the same patch"),
+    ("kubectl -n shop exec -it orders-0 -c database -- mysql ", "it opens an interactive client"),
     ("pilot backup restore -n shop orders --to ", "the MongoDB suites restore to times of their own"),
     ("api() ", "it defines a shell function around curl"),
     ("api ", "requests to the stock API of OpenSearch and Elasticsearch"),
