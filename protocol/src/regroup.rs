@@ -43,7 +43,7 @@ pub struct GroupReport {
     /// What the member holds. Present from the end of its preparation until it joins or starts a group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub holdings: Option<Holdings>,
-    /// Why the preparation for the promised generation has failed.
+    /// Why the preparation for the promised generation, or the start of its group, has failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
 }

@@ -6,12 +6,13 @@ use crate::sql::Endpoint;
 use crate::volume::Files;
 use crate::{Mysql, NAME};
 use bootstrap::database::mysql::PORT;
-use driver_core::volume::Volume;
+use driver_core::volume::{ORDINARY, Volume};
 use driver_core::{RenderError, task};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};
+use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 pub(crate) use crate::progress::Progress;
 
@@ -21,7 +22,7 @@ pub(crate) const VARIABLE: &str = "PILOT_MYSQL";
 pub(crate) const MAY_FORM: &str = "may-form";
 /// A file there that allows one start to clone another member.
 pub(crate) const MAY_CLONE: &str = "may-clone";
-/// A file there with the other members' addresses at the last start, one per line.
+/// A file there with the other pods' addresses, one per line. The pilot updates it while the server starts or runs.
 pub(crate) const SEEDS: &str = "seeds";
 
 /// Everything that `pilot mysql` needs. The launcher stores it, so Secrets appear only as paths.
@@ -57,7 +58,7 @@ impl Launch {
         if self.access.tls.is_some() { "with" } else { "without" }
     }
 
-    /// Where other members may be: their addresses at the last start, and the headless Service in case they have all moved.
+    /// Where other members may be: their last known addresses, and the headless Service in case they have all moved.
     pub(crate) fn seeds(&self) -> Vec<Endpoint> {
         let bytes = Volume::new(&self.config).read(&self.config.join(SEEDS), 4096).unwrap_or_default();
         let mut seeds = Vec::new();
@@ -69,6 +70,12 @@ impl Launch {
         }
         seeds
     }
+}
+
+/// Writes the addresses that [`Launch::seeds`] reads.
+pub(crate) fn write_seeds(config: &Path, addresses: &[IpAddr]) -> io::Result<()> {
+    let lines: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
+    Volume::new(config).replace(&config.join(SEEDS), lines.join("\n").as_bytes(), ORDINARY)
 }
 
 impl Mysql {

@@ -1,7 +1,7 @@
 //! What is checked and allowed before a start.
 
 use crate::Mysql;
-use crate::launch::{Launch, MAY_CLONE, MAY_FORM, Progress, SEEDS};
+use crate::launch::{Launch, MAY_CLONE, MAY_FORM, Progress, write_seeds};
 use crate::sql::SqlError;
 use crate::volume::{Files, ORIGIN, TLS, new_member_id};
 use driver_core::credentials::{Credentials, CredentialsError};
@@ -112,8 +112,7 @@ fn write_hints(launch: &Launch, members: &[IpAddr], permit: Option<&str>) -> io:
     std::fs::create_dir_all(config)?;
     let directory = Volume::new(config);
     let others = members.iter().filter(|address| **address != launch.address);
-    let seeds: Vec<String> = others.map(IpAddr::to_string).collect();
-    directory.replace(&config.join(SEEDS), seeds.join("\n").as_bytes(), ORDINARY)?;
+    write_seeds(config, &others.copied().collect::<Vec<_>>())?;
     for name in [MAY_FORM, MAY_CLONE] {
         directory.remove_file(&config.join(name))?;
     }
@@ -127,8 +126,11 @@ fn write_hints(launch: &Launch, members: &[IpAddr], permit: Option<&str>) -> io:
 mod tests {
     use super::*;
     use crate::settings::Settings;
-    use driver_core::DriverArgs;
+    use crate::sql::Endpoint;
     use driver_core::testing::Pod;
+    use driver_core::{AdminDriver, DriverArgs};
+    use protocol::id::PilotName;
+    use protocol::regroup::Peer;
     use std::fs;
 
     fn driver(pod: &Pod) -> Mysql {
@@ -147,6 +149,19 @@ mod tests {
     async fn prepare(mysql: &Mysql, kind: StartKind) -> Result<[bool; 2], NotReady> {
         mysql.get_ready(&StartContext::example(kind, &[])).await?;
         Ok([MAY_FORM, MAY_CLONE].map(|name| mysql.settings.config.join(name).exists()))
+    }
+
+    #[tokio::test]
+    async fn running_clone_learns_of_new_peers() {
+        let pod = Pod::new();
+        let mysql = driver(&pod);
+        prepare(&mysql, StartKind::Join).await.unwrap();
+        let address = IpAddr::from([127, 0, 0, 9]);
+        let peer = Peer::new(PilotName::parse("orders-1").unwrap(), address, None);
+        mysql.set_peers(vec![peer]);
+        mysql.update_seeds(&mut Vec::new());
+        let launch = mysql.launch(IpAddr::from([127, 0, 0, 2])).unwrap();
+        assert_eq!(launch.seeds().first(), Some(&Endpoint::member(address)));
     }
 
     #[tokio::test]

@@ -7,6 +7,7 @@ use super::process::{Duty, Facts, Process};
 use super::read::{self, Server};
 use super::{LiveError, Task, chores, clients, figures};
 use crate::Mysql;
+use crate::launch::write_seeds;
 use crate::sql::{Connection, SqlError};
 use crate::volume::{Files, GROUP, JOIN, identity};
 use driver_core::{Driver, Look};
@@ -14,6 +15,7 @@ use policies::database::mysql::BINARY_LOGS_KEPT;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::launcher::ProcessState;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use steps::database::mysql::join::{self, Course, Obstacle};
@@ -35,6 +37,8 @@ pub(super) struct Watched {
     process: Arc<Process>,
     connection: Option<Connection>,
     peers: Peers,
+    /// The addresses that were last written for the database's container.
+    seeds: Vec<IpAddr>,
     has_served: bool,
     was_primary: bool,
     step: Option<Task>,
@@ -52,6 +56,7 @@ impl Watched {
             process,
             connection: None,
             peers: Peers::default(),
+            seeds: Vec::new(),
             has_served: false,
             was_primary: clients::was_primary(&mysql.access.config, pid),
             step: None,
@@ -220,6 +225,7 @@ impl Mysql {
         let mut watched = self.live.watched.lock().await;
         watched.take_if(|watched| watched.pid != pid);
         let watched = watched.get_or_insert_with(|| Watched::new(self, pid));
+        self.update_seeds(&mut watched.seeds);
         let probed = timeout(look.deadline, watched.observe(self)).await;
         let mut state = match probed.unwrap_or(Err(LiveError::Sql(SqlError::TimedOut))) {
             Ok(seen) => {
@@ -236,6 +242,18 @@ impl Mysql {
         state.disk = self.files.disk();
         watched.has_served |= state.phase == DatabasePhase::Serving;
         state
+    }
+
+    /// A clone or a decommission must also find a member whose pod has moved, or that did not serve yet at this start.
+    pub(crate) fn update_seeds(&self, written: &mut Vec<IpAddr>) {
+        let addresses: Vec<IpAddr> = self.live.shared().pods.iter().map(|pod| pod.address).collect();
+        if addresses.is_empty() || addresses == *written {
+            return;
+        }
+        match write_seeds(&self.access.config, &addresses) {
+            Ok(()) => *written = addresses,
+            Err(error) => tracing::debug!(%error, "cannot write the peers' addresses"),
+        }
     }
 
     fn publish(&self, seen: &Observation, process: &Process) -> DatabaseState {
