@@ -91,7 +91,10 @@ impl Profile {
         }
         // The tags of an image with another name, and tags like `v2`, count its own releases.
         let has_own_name = image.name() == self.name || image.name() == Image::parse(self.image).name();
-        let version = image.tag.filter(|_| has_own_name).and_then(|tag| tag.split(['-', '_']).next());
+        if !has_own_name {
+            return ImageKind::Unknown;
+        }
+        let version = image.tag.and_then(|tag| tag.split(['-', '_']).next());
         let version = version.filter(|version| matches(r"[0-9]{1,2}|v?[0-9]{1,2}(\.[0-9]+)+", version));
         match version.map(|version| version.trim_start_matches('v')) {
             Some(version) if matches(self.rules.tags, version) => ImageKind::Supported(version),

@@ -10,7 +10,10 @@ use protocol::upgrade_pause::UpgradePause;
 
 /// The pause that begins now, because every member reports the same irreversible maintenance.
 pub(crate) fn due_pause(world: &Observed<'_>, record: &ClusterRecord) -> Option<UpgradePause> {
-    let first = record.members.keys().next().filter(|_| world.traits().takes_admin_calls)?;
+    if !world.traits().takes_admin_calls {
+        return None;
+    }
+    let first = record.members.keys().next()?;
     let due = world.admin(first)?.maintenance.iter().find(|due| due.scope == MaintenanceScope::Irreversible)?;
     let line = upgrade::line(world, first)?.to_string();
     let mut pause = UpgradePause::new(first.clone(), line, world.clock.unwrap_or_default());

@@ -89,7 +89,7 @@ pub(crate) fn standalone<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord)
     found.map(|member| member.name)
 }
 
-/// Who is present and who is missing, while no group runs.
+/// Which members are present and which are missing, while no group runs.
 pub(crate) fn attendance<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord) -> Attendance<'a> {
     let state = RegroupRecord::of(record);
     let mut present = Vec::new();

@@ -1,4 +1,4 @@
-//! Records the members that have transactions which their group lacks, and asks what to do about them.
+//! Records the members that have transactions which their group lacks, and requests approval to replace them.
 //!
 //! After an approval such a member is recorded as stale, so it is replaced on its own PVC, and its old data is moved aside.
 
@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 
 const RULE: Rule = Rule::ReplaceByApproval;
 
-/// A member stays recorded until it is in a group again. After a restart it cannot tell, as long as no group runs.
+/// A member stays recorded until it is in a group again. After a restart it cannot detect divergence until a group runs.
 ///
 /// A regroup ignores the transactions of a recorded member, so this must run before that member can get the write Service.
 pub(crate) fn record_members(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {

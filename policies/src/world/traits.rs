@@ -75,7 +75,10 @@ impl DatabaseTraits {
     /// Changes a member's reports as they would be after `event`. `pilot plan` uses this in place of a database.
     pub fn predict(&self, event: Predicted<'_>, database: &mut DatabaseReport, mut admin: Option<&mut AdminReport>) {
         self.rules.predict(event, database, admin.as_deref_mut());
-        if let (true, Predicted::Serving, Some(admin)) = (self.regroups, event, admin) {
+        if self.regroups
+            && matches!(event, Predicted::Serving)
+            && let Some(admin) = admin
+        {
             // A forecast does not know the group, so it assumes one that no promise rules out.
             let mut report = GroupReport::default();
             report.standing = Standing::Active;

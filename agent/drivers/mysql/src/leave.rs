@@ -1,4 +1,4 @@
-//! Takes a member out of its group for good. The launcher runs this, with or without the pilot.
+//! Removes a member from its group permanently. The launcher runs this, with or without the pilot.
 
 use crate::access::Access;
 use crate::container::{TaskError, failed};

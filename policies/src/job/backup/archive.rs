@@ -87,7 +87,10 @@ pub(super) fn note_archive(backups: &Backups<'_>, plan: Plan) -> Decision {
 /// Starts one backup for each gap. If that does not close it, neither would more.
 pub(super) fn close_gap(backups: &Backups<'_>, plan: Plan) -> Decision {
     let Backups { state, details, .. } = *backups;
-    let Some(status) = fresh_status(backups).filter(|_| !state.complete.is_empty()) else { return Ok(plan) };
+    if state.complete.is_empty() {
+        return Ok(plan);
+    }
+    let Some(status) = fresh_status(backups) else { return Ok(plan) };
     if !status.needs_backup {
         return forget_gap(backups, plan);
     }

@@ -43,7 +43,9 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
         next.is_some_and(|next| next <= now || last > now.saturating_add(CLOCK_SKEW))
     };
     // Backups come last. If each takes longer than their interval, one is always due.
-    if let Some(expired) = expired(backups).filter(|_| !failed_lately(backups, Action::Delete, DELETE_RETRY)) {
+    if let Some(expired) = expired(backups)
+        && !failed_lately(backups, Action::Delete, DELETE_RETRY)
+    {
         let origin = Origin::Automatic("by the retention policy");
         return backups.open(plan, backups.next(), work(Action::Delete, &expired.name), origin);
     }
@@ -109,7 +111,7 @@ fn expired<'a>(backups: &Backups<'a>) -> Option<&'a Summary> {
     let counts = |backup: &&Summary| !backup.damaged && !archive::is_gap_backup(&backup.name);
     let is_surplus = newer.iter().filter(counts).count() >= keep;
     // With a log archive, a backup restores the times up to the next one.
-    let next = newer.iter().find(|backup| !backup.damaged).filter(|_| backups.details.archives_log);
+    let next = if backups.details.archives_log { newer.iter().find(|backup| !backup.damaged) } else { None };
     let needed_until = next.map_or(oldest.created, |next| next.created.max(oldest.created));
     let is_recent = policy.keep_for.is_some_and(|age| backups.now.saturating_sub(needed_until) < age.as_secs());
     (newer.len() >= MOST_KEPT || is_surplus && !is_recent).then_some(oldest)

@@ -217,7 +217,8 @@ fn can_stay(cx: &Context<'_>, leaving: Leaving<'_>, report: &Report) -> bool {
 /// What the peers say about the leaver. Members whose data is lost are not waited for: they never report a ring again,
 /// and cannot be replaced until this operation ends.
 fn peers_view(cx: &Context<'_>, leaving: Leaving<'_>) -> PeersSay {
-    let (name, identity) = (&leaving.leaver.name, leaving.identity);
+    let name = &leaving.leaver.name;
+    let identity = leaving.identity;
     if leaving.granted && group_runs_without(cx, name, identity) {
         return PeersSay::Gone;
     }

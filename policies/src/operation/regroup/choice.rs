@@ -76,7 +76,7 @@ pub(super) fn lineage(cx: &Context<'_>, state: &RegroupRecord, first: &Candidate
 
 /// The members whose transactions must be kept, best first.
 ///
-/// What only a diverged member or one of an earlier lineage has was never in the group, or has been given up.
+/// What only a diverged member or one of an earlier lineage has was never in the group, or was abandoned.
 fn candidates<'a>(cx: &Context<'_>, state: &RegroupRecord, present: &[Participant<'a>]) -> Vec<Candidate<'a>> {
     let mut members = present.to_vec();
     if members.iter().any(|member| !state.diverged.contains(member.identity)) {

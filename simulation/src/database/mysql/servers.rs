@@ -59,7 +59,7 @@ impl Setup {
     /// The server for this setup. It and its client are downloaded on first use. Blocks.
     ///
     /// # Errors
-    /// If MySQL or PyMySQL is not on this machine and cannot be fetched.
+    /// If MySQL or PyMySQL is not installed and cannot be fetched.
     pub fn server(self, progress: Progress) -> Result<Arc<dyn Server>, FetchError> {
         CLIENT.find(progress)?;
         let release = if self == Self::Next { NEXT } else { CURRENT };

@@ -1,4 +1,4 @@
-//! Finds programs on this machine, or installs pinned builds from conda-forge into the cache.
+//! Finds installed programs, or installs pinned builds from conda-forge into the cache.
 
 use super::command::run;
 use super::{FetchError, Missing, Progress, cache_root, failed};
@@ -22,7 +22,7 @@ pub(crate) struct Release {
     pub(crate) remedy: &'static str,
 }
 
-/// A release on this machine.
+/// An installed release.
 #[derive(Debug, Clone)]
 pub(crate) struct Installation {
     pub(crate) bin: PathBuf,

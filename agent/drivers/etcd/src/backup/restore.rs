@@ -107,7 +107,8 @@ async fn live_keys(task: &Task<'_>) -> Result<Range> {
 }
 
 async fn stage(task: &Task<'_>) -> Result<Staged> {
-    let (etcd, kind) = (task.driver, Reseed::Restore.word());
+    let etcd = task.driver;
+    let kind = Reseed::Restore.word();
     let directory = etcd.files.staging_dir(kind);
     // An earlier task's snapshot would be taken for a finished download.
     let clear = async { etcd.files.volume().remove_all(&directory).map_err(io_failure("remove", &directory)) };
@@ -130,7 +131,8 @@ async fn stage(task: &Task<'_>) -> Result<Staged> {
 }
 
 async fn recheck(task: &Task<'_>) -> Result<()> {
-    let (files, kind) = (&task.driver.files, Reseed::Restore.word());
+    let files = &task.driver.files;
+    let kind = Reseed::Restore.word();
     let staged: Staged = task.workspace().require(STAGED)?;
     if files.staged(kind).ok().as_ref() != Some(&staged) || !files.is_intact(kind, &staged).unwrap_or(false) {
         return Err(Failure::permanent("the staged data is gone: start the restore again"));

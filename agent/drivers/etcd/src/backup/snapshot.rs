@@ -28,7 +28,8 @@ const LONGEST_LINE: usize = 4 << 20;
 const RESERVE: u64 = 128 << 20;
 
 pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
-    let (etcd, workspace) = (task.driver, task.workspace());
+    let etcd = task.driver;
+    let workspace = task.workspace();
     let Probe { seen, entries, metrics, cluster_version, is_corrupt } =
         etcd.probe_now(task.context.address).await.map_err(Failure::transient)?;
     if is_corrupt {

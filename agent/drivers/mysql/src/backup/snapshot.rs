@@ -24,7 +24,7 @@ const RECIPIENT: &str = "recipient";
 const SNAPSHOT: &str = "snapshot";
 /// More bytes are cloned at the start of the upload, which has the longer deadline.
 const LARGEST_EARLY_COPY: u64 = 8 << 30;
-/// A clone is given up when the volume has less room, because a full volume stops the server.
+/// A clone is abandoned if the volume has less room, because a full volume stops the server.
 const LEAST_ROOM: u64 = 64 << 20;
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 const POLL_EVERY: Duration = Duration::from_millis(100);

@@ -118,7 +118,9 @@ impl Observation {
             }
             return report;
         }
-        if let Some(why) = self.denied.as_ref().filter(|_| phase == DatabasePhase::Serving) {
+        if phase == DatabasePhase::Serving
+            && let Some(why) = &self.denied
+        {
             if self.own_state == State::Primary {
                 report.role = Some(MemberRole::Primary);
                 report.voter = true;

@@ -41,7 +41,8 @@ fn is_second_group(id: Uuid, own: &View, peers: &[Peer]) -> bool {
     is_alone && latest.term() > own.term() && latest.member(id).is_none()
 }
 
-/// Whether another member has all that this one has acknowledged, so that it can leave for good. No regroup waits for it afterwards.
+/// Whether another member has all that this one has acknowledged, so that it can leave permanently.
+/// No regroup waits for it afterwards.
 pub fn may_leave(id: Uuid, own: &View, peers: &[Peer]) -> bool {
     let has_successor = own.has_majority() && own.online().any(|member| member.id != id);
     has_successor || target(0, peers).is_some_and(|group| group.member(id).is_none())

@@ -38,7 +38,7 @@ pub struct Observation {
     pub is_unprotected: bool,
     /// Whether its data was cloned for a join, and it has never been `ONLINE`.
     pub is_new: bool,
-    /// Whether it has left the group for good.
+    /// Whether it has left the group permanently.
     pub has_left: bool,
     /// Whether it is an adopted server that takes writes outside any group.
     pub is_standalone: bool,

@@ -42,7 +42,7 @@ pub(super) fn data_directory(
     let is_hidden = volume == "/data" && matches("/data/(db|configdb)(/.*)?", directory);
     let is_usable = |path: &&str| path.split('/').all(|name| matches(r"[-.\w]+", name) && !TAKEN.contains(&name));
     let path = directory.strip_prefix(volume).and_then(|rest| rest.strip_prefix('/'));
-    if let Some(path) = path.filter(is_usable).filter(|_| !is_hidden) {
+    if !is_hidden && let Some(path) = path.filter(is_usable) {
         return Some(path.to_owned());
     }
     if options.adopt {

@@ -1,4 +1,4 @@
-//! MySQL. Results are checked with the `mysql` client, and PyMySQL writes throughout. Both run on this machine.
+//! MySQL. Results are checked with the `mysql` client, and PyMySQL writes throughout. Both run on the test host.
 
 mod client;
 mod inject;

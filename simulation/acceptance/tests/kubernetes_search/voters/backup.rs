@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 pub(crate) const RESTORE: &str = "pilot backup restore -n shop orders latest --replace";
-/// How far the nodes' clocks may differ from this machine's.
+/// How far the nodes' clocks may differ from the test host's.
 const CLOCK_SKEW: Duration = Duration::from_millis(200);
 
 /// Creates the PVC, and returns the change to the Helm values that sends backups to it.

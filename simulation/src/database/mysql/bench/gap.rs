@@ -59,7 +59,7 @@ pub(super) async fn of_switchover(mesh: &Mesh, repeat: usize) -> Result<Figure, 
     Ok(figure("switchover: longest write gap", "s", Some(SWITCHOVER_AIM), gaps, load.end()))
 }
 
-/// The gap that the application's user sees, who cannot log in to a member in offline mode.
+/// The gap for the application's account, which cannot log in to a member in offline mode.
 async fn through_the_service(
     mesh: &Mesh,
     disruption: impl Future<Output = Result<(), StoryError>>,

@@ -16,7 +16,7 @@ const OPTIONS: [&str; 8] = [
     "--plugin-load-add=group_replication.so",
     "--group-replication-group-name=00000000-0000-4000-8000-000000000001",
     "--group-replication-start-on-boot=OFF",
-    // The default stack would listen on all of this machine's addresses. The pilots' group uses the same three settings.
+    // The default stack would listen on all of the host's addresses. The pilots' group uses the same three settings.
     "--group-replication-communication-stack=MYSQL",
     "--group-replication-ssl-mode=REQUIRED",
     "--group-replication-recovery-use-ssl=ON",

@@ -12,7 +12,7 @@ use std::time::Instant;
 
 const UNSUPPORTED: &str = "CREATE TABLE legacy.keyless (id INT NOT NULL); \
                            CREATE TABLE legacy.isam (id INT PRIMARY KEY) ENGINE = MyISAM";
-/// A policy that the Secrets' passwords do not meet, and a collation that the members who clone the server do not have.
+/// A policy that the Secrets' passwords do not meet, and a collation that the members that clone the server do not have.
 const OWN_SETTINGS: &str =
     "INSTALL COMPONENT 'file://component_validate_password'; SET PERSIST collation_server = utf8mb4_unicode_ci";
 const REPAIR: &str = "ALTER TABLE legacy.keyless ADD PRIMARY KEY (id); ALTER TABLE legacy.isam ENGINE = InnoDB";

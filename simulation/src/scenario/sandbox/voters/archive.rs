@@ -41,7 +41,7 @@ pub(crate) async fn gap_is_reported_first<D: Inspector>(stage: &mut Stage) -> Re
     let message = refusal(stage, &format!("restore --to {} --replace", time::format(wall().0))).await?;
     must(message.contains("gap"), format!("the refusal does not name the gap: {message}"))?;
     saved.check_untouched::<D>(stage, &before).await?;
-    // The sandbox's API has no pod proxy, through which the command would ask a pilot.
+    // The sandbox's API has no pod proxy, through which the command would query a pilot.
     let command = format!("list --backup-destination=file://{}", folder(&stage.sandbox.options().layout).display());
     eventually(async || {
         let list = backup(stage, &command).await?;

@@ -63,7 +63,7 @@ impl Switch {
     }
 }
 
-/// Connects to the primary as the superuser, who alone may create objects for any definer.
+/// Connects to the primary as the superuser, the only account that may create objects for any definer.
 pub(super) async fn primary(launch: &Launch) -> Result<Connection, TaskError> {
     let secret =
         launch.superuser.as_deref().ok_or_else(|| refused("driver.yaml names no `superuser` Secret: add it"))?;

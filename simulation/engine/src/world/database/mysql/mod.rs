@@ -65,7 +65,7 @@ struct Disk {
 #[derive(Debug, Clone)]
 struct Server {
     id: Uuid,
-    /// When it started, which tells it from other processes on the same data.
+    /// When it started, which distinguishes it from other processes on the same data.
     began: u64,
     /// When it first answers, if its data is complete.
     ready: u64,
