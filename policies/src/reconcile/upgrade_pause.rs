@@ -21,6 +21,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
         (Progress::LastMember(last, line), Some(pause)) if pause.member == *last && pause.line == line.to_string() => {
             pause
         }
+        (Progress::LastMember(..), _) if has_earlier_backup(cx) => return Ok(None),
         (Progress::LastMember(last, line), _) => {
             let pause = UpgradePause::new(last.clone(), line.to_string(), world.clock.unwrap_or_default());
             return store(cx, plan, Some(pause), format!("only {last} has yet to run {line}: pausing the upgrade"));
@@ -33,6 +34,24 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
         (Progress::NotAtLastMember | Progress::Unknown, None) => return Ok(None),
     };
     await_approval(cx, plan, pause)
+}
+
+/// Whether a backup that may be from an upgraded secondary would count as that of a pause that begins now.
+///
+/// The last member is not restarted meanwhile, because it has no approval.
+fn has_earlier_backup(cx: &Context<'_>) -> bool {
+    let Context { world, record, .. } = *cx;
+    let Some(backups) = record.jobs.backups.as_deref() else { return false };
+    if !world.traits().backs_up_secondary || record.members.len() < 2 {
+        return false;
+    }
+    let is_running =
+        backups.task.as_ref().is_some_and(|task| task.work.action == Action::Create && task.step != Step::Queued);
+    let has_just_ended = backups
+        .outcomes
+        .iter()
+        .any(|outcome| outcome.work.action == Action::Create && Some(outcome.ended) == world.clock);
+    is_running || has_just_ended
 }
 
 fn before_maintenance(
@@ -70,13 +89,13 @@ fn await_approval(cx: &Context<'_>, plan: &Plan, mut pause: UpgradePause) -> Res
         };
         return store(cx, plan, Some(pause), fact);
     }
-    let message = message(record, last, &pause, &operation);
+    let message = message(cx, last, &pause, &operation);
     let approval = Approval { operation, claim: claim.object.name.clone() };
     cx.update_condition(plan, UPGRADE_PAUSED, Some(message), Some(approval))
 }
 
-fn message(record: &ClusterRecord, last: &PilotName, pause: &UpgradePause, operation: &OperationId) -> String {
-    let backups = record.jobs.backups.as_deref();
+fn message(cx: &Context<'_>, last: &PilotName, pause: &UpgradePause, operation: &OperationId) -> String {
+    let backups = cx.record.jobs.backups.as_deref();
     let newest = backups.and_then(|backups| backups.complete.last()).filter(|backup| backup.created >= pause.since);
     let backup = match newest {
         Some(backup) => format!("Backup {} was taken for it", backup.name),
@@ -89,7 +108,8 @@ fn message(record: &ClusterRecord, last: &PilotName, pause: &UpgradePause, opera
             format!("{last} is the last member to get version {line}, and once it has started no member can go back")
         }
     };
-    format!("{point}. {backup}. To finish the upgrade, run `pilot approve {operation}`. To go back, revert the image")
+    let going_back = cx.world.wording().going_back;
+    format!("{point}. {backup}. To finish the upgrade, run `pilot approve {operation}`. {going_back}")
 }
 
 fn store(cx: &Context<'_>, plan: &Plan, pause: Option<UpgradePause>, fact: String) -> Result<Option<Plan>, Outranked> {

@@ -54,6 +54,8 @@ pub(crate) struct Wording {
     pub(crate) leaving_old_storage_mode: &'static str,
     /// The reason for starting the job that rewrites the data files after an upgrade.
     pub(crate) rewriting_files: &'static str,
+    /// How to return to the old version from the pause of an upgrade.
+    pub(crate) going_back: &'static str,
 }
 
 impl Wording {
@@ -84,5 +86,6 @@ impl Wording {
         storage_mode_setting: "storage mode",
         leaving_old_storage_mode: "it restarts every member twice, and rewrites the data files",
         rewriting_files: "all members run in the new storage mode: rewriting the data files",
+        going_back: "To go back, revert the image",
     };
 }

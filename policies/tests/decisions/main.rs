@@ -14,6 +14,7 @@ mod log_archive;
 mod losses;
 mod maintenance;
 mod mongodb;
+mod mysql_upgrade;
 mod peers;
 mod pilots;
 mod primary;

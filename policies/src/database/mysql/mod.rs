@@ -57,6 +57,8 @@ static WORDING: Wording = Wording {
     remove_member: "`STOP GROUP_REPLICATION`",
     remove_this_member: |identity| format!("stop the server whose `server_uuid` is {identity}"),
     applied: |position| format!("executed {position} transactions"),
+    going_back: "Do not revert the image: the upgraded members cannot start on the old one. To go back, restore a backup \
+                 of the old version into a new cluster of that version",
     ..Wording::NEUTRAL
 };
 

@@ -1,6 +1,6 @@
 //! Chooses the secondary that takes a backup, for a database whose member stops replicating meanwhile.
 
-use crate::assess::{primary, upgrade_pause};
+use crate::assess::primary;
 use crate::world::Context;
 use protocol::id::PilotName;
 use protocol::upgrade_pause::UpgradePause;
@@ -37,11 +37,8 @@ pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
     Err(format!("writes would stop while {chosen} takes it: waiting until more members have caught up"))
 }
 
-/// The only member that has not run the new version, if this backup is the way back from its restart.
+/// The only member that has not run the new version. Until the approval, the condition offers each backup as the way back.
 fn last_before_upgrade<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
-    let pause = UpgradePause::of(cx.record).filter(|pause| pause.maintenance.is_none())?;
-    let name = cx.record.members.keys().find(|name| **name == pause.member)?;
-    let is_awaited = upgrade_pause::awaits_backup(cx.record, cx.record.jobs.backups.as_deref()?);
-    // Later backups of the pause are from the old version too, as long as that is possible.
-    if is_awaited || (!pause.approved && primary::serving_report(cx, name).is_some()) { Some(name) } else { None }
+    let pause = UpgradePause::of(cx.record).filter(|pause| pause.maintenance.is_none() && !pause.approved)?;
+    cx.record.members.keys().find(|name| **name == pause.member)
 }
