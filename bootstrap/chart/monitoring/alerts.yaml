@@ -207,6 +207,13 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} has tables that Group Replication cannot take.
           runbook_url: docs/troubleshooting/alerts/PilotmeshMysqlUnsupportedTables.md
+      - alert: PilotmeshMysqlBinaryLogsKept
+        expr: max by (job) (pilot_condition{job="pilotmesh", condition="BinaryLogsKept"}) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A member of cluster {{ $labels.job }} cannot purge binary logs that take over a fifth of its volume.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshMysqlBinaryLogsKept.md
       - alert: PilotmeshNeedsAttention
         expr: max by (job) (pilot_cluster_status{job="pilotmesh", status="attention"}) == 1
         for: 30m

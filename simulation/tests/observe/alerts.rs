@@ -37,7 +37,7 @@ const HEALTHY: [(&str, &str); 25] = [
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 37] = [
+const CASES: [(&str, &str, &[&str]); 38] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -74,6 +74,7 @@ const CASES: [(&str, &str, &[&str]); 37] = [
     ("mysql_replication_lag_seconds", "61", &["MysqlReplicationLag"]),
     ("mysql_connections", "91", &["MysqlConnectionsHigh"]),
     ("mysql_unsupported_tables", "1", &["MysqlUnsupportedTables"]),
+    ("pilot_condition condition='BinaryLogsKept'", "1", &["MysqlBinaryLogsKept"]),
     ("pilot_cluster_status status='attention'", "1", &["NeedsAttention"]),
 ];
 
