@@ -5,6 +5,7 @@
 use super::notes::{self, Notes};
 use super::process::{Clients, Process};
 use super::read::{self, Server};
+use super::turn::Turn;
 use super::{LiveError, accounts, peers, replication, schema};
 use crate::Mysql;
 use crate::sql::{Connection, Endpoint};
@@ -17,7 +18,7 @@ use steps::database::mysql::group::GroupName;
 use steps::database::mysql::gtid::GtidSet;
 use steps::database::mysql::join::{self, Admission, Obstacle};
 use steps::database::mysql::regroup::{self, Ledger};
-use steps::database::mysql::view::State;
+use steps::database::mysql::view::{State, View};
 use tokio::time::{sleep, timeout};
 
 /// The pause after a step that waits for the peers.
@@ -154,12 +155,21 @@ impl Membership {
             _ => return Ok(RETRY_LATER),
         };
         accounts::catch_up(&self.mysql).await?;
+        let Some(primary) = join::target(ledger.floor(), &peers).and_then(View::primary) else {
+            self.process.facts().waiting = Some("waiting for the group to elect a primary".to_owned());
+            return Ok(RETRY_SOON);
+        };
+        let Some(turn) = Turn::take(&self.mysql.access, &primary.host).await? else {
+            self.process.facts().waiting = Some("waiting for another member to enter the group".to_owned());
+            return Ok(Duration::ZERO);
+        };
         let account = self.mysql.access.replication()?;
         let _change = self.process.begin_change(Clients::Allowed);
         ledger.last = Some(group.group());
         self.record_start(ledger).await?;
         tracing::info!(%group, "joining the group");
         replication::join(connection, &account, group, &seeds).await?;
+        turn.end().await;
         // A decommission runs in another process, and may have found the server stopped just before.
         if self.mysql.on_volume(Notes::read).await?.has_left {
             replication::stop(connection).await?;

@@ -7,6 +7,7 @@ mod admin;
 mod certificate;
 mod chores;
 mod clients;
+mod consensus;
 mod figures;
 pub(crate) mod local_account;
 mod membership;
@@ -18,6 +19,7 @@ pub(crate) mod read;
 mod repair;
 pub(crate) mod replication;
 mod schema;
+mod turn;
 
 use crate::Mysql;
 use crate::sql::SqlError;

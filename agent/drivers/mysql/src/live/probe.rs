@@ -1,5 +1,6 @@
 //! Probes the server, opens or closes it to clients, and starts the step that follows from its state.
 
+use super::consensus::Consensus;
 use super::membership::{Membership, Step};
 use super::notes::Notes;
 use super::peers::{self, Peers};
@@ -37,6 +38,7 @@ pub(super) struct Watched {
     process: Arc<Process>,
     connection: Option<Connection>,
     peers: Peers,
+    consensus: Consensus,
     /// The addresses that were last written for the database's container.
     seeds: Vec<IpAddr>,
     has_served: bool,
@@ -56,6 +58,7 @@ impl Watched {
             process,
             connection: None,
             peers: Peers::default(),
+            consensus: Consensus::default(),
             seeds: Vec::new(),
             has_served: false,
             was_primary: clients::was_primary(&mysql.access.config, pid),
@@ -81,6 +84,11 @@ impl Watched {
         let mut seen = observation(&server, notes, &facts, mysql.adopted);
         if server.state().votes() && !seen.claims_primary() {
             seen.delay = read::delay(&mut connection).await?;
+        }
+        if server.state() == State::Online && !before.is_running() {
+            self.consensus.follow(&mut connection).await?;
+        } else {
+            self.consensus = Consensus::default();
         }
         self.add_peers(mysql, &server, &mut seen).await;
         if seen.peers.is_empty() && seen.waiting.is_none() {
@@ -145,7 +153,11 @@ impl Watched {
     }
 
     fn take_step(&mut self, mysql: &Mysql, seen: &Observation) {
-        let step = next_step(seen);
+        let mut step = next_step(seen);
+        if self.consensus.is_stalled() && !seen.has_left {
+            tracing::warn!("the group makes no progress, so this member leaves it");
+            step = Some(Step::Leave(seen.view.group));
+        }
         if step != Some(Step::Join) {
             // Without a group there is nothing to clone, and its data may be the best that is left.
             self.process.facts().obstacle.take_if(|obstacle| *obstacle == Obstacle::Stale);
