@@ -13,7 +13,9 @@ const READ_EVERY: Duration = Duration::from_secs(2);
 /// The most that counts of the time between two reads. The server may have been frozen together with its pilot.
 const LONGEST_STEP: Duration = Duration::from_secs(6);
 /// For how long a member may complete no proposal, beyond two flow control periods.
-const STALLED_AFTER: Duration = Duration::from_secs(45);
+///
+/// A period of up to a minute runs to its end after the setting was lowered.
+const STALLED_AFTER: Duration = Duration::from_secs(75);
 
 /// Follows the proposals of a member while it is `ONLINE`.
 #[derive(Default)]
@@ -70,13 +72,14 @@ mod tests {
 
     #[test]
     fn member_that_completes_no_proposal_is_stalled() {
-        assert!(!is_stalled(1, unchanged(47)));
-        assert!(is_stalled(1, unchanged(48)));
-        assert!(!is_stalled(1, unchanged(48).chain([(49, 50)])));
+        assert!(!is_stalled(1, unchanged(77)));
+        assert!(is_stalled(1, unchanged(78)));
+        assert!(!is_stalled(1, unchanged(78).chain([(79, 50)])));
     }
 
     #[test]
     fn long_period_or_frozen_pod_is_no_stall() {
+        assert!(!is_stalled(1, unchanged(60)));
         assert!(!is_stalled(60, unchanged(120)));
         assert!(!is_stalled(1, [(0, 49), (600, 49)]));
     }
