@@ -168,7 +168,9 @@ impl Site {
     pub(crate) async fn nothing_was_forbidden(&self) -> Outcome {
         for pod in self.view().pods.keys() {
             let log = self.cluster.kubectl(&["logs", pod, "-c", "pilot"])?;
-            let forbidden = log.lines().find(|line| line.contains("with 403") || line.contains("orbidden"));
+            // The API also answers 403 if the storage class cannot resize, which is no missing permission.
+            let mut lines = log.lines().filter(|line| !line.contains("must support resize"));
+            let forbidden = lines.find(|line| line.contains("with 403") || line.contains("orbidden"));
             must(forbidden.is_none(), format!("{pod} lacks a permission: {forbidden:?}"))?;
         }
         Ok(())
