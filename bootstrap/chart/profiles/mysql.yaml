@@ -187,7 +187,7 @@ rules:
     remedy: remove it
   - names: (loose_)?group_replication_unreachable_majority_timeout
     unless: "[1-9][0-9]*"
-    rule: be above 0, or a member without a majority blocks its clients for ever
+    rule: be above 0, or a member without a majority blocks clients indefinitely
     remedy: remove it
   - names: (loose_)?innodb_force_recovery
     unless: "0"

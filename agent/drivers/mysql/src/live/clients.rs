@@ -47,7 +47,7 @@ pub(super) fn was_primary(config: &Path, pid: u32) -> bool {
 
 /// Disconnects the clients of a server that is no longer the primary.
 ///
-/// The Service leads here for a moment longer, and a pool would keep such a connection for ever. So a client that connects later is
+/// The Service leads here for a moment longer, and a pool would never close such a connection. So a client that connects later is
 /// disconnected once a write of it is refused.
 pub(super) async fn follow_demotion(access: Access) {
     let until = Instant::now() + WATCH_FOR;

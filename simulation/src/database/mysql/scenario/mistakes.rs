@@ -42,7 +42,7 @@ pub(super) async fn dropped_accounts(stage: &mut Stage) -> Result<(), StoryError
     eventually(async || must(primary(stage)?.value(restored).await? == 1, "the accounts are missing")).await?;
     MySql::await_clean(stage).await?;
     Connection::to_member(address(stage, &pod)?, &user(stage, PILOT_USER)?).execute("SELECT 1").await?;
-    // The pilot may close this session when it sees the member outside the group.
+    // The pilot may close this connection when it sees the member outside the group.
     let _ = member(stage, &pod)?.run("STOP GROUP_REPLICATION", PATIENT).await;
     MySql::await_clean(stage).await?.must_run(&before.pids_but(""), "to get its accounts back")?;
     stage.evidence.fact("the pilots' accounts dropped", "restored without a restart", true);

@@ -26,7 +26,7 @@ pub(super) async fn stopped_member_rejoins(stage: &mut Stage) -> Result<(), Stor
     let begun = Instant::now();
     let is_accused = |seen: &Snapshot| condition(seen, MEMBER_DIVERGED.name).is_some();
     for pod in secondaries::<MySql>(stage).await? {
-        // The pilot may close this session when it sees the member outside the group.
+        // The pilot may close this connection when it sees the member outside the group.
         let stopped = member(stage, &pod)?.run("STOP GROUP_REPLICATION", PATIENT).await;
         must(
             stopped.is_ok() || stopped.as_ref().is_err_and(|error| error.has_code(code::LOST)),
