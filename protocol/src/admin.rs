@@ -7,6 +7,7 @@ use crate::report::DatabaseReport;
 use crate::search::SearchReport;
 
 use crate::archive::ArchiveStatus;
+use crate::datacenter::DatacenterReport;
 use crate::id::{OperationId, PilotName};
 use crate::named_call::Maintenance;
 use crate::primary::HandOverStatus;
@@ -95,6 +96,9 @@ pub struct AdminReport {
     /// The state of the log archive, on the primary. Its pilot fills this in, not its driver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveStatus>,
+    /// The ring beyond this datacenter. Absent without a `ring` section or other datacenters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub datacenters: Option<DatacenterReport>,
     /// The conditions that the member raises, by type, with their messages.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub conditions: BTreeMap<String, String>,

@@ -22,6 +22,10 @@ pub const JOBS: &str = "jobs";
 pub const SEARCH: &str = "search";
 /// Its admin work, role and lag: [`crate::admin::AdminReport`] as JSON. Absent if its driver sends none.
 pub const ADMIN: &str = "admin";
+/// The `datacenters` of its admin report, without their `others`: [`crate::datacenter::DatacenterReport`] as JSON, or absent.
+pub const DATACENTERS: &str = "datacenters";
+/// Those `others`, as JSON: a list of name, whether it is listed, and counts. Present with `datacenters`.
+pub const OTHER_DATACENTERS: &str = "datacenters.others";
 /// Its request rate and latency: [`crate::traffic::Traffic`] as JSON. Absent until they have been measured.
 pub const TRAFFIC: &str = "traffic";
 /// Its part in backups: [`crate::backup::BackupReport`] as JSON. Absent without a destination.

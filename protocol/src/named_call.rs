@@ -1,6 +1,7 @@
 //! Admin calls that have no [`Goal`]: removing a lost member, maintenance, staging a recovery, and the steps of a regroup.
 
 use crate::admin::Goal;
+use crate::datacenter::ClaimId;
 use crate::id::{DatabaseIdentity, OperationId};
 use crate::order::OrderKind;
 use crate::record::ClusterRecord;
@@ -33,6 +34,10 @@ pub enum NamedCall {
         /// The digest that the member's holdings must still have.
         digest: String,
     },
+    /// Make this claim on the topology lock, unless it exists or another datacenter has one.
+    ClaimTopology(ClaimId),
+    /// Drop this claim on the topology lock, if it exists and is this datacenter's.
+    ReleaseTopology(ClaimId),
 }
 
 impl NamedCall {
@@ -54,6 +59,8 @@ impl NamedCall {
             ("maintain", name) => Some(Self::Maintain(name.to_owned())),
             ("stage", recovery) => Some(Self::StageRecovery(OperationId::new(recovery))),
             ("prepare", generation) => Some(Self::PrepareRegroup(generation.parse().ok()?)),
+            ("claim", id) => ClaimId::parse(id).map(Self::ClaimTopology),
+            ("release", id) => ClaimId::parse(id).map(Self::ReleaseTopology),
             ("start", arguments) => Self::parse_start(arguments),
             _ => None,
         }
@@ -73,6 +80,8 @@ impl fmt::Display for NamedCall {
             Self::RemoveMember(identity) => write!(f, "remove-{identity}"),
             Self::Maintain(name) => write!(f, "maintain-{name}"),
             Self::StageRecovery(recovery) => write!(f, "stage-{recovery}"),
+            Self::ClaimTopology(id) => write!(f, "claim-{id}"),
+            Self::ReleaseTopology(id) => write!(f, "release-{id}"),
             Self::PrepareRegroup(generation) => write!(f, "prepare-{generation}"),
             Self::StartGroup { group, digest } => write!(f, "start-{}-{:x}-{digest}", group.generation, group.lineage),
         }
@@ -132,6 +141,8 @@ mod tests {
             NamedCall::Maintain("enable-authentication".to_owned()),
             NamedCall::StageRecovery(OperationId::new("7-recover-call-remove-0")),
             NamedCall::PrepareRegroup(12),
+            NamedCall::ClaimTopology(ClaimId::new("c", 1)),
+            NamedCall::ReleaseTopology(ClaimId::new("c", 1)),
             NamedCall::StartGroup { group: Group { generation: 12, lineage: 0xab_cdef }, digest: "00ff".to_owned() },
         ];
         for call in calls {

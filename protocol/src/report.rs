@@ -3,6 +3,7 @@
 mod admin;
 mod among;
 mod budget;
+mod datacenters;
 
 pub use among::{Identities, RingSet};
 

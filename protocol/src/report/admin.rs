@@ -1,7 +1,7 @@
 //! The admin report in gossip.
 
 use super::budget::{halve, put_shortened};
-use super::{Identities, Report, ReportError, parse};
+use super::{Identities, Report, ReportError, datacenters, parse};
 use crate::admin::{AdminReport, Drain};
 use crate::keys;
 use std::collections::BTreeMap;
@@ -18,7 +18,11 @@ impl Report {
     ) -> Result<BTreeMap<String, String>, ReportError> {
         let mut values = BTreeMap::new();
         if let Some(admin) = admin {
-            put_shortened(&mut values, keys::ADMIN, admin.clone(), shorten)?;
+            let mut admin = admin.clone();
+            if let Some(report) = admin.datacenters.take() {
+                datacenters::put(&mut values, report)?;
+            }
+            put_shortened(&mut values, keys::ADMIN, admin, shorten)?;
         }
         self.add_ring_set(self.add_to_values(values)?, known)
     }
@@ -30,7 +34,10 @@ impl AdminReport {
     /// # Errors
     /// If it is malformed.
     pub fn from_values(values: &BTreeMap<String, String>) -> Result<Option<Self>, ReportError> {
-        values.get(keys::ADMIN).map(|text| parse(keys::ADMIN, text)).transpose()
+        let Some(text) = values.get(keys::ADMIN) else { return Ok(None) };
+        let mut report: Self = parse(keys::ADMIN, text)?;
+        report.datacenters = datacenters::read(values)?;
+        Ok(Some(report))
     }
 }
 

@@ -6,6 +6,7 @@ use policies::version::VersionRules;
 use policies::world::Capabilities;
 use protocol::admin::Goal;
 use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
+use protocol::datacenter::RingDetails;
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program, ToolOutcome};
 use protocol::maintenance::StorageMode;
@@ -139,6 +140,12 @@ pub trait Driver: Send + Sync {
     /// The database's own metrics as of a recent probe, for `/metrics`. Empty if it has none or does not answer.
     fn figures(&self) -> Vec<Figure> {
         Vec::new()
+    }
+
+    /// The cluster name, datacenters and keyspaces as of a recent probe, for `/ring`. `None` if the database has no datacenters or
+    /// does not answer.
+    fn ring_details(&self) -> Option<RingDetails> {
+        None
     }
 
     /// Admin calls, and the report of role and lag.
