@@ -78,6 +78,16 @@ resources: {}
 #   - { name: b, zone: eu-west-1b }
 #   - { name: c, zone: eu-west-1c }
 
+# Makes the cluster one datacenter of a larger ring. With `seeds`, a new cluster joins that ring, and its pods are not ready
+# until the rebuild has finished, so install it without --wait. A change restarts no member.
+# ring:
+#   clusterName: Shop               # exactly as in the ring
+#   seeds: [seeds.dc1.example]
+#   datacenters: [dc1]              # the other datacenters
+#   peerCidrs: [10.8.0.0/16]        # their addresses, for the NetworkPolicy
+#   excludedKeyspaces: [scratch]    # deliberately not replicated here
+#   seedTls: false                  # whether the seeds' CQL port uses TLS; by default as this cluster's
+
 # For OpenSearch and Elasticsearch only (docs/databases/search/configure.md). Pools replace `members`, and require `document: true`.
 # pools:
 #   - { name: managers, members: 3, roles: [cluster_manager], resources: { limits: { memory: 2Gi } } }

@@ -8,7 +8,7 @@
 //! | [`manifest`], [`names`], [`labels`], `api`, [`jvm`] | YAML trees, names and labels. |
 //! | [`image`], [`first_size`], [`formation`] | The pilot image, and the rules for a new cluster. |
 //! | `profile` | What shared code knows about a database, as data. |
-//! | [`pod`], [`backup`], `identity`, [`rights`], `permissions`, `setup`, `services` | Parts of the rendered objects. |
+//! | [`pod`], [`backup`], [`ring`], `identity`, [`rights`], `permissions`, `setup`, `services` | Parts of the rendered objects. |
 //! | `resource` | Reading and rendering a cluster resource, and the traits `Resource` and `DatabaseSpec`. |
 //! | `injection` | Adding pilots to one StatefulSet, and the trait `Injection`. |
 //! | [`database`] | Each database's implementation of those traits, and their registry. |
@@ -36,6 +36,7 @@ mod profile;
 pub mod rbac;
 mod resource;
 pub mod rights;
+pub mod ring;
 mod services;
 mod setup;
 mod unprofiled;

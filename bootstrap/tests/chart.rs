@@ -34,6 +34,8 @@ mod mysql;
 mod pools;
 #[path = "chart/requests.rs"]
 mod requests;
+#[path = "chart/ring.rs"]
+mod ring;
 #[path = "chart/search.rs"]
 mod search;
 #[path = "chart/spec.rs"]

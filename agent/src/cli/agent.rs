@@ -210,6 +210,7 @@ fn driver_args(args: &CheckedArgs, backups: Option<BackupSettings>) -> DriverArg
     driver.data_dir = args.data_dir.clone();
     driver.config_dir = args.config_dir.clone();
     driver.settings_file = args.database_settings.clone();
+    driver.ring_file = args.policy.as_ref().map(|policy| policy.with_file_name(bootstrap::ring::FILE));
     driver.credentials = args.database_credentials.clone();
     driver.tls = args.database_tls.clone();
     driver.roles = args.roles.clone();

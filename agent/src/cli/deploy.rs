@@ -2,6 +2,7 @@
 //! cluster: files go in, objects come out, and `kubectl apply` is yours.
 
 mod backup;
+pub(super) mod ring;
 
 pub use backup::BackupFlags;
 
@@ -13,6 +14,7 @@ use bootstrap::manifest::read::MAX_FILE_BYTES;
 use bootstrap::manifest::{Map, Value, print};
 use bootstrap::pod::Sidecar;
 use bootstrap::rbac::{self, Subject};
+use bootstrap::ring::Ring;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
 use policies::document::Kept;
@@ -332,10 +334,16 @@ pub(super) fn run_render(args: RenderArgs) -> Result<Told, String> {
 /// # Errors
 /// With every reason why it cannot be done safely.
 pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, String> {
-    inject_with_pools(args, Vec::new(), text, source)
+    inject_with(args, Vec::new(), None, text, source)
 }
 
-fn inject_with_pools(args: &InjectArgs, pools: Vec<String>, text: &str, source: &str) -> Result<Told, String> {
+fn inject_with(
+    args: &InjectArgs,
+    pools: Vec<String>,
+    ring: Option<Ring>,
+    text: &str,
+    source: &str,
+) -> Result<Told, String> {
     // Without a look at it, a variable PILOT_IMAGE that is empty would go into the set.
     let image = args.image.as_deref().unwrap_or_default();
     if !args.remove && !bootstrap::names::is_image(image) {
@@ -353,6 +361,7 @@ fn inject_with_pools(args: &InjectArgs, pools: Vec<String>, text: &str, source: 
         extras.restore_time = args.backup.restore_time();
         extras.platform_ids = args.platform_ids;
         extras.pools = pools;
+        extras.ring = ring;
         extras.companions = match args.output {
             _ if args.all => Companions::All,
             _ if args.statefulset_only || args.component => Companions::None,
@@ -425,13 +434,14 @@ pub(super) fn pool_flag() -> clap::Arg {
 
 /// `matches` are those of `pilot`.
 pub(super) fn run_inject(args: &InjectArgs, matches: &clap::ArgMatches) -> Done {
-    let pools = matches.subcommand_matches("inject").and_then(|inject| inject.get_many::<String>(POOL));
+    let flags = matches.subcommand_matches("inject");
+    let pools = flags.and_then(|inject| inject.get_many::<String>(POOL));
     let (text, source) = read(&args.file)?;
     if let Some(error) = missing_settings(args, &text, &source) {
         eprintln!("pilot: {error}");
         return Ok(USAGE);
     }
-    tell(inject_with_pools(args, pools.into_iter().flatten().cloned().collect(), &text, &source))
+    tell(inject_with(args, pools.into_iter().flatten().cloned().collect(), flags.and_then(ring::read), &text, &source))
 }
 
 /// The usage error for a Secret that no `driver.yaml` would name. It depends on the database, which only the file tells.

@@ -32,6 +32,59 @@ overrides: |
 jvm_options:
   {{- toYaml .Values.jvmOptions | nindent 2 }}
 {{- end }}
+{{- if hasKey .Values "ring" }}
+ring:
+  {{- include "pilotmesh.cassandra.driverRing" .Values.ring | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{/* Takes the value `ring`, and prints that section of driver.yaml. */}}
+{{- define "pilotmesh.cassandra.driverRing" -}}
+{{- $section := dict -}}
+{{- range $field := list "clusterName" "seeds" "datacenters" "excludedKeyspaces" -}}
+{{- with get $ $field }}{{ $_ := set $section (snakecase $field) . }}{{ end -}}
+{{- end -}}
+{{- if kindIs "bool" .seedTls }}{{ $_ := set $section "seed_tls" .seedTls }}{{ end -}}
+{{- toYaml $section -}}
+{{- end -}}
+
+{{/* Takes the values. The rules for `ring` that the schema cannot express. */}}
+{{- define "pilotmesh.cassandra.checkRing" -}}
+{{- $others := without (.ring.datacenters | default list) (.dataCenter | default "datacenter1") -}}
+{{- if gt (len $others) 8 -}}
+{{- fail "ring.datacenters must name at most 8 other datacenters: remove those that are not in the ring" -}}
+{{- end -}}
+{{- range .ring.excludedKeyspaces -}}
+{{- if has . (list "system_auth" "system_distributed" "system_traces") -}}
+{{- fail (printf "ring.excludedKeyspaces has %s, but system keyspaces cannot be excluded: remove it" .) -}}
+{{- end -}}
+{{- end -}}
+{{- range $cidr := .ring.peerCidrs -}}
+{{- if not (contains ":" $cidr) -}}
+{{- $parts := regexSplit "[./]" $cidr -1 -}}
+{{- $address := 0 -}}
+{{- range initial $parts }}{{ $address = add (mul $address 256) (atoi .) }}{{ end -}}
+{{- $size := 1 -}}
+{{- range until (sub 32 (atoi (last $parts)) | int) }}{{ $size = mul $size 2 }}{{ end -}}
+{{- if mod $address $size -}}
+{{- fail (printf "ring.peerCidrs has %s, which must be an address range that starts at its first address: for example, 10.8.0.0/16, or 10.8.0.11/32 for one node" $cidr) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- if .ring.seeds -}}
+{{- if not $others -}}
+{{- fail "ring.seeds must come with the name of their datacenter, which must differ from this cluster's: list it in ring.datacenters, and give this cluster a new name in dataCenter" -}}
+{{- end -}}
+{{- if not .ring.clusterName -}}
+{{- fail "ring.seeds must come with the cluster name of their ring: set ring.clusterName as `nodetool describecluster` shows it" -}}
+{{- end -}}
+{{- if .restoreFrom -}}
+{{- fail "ring.seeds must not be combined with a restore, which would overwrite data in every datacenter: remove restoreFrom" -}}
+{{- end -}}
+{{- if and .authentication (not (.authentication).superuser) -}}
+{{- fail "ring.seeds must come with a superuser of their ring, because the pilots replicate the roles to this datacenter: name its Secret in authentication.superuser" -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{/* The agent's additional arguments. */}}
@@ -108,6 +161,7 @@ another version of the chart writes there besides is no reason to restart a data
 {{/* The rules that the schema cannot express. */}}
 {{- define "pilotmesh.cassandra.check" -}}
 {{- $members := int64 .Values.members -}}
+{{- if .Values.ring }}{{ include "pilotmesh.cassandra.checkRing" .Values }}{{ end -}}
 {{- with .Values.racks -}}
 {{- if not $.Values.document -}}
 {{- fail "racks needs a CassandraCluster resource, from which the pilots create the StatefulSets: set document to true" -}}
@@ -162,6 +216,19 @@ another version of the chart writes there besides is no reason to restart a data
 {{- end -}}
 {{- end -}}
 
-{{/* The release's notes have no warnings of this family. */}}
+{{/* The warnings in the release's notes. */}}
 {{- define "pilotmesh.cassandra.warnings" -}}
+{{- $warnings := list -}}
+{{- if (.Values.ring).seeds -}}
+{{- $warnings = append $warnings "A new datacenter's pods are not ready until its rebuild has finished. `pilot doctor` prints the ALTER KEYSPACE statements\nthat are missing; then run `pilot job start rebuild --from DATACENTER`." -}}
+{{- end -}}
+{{- if (.Values.ring).datacenters -}}
+{{- if and .Values.networkPolicy (not .Values.ring.peerCidrs) -}}
+{{- $warnings = append $warnings "ring.peerCidrs is empty, so the NetworkPolicy blocks the other datacenters: list their address ranges, or add a\nNetworkPolicy of your own." -}}
+{{- end -}}
+{{- if and .Values.authentication (not (.Values.authentication).superuser) -}}
+{{- $warnings = append $warnings "authentication.superuser is not set, so the pilots cannot take the topology lock: no member can be added, removed or\nreplaced while the ring has another datacenter." -}}
+{{- end -}}
+{{- end -}}
+{{- join "\n\n" $warnings -}}
 {{- end -}}

@@ -62,4 +62,16 @@ spec:
         - namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: {{ quote . }} } }
         {{- end }}
       {{- end }}
+    {{- with (.Values.ring).peerCidrs }}
+    # Other datacenters: their nodes, and their pilots' checks before they join.
+    - from:
+        {{- range . }}
+        - ipBlock: { cidr: {{ quote . }} }
+        {{- end }}
+      ports:
+        - port: {{ $db.peerPort.number }}
+          protocol: TCP
+        - port: {{ $db.clientPort.number }}
+          protocol: TCP
+    {{- end }}
 {{- end }}

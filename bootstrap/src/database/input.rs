@@ -14,7 +14,7 @@ use policies::policy::nearest;
 use policies::policy::yaml::Dialect;
 
 /// The fields of a spec that are read as kubectl reads them. Elsewhere `no` and `0123` stay strings, as a name or password must.
-const KUBERNETES_VALUES: [&str; 15] = [
+const KUBERNETES_VALUES: [&str; 16] = [
     "backup.ambientCredentials",
     "checkSettings",
     "env",
@@ -27,6 +27,7 @@ const KUBERNETES_VALUES: [&str; 15] = [
     "pod.volumeMounts",
     "pod.volumes",
     "podTemplate",
+    "ring.seedTls",
     "stopped",
     "tls.client.optional",
     "tls.client.requireClientCertificate",

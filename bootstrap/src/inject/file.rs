@@ -92,7 +92,10 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &E
         let (kind, name) = identity(&companion);
         // A Job's name changes with its content.
         let is_earlier = |old: &Map| {
-            belongs_to(old, &done.object) && identity(old).0 == kind && (kind == "Job" || identity(old).1 == name)
+            // A ConfigMap of the user's comes back with the `ring` section added.
+            let is_replaceable =
+                belongs_to(old, &done.object) || (kind == "ConfigMap" && shares_namespace(old, &done.object));
+            is_replaceable && identity(old).0 == kind && (kind == "Job" || identity(old).1 == name)
         };
         let earlier = documents.iter().position(|document| document.object.as_ref().is_some_and(is_earlier));
         match (earlier, kind) {

@@ -1,5 +1,6 @@
 //! Whether the StatefulSet that is to be adopted is the whole cluster, and has no other manager.
 
+use super::Options;
 use super::companions::identity;
 use super::edit::keys;
 use super::facts::Judge;
@@ -24,7 +25,7 @@ pub(crate) fn service_of(host: &str) -> &str {
 }
 
 impl Judge<'_> {
-    pub(super) fn whole_cluster(&mut self, container: &str) {
+    pub(super) fn whole_cluster(&mut self, container: &str, options: &Options) {
         for owner in self.set.list_at(&["metadata", "ownerReferences"]) {
             let Some(api_version) = owner.text_at(&["apiVersion"]) else { continue };
             if let Some((operator, _)) = self.profile.registry.operator_of(api_version) {
@@ -54,6 +55,11 @@ impl Judge<'_> {
             });
             if cluster == other_cluster && (finds_us || other_service.is_some_and(|name| services.contains(&name))) {
                 let found = format!("one part of a cluster that also includes {kind} {}", quiet(name));
+                let datacenter = self.inspect(other, |judge, its| judge.injection.datacenter(judge, its)).flatten();
+                if datacenter != self.injection.datacenter(self, container) {
+                    self.require_listed(datacenter.as_deref(), &found, options);
+                    continue;
+                }
                 let rule = "be the whole cluster, because the pilots would not manage the other members";
                 let remedy = if kind == "StatefulSet" && self.profile.pool_kind == PoolKind::Independent {
                     format!("adopt them together: add --all and --pool {}", quiet(name))
@@ -65,8 +71,24 @@ impl Judge<'_> {
         }
     }
 
+    /// Rejects another datacenter of the same ring unless it is listed. If the input does not show its name, the pilots check it.
+    fn require_listed(&mut self, datacenter: Option<&str>, found: &str, options: &Options) {
+        let listed = self.listed_datacenters(options);
+        if listed.iter().any(|name| datacenter.is_none_or(|datacenter| name == datacenter)) {
+            return;
+        }
+        let rule = "list the ring's other datacenters, whose nodes the pilots then leave alone";
+        let remedy = format!("pass --ring-datacenter {}", quiet(datacenter.unwrap_or("NAME")));
+        self.object(&keys(&["metadata", "name"]), found, rule, &remedy);
+    }
+
     /// The cluster name and seeds of another workload, if it runs the same database.
     pub(super) fn membership_of(&self, workload: &Map) -> Option<(Option<String>, Vec<String>)> {
+        self.inspect(workload, |judge, container| judge.injection.membership(judge, container))
+    }
+
+    /// What `read` finds in the database container of another workload, if it runs the same database.
+    fn inspect<T>(&self, workload: &Map, read: impl FnOnce(&Judge<'_>, &str) -> T) -> Option<T> {
         let (set, injection) = (Value::from(workload.clone()), self.injection);
         let containers = set.list_at(&["spec", "template", "spec", "containers"]);
         let is_database = |container: &&Value| {
@@ -75,6 +97,6 @@ impl Judge<'_> {
         };
         let container = containers.iter().find(is_database)?.name()?;
         let judge = Judge { set: &set, faults: Vec::new(), notes: Vec::new(), ..*self };
-        Some(injection.membership(&judge, container))
+        Some(read(&judge, container))
     }
 }

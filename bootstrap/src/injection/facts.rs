@@ -166,7 +166,7 @@ impl Judge<'_> {
                 translation = injection.translate(self, container, &data.path, options);
             }
             if options.adopt {
-                self.whole_cluster(container);
+                self.whole_cluster(container, options);
             } else if !injection.translates_configuration() {
                 self.requests(container, options);
             }

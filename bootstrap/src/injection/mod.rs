@@ -13,6 +13,7 @@ mod environment;
 pub(crate) mod facts;
 pub(crate) mod pools;
 mod requests;
+mod ring;
 pub(crate) mod shell;
 pub(crate) mod start;
 mod traits;
@@ -29,6 +30,7 @@ use crate::manifest::tree::{Map, Value, map};
 use crate::names;
 use crate::pod::{self, PilotParts, Sidecar};
 use crate::profile::Profile;
+use crate::ring::Ring;
 use edit::{Change, Editor, Step, alike, find, keys, merged, record, recorded, undo};
 use environment::Names;
 use facts::{Facts, Judge, in_container, in_pod};
@@ -92,6 +94,8 @@ pub struct Extras {
     pub companions: Companions,
     /// Whether to leave the user and group IDs to the platform.
     pub platform_ids: bool,
+    /// The other datacenters of the ring. Without it, what an earlier injection stored stays as it is.
+    pub ring: Option<Ring>,
     /// The other StatefulSets of the cluster that is adopted.
     pub pools: Vec<String>,
     /// Those, and the ones that an earlier injection adopted.
@@ -158,8 +162,10 @@ pub(crate) fn inject_with(
         judge.founded();
     }
     let facts = judge.judge(options);
+    let mut ring_settings = None;
     if let Some(facts) = &facts {
         judge.backup(facts, options, extras);
+        ring_settings = judge.ring_settings(facts, options);
         notes.extend(injection.review_configuration(&mut judge, &facts.container, options));
     }
     let Some(facts) = facts.filter(|_| judge.faults.is_empty()) else { return Err(judge.faults) };
@@ -191,6 +197,11 @@ pub(crate) fn inject_with(
     let mut companions = companions::objects(&judge, &facts, &object, options);
     if facts.translation.is_none() {
         companions.extend(companions::driver_settings(&judge, &parts, &object, &mut notes));
+    }
+    if let (Some(flags), Some(settings)) = (&extras.ring, &ring_settings) {
+        ring::store(&judge, settings, options, &mut companions, &mut notes)
+            .map_err(|error| vec![unwritable(&error)])?;
+        companions.extend(ring::network_policy(&judge, flags, &object, &mut notes));
     }
     Ok((Injected { object, notes }, companions))
 }

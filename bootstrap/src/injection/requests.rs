@@ -82,9 +82,14 @@ impl Judge<'_> {
         }
     }
 
-    fn driver_yaml(&self, options: &Options) -> Option<Value> {
-        let config_map = self.other("ConfigMap", options.settings.as_ref()?)?;
-        let file = policies::file::read_object(config_map.get("data")?.text_at(&["driver.yaml"])?).ok()?;
+    pub(super) fn driver_yaml(&self, options: &Options) -> Option<Value> {
+        self.yaml_in(options.settings.as_ref()?, "driver.yaml")
+    }
+
+    /// A YAML file in a ConfigMap of the input.
+    pub(super) fn yaml_in(&self, config_map: &str, key: &str) -> Option<Value> {
+        let config_map = self.other("ConfigMap", config_map)?;
+        let file = policies::file::read_object(config_map.get("data")?.text_at(&[key])?).ok()?;
         Some(Value::from(&file))
     }
 

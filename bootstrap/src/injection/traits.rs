@@ -1,13 +1,15 @@
 //! What a database implements for `pilot inject`.
 
 use super::database::Data;
-use super::edit::Step;
+use super::edit::{Step, keys};
 use super::facts::Judge;
+use super::ring::FLAGS;
 use super::translation::Translation;
 use super::{Options, Work};
 use crate::manifest::Map;
 use crate::pod::PilotParts;
 use crate::profile::image::Image;
+use crate::ring::Ring;
 
 /// The steps of `pilot inject` that depend on the database, in the order in which they run.
 pub(crate) trait Injection: Sync {
@@ -51,6 +53,18 @@ pub(crate) trait Injection: Sync {
 
     /// The cluster name and the seed hosts with which this container starts, as far as the input shows them.
     fn membership(&self, judge: &Judge<'_>, container: &str) -> (Option<String>, Vec<String>);
+
+    /// The datacenter that this container names, if the database has datacenters and the input shows it.
+    fn datacenter(&self, _judge: &Judge<'_>, _container: &str) -> Option<String> {
+        None
+    }
+
+    /// Validates the `--ring-*` flags, and returns the content of [`crate::ring::FILE`].
+    fn ring_settings(&self, judge: &mut Judge<'_>, _container: &str, _flags: &Ring, _options: &Options) -> Option<Map> {
+        let rule = format!("be omitted, because pilots run {} in one datacenter only", judge.profile.title);
+        judge.conflict(&keys(&[FLAGS]), "set", &rule, "remove these flags");
+        None
+    }
 
     /// The roles of this container's server. Empty if it has the default ones.
     fn roles(&self, _judge: &Judge<'_>, _container: &str) -> Vec<String> {

@@ -1,6 +1,6 @@
 //! Names what an injection changes about a pod, and what it cannot see.
 
-use super::companions::{identity, selects};
+use super::companions::{identity, is_generated_for, selects};
 use super::edit::{find, keys};
 use super::facts::{Facts, Judge, in_container, in_pod};
 use crate::manifest::node::NodeExt;
@@ -53,7 +53,7 @@ pub(super) fn of(judge: &Judge<'_>, facts: &Facts, injected: &Map) -> Vec<String
     });
     for policy in judge.others.iter().filter(|object| identity(object).0 == "NetworkPolicy") {
         let labels = policy.get("spec").and_then(|spec| spec.at(&["podSelector", "matchLabels"])?.map());
-        if labels.is_none_or(|labels| selects(labels, judge.set)) {
+        if !is_generated_for(policy, &facts.set) && labels.is_none_or(|labels| selects(labels, judge.set)) {
             warnings.push(format!(
                 "NetworkPolicy {} applies to the pods: let them reach the Kubernetes API, and each other on TCP port \
                  {STREAM_PORT} and UDP port {GOSSIP_PORT}{further_ports}",

@@ -4,6 +4,7 @@ use super::reader::{Found, Reader, Section};
 use crate::backup::{Backup, BackupSection, Problem, RestoreFrom, RestoreSection, WriteOptions, time_problem};
 use crate::manifest::Map;
 use crate::profile::rules::matches;
+use crate::ring::Ring;
 use policies::fault::FaultKind;
 use schemars::JsonSchema;
 
@@ -70,6 +71,9 @@ pub struct Features {
     pub volume_claims: Option<ObjectMetadata>,
     /// If present, even empty, adds the Secret `NAME-binding` in the Service Binding format.
     pub binding: Option<Binding>,
+    /// The section `ring`. Only a database that can span datacenters reads it and has it in its schema.
+    #[schemars(skip)]
+    pub ring: Option<Ring>,
 }
 
 /// Labels and annotations to add to an object.
@@ -137,6 +141,7 @@ impl Reader {
             service_account: spec.get("serviceAccount").and_then(|found| self.object_metadata(&found)),
             volume_claims: spec.get("volumeClaims").and_then(|found| self.object_metadata(&found)),
             binding: spec.get("binding").and_then(|found| self.binding(&found, spec)),
+            ring: None,
         }
     }
 

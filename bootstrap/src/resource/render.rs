@@ -248,22 +248,23 @@ impl Render<'_> {
         member_ports.extend([tcp(client_port), tcp(STREAM_PORT), map! { "port": GOSSIP_PORT, "protocol": "UDP" }]);
         let mut read_only_ports = vec![tcp(HTTP_PORT)];
         read_only_ports.extend(profile.rendering.metrics_port.map(|port| tcp(port.number)));
+        let mut ingress = vec![
+            map! { "from": list![own], "ports": member_ports }
+                .about(&format!("Between members: {}, and the pilots' control connections and gossip.", profile.title)),
+            clients.about(&format!("{} clients.", profile.client_protocol)),
+            map! { "ports": read_only_ports }
+                .with("from", self.state_readers())
+                .about("Probes, metrics and status. These endpoints are read-only."),
+        ];
+        if let Some(ring) = &self.spec().features.ring {
+            ingress.extend(ring.network_rule("from", [profile.peer_port.number, client_port]));
+        }
         self.object("networking.k8s.io/v1", "NetworkPolicy", self.name()).with(
             "spec",
             Some(map! {
                 "podSelector": map! { "matchLabels": self.labels.selector() },
                 "policyTypes": list!["Ingress"],
-                "ingress": list![
-                    map! {
-                        "from": list![own],
-                        "ports": member_ports,
-                    }
-                    .about(&format!("Between members: {}, and the pilots' control connections and gossip.", profile.title)),
-                    clients.about(&format!("{} clients.", profile.client_protocol)),
-                    map! { "ports": read_only_ports }
-                        .with("from", self.state_readers())
-                        .about("Probes, metrics and status. These endpoints are read-only."),
-                ],
+                "ingress": ingress,
             }),
         )
     }

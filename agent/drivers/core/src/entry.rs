@@ -93,6 +93,8 @@ pub struct DriverArgs {
     pub config_dir: PathBuf,
     /// The driver's settings file. See [`Self::read_settings`].
     pub settings_file: Option<PathBuf>,
+    /// The file in which `pilot inject` stores the `ring` section. It may be absent, and may appear or change at any time.
+    pub ring_file: Option<PathBuf>,
     /// A directory with the files `username` and `password`. Never set together with a settings file.
     pub credentials: Option<PathBuf>,
     /// A directory with the file `ca.crt`. Needs [`DriverFlag::Tls`].

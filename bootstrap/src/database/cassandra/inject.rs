@@ -1,6 +1,6 @@
 //! The steps of `pilot inject` that are specific to Cassandra.
 
-use super::{Cassandra, PROFILE, adoption, configuration, layout};
+use super::{Cassandra, PROFILE, adoption, configuration, layout, ring};
 use crate::injection::Injection;
 use crate::injection::Options;
 use crate::injection::adoption::hosts;
@@ -10,6 +10,7 @@ use crate::injection::facts::{Judge, in_container, in_env};
 use crate::manifest::tree::{Map, map};
 use crate::pod::{self, PilotParts};
 use crate::profile::image::Image;
+use crate::ring::Ring;
 use policies::fault::quoted;
 
 /// Variables that have no effect under a pilot: most of them the official image's entry point writes into
@@ -91,6 +92,14 @@ impl Injection for Cassandra {
     fn membership(&self, judge: &Judge<'_>, container: &str) -> (Option<String>, Vec<String>) {
         let seeds = judge.variable(container, "CASSANDRA_SEEDS").unwrap_or_default();
         (judge.variable(container, "CASSANDRA_CLUSTER_NAME"), hosts(&seeds))
+    }
+
+    fn datacenter(&self, judge: &Judge<'_>, container: &str) -> Option<String> {
+        judge.variable(container, ring::inject::DATACENTER_VARIABLE)
+    }
+
+    fn ring_settings(&self, judge: &mut Judge<'_>, container: &str, flags: &Ring, options: &Options) -> Option<Map> {
+        Some(ring::inject::settings(judge, container, flags, options))
     }
 
     fn driver_settings(&self, parts: &PilotParts) -> Map {

@@ -8,6 +8,7 @@ mod racks;
 mod read;
 mod render;
 mod resource;
+mod ring;
 mod rules;
 mod spec;
 mod tls;

@@ -1,6 +1,6 @@
 //! Parsing and validation of a `CassandraCluster`.
 
-use super::{Authentication, CassandraCluster, OWNED, PROFILE, Racks, Spec, Spread, racks, tls};
+use super::{Authentication, CassandraCluster, OWNED, PROFILE, Racks, Spec, Spread, racks, ring, tls};
 use crate::database::input::Input;
 use crate::manifest::Map;
 use crate::resource::features;
@@ -24,7 +24,7 @@ impl CassandraCluster {
 }
 
 fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec> {
-    const NAMES: [&str; 23] = [
+    const NAMES: [&str; 24] = [
         "members",
         "version",
         "image",
@@ -42,6 +42,7 @@ fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec>
         "dataCenter",
         "rack",
         "racks",
+        "ring",
         "grace",
         "spread",
         "policy",
@@ -92,8 +93,10 @@ fn read_spec(reader: &mut Reader, found: &Found<'_>, name: &str) -> Option<Spec>
     let pod = s.get("pod").map(|found| reader.pod(&found));
     let racks = s.get("racks").map(|found| racks::read(reader, &found, name, members));
     racks::check_placement(reader, &s, spread.flatten(), pod.as_ref().and_then(Option::as_ref));
+    let mut features = reader.features(&s);
+    features.ring = ring::read::section(reader, found);
     Some(Spec {
-        features: reader.features(&s),
+        features,
         commit_log: s.get("commitLog").and_then(|found| reader.storage(&found)),
         members: members?,
         version: all(version)?,

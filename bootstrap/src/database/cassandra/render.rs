@@ -1,6 +1,6 @@
 //! What a `CassandraCluster` adds to the rendered objects: `driver.yaml`, Secrets, datacenter and rack.
 
-use super::{CassandraCluster, PROFILE, PlainText, Racks, Spec, Tls};
+use super::{CassandraCluster, PROFILE, PlainText, Racks, Spec, Tls, ring};
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, map};
 use crate::pod::{self, PilotParts, Rack};
@@ -84,6 +84,9 @@ impl DatabaseSpec for Spec {
         }
         if let Some(options) = &self.jvm_options {
             driver.set("jvm_options", options.clone());
+        }
+        if let Some(section) = &self.features.ring {
+            driver.set("ring", ring::driver_section(section));
         }
         Ok(driver)
     }

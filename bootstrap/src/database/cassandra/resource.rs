@@ -1,6 +1,6 @@
 //! The schemas and CEL rules of a `CassandraCluster`.
 
-use super::{Cassandra, CassandraCluster, Spec, rules};
+use super::{Cassandra, CassandraCluster, Spec, ring, rules};
 use crate::pod::DEFAULT_RACK;
 use crate::profile::Profile;
 use crate::resource::Cluster;
@@ -23,6 +23,7 @@ impl Resource for Cassandra {
 
     fn check(&self, reader: &mut Reader, spec: &Found<'_>, _: &str, warnings: &mut Vec<String>) {
         rules::check(reader, spec, warnings);
+        warnings.extend(ring::read::warnings(spec));
     }
 
     fn schema(&self, settings: SchemaSettings) -> Value {
@@ -50,6 +51,9 @@ impl Resource for Cassandra {
             "rule": unchanged("commitLog"),
             "message": "commitLog is immutable, because a StatefulSet's volumeClaimTemplates are",
         }]);
+        if let Some(all) = spec["x-kubernetes-validations"].as_array_mut() {
+            all.extend(ring::schema::validations());
+        }
         spec["properties"]["racks"]["x-kubernetes-validations"] = json!([{
             "rule": "self.all(one, self.exists_one(other, other.name == one.name))",
             "message": "rack names must be unique",

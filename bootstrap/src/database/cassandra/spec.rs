@@ -77,8 +77,8 @@ pub struct Spec {
     pub network: Option<Network>,
     /// Scheduling of the members' pods, and additions to them.
     pub pod: Option<Pod>,
-    /// The optional fields that every database has.
-    #[schemars(flatten)]
+    /// The optional fields that every database has, and `ring`.
+    #[schemars(flatten, with = "super::ring::schema::FeaturesSection")]
     pub features: Features,
 }
 
@@ -113,6 +113,7 @@ pub struct Authentication {
     pub secret: String,
     /// The Secret with the `username` and `password` of your superuser. You create this Secret. In a new cluster, the
     /// pilots then create both roles, disable the `cassandra` role and replicate the roles to three members. Without
-    /// it, you do those steps yourself (docs/databases/cassandra/security.md).
+    /// it, you do those steps yourself (docs/databases/cassandra/security.md). With `ring.seeds`, it is an existing
+    /// superuser of that ring, and no existing role is changed.
     pub superuser: Option<String>,
 }
