@@ -5,10 +5,11 @@
 //! the data.
 
 mod adoption;
+mod datacenters;
 mod restoration;
 
-pub use adoption::{adopt, adopt_with};
-pub use restoration::restore;
+pub use adoption::{adopt, adopt_with, adopt_with_facts};
+pub use restoration::{restore, restore_with_facts};
 
 use policies::database::DatabaseTraits;
 use policies::plan::{Act, Plan, Reason, Rule, Verdict};

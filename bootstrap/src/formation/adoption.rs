@@ -3,11 +3,11 @@
 //! Until then nothing of theirs is changed. What is written down is what every one of them says: who it is, and that it
 //! sees all the others and nobody else.
 
-use super::was_here;
+use super::{datacenters, was_here};
 use policies::database::DatabaseTraits;
 use policies::phase_word;
 use policies::plan::{Act, Plan, Reason, Rule, Verdict};
-use policies::world::World;
+use policies::world::{DatabaseFacts, World};
 use protocol::database::{DatabasePhase, RingMember, RingStatus, VolumeState};
 use protocol::id::{ClusterId, DatabaseIdentity, PilotName};
 use protocol::record::{ClusterRecord, MemberRecord};
@@ -21,6 +21,15 @@ pub fn adopt(world: &World, mint: &ClusterId) -> Plan {
 
 /// [`adopt`] for any family of databases.
 pub fn adopt_with(world: &World, traits: &DatabaseTraits, mint: &ClusterId) -> Plan {
+    decide(world, traits, None, mint)
+}
+
+/// [`adopt_with`] for a StatefulSet that may be one datacenter of a larger ring, which only the admin reports show.
+pub fn adopt_with_facts(world: &World, database: &DatabaseFacts, mint: &ClusterId) -> Plan {
+    decide(world, database.traits, Some(database), mint)
+}
+
+fn decide(world: &World, traits: &DatabaseTraits, database: Option<&DatabaseFacts>, mint: &ClusterId) -> Plan {
     let mut plan = Plan::default();
     let set = world.set.object.name.as_str();
     for (subject, fact) in was_here(world) {
@@ -60,8 +69,14 @@ pub fn adopt_with(world: &World, traits: &DatabaseTraits, mint: &ClusterId) -> P
         refuse(&mut plan, set, "two members have the same host ID: one volume is a copy of the other".to_owned());
         return plan;
     }
+    if let Some(fact) = database.and_then(|database| datacenters::split(database, members.keys())) {
+        refuse(&mut plan, set, fact);
+        return plan;
+    }
     for (name, report, ring) in &rings {
-        if let Some((verdict, fact)) = disagrees(world, traits, &by_identity, name, report, ring) {
+        if let Some(fact) = database.and_then(|database| datacenters::unlisted(database, name)) {
+            refuse(&mut plan, name.as_str(), fact);
+        } else if let Some((verdict, fact)) = disagrees(world, traits, &by_identity, name, report, ring) {
             note(&mut plan, verdict, name.as_str(), fact);
         }
     }

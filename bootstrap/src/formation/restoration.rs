@@ -4,9 +4,11 @@
 //! these has to be heard, and to agree.
 
 use super::adoption::two_are_one;
+use super::datacenters;
+use policies::database::DatabaseTraits;
 use policies::plan::{Act, Plan, Reason, Rule, Verdict};
 use policies::replace::APPROVE;
-use policies::world::{ClaimFacts, Outranked, Size, World};
+use policies::world::{ClaimFacts, DatabaseFacts, Outranked, Size, World};
 use policies::{line_of, phase_word};
 use protocol::database::{DatabasePhase, RingMember, VolumeState};
 use protocol::epoch::Epoch;
@@ -26,6 +28,19 @@ const OPERATIONS_OF_AN_EPOCH: u64 = 1_000_000;
 ///
 /// When the set carries a higher epoch.
 pub fn restore(world: &World, last: Option<&ClusterRecord>) -> Result<Option<Plan>, Outranked> {
+    restore_with_facts(world, &DatabaseFacts::new(DatabaseTraits::of(world.capabilities)), last)
+}
+
+/// [`restore`] for a cluster that may be one datacenter of a larger ring, which only the admin reports show.
+///
+/// # Errors
+///
+/// As [`restore`].
+pub fn restore_with_facts(
+    world: &World,
+    database: &DatabaseFacts,
+    last: Option<&ClusterRecord>,
+) -> Result<Option<Plan>, Outranked> {
     let mut plan = Plan::default();
     let set = world.set.object.name.as_str();
     // Volumes that were restored lie on other claims than it names: then it is of no use.
@@ -82,7 +97,7 @@ pub fn restore(world: &World, last: Option<&ClusterRecord>) -> Result<Option<Pla
         return Ok(Some(plan));
     }
     for name in members.keys() {
-        if let Err(why) = agrees(world, cluster, name, &members, &retired) {
+        if let Err(why) = agrees(world, database, cluster, name, &members, &retired) {
             let fact =
                 format!("the state ConfigMap of {set} is missing and will be rebuilt when all members agree: {why}");
             note(&mut plan, Verdict::Wait, name.as_str(), fact);
@@ -191,6 +206,7 @@ fn bring_back(world: &World, members: &Members) -> Result<Option<Act>, Outranked
 /// Whether this member is heard, is who it was, and sees just these members.
 fn agrees(
     world: &World,
+    database: &DatabaseFacts,
     cluster: &ClusterId,
     name: &PilotName,
     members: &Members,
@@ -236,6 +252,9 @@ fn agrees(
     };
     if let Some((other, _)) = members.iter().find(unseen) {
         return Err(format!("it does not see {other}"));
+    }
+    if let Some(problem) = datacenters::unlisted(database, name) {
+        return Err(problem);
     }
     let known = |identity: &DatabaseIdentity| {
         retired.contains_key(identity) || members.values().any(|member| member.identity == *identity)

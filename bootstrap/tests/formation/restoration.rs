@@ -15,7 +15,7 @@ fn cluster() -> ClusterId {
 }
 
 /// Members that serve, and whose claims say so; their record is missing.
-fn without_record(members: u32) -> World {
+pub(crate) fn without_record(members: u32) -> World {
     let mut world = all_serve(members);
     for ordinal in 0..members {
         let marked = claim_of(&mut world, ordinal);

@@ -161,8 +161,8 @@ impl Leadership {
     /// because at first only one member has a pilot.
     fn adopt(&mut self, cx: &Context<'_>) -> Result<Plan, Outranked> {
         self.harmless = Plan::default();
-        let restored = formation::restore(cx.world, self.record.as_ref())?;
-        let mut plan = restored.unwrap_or_else(|| formation::adopt_with(cx.world, cx.database.traits, &cx.setup.mint));
+        let restored = formation::restore_with_facts(cx.world, cx.database, self.record.as_ref())?;
+        let mut plan = restored.unwrap_or_else(|| formation::adopt_with_facts(cx.world, cx.database, &cx.setup.mint));
         if cx.isolated {
             plan.act = None;
         }
@@ -175,7 +175,7 @@ impl Leadership {
         if harmless.is_some_and(|act| !act.only_tells()) {
             return Ok(self.harmless.clone());
         }
-        let restored = formation::restore(cx.world, self.record.as_ref())?;
+        let restored = formation::restore_with_facts(cx.world, cx.database, self.record.as_ref())?;
         let mut plan = restored.unwrap_or_else(|| formation::found_with(cx.world, cx.database.traits, &cx.setup.mint));
         if plan.act.is_none() {
             plan.act = harmless.cloned();
