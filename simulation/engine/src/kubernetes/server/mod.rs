@@ -5,6 +5,7 @@
 //! sends no token over plain HTTP, but keeps the path of its server. This server is for one machine and one test.
 
 mod kubeconfig;
+mod proxy;
 mod stream;
 
 use std::convert::Infallible;
@@ -289,7 +290,10 @@ async fn answer(shared: Arc<Shared>, incoming: hyper::Request<Incoming>) -> Resu
     };
     let verdict = lock(&shared.api).faults_mut().verdict(&request);
     match verdict {
-        Verdict::Answer => Ok(execute(&shared, request)),
+        Verdict::Answer => match proxy::Target::of(&request) {
+            Some(target) => Ok(target.forward(&shared.api).await.unwrap_or_else(|error| refusal(&error))),
+            None => Ok(execute(&shared, request)),
+        },
         Verdict::Refuse => Err(Away),
         Verdict::TimeOut | Verdict::Fate(Fate::LoseRequest, _) => never().await,
         Verdict::Fate(Fate::LoseReply, _) => {
