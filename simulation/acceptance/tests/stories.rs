@@ -18,6 +18,8 @@
 
 #[path = "stories/backup/mod.rs"]
 mod backup;
+#[path = "stories/datacenters.rs"]
+mod datacenters;
 #[path = "stories/etcd.rs"]
 mod etcd;
 #[path = "stories/mongodb.rs"]
@@ -312,8 +314,9 @@ async fn run() -> ExitCode {
     let mut summary = Summary::default();
     for (name, text) in &selectors {
         let mut lines = all_lines().filter(|line| line.is_named(name));
-        if lines.all(|line| runner::select(line.stories, &[text]).is_empty()) {
-            let names: Vec<&str> = all_lines().map(|line| line.name).collect();
+        let is_unknown = lines.all(|line| runner::select(line.stories, &[text]).is_empty());
+        if is_unknown && !datacenters::has_scenario(name, text) {
+            let names: Vec<&str> = all_lines().map(|line| line.name).chain(datacenters::names()).collect();
             summary.failed.push(format!("PILOT_STORIES: no scenario matches {name}::{text}; the lines are {names:?}"));
             return summary.finish(begun.elapsed());
         }
@@ -326,8 +329,7 @@ async fn run() -> ExitCode {
         let name = line.name;
         if stories.is_empty() {
             if asked.is_none() {
-                let why = format!("too slow to run by default (PILOT_STORIES={name} shows them)");
-                summary::skipped(line.stories.len(), &format!("sandbox scenarios, {name}"), &why);
+                note_too_slow(name, line.stories.len());
             }
         } else if name == "cassandra-backup" && simulation::sandbox::s3::S3Server::find().is_none() {
             summary::skipped(
@@ -344,7 +346,19 @@ async fn run() -> ExitCode {
             summary.blocked += stories.len();
         }
     }
+    datacenters::run(&selectors, asked.is_none(), &mut summary).await;
     summary.finish(begun.elapsed())
+}
+
+fn note_too_slow(line: &str, scenarios: usize) {
+    let why = format!("too slow to run by default (PILOT_STORIES={line} shows them)");
+    summary::skipped(scenarios, &format!("sandbox scenarios, {line}"), &why);
+}
+
+fn keep_if_wanted(folder: tempfile::TempDir, passed: bool) {
+    if !passed || std::env::var_os("PILOT_E2E_KEEP").is_some() {
+        println!("the logs and data are kept in {}", folder.keep().display());
+    }
 }
 
 fn all_lines() -> impl Iterator<Item = &'static Line> {
@@ -386,9 +400,7 @@ impl Line {
         let passed = runner::run(self.name, &mut stage, stories, summary).await;
         println!("\n{}", stage.evidence.render());
         stage.sandbox.shutdown().await;
-        if !passed || std::env::var_os("PILOT_E2E_KEEP").is_some() {
-            println!("the logs and data are kept in {}", folder.keep().display());
-        }
+        keep_if_wanted(folder, passed);
         Ok(())
     }
 }

@@ -238,6 +238,14 @@ pub(crate) const SUITES: &[Suite] = &[
         inputs: OTHERS,
         command: "cargo test --workspace --test backup_destinations -- --ignored",
     },
+    stories!("datacenters-migration", "real Cassandra: from plain processes to a piloted datacenter, with passwords"),
+    stories!("datacenters-migration-4", "the same migration on Cassandra 4.1"),
+    stories!("datacenters-partition", "two piloted datacenters: a partition during the rebuild, and two scale-outs"),
+    stories!("datacenters-removal", "two piloted datacenters with passwords, of which one is removed"),
+    stories!("datacenters-restart", "a rolling restart without the other datacenter, and a repair across both"),
+    stories!("datacenters-replace", "a replacement while the other datacenter is unreachable"),
+    stories!("datacenters-backup", "backups of one datacenter, restored in the ring and into a new cluster"),
+    stories!("datacenters-adopt", "adopting one datacenter of a larger ring"),
     stories!("opensearch-backup", "real OpenSearch: snapshots, retention, restores in place and into a new cluster"),
     stories!(
         "elasticsearch-backup",
@@ -490,6 +498,7 @@ pub(crate) const SUITES: &[Suite] = &[
     kubernetes!("helm", ByName, "the Helm chart"),
     kubernetes!("pairs", ByName, "two concurrent operations, and two members lost at once"),
     kubernetes!("racks", ByName, "one StatefulSet per rack, and drift correction"),
+    kubernetes!("datacenters", ByName, "one Cassandra ring in two namespaces: join, rebuild and removal"),
     kubernetes!("power", ByName, "temporary and permanent power loss of nodes"),
 ];
 

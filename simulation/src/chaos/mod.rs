@@ -9,7 +9,7 @@ mod command;
 mod console;
 mod faults;
 mod history;
-mod partition;
+pub(crate) mod partition;
 mod read_back;
 mod report;
 mod run;

@@ -15,7 +15,7 @@ use std::process::{Child, Command, Stdio};
 
 /// Why the rules cannot be changed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum PartitionError {
+pub(crate) enum PartitionError {
     #[error("cannot run `nft` ({0}): install nftables")]
     Missing(io::Error),
     #[error("`nft` failed, perhaps because it needs root or CAP_NET_ADMIN: {0}")]
@@ -25,7 +25,7 @@ pub(super) enum PartitionError {
 }
 
 /// The nftables table of one sandbox. It is removed when this value is dropped or the process dies.
-pub(super) struct Firewall {
+pub(crate) struct Firewall {
     table: String,
     octet: u8,
     port: u16,
@@ -37,7 +37,7 @@ pub(super) struct Firewall {
 
 impl Firewall {
     /// Takes over the table for `127.OCTET.0.0/16`, and empties it if an earlier run left it behind.
-    pub(super) fn open(octet: u8, port: u16) -> Result<Self, PartitionError> {
+    pub(crate) fn open(octet: u8, port: u16) -> Result<Self, PartitionError> {
         let table = format!("ip pilotmesh_chaos_{octet}");
         nft(&format!("add table {table}\ndelete table {table}\n"))?;
         let janitor = Command::new("sh")
@@ -74,6 +74,18 @@ impl Firewall {
         }
         let commands: Vec<String> = rules.iter().map(|rule| format!("add rule {table} input {rule} drop\n")).collect();
         nft(&commands.concat())
+    }
+
+    /// Drops what the processes of this group send to the addresses of the sandbox with this octet.
+    ///
+    /// Unlike [`Self::isolate`], it lets the processes on one side keep connecting to each other.
+    pub(crate) fn block_group(&self, group: u32, octet: u8) -> Result<(), PartitionError> {
+        let table = &self.table;
+        nft(&format!(
+            "add table {table}\n\
+             add chain {table} output {{ type filter hook output priority 0; }}\n\
+             add rule {table} output ip daddr 127.{octet}.0.0/16 meta skgid {group} drop\n"
+        ))
     }
 
     /// Ends the partition, if there is one.

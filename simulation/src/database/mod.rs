@@ -3,7 +3,7 @@
 //! A family is a folder here, with an [`Entry`] for each product and an implementation of [`Server`] and [`Client`]. Code outside
 //! these folders uses those three, and never asks which database it has.
 
-pub(crate) mod cassandra;
+pub mod cassandra;
 pub mod etcd;
 pub(crate) mod model;
 pub mod mongodb;

@@ -7,11 +7,13 @@ use async_trait::async_trait;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
+use scylla::policies::host_filter::AllowListHostFilter;
 use scylla::statement::Consistency;
 use scylla::statement::prepared::PreparedStatement;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Rows are spread over so many partitions.
@@ -25,6 +27,46 @@ pub(super) fn connect<'a>(contacts: &'a [SocketAddr], settings: &'a WriterSettin
         let client: Box<dyn Client> = Box::new(CqlRows::connect(contacts, settings, limit).await?);
         Ok(client)
     })
+}
+
+/// Connects to a table that exists, at LOCAL_QUORUM. The contacts are nodes of one datacenter.
+pub(super) fn connect_locally<'a>(
+    contacts: &'a [SocketAddr],
+    settings: &'a WriterSettings,
+    limit: Duration,
+) -> Connecting<'a> {
+    Box::pin(async move {
+        let session = local_session(contacts, settings.role.as_ref(), limit).await?;
+        let insert = session.prepare(insert_statement(settings)).await?;
+        let client: Box<dyn Client> = Box::new(CqlRows::with_insert(session, insert, settings).await?);
+        Ok(client)
+    })
+}
+
+/// A session at LOCAL_QUORUM that connects to no other nodes than these, so that their datacenter is the local one.
+pub(super) async fn local_session(
+    contacts: &[SocketAddr],
+    role: Option<&(String, String)>,
+    request_timeout: Duration,
+) -> Result<Session, ClientError> {
+    let profile = ExecutionProfile::builder()
+        .consistency(Consistency::LocalQuorum)
+        .request_timeout(Some(request_timeout))
+        .build();
+    let mut builder = SessionBuilder::new()
+        .known_nodes_addr(contacts)
+        .host_filter(Arc::new(AllowListHostFilter::new(contacts)?))
+        .fetch_schema_metadata(false)
+        .disallow_shard_aware_port(true)
+        .default_execution_profile_handle(profile.into_handle());
+    if let Some((name, password)) = role {
+        builder = builder.user(name, password);
+    }
+    Ok(builder.build().await?)
+}
+
+fn insert_statement(settings: &WriterSettings) -> String {
+    format!("INSERT INTO {}.rows (part, number, payload) VALUES (?, ?, ?)", settings.keyspace)
 }
 
 /// A table of Cassandra's.
@@ -61,9 +103,8 @@ impl CqlRows {
             .build()
             .await
             .map_err(said)?;
-        let keyspace = &settings.keyspace;
-        let insert = format!("INSERT INTO {keyspace}.rows (part, number, payload) VALUES (?, ?, ?)");
-        let mut insert = match session.prepare(insert.as_str()).await {
+        let insert = insert_statement(settings);
+        let insert = match session.prepare(insert.as_str()).await {
             Ok(statement) => statement,
             // Not there yet. Asked for in this order, so that a reconnecting writer changes no schema.
             Err(_) => {
@@ -71,6 +112,15 @@ impl CqlRows {
                 session.prepare(insert).await.map_err(said)?
             }
         };
+        Self::with_insert(session, insert, settings).await
+    }
+
+    async fn with_insert(
+        session: Session,
+        mut insert: PreparedStatement,
+        settings: &WriterSettings,
+    ) -> Result<Self, String> {
+        let keyspace = &settings.keyspace;
         insert.set_is_idempotent(true);
         let mut select =
             session.prepare(format!("SELECT number FROM {keyspace}.rows WHERE part = ?")).await.map_err(said)?;
@@ -117,14 +167,19 @@ async fn make(session: &Session, settings: &WriterSettings) -> Result<(), String
              {{'class': 'NetworkTopologyStrategy', 'replication_factor': {}}}",
             settings.replication
         ),
-        format!(
-            "CREATE TABLE IF NOT EXISTS {keyspace}.rows (part int, number bigint, payload text, \
-             PRIMARY KEY (part, number))"
-        ),
+        create_table(keyspace),
     ] {
         session.query_unpaged(statement, &[]).await.map_err(said)?;
     }
     Ok(())
+}
+
+/// The statement that creates the table of numbered rows.
+pub(super) fn create_table(keyspace: &str) -> String {
+    format!(
+        "CREATE TABLE IF NOT EXISTS {keyspace}.rows (part int, number bigint, payload text, \
+         PRIMARY KEY (part, number))"
+    )
 }
 
 fn place(number: u64) -> Result<(i32, i64), String> {

@@ -3,6 +3,7 @@
 mod bench;
 mod chaos;
 mod client;
+pub mod datacenters;
 pub(crate) mod distribution;
 pub(crate) mod fuzz;
 pub(crate) mod scenario;
@@ -21,7 +22,7 @@ use distribution::{CassandraHome, ensure_cassandra};
 use scylla::client::session_builder::SessionBuilder;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
@@ -71,21 +72,10 @@ impl Server for CassandraHome {
         let options = pod.options;
         let tagged = options.images.iter().find(|other| pod.image == format!("{}:{}", ENTRY.name, other.version));
         let home = tagged.unwrap_or(self);
-        let run = Run::Jars {
-            java: home.java.clone(),
-            lib: home.lib.clone(),
-            jamm: home.jamm.clone(),
-            tool_archive: home.tool_archive.clone(),
-            server_archive: None,
-        };
         let existing_secret = |user| Some(secret(&options.layout, user)).filter(|secret| secret.exists());
-        let mut settings = Settings::new(run, pod.data.clone(), pod.config.clone());
-        settings.ports = Ports { jmx: jmx_port(pod.address), ..Ports::default() };
-        settings.heap = Some("256M".to_owned());
-        settings.frugal = true;
+        let mut settings = small_settings(home, pod.address, pod.data.clone(), pod.config.clone());
         settings.credentials = existing_secret(PILOT_USER);
         settings.superuser = existing_secret(ADMIN_USER);
-        settings.jvm_options.clone_from(&home.jvm_options);
         settings.overrides = pod.overrides.map(str::to_owned);
         settings.timing = if options.stock_timing { Timing::Stock } else { Timing::Short };
         if let Some(limit) = options.streaming {
@@ -127,6 +117,23 @@ impl Server for CassandraHome {
     fn cleanup_name(&self) -> &'static str {
         "nodetool cleanup"
     }
+}
+
+/// The settings of a server with a small heap, which shares this machine with others.
+fn small_settings(home: &CassandraHome, address: IpAddr, data: PathBuf, config: PathBuf) -> Settings {
+    let run = Run::Jars {
+        java: home.java.clone(),
+        lib: home.lib.clone(),
+        jamm: home.jamm.clone(),
+        tool_archive: home.tool_archive.clone(),
+        server_archive: None,
+    };
+    let mut settings = Settings::new(run, data, config);
+    settings.ports = Ports { jmx: jmx_port(address), ..Ports::default() };
+    settings.heap = Some("256M".to_owned());
+    settings.frugal = true;
+    settings.jvm_options.clone_from(&home.jvm_options);
+    settings
 }
 
 /// JMX listens on 127.0.0.1 whatever the pod's address is, so each pod needs a port of its own.

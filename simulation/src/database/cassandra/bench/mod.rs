@@ -3,6 +3,7 @@
 mod backup;
 
 use super::ENTRY;
+use super::datacenters::rebuild_benchmark;
 use crate::bench::family::{Benchmark, Benchmarks, Selection};
 use crate::bench::figures::Figure;
 use crate::bench::mesh::{BenchError, Mesh};
@@ -31,10 +32,18 @@ struct Flags {
     /// The `medusa` program to compare `--backup` against (PyPI package `cassandra-medusa`).
     #[arg(long, display_order = 8, value_name = "PATH", requires = "backup")]
     medusa: Option<PathBuf>,
+    /// Measure the rebuild of a second datacenter with this much data instead, against `nodetool rebuild` on real Cassandra.
+    #[arg(long, display_order = 8, value_name = "MEGABYTES", value_parser = clap::value_parser!(u32).range(1..=20_000))]
+    #[arg(conflicts_with_all = ["pilots", "measure", "adopt", "serf", "search", "backup", "restore"])]
+    #[arg(conflicts_with_all = ["etcd", "mongodb", "mysql"])]
+    rebuild: Option<u32>,
 }
 
 fn select(matches: &ArgMatches) -> Result<Option<Selection>, clap::Error> {
     let flags = Flags::from_arg_matches(matches)?;
+    if let Some(megabytes) = flags.rebuild {
+        return Ok(Some(Selection { database: &ENTRY, benchmark: Some(Box::new(Rebuild { megabytes })) }));
+    }
     let benchmark: Option<Box<dyn Benchmark>> = match (flags.backup, flags.restore) {
         (Some(megabytes), _) => Some(Box::new(Backup { megabytes, medusa: flags.medusa })),
         (None, Some(case)) => Some(Box::new(Restore(case))),
@@ -71,5 +80,28 @@ impl Benchmark for Restore {
 
     async fn measure(&self, mesh: &Mesh, _: usize, _: Duration, figures: &mut Vec<Figure>) -> Result<(), BenchError> {
         self.0.measure(mesh, figures).await.map_err(|error| BenchError::Ended(error.to_string()))
+    }
+}
+
+struct Rebuild {
+    megabytes: u32,
+}
+
+#[async_trait(?Send)]
+impl Benchmark for Rebuild {
+    /// The source. The benchmark starts the datacenter that is rebuilt.
+    fn members(&self) -> usize {
+        1
+    }
+
+    async fn measure(
+        &self,
+        mesh: &Mesh,
+        repeat: usize,
+        _: Duration,
+        figures: &mut Vec<Figure>,
+    ) -> Result<(), BenchError> {
+        let measured = rebuild_benchmark::measure(mesh, self.megabytes, repeat, figures).await;
+        measured.map_err(|error| BenchError::Ended(error.to_string()))
     }
 }

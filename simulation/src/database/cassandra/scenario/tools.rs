@@ -17,6 +17,11 @@ pub(crate) fn nodetool_command(sandbox: &Sandbox, pod: &str) -> Result<Vec<Strin
     let uid = sandbox.pod(pod).ok_or_else(|| failed(format!("there is no pod {pod}")))?.uid;
     let file = sandbox.options().layout.driver_settings(&uid);
     let settings: Settings = serde_json::from_slice(&std::fs::read(file).map_err(failed)?).map_err(failed)?;
+    nodetool_for(settings)
+}
+
+/// The command that runs `nodetool` against the server with these settings.
+pub(crate) fn nodetool_for(settings: Settings) -> Result<Vec<String>, StoryError> {
     let mut status = Cassandra::new(settings).step(&LocalStep::Status).map_err(failed)?.argv;
     status.pop();
     Ok(status)
