@@ -2,6 +2,7 @@
 
 use super::cql::rows;
 use super::job::needs_repair;
+use super::job::topology::Topology;
 use super::settings::Settings;
 use super::wire::{Connection, CqlError};
 use super::{access, upgrade};
@@ -25,6 +26,7 @@ const AUTO_REPAIR: [&str; 2] = [
 ];
 const COMPACTIONS: &str = "SELECT pending_tasks FROM system_views.thread_pools WHERE name = 'CompactionExecutor'";
 const TABLES: &str = "SELECT keyspace_name, table_name, gc_grace_seconds, compaction FROM system_schema.tables";
+const KEYSPACES: &str = "SELECT keyspace_name, replication FROM system_schema.keyspaces";
 
 /// The readings of one database process.
 #[derive(Default)]
@@ -78,9 +80,13 @@ async fn query(settings: &Settings, address: SocketAddr) -> Result<(MaintenanceF
         queued_compactions: queued.map_or(0, |(tasks,)| tasks.unsigned_abs()),
     };
     type Row = (String, String, Option<i32>, Option<BTreeMap<String, String>>);
+    // No repair of this datacenter covers these, so they must count neither as repaired nor as overdue.
+    let topology = Topology::read(connection).await?;
+    let mut elsewhere = rows::<(String, BTreeMap<String, String>)>(connection, KEYSPACES).await?;
+    elsewhere.retain(|(_, replication)| topology.is_elsewhere(replication));
     let mut tables = BTreeMap::new();
     for (keyspace, table, grace, compaction) in rows::<Row>(connection, TABLES).await? {
-        if needs_repair(&keyspace) {
+        if needs_repair(&keyspace) && elsewhere.iter().all(|(name, _)| *name != keyspace) {
             let class = compaction.as_ref().and_then(|options| options.get("class"));
             let time_window = class.is_some_and(|class| class.ends_with("TimeWindowCompactionStrategy"));
             let facts = TableFacts::new(grace.unwrap_or(0).unsigned_abs(), time_window);

@@ -2,6 +2,7 @@
 
 use super::{DISK_USAGE, Server, words};
 use protocol::coverage::STAGING_PREFIX;
+use protocol::datacenter::is_lock_keyspace;
 use protocol::job::Piece;
 use std::time::Duration;
 
@@ -42,7 +43,7 @@ fn commands(piece: &Piece, keyspaces: &[&str]) -> Vec<Vec<String>> {
 }
 
 fn needs_cleanup(keyspace: &str) -> bool {
-    !LOCAL_KEYSPACES.contains(&keyspace) && !keyspace.starts_with(STAGING_PREFIX)
+    !LOCAL_KEYSPACES.contains(&keyspace) && !keyspace.starts_with(STAGING_PREFIX) && !is_lock_keyspace(keyspace)
 }
 
 fn pieces(tables: Vec<(String, String, Option<i64>)>) -> Vec<Piece> {
@@ -104,7 +105,7 @@ mod tests {
         };
         assert_eq!(run(&["system", "shop"]), ["flush", "cleanup -j 1 -- shop orders", "cleanup -j 1"]);
         assert_eq!(
-            run(&["system", "pilotmesh_restore_1", "shop"]),
+            run(&["system", "pilotmesh_restore_1", "pilotmesh_lock_1", "shop"]),
             ["flush -- shop", "cleanup -j 1 -- shop orders", "cleanup -j 1 -- shop"]
         );
     }

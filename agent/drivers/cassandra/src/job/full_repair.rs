@@ -1,8 +1,12 @@
 //! A full repair of this member's primary token ranges, in segments. The primary ranges of all members cover the ring once.
 //!
 //! It is never incremental, so no SSTable is anticompacted, and never forced, so it fails if a replica is down.
+//!
+//! With other datacenters, a primary replica may be foreign. A member then repairs the ranges whose first local replica it is.
 
+use super::ranges::{REPAIR_RANGES, RangeRepair, share};
 use super::repair::{TokenRange, describe_ring};
+use super::segments::Segment;
 use super::{DISK_USAGE, QUERY_TIMEOUT, Server, needs_repair, output, words};
 use crate::tools;
 use protocol::id::OperationId;
@@ -36,8 +40,8 @@ impl Timeouts {
 }
 
 pub(super) async fn plan(server: Server<'_>, job: &Job, timeouts: &Timeouts) -> Result<Vec<Piece>, String> {
-    let (own,): (IpAddr,) =
-        server.query("SELECT broadcast_address FROM system.local").await?.pop().ok_or("system.local is empty")?;
+    let topology = server.topology().await?;
+    let is_shared = topology.has_others();
     let selected = select(job.repair.scope.as_deref(), server.query(DISK_USAGE).await?);
     let total: u64 = selected.values().map(|selection| selection.mebibytes).sum();
     let segment = u64::from(job.repair.segment_mebibytes).max(total / MAX_SEGMENTS).max(1);
@@ -46,17 +50,27 @@ pub(super) async fn plan(server: Server<'_>, job: &Job, timeouts: &Timeouts) -> 
     let (mut rings, mut pieces) = (BTreeMap::new(), Vec::new());
     for (keyspace, replication) in keyspaces {
         let Some(Selection { tables, mebibytes: size }) = selected.get(&keyspace) else { continue };
+        if topology.is_elsewhere(&replication) {
+            continue;
+        }
         let target = Target { keyspace: &keyspace, tables };
         let halvings = timeouts.of(job, &keyspace);
-        if *size <= segment && halvings == 0 {
+        if *size <= segment && halvings == 0 && !is_shared {
             pieces.push(target.whole());
             continue;
         }
         let ranges = match rings.entry(replication) {
             Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(unknown) if is_shared => unknown.insert(server.local_ring(&topology, &keyspace).await?),
             Entry::Vacant(unknown) => unknown.insert(describe_ring(server, &keyspace).await?),
         };
-        pieces.extend(target.segments(own, ranges, size.div_ceil(segment), halvings));
+        let wanted = size.div_ceil(segment);
+        if is_shared {
+            let segments = share(&topology, ranges, wanted, halvings)?;
+            pieces.extend(segments.iter().map(|part| target.across_datacenters(part)));
+        } else {
+            pieces.extend(target.segments(topology.own, ranges, wanted, halvings));
+        }
     }
     Ok(pieces)
 }
@@ -94,7 +108,11 @@ pub(super) async fn run(server: Server<'_>, job: &Job, piece: &Piece, timeouts: 
     let keyspace = piece.key.split('/').next().unwrap_or_default();
     // Each table adds a fixed time that smaller segments do not save.
     let within = job.repair.segment_timeout.saturating_mul(1 + timeouts.of(job, keyspace));
-    let program = tools::nodetool(server.settings, &piece.arguments.iter().map(String::as_str).collect::<Vec<_>>());
+    let program = if piece.arguments.first().is_some_and(|first| first == REPAIR_RANGES) {
+        server.java(piece.arguments.clone())?
+    } else {
+        tools::nodetool(server.settings, &piece.arguments.iter().map(String::as_str).collect::<Vec<_>>())
+    };
     let outcome = server.context.tools.run(&program, within).await.map_err(|error| error.to_string())?;
     if outcome.timed_out {
         timeouts.count(job, keyspace);
@@ -143,6 +161,18 @@ impl Target<'_> {
         pieces.collect()
     }
 
+    /// Its key sorts before those of a single datacenter, so a keyspace starts over if the last other datacenter leaves. If one
+    /// joins, the coordinator starts the whole run over.
+    fn across_datacenters(&self, segment: &Segment) -> Piece {
+        let Self { keyspace, tables } = *self;
+        let Segment { key, start, end, ranges } = segment;
+        Piece {
+            key: format!("{keyspace}/!{key}"),
+            description: format!("keyspace {keyspace}, {} ranges in ({start}, {end}], all datacenters", ranges.len()),
+            arguments: RangeRepair { keyspace, tables, hosts: "", paxos: true }.call(ranges),
+        }
+    }
+
     fn piece(&self, key: &str, ranges: &str, options: &[&str]) -> Piece {
         let Self { keyspace, tables } = self;
         let arguments = [&["repair", "--full", "--ignore-unreplicated-keyspaces"], options, &["--", keyspace]];
@@ -180,11 +210,7 @@ mod tests {
     }
 
     fn range(start: i64, end: i64, replicas: &[u8]) -> TokenRange {
-        TokenRange {
-            start: start.to_string(),
-            end: end.to_string(),
-            replicas: replicas.iter().copied().map(member).collect(),
-        }
+        TokenRange::example(start, end, replicas)
     }
 
     fn tokens(pieces: &[Piece]) -> Vec<String> {
@@ -214,6 +240,14 @@ mod tests {
         assert_eq!(tokens(&SHOP.segments(member(1), &ring, 3, 0)), ["0 100"]);
         assert_eq!(tokens(&SHOP.segments(member(1), &ring, 9, 0)), ["0 33", "33 66", "66 100"]);
         assert_eq!(tokens(&SHOP.segments(member(1), &ring, 0, 1)), ["0 50", "50 100"]);
+    }
+
+    #[test]
+    fn piece_across_datacenters_names_no_hosts_and_sorts_before_local_ones() {
+        let segment = Segment { key: "9".into(), start: "0".into(), end: "9".into(), ranges: words(["0:4", "7:9"]) };
+        let piece = SHOP.across_datacenters(&segment);
+        assert_eq!(piece.arguments, ["repair-ranges", "shop", "", "", "true", "0:4,7:9"]);
+        assert!(piece.key < SHOP.segments(member(1), &[range(-5, 0, &[1, 2])], 1, 0)[0].key);
     }
 
     #[test]

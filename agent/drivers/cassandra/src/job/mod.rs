@@ -4,22 +4,27 @@
 
 mod cleanup;
 mod full_repair;
+pub(crate) mod ranges;
 mod repair;
+mod segments;
 mod sstables;
+pub(crate) mod topology;
 
 pub(super) use full_repair::Timeouts;
 
 use super::settings::Settings;
-use super::wire::Connection;
+use super::wire::{Connection, CqlError};
 use super::{Cassandra, access, cql, tools};
 use driver_core::{BoxFuture, JobContext, JobDriver};
 use protocol::coverage::STAGING_PREFIX;
+use protocol::datacenter::is_lock_keyspace;
 use protocol::job::{Job, JobKind, Piece};
 use protocol::launcher::{Program, ToolOutcome};
 use scylla_cql::deserialize::row::DeserializeRow;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::timeout;
+use topology::Topology;
 
 /// The time allowed for a CQL query or a short `nodetool` command.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -30,28 +35,31 @@ const DISK_USAGE: &str = "SELECT keyspace_name, table_name, mebibytes FROM syste
 
 /// Whether repair jobs cover this keyspace.
 pub(super) fn needs_repair(keyspace: &str) -> bool {
-    !SKIPPED_KEYSPACES.contains(&keyspace) && !keyspace.starts_with(STAGING_PREFIX)
+    !SKIPPED_KEYSPACES.contains(&keyspace) && !keyspace.starts_with(STAGING_PREFIX) && !is_lock_keyspace(keyspace)
 }
 
 /// This pod's Cassandra.
 #[derive(Clone, Copy)]
-struct Server<'a> {
-    settings: &'a Settings,
-    context: JobContext<'a>,
+pub(super) struct Server<'a> {
+    pub(super) settings: &'a Settings,
+    pub(super) context: JobContext<'a>,
 }
 
 impl Server<'_> {
+    async fn connect(&self) -> Result<Connection, CqlError> {
+        let address = SocketAddr::new(self.context.address, self.settings.ports.native);
+        Connection::open(address, access(self.settings, true)).await
+    }
+
     async fn query<R>(&self, statement: &str) -> Result<Vec<R>, String>
     where
         R: for<'f, 'm> DeserializeRow<'f, 'm>,
     {
-        let address = SocketAddr::new(self.context.address, self.settings.ports.native);
-        let query =
-            async { cql::rows(&mut Connection::open(address, access(self.settings, true)).await?, statement).await };
-        match timeout(QUERY_TIMEOUT, query).await {
-            Ok(rows) => rows.map_err(|error| error.to_string()),
-            Err(_) => Err(format!("Cassandra did not answer `{statement}` within {} s", QUERY_TIMEOUT.as_secs())),
-        }
+        limited(statement, async { cql::rows(&mut self.connect().await?, statement).await }).await
+    }
+
+    async fn topology(&self) -> Result<Topology, String> {
+        limited("SELECT ... FROM system.peers_v2", async { Topology::read(&mut self.connect().await?).await }).await
     }
 
     /// Whether a compaction of this kind is running.
@@ -69,6 +77,13 @@ impl Server<'_> {
     async fn run(&self, command: &str, program: &Program, within: Duration) -> Result<String, String> {
         let outcome = self.context.tools.run(program, within).await.map_err(|error| error.to_string())?;
         output(outcome).map_err(|why| format!("nodetool {command}: {why}"))
+    }
+}
+
+async fn limited<T>(statement: &str, query: impl Future<Output = Result<T, CqlError>>) -> Result<T, String> {
+    match timeout(QUERY_TIMEOUT, query).await {
+        Ok(rows) => rows.map_err(|error| error.to_string()),
+        Err(_) => Err(format!("Cassandra did not answer `{statement}` within {} s", QUERY_TIMEOUT.as_secs())),
     }
 }
 

@@ -2,7 +2,12 @@
 //!
 //! Each range is repaired once, by the surviving replica with the lowest host ID. The survivors are named with `-hosts`, so the
 //! repair fails if one of them is down. With `--force` it would skip that replica and succeed.
+//!
+//! Other datacenters take no part, because the replacement streams from local replicas and they may be unreachable.
 
+use super::ranges::{RangeRepair, host_list};
+use super::segments::{MOST_RANGES, Tokens};
+use super::topology::Topology;
 use super::{QUERY_TIMEOUT, Server, needs_repair, words};
 use crate::tools;
 use protocol::id::DatabaseIdentity;
@@ -15,7 +20,7 @@ use std::time::Duration;
 /// The time allowed for one range. A repair session that has run for longer counts as hung and is not waited for.
 pub(super) const PIECE_TIMEOUT: Duration = Duration::from_secs(12 * 3_600);
 /// Ranges read by one command. The launcher returns at most 64 kB of a tool's output.
-const RANGES_PER_PAGE: usize = 200;
+pub(super) const RANGES_PER_PAGE: usize = 200;
 
 /// Prints the number of ranges, then one page of `start end address, address, …`. Arguments: keyspace, lines, nodetool.
 const DESCRIBE_RING: &str = r#"
@@ -30,10 +35,19 @@ printf '%s\n' "$ring" |
 
 /// A token range and its replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct TokenRange {
+pub(crate) struct TokenRange {
     pub(super) start: String,
     pub(super) end: String,
     pub(super) replicas: Vec<IpAddr>,
+}
+
+#[cfg(test)]
+impl TokenRange {
+    /// A range whose replicas have these last bytes in their addresses.
+    pub(super) fn example(start: i64, end: i64, replicas: &[u8]) -> Self {
+        let replicas = replicas.iter().map(|number| IpAddr::from([10, 0, 0, *number])).collect();
+        Self { start: start.to_string(), end: end.to_string(), replicas }
+    }
 }
 
 /// The members of the ring, as this one knows them.
@@ -50,20 +64,33 @@ pub(super) async fn plan(server: Server<'_>, lost: &[DatabaseIdentity]) -> Resul
     let own = local.first().ok_or("system.local is empty")?.0;
     let host_ids = peers.into_iter().chain(local).filter_map(|(address, id)| Some((address, id?))).collect();
     let ring = Ring { own, host_ids, lost };
+    let topology = server.topology().await?;
 
     let keyspaces: Vec<(String, BTreeMap<String, String>)> =
         server.query("SELECT keyspace_name, replication FROM system_schema.keyspaces").await?;
     let mut by_replication = BTreeMap::new();
     let mut pieces = Vec::new();
     for (keyspace, replication) in keyspaces.into_iter().filter(|(name, _)| needs_repair(name)) {
+        if topology.is_elsewhere(&replication) {
+            continue;
+        }
         // Keyspaces with the same replication have the same ranges.
         let ranges = match by_replication.entry(replication) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(unknown) => unknown.insert(describe_ring(server, &keyspace).await?),
+            Entry::Vacant(unknown) => unknown.insert(local_ranges(server, &topology, &keyspace).await?),
         };
         pieces.extend(ring.pieces(&keyspace, ranges)?);
     }
     Ok(pieces)
+}
+
+/// The ranges and replicas that a keyspace would have without other datacenters. So a piece has the same key with and without them.
+async fn local_ranges(server: Server<'_>, topology: &Topology, keyspace: &str) -> Result<Vec<TokenRange>, String> {
+    if !topology.has_others() {
+        return describe_ring(server, keyspace).await;
+    }
+    let merged = server.local_ring(topology, keyspace).await?;
+    Tokens::of(topology).and_then(|tokens| tokens.cut_at_local_tokens(&merged)).map_err(|error| error.to_string())
 }
 
 pub(super) async fn is_running(server: Server<'_>, hung_after: Duration) -> Result<bool, String> {
@@ -74,7 +101,25 @@ pub(super) async fn is_running(server: Server<'_>, hung_after: Duration) -> Resu
 }
 
 pub(super) async fn run(server: Server<'_>, piece: &Piece) -> Result<(), String> {
-    server.nodetool(&piece.arguments, PIECE_TIMEOUT).await.map(drop)
+    let topology = server.topology().await?;
+    if !topology.has_others() {
+        return server.nodetool(&piece.arguments, PIECE_TIMEOUT).await.map(drop);
+    }
+    for call in calls(&topology, piece)? {
+        server.call(call, PIECE_TIMEOUT).await?;
+    }
+    Ok(())
+}
+
+/// The calls that do what a piece's `nodetool` command would, if foreign tokens did not divide its range.
+fn calls(topology: &Topology, piece: &Piece) -> Result<Vec<Vec<String>>, String> {
+    let [_, _, _, start, _, end, _, hosts, _, keyspace] = piece.arguments.as_slice() else {
+        return Err(format!("piece {} is not a repair of one range", piece.key));
+    };
+    let ranges = Tokens::of(topology).and_then(|tokens| tokens.cut_at_all_tokens(start, end));
+    let ranges = ranges.map_err(|error| error.to_string())?;
+    let repair = RangeRepair { keyspace, tables: &[], hosts, paxos: true };
+    Ok(ranges.chunks(MOST_RANGES).map(|ranges| repair.call(ranges)).collect())
 }
 
 impl Ring<'_> {
@@ -90,7 +135,7 @@ impl Ring<'_> {
             // A single survivor has no replica to compare with.
             if is_affected && survivors.len() > 1 && survivors.first() == Some(&self.own) {
                 let TokenRange { start, end, .. } = range;
-                let hosts = survivors.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(",");
+                let hosts = host_list(survivors.iter().copied());
                 pieces.push(Piece {
                     key: format!("{keyspace}/{start}"),
                     description: format!("keyspace {keyspace}, range ({start}, {end}]"),
@@ -117,14 +162,25 @@ impl Ring<'_> {
 
 /// All ranges of a keyspace, as Cassandra places them.
 pub(super) async fn describe_ring(server: Server<'_>, keyspace: &str) -> Result<Vec<TokenRange>, String> {
-    let mut ranges = Vec::new();
-    loop {
-        let lines = format!("{},{}", ranges.len() + 1, ranges.len() + RANGES_PER_PAGE);
+    let page = |skipped: usize| async move {
+        let lines = format!("{},{}", skipped + 1, skipped + RANGES_PER_PAGE);
         let mut argv = words(["sh", "-c", DESCRIBE_RING, "describe-ring", keyspace, &lines]);
         argv.extend(tools::command(server.settings));
-        let output = server.run("describering", &tools::program(argv), QUERY_TIMEOUT).await?;
+        server.run("describering", &tools::program(argv), QUERY_TIMEOUT).await
+    };
+    read_pages(keyspace, page).await
+}
+
+/// All ranges, from a tool that prints one page after skipping a number of them.
+pub(super) async fn read_pages<F>(keyspace: &str, print: impl Fn(usize) -> F) -> Result<Vec<TokenRange>, String>
+where
+    F: Future<Output = Result<String, String>>,
+{
+    let mut ranges = Vec::new();
+    loop {
+        let output = print(ranges.len()).await?;
         let (total, page) = parse_page(&output, ranges.len())
-            .ok_or_else(|| format!("nodetool describering {keyspace} printed a ring that the pilot cannot read"))?;
+            .ok_or_else(|| format!("Cassandra printed token ranges of {keyspace} that the pilot cannot read"))?;
         ranges.extend(page);
         if ranges.len() == total {
             return Ok(ranges);
@@ -180,6 +236,16 @@ mod tests {
     fn all_ranges_are_repaired_if_the_lost_member_was_removed() {
         let shares: Vec<usize> = (1..=4).map(|own| commands(own, "removed", &RANGES).expect("planned").len()).collect();
         assert_eq!(shares, [0, 0, 1, 3]);
+    }
+
+    #[test]
+    fn range_is_cut_at_foreign_tokens_and_repaired_among_local_survivors() {
+        let topology = Topology::example(&[(1, "new", &[20]), (2, "new", &[-10]), (9, "old", &[5, 40])]);
+        let host_ids = (1..=3).map(|n| (IpAddr::from([10, 0, 0, n]), format!("host-{n}"))).collect();
+        let ring = Ring { own: topology.own, host_ids, lost: &[DatabaseIdentity::new("host-3")] };
+        let pieces = ring.pieces("shop", &[TokenRange::example(-10, 20, &[1, 2, 3])]).expect("planned");
+        let expected = words(["repair-ranges", "shop", "", "10.0.0.1,10.0.0.2", "true", "-10:5,5:20"]);
+        assert_eq!(calls(&topology, &pieces[0]), Ok(vec![expected]));
     }
 
     #[test]

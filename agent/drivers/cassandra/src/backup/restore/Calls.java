@@ -1,16 +1,27 @@
+import java.net.InetAddress;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
 import javax.management.MBeanServerConnection;
+import javax.management.Notification;
+import javax.management.NotificationListener;
 import javax.management.ObjectName;
+import javax.management.remote.JMXConnectionNotification;
+import javax.management.remote.JMXConnector;
 import javax.management.remote.JMXConnectorFactory;
 import javax.management.remote.JMXServiceURL;
 
 /**
  * Makes many JMX calls on the local Cassandra from one JVM. `nodetool` makes one, and cannot stream SSTables.
  *
- * Arguments: the JMX port, then the calls that jmx.rs describes. It stops at the first failure.
+ * Arguments: the JMX port, then the calls that jmx.rs and job/ranges.rs describe. It stops at the first failure.
  * The pilot embeds the class file. To rebuild it: javac --release 8 -g:none Calls.java
  */
 public final class Calls {
@@ -18,13 +29,19 @@ public final class Calls {
     private static final int REJECTED = 3;
     private static final String STORAGE = "org.apache.cassandra.db:type=StorageService";
     private static final String SENT = "org.apache.cassandra.metrics:type=Streaming,name=TotalOutgoingBytes";
+    /** Ordinals of Cassandra's ProgressEventType. */
+    private static final int EVENT_ERROR = 2;
+    private static final int EVENT_SUCCESS = 4;
+    private static final int EVENT_COMPLETE = 5;
 
+    private static JMXConnector connector;
     private static MBeanServerConnection server;
 
     public static void main(String[] args) {
         try {
             JMXServiceURL url = new JMXServiceURL("service:jmx:rmi:///jndi/rmi://127.0.0.1:" + args[0] + "/jmxrmi");
-            server = JMXConnectorFactory.connect(url).getMBeanServerConnection();
+            connector = JMXConnectorFactory.connect(url);
+            server = connector.getMBeanServerConnection();
             int at = 1;
             while (at < args.length) {
                 if (args[at].equals("import")) {
@@ -36,6 +53,12 @@ public final class Calls {
                 } else if (args[at].equals("snapshot")) {
                     snapshot(args[at + 1], args[at + 2]);
                     at += 3;
+                } else if (args[at].equals("local-ring")) {
+                    printLocalRing(args[at + 1], args[at + 2], Integer.parseInt(args[at + 3]), Integer.parseInt(args[at + 4]));
+                    at += 5;
+                } else if (args[at].equals("repair-ranges")) {
+                    repairRanges(args[at + 1], args[at + 2], args[at + 3], args[at + 4], args[at + 5]);
+                    at += 6;
                 } else {
                     fail(1, "unknown call " + args[at]);
                 }
@@ -74,6 +97,99 @@ public final class Calls {
         Object[] values = {tag, new HashMap<String, String>(), new String[] {keyspace}};
         String[] types = {"java.lang.String", "java.util.Map", String[].class.getName()};
         server.invoke(new ObjectName(STORAGE), "takeSnapshot", values, types);
+    }
+
+    /**
+     * Prints the number of ranges, then one page of `start end address ...` without the foreign addresses. Adjacent ranges with
+     * the same addresses are merged, so the output does not grow with other datacenters. A range with one replica has no address.
+     */
+    @SuppressWarnings("unchecked")
+    private static void printLocalRing(String keyspace, String foreignList, int skipped, int most) throws Exception {
+        Set<InetAddress> foreign = new HashSet<>();
+        for (String address : foreignList.split(",")) {
+            foreign.add(InetAddress.getByName(address));
+        }
+        Object ring = server.invoke(new ObjectName(STORAGE), "getRangeToEndpointMap", new Object[] {keyspace}, new String[] {"java.lang.String"});
+        Map<String, String> endOf = new HashMap<>();
+        Map<String, String> replicasFrom = new HashMap<>();
+        for (Map.Entry<List<String>, List<String>> range : ((Map<List<String>, List<String>>) ring).entrySet()) {
+            StringBuilder replicas = new StringBuilder();
+            for (String replica : range.getValue()) {
+                String address = replica.split("%")[0];
+                if (range.getValue().size() > 1 && !foreign.contains(InetAddress.getByName(address))) {
+                    replicas.append(' ').append(address);
+                }
+            }
+            endOf.put(range.getKey().get(0), range.getKey().get(1));
+            replicasFrom.put(range.getKey().get(0), replicas.toString());
+        }
+        Set<String> borders = new HashSet<>();
+        for (Map.Entry<String, String> range : endOf.entrySet()) {
+            if (!replicasFrom.get(range.getKey()).equals(replicasFrom.get(range.getValue()))) {
+                borders.add(range.getValue());
+            }
+        }
+        if (borders.isEmpty()) {
+            borders.add(Collections.min(endOf.keySet()));
+        }
+        List<String> starts = new ArrayList<>(borders);
+        Collections.sort(starts);
+        System.out.println(starts.size());
+        for (String start : starts.subList(skipped, Math.min(skipped + most, starts.size()))) {
+            String end = endOf.get(start);
+            while (!borders.contains(end)) {
+                end = endOf.get(end);
+            }
+            System.out.println(start + " " + end + replicasFrom.get(start));
+        }
+    }
+
+    /** A full repair of many ranges. It fails if a replica is down, or if this node is no replica of a range. */
+    private static void repairRanges(String keyspace, String tables, String hosts, String paxos, String ranges) throws Exception {
+        Map<String, String> options = new HashMap<>();
+        options.put("parallelism", "parallel");
+        options.put("incremental", "false");
+        options.put("columnFamilies", tables);
+        options.put("hosts", hosts);
+        options.put("repairPaxos", paxos);
+        options.put("ranges", ranges);
+        // getParentRepairStatus returns a Guava list, which this JVM cannot read.
+        BlockingQueue<Notification> events = new LinkedBlockingQueue<>();
+        NotificationListener listener = (event, unused) -> events.add(event);
+        ObjectName storage = new ObjectName(STORAGE);
+        connector.addConnectionNotificationListener(listener, null, null);
+        server.addNotificationListener(storage, listener, null, null);
+        String[] types = {"java.lang.String", "java.util.Map"};
+        Object command = server.invoke(storage, "repairAsync", new Object[] {keyspace, options}, types);
+        if (command.equals(0)) {
+            fail(1, "keyspace " + keyspace + " has fewer than two replicas now");
+        }
+        awaitRepair(events, "repair:" + command);
+    }
+
+    /** Returns only after the event that reports success. */
+    private static void awaitRepair(BlockingQueue<Notification> events, String tag) throws Exception {
+        String problem = "the repair failed";
+        while (true) {
+            Notification event = events.poll(1, TimeUnit.SECONDS);
+            if (event == null) {
+                // This throws if Cassandra has stopped.
+                server.getMBeanCount();
+            } else if (event instanceof JMXConnectionNotification) {
+                fail(1, "the result of the repair is unknown: " + event.getType());
+            } else if (tag.equals(event.getSource())) {
+                Object type = ((Map<?, ?>) event.getUserData()).get("type");
+                if (type.equals(EVENT_SUCCESS)) {
+                    return;
+                } else if (type.equals(EVENT_ERROR)) {
+                    fail(1, String.valueOf(event.getMessage()));
+                } else if (type.equals(EVENT_COMPLETE)) {
+                    fail(1, problem);
+                } else if (String.valueOf(event.getMessage()).contains("failed")) {
+                    problem = event.getMessage();
+                }
+            }
+        }
     }
 
     private static void fail(int code, String message) {

@@ -2,14 +2,13 @@
 
 use crate::backup::Task;
 use crate::backup::session::TOOL_TIMEOUT;
-use crate::settings::{Run, text};
-use crate::{job, tools};
+use crate::settings::text;
+use crate::{calls, job};
 use driver_core::backup::{Result, io_failure};
-use driver_core::volume::ORDINARY;
 use protocol::backup::Failure;
 use std::path::PathBuf;
 
-const CLASS: &[u8] = include_bytes!("Calls.class");
+const HEAP_MEBIBYTES: u32 = 32;
 /// The class's exit code if Cassandra rejects files.
 const REJECTED: i32 = 3;
 /// The most calls in one command line.
@@ -50,20 +49,10 @@ impl Call<'_> {
 pub(super) async fn run(task: &Task<'_>, calls: &[Call<'_>]) -> Result<()> {
     let settings = task.server.settings;
     let folder = task.workspace.0.join("java");
-    let failed = &io_failure("write to", &folder);
-    task.workspace.volume().create_directories(&folder).map_err(failed)?;
-    task.workspace.volume().replace(&folder.join("Calls.class"), CLASS, ORDINARY).map_err(failed)?;
-    for calls in calls.chunks(MOST_CALLS) {
-        let mut argv = match &settings.run {
-            Run::Jars { java, .. } => vec![text(java)],
-            Run::Image { .. } | Run::EntryPoint => {
-                ["sh", "-c", r#"exec "${JAVA_HOME:+$JAVA_HOME/bin/}java" "$@""#, "java"].map(str::to_owned).to_vec()
-            }
-        };
-        argv.extend(["-Xmx32M", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp"].map(str::to_owned));
-        argv.extend([text(&folder), "Calls".to_owned(), settings.ports.jmx.to_string()]);
-        argv.extend(calls.iter().flat_map(Call::arguments));
-        let program = tools::program(argv);
+    calls::install(task.workspace.volume(), &folder).map_err(io_failure("write to", &folder))?;
+    for chunk in calls.chunks(MOST_CALLS) {
+        let arguments = chunk.iter().flat_map(Call::arguments).collect();
+        let program = calls::program(settings, &folder, HEAP_MEBIBYTES, arguments);
         let outcome = task.server.context.tools.run(&program, TOOL_TIMEOUT).await.map_err(Failure::transient)?;
         // A Cassandra that is shutting down rejects every import.
         let permanent = outcome.code == Some(REJECTED) && task.server.session().await.is_ok();
@@ -89,6 +78,6 @@ mod tests {
         let mut javac = Command::new("javac");
         javac.args(["--release", "8", "-g:none", "Calls.java"]).current_dir(&folder);
         assert!(javac.status().expect("javac runs").success());
-        assert!(fs::read(folder.path().join("Calls.class")).expect("the class") == CLASS, "rebuild Calls.class");
+        assert!(fs::read(folder.path().join("Calls.class")).expect("the class") == calls::CLASS, "rebuild Calls.class");
     }
 }
