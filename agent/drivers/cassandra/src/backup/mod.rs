@@ -3,6 +3,7 @@
 //! No database is stopped and no system table is copied, so members keep their host IDs and the pilots their passwords.
 
 mod cql;
+mod datacenters;
 mod restore;
 mod roles;
 mod schema;

@@ -30,10 +30,20 @@ pub(super) async fn read(server: Server<'_>) -> Result<Rows> {
     let mut session = server.admin_session().await?;
     let present: Vec<(String,)> =
         session.rows("SELECT table_name FROM system_schema.tables WHERE keyspace_name = 'system_auth'").await?;
+    let mut consistency = Consistency::Quorum;
     for table in ROLE_TABLES.into_iter().chain([PERMISSIONS, PERMISSIONS_INDEX]) {
         if present.iter().any(|(name,)| name == table) {
             let statement = format!("SELECT JSON * FROM system_auth.{table}");
-            let found = session.rows_at::<(String,)>(Consistency::Quorum, &statement).await?;
+            let mut found = session.rows_at::<(String,)>(consistency, &statement).await;
+            // Another datacenter may be unreachable. Logins make do with a local quorum too.
+            if found.is_err() && consistency == Consistency::Quorum {
+                session = server.admin_session().await?;
+                if session.topology().await?.has_others() {
+                    consistency = Consistency::LocalQuorum;
+                    found = session.rows_at(consistency, &statement).await;
+                }
+            }
+            let found = found?;
             rows.insert(table.to_owned(), found.into_iter().map(|(row,)| row).collect());
         }
     }

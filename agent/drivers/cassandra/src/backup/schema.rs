@@ -6,6 +6,7 @@ use crate::roles::{literal, name as quoted};
 use driver_core::backup::Result;
 use driver_core::backup::format::{Schema, SchemaObject, Table};
 use protocol::backup::Failure;
+use protocol::datacenter::is_lock_keyspace;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -34,7 +35,7 @@ async fn read_keyspaces(session: &mut Session, is_wanted: fn(&str) -> bool) -> R
         let table = table.map(|table| format!("{keyspace}.{table}"));
         schema.objects.push(SchemaObject { keyspace, kind, name, table, cql });
     }
-    schema.objects.retain(|object| is_wanted(&object.keyspace));
+    schema.objects.retain(|object| is_wanted(&object.keyspace) && !is_lock_keyspace(&object.keyspace));
     schema.replication =
         session.rows("SELECT keyspace_name, replication FROM system_schema.keyspaces").await?.into_iter().collect();
     schema.replication.retain(|keyspace, _| schema.objects.iter().any(|object| object.keyspace == *keyspace));
@@ -141,14 +142,22 @@ pub(super) fn not_created(object: &SchemaObject, error: Failure) -> Failure {
 pub(super) async fn await_agreement(task: &Task<'_>, session: &mut Session) -> Result<()> {
     const PEERS: &str = "SELECT CAST(host_id AS text), CAST(schema_version AS text) FROM system.peers_v2";
     task.rank()?;
+    let mut lagging = None;
     for _ in 0..300 {
         let own = Some(session.member("").await?.schema_version);
         let peers: Vec<(Option<String>, Option<String>)> = session.rows(PEERS).await?;
         let mut others = task.run.ring.iter().filter(|host| **host != task.run.host);
-        if others.all(|host| peers.contains(&(Some(host.to_string()), own.clone()))) {
+        // Another datacenter must not miss a step of a restore's schema changes either.
+        lagging = session.foreign_gossip().await?.into_iter().find(|(_, schema)| *schema != own);
+        if others.all(|host| peers.contains(&(Some(host.to_string()), own.clone()))) && lagging.is_none() {
             return Ok(());
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    if let Some((datacenter, _)) = lagging {
+        return Err(Failure::transient(format!(
+            "a node of datacenter {datacenter} is down or has another schema: check `nodetool describecluster`"
+        )));
     }
     Err(Failure::transient("the members do not agree on the schema: check `nodetool describecluster`"))
 }

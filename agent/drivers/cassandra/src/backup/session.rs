@@ -1,5 +1,6 @@
 //! CQL and `nodetool` on this pod's Cassandra.
 
+use crate::job::topology::Topology;
 use crate::settings::Settings;
 use crate::wire::{Access, Connection, CqlError};
 use crate::{access, job, tools};
@@ -10,6 +11,7 @@ use protocol::backup::Failure;
 use scylla_cql::Consistency;
 use scylla_cql::deserialize::row::DeserializeRow;
 use scylla_cql::frame::response::error::DbError;
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -124,6 +126,35 @@ impl Session {
             rack,
             tokens,
         })
+    }
+
+    pub(super) async fn topology(&mut self) -> Result<Topology> {
+        limited(Topology::read(&mut self.0)).await
+    }
+
+    /// The datacenter and schema version of each node of another datacenter that gossip knows, unless it has left.
+    pub(super) async fn foreign_gossip(&mut self) -> Result<Vec<(String, Option<String>)>> {
+        const GOSSIP: &str = "SELECT dc, \"schema\", status_with_port, status FROM system_views.gossip_info";
+        type Row = (Option<String>, Option<String>, Option<String>, Option<String>);
+        let own = limited(crate::cql::data_center(&mut self.0)).await?;
+        let mut nodes = Vec::new();
+        for (datacenter, schema, with_port, status) in self.rows::<Row>(GOSSIP).await? {
+            let status = with_port.or(status).unwrap_or_default();
+            let has_left = status.starts_with("LEFT") || status.starts_with("removed");
+            if let Some(datacenter) = datacenter.filter(|name| *name != own)
+                && !has_left
+            {
+                nodes.push((datacenter, schema));
+            }
+        }
+        Ok(nodes)
+    }
+
+    /// The other datacenters, listed or not, and also one whose first node is still joining.
+    pub(super) async fn other_datacenters(&mut self) -> Result<BTreeSet<String>> {
+        let mut others = self.topology().await?.others();
+        others.extend(self.foreign_gossip().await?.into_iter().map(|(datacenter, _)| datacenter));
+        Ok(others)
     }
 
     /// The host ID, rack and tokens of every member, and of replaced ones that Cassandra still lists.

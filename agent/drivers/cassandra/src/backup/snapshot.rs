@@ -1,6 +1,6 @@
 //! Takes, uploads and clears this member's snapshot.
 
-use super::{Task, roles, schema};
+use super::{Task, datacenters, roles, schema};
 use crate::settings::Settings;
 use driver_core::backup::format::Manifest;
 use driver_core::backup::upload::Target;
@@ -24,7 +24,8 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Vec<String>> {
     clear(server.settings)?;
     let mut session = server.session().await?;
     let member = session.member(&task.settings.pod).await?;
-    let schema = schema::read(&mut session).await?;
+    let mut schema = schema::read(&mut session).await?;
+    let mut warnings = datacenters::for_backup(&mut schema, &session.topology().await?);
     // The `nodetool` of an agent that was killed may still be running, so each attempt has a tag of its own.
     let tag = format!("{TAG}{}-{:04x}", task.run.task.work.backup, rand::random::<u16>());
     if !schema.tables.is_empty() {
@@ -48,7 +49,6 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Vec<String>> {
         );
     }
     // A superuser whose password was changed must not stop the backups of the data.
-    let mut warnings = Vec::new();
     let roles = roles::read(server).await.unwrap_or_else(|error| {
         warnings.push(
             "it has no roles or grants, because the pilots cannot read system_auth: check the superuser Secret"

@@ -22,8 +22,8 @@ const FETCHED: &str = "fetched";
 /// The workspace entry with [`Sealed`].
 pub(super) const SEALED: &str = "sealed";
 /// One repair covers tables up to this size, so that a failure repeats little.
-const REPAIR_BYTES: u64 = 1 << 30;
-const REPAIR_TABLES: usize = 50;
+pub(super) const REPAIR_BYTES: u64 = 1 << 30;
+pub(super) const REPAIR_TABLES: usize = 50;
 /// The end of a compressed data file may hold no row, and is then not streamed.
 const UNSTREAMED_BYTES: u64 = 64;
 

@@ -64,6 +64,11 @@ pub(super) fn has(schema: &Schema, resource: &str) -> bool {
 
 /// The backup's roles that this restore creates.
 pub(super) fn missing_roles(plan: &RestorePlan, live: &Rows) -> BTreeSet<String> {
+    if plan.others.is_empty() { absent_roles(plan, live) } else { BTreeSet::new() }
+}
+
+/// The backup's roles that it would create if no other datacenter shared the roles.
+pub(super) fn absent_roles(plan: &RestorePlan, live: &Rows) -> BTreeSet<String> {
     if !plan.restores_roles || live.is_empty() {
         return BTreeSet::new();
     }

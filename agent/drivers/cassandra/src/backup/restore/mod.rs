@@ -17,14 +17,15 @@ mod placement;
 mod plan;
 mod select;
 mod share;
+mod shared_ring;
 mod staging;
 mod switch;
 mod unstaged;
 
 pub(super) use staging::is_staging;
 
-use super::Task;
 use super::session::Server;
+use super::{Task, datacenters};
 use driver_core::backup::{Result, Workspace};
 use protocol::backup::{Failure, Summary};
 use protocol::restore::{RestoreStep, Selection, pinned, with_notes};
@@ -51,9 +52,14 @@ pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> 
 async fn pin(task: &Task<'_>) -> Result<Summary> {
     let repository = task.repository()?;
     let backup = task.backup(&repository).await?;
-    let saved = repository.catalog(&backup).await?.schema;
+    let catalog = repository.catalog(&backup).await?;
+    let mut saved = catalog.schema;
+    let unsaved = datacenters::remove_unsaved(&mut saved, &catalog.member.datacenter);
     let selected = select::select(saved, &Selection::of(&task.run.task.work)).map_err(Failure::permanent)?;
-    Ok(with_notes(pinned(backup.marker.summary(), backup.cluster_id()), [select::describe(&selected)]))
+    let unsaved: Vec<&String> = unsaved.iter().collect();
+    let mut notes = vec![select::describe(&selected)];
+    notes.extend(datacenters::listing("warning: left out, as the backup's datacenter had no replicas", &unsaved));
+    Ok(with_notes(pinned(backup.marker.summary(), backup.cluster_id()), notes))
 }
 
 /// Undoes what a restore has left in the database, however it ended.

@@ -1,13 +1,11 @@
 //! What a user should know before a restore acts: where its result will not simply be the backup.
 
 use super::fit::{self, Mode};
-use super::grants;
 use super::plan::RestorePlan;
+use super::{grants, shared_ring};
+use crate::backup::datacenters::listing;
 use crate::backup::{cql, roles, schema};
 use driver_core::backup::format::{Schema, SchemaObject};
-
-/// The most names in one note.
-const MOST_NAMED: usize = 3;
 
 pub(super) fn of(
     plan: &RestorePlan,
@@ -49,6 +47,14 @@ pub(super) fn of(
 
     let mut notes = Vec::new();
     let mut add = |text: &str, names: Vec<&String>| notes.extend(listing(text, &names));
+    if !plan.others.is_empty() {
+        let is_spread = |name: &&String| shared_ring::reaches(&plan.keyspaces[*name].replication, &plan.others);
+        let (spread, local): (Vec<_>, Vec<_>) = plan.keyspaces.keys().partition(is_spread);
+        add("also restored in other datacenters", spread);
+        add("warning: replicated in this datacenter only", local);
+        let absent = grants::absent_roles(plan, live_roles);
+        add("roles that are not restored, as other datacenters share them", absent.iter().collect());
+    }
     add("warning: dropped and not in the backup", lost.iter().collect());
     add("warning: replication goes back to the backup's in", plan.keyspaces.keys().filter(is_other).collect());
     add("warning: grants revoked since come back on", returning);
@@ -71,13 +77,4 @@ pub(super) fn of(
 
 fn masks(schema: &Schema, table: &str) -> usize {
     schema::table_object(schema, table).map_or(0, |table| table.cql.matches(" MASKED WITH ").count())
-}
-
-fn listing(text: &str, names: &[&String]) -> Option<String> {
-    let first: Vec<&str> = names.iter().take(MOST_NAMED).map(|name| name.as_str()).collect();
-    match names.len() - first.len() {
-        _ if names.is_empty() => None,
-        0 => Some(format!("{text}: {}", first.join(", "))),
-        more => Some(format!("{text}: {} and {more} more", first.join(", "))),
-    }
 }

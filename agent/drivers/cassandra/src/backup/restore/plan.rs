@@ -3,7 +3,8 @@
 use super::fit::{self, Mode};
 use super::placement::{Layout, counterpart};
 use super::share::Division;
-use super::{notes, select, staging, unstaged};
+use super::{notes, select, shared_ring, staging, unstaged};
+use crate::backup::datacenters::{self, Replication};
 use crate::backup::session::Session;
 use crate::backup::{Task, cql, roles, schema};
 use driver_core::backup::format::{Manifest, Member, Schema};
@@ -12,7 +13,7 @@ use policies::version::Version;
 use protocol::backup::{Action, Failure};
 use protocol::restore::Selection;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The workspace entry of the plan.
 pub(super) const SAVED: &str = "restore-plan";
@@ -42,6 +43,9 @@ pub(super) struct RestorePlan {
     renames_indexes: bool,
     /// What this member downloads, by table.
     pub(super) bytes: BTreeMap<String, u64>,
+    /// The other datacenters of the ring.
+    #[serde(default)]
+    pub(super) others: BTreeSet<String>,
 }
 
 /// How a keyspace is staged.
@@ -51,6 +55,9 @@ pub(super) struct Keyspace {
     pub(super) staging: String,
     /// The replication that it has after the switch.
     pub(super) replication: BTreeMap<String, String>,
+    /// The part of it in this datacenter, which the staging keyspace has. An earlier release's plan lacks it.
+    #[serde(default)]
+    pub(super) local_replication: Option<Replication>,
     /// The number of members that hold each row.
     pub(super) replicas: u64,
     pub(super) placement: Placement,
@@ -108,6 +115,10 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
     let backup = task.backup(&repository).await?;
     let mut session = task.server.session().await?;
     let own = session.member("").await?;
+    let others = session.other_datacenters().await?;
+    if task.run.task.work.action == Action::Replace {
+        shared_ring::check_replace(&others).map_err(Failure::permanent)?;
+    }
     for summary in backup.marker.members.values() {
         check_version(&summary.member, &own).map_err(Failure::permanent)?;
     }
@@ -117,9 +128,15 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
 
     let work = &task.run.task.work;
     let selection = Selection::of(work);
-    let Manifest { member, schema, roles, .. } = repository.catalog(&backup).await?;
+    let Manifest { member, mut schema, roles, .. } = repository.catalog(&backup).await?;
+    datacenters::remove_unsaved(&mut schema, &member.datacenter);
     let schema = select::select(schema, &selection).map_err(Failure::permanent)?;
-    let mut schema = select::in_datacenter(schema, &member.datacenter, &own.datacenter);
+    // How the saved members shared the rows, under this datacenter's name.
+    let mut saved_replication = schema.replication.clone();
+    for replication in saved_replication.values_mut() {
+        *replication = datacenters::only_in(replication, &member.datacenter, &own.datacenter);
+    }
+    let mut schema = datacenters::in_ring(schema, &member.datacenter, &own.datacenter, &others);
     if release_line(&member) > release_line(&own) {
         remove_newer_options(&mut schema);
     }
@@ -144,14 +161,18 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
         bytes: BTreeMap::new(),
         schema,
         mode,
+        others,
     };
     let live = schema::read(&mut session).await?;
-    plan.keyspaces = place(task, &plan, &backup, &fit::surviving(&plan.schema, &live, &plan.mode))?;
+    plan.keyspaces = place(task, &plan, &backup, &live, &saved_replication, &own.datacenter)?;
     let surviving = plan.fit(&live)?;
     super::grants::check(&plan, &live_roles)?;
-    plan.bytes = measure(task, &plan, &repository, &backup).await?;
+    plan.bytes = measure(task, &plan, &repository, &backup, &saved_replication).await?;
     task.workspace.save(SAVED, &plan)?;
-    Ok(notes::of(&plan, &live, &surviving, &live_roles, task.run.task.started))
+    let partial = saved_replication.iter().filter(|(_, replication)| datacenters::is_partial(replication));
+    let partial: Vec<&String> = partial.map(|(name, _)| name).collect();
+    let warning = datacenters::listing("warning: rows that only other datacenters had are missing in", &partial);
+    Ok(warning.into_iter().chain(notes::of(&plan, &live, &surviving, &live_roles, task.run.task.started)).collect())
 }
 
 pub(super) async fn ring(task: &Task<'_>, session: &mut Session) -> Result<Ring> {
@@ -169,23 +190,29 @@ fn place(
     task: &Task<'_>,
     plan: &RestorePlan,
     backup: &Backup,
-    surviving: &Schema,
+    live_schema: &Schema,
+    saved_replication: &BTreeMap<String, Replication>,
+    datacenter: &str,
 ) -> Result<BTreeMap<String, Keyspace>> {
+    let surviving = fit::surviving(&plan.schema, live_schema, &plan.mode);
     let saved =
         backup.marker.members.values().map(|summary| (summary.member.rack.as_str(), &summary.member.tokens[..]));
     let live = plan.ring.iter().map(|(_, rack, tokens)| (rack.as_deref().unwrap_or_default(), tokens.as_slice()));
     let mut keyspaces = BTreeMap::new();
-    for (number, (name, saved_replication)) in plan.schema.replication.iter().enumerate() {
-        let replication = surviving.replication.get(name).unwrap_or(saved_replication);
-        let before = Layout { members: saved.clone().collect(), replication: saved_replication };
-        let after = Layout { members: live.clone().collect(), replication };
+    for (number, (name, restored)) in plan.schema.replication.iter().enumerate() {
+        let replication = surviving.replication.get(name).unwrap_or(restored);
+        let local = datacenters::only_in(replication, datacenter, datacenter);
+        let before = Layout { members: saved.clone().collect(), replication: &saved_replication[name] };
+        let after = Layout { members: live.clone().collect(), replication: &local };
         if replication.iter().all(|(option, factor)| option == "class" || factor == "0") {
             return Err(Failure::permanent(format!("keyspace {name} has no replicas: raise its replication factor")));
         }
+        shared_ring::check_keyspace(name, replication, datacenter, &plan.others).map_err(Failure::permanent)?;
         let host = counterpart(&before, &after, task.rank()?).and_then(|index| backup.marker.members.keys().nth(index));
         let keyspace = Keyspace {
             staging: staging::name(&task.run.task.id, number),
             replication: replication.clone(),
+            local_replication: Some(local.clone()),
             replicas: after.replicas().unwrap_or(1) as u64,
             placement: host.cloned().map_or(Placement::Streamed, Placement::Counterpart),
         };
@@ -200,6 +227,7 @@ async fn measure(
     plan: &RestorePlan,
     repository: &Repository,
     backup: &Backup,
+    saved_replication: &BTreeMap<String, Replication>,
 ) -> Result<BTreeMap<String, u64>> {
     let members = plan.ring.len() as u64;
     let mut division = Division::new(task.rank()?, plan.ring.len());
@@ -216,7 +244,7 @@ async fn measure(
                 *own.entry(sstable.table.to_owned()).or_default() += bytes;
             }
             if keyspace.placement == Placement::Streamed {
-                kept += bytes * keyspace.replicas / members / saved_replicas(plan, backup, sstable.table);
+                kept += bytes * keyspace.replicas / members / saved_replicas(saved_replication, backup, sstable.table);
                 streamed += bytes;
                 // This member's download, and what all members send it at the same time.
                 in_flight = in_flight.max(bytes.max(BATCH_BYTES) * (1 + keyspace.replicas));
@@ -230,9 +258,9 @@ async fn measure(
 }
 
 /// How many copies of each row the backup has.
-fn saved_replicas(plan: &RestorePlan, backup: &Backup, table: &str) -> u64 {
+fn saved_replicas(saved: &BTreeMap<String, Replication>, backup: &Backup, table: &str) -> u64 {
     let members = backup.marker.members.values().map(|summary| ("", summary.member.tokens.as_slice())).collect();
-    let replication = plan.schema.replication.get(schema::split(table).0);
+    let replication = saved.get(schema::split(table).0);
     replication.and_then(|replication| Layout { members, replication }.replicas()).unwrap_or(1).max(1) as u64
 }
 

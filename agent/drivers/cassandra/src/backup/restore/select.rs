@@ -2,9 +2,9 @@
 
 use super::staging;
 use crate::backup::{cql, schema};
-use crate::roles::literal;
 use driver_core::backup::format::{Schema, SchemaObject};
 use driver_core::backup::name_matches;
+use protocol::datacenter::is_lock_keyspace;
 use protocol::restore::Selection;
 use std::collections::BTreeSet;
 
@@ -53,7 +53,7 @@ fn check_name(name: &str) -> Result<&str, SelectionError> {
 
 fn check_keyspace(name: &str) -> Result<&str, SelectionError> {
     let lower = name.to_ascii_lowercase();
-    if lower == "system" || lower.starts_with("system_") || staging::is_staging(&lower) {
+    if lower == "system" || lower.starts_with("system_") || staging::is_staging(&lower) || is_lock_keyspace(&lower) {
         return Err(SelectionError::Reserved(name.to_owned()));
     }
     check_name(name)
@@ -138,20 +138,6 @@ pub(super) fn in_keyspace(mut schema: Schema, from: &str, to: &str) -> Schema {
     schema
 }
 
-/// Moves the replicas from one datacenter to another.
-pub(super) fn in_datacenter(mut schema: Schema, from: &str, to: &str) -> Schema {
-    for replication in schema.replication.values_mut() {
-        if let Some(factor) = replication.remove(from) {
-            replication.insert(to.to_owned(), factor);
-        }
-    }
-    let is_keyspace = |object: &&mut SchemaObject| object.kind == "keyspace";
-    for keyspace in schema.objects.iter_mut().filter(is_keyspace) {
-        keyspace.cql = keyspace.cql.replace(&format!("{}:", literal(from)), &format!("{}:", literal(to)));
-    }
-    schema
-}
-
 /// For example "restores: store.items, store.users".
 pub(super) fn describe(schema: &Schema) -> String {
     const MOST_NAMED: usize = 8;
@@ -209,10 +195,5 @@ mod tests {
         assert_eq!(selected("k", Some("n.u")), Err(SelectionError::NeedsKeyspace("k".into())));
         assert_eq!(selected("k.t", Some("system_auth.u")), Err(SelectionError::Reserved("system_auth".into())));
         assert_eq!(selected("k.t", Some("k.../u")), Err(SelectionError::InvalidName("../u".into())));
-    }
-
-    #[test]
-    fn keyspace_moves_to_the_new_datacenter() {
-        assert!(in_datacenter(schema(SAVED), "east", "west").objects[0].cql.ends_with("{'west': '3'}"));
     }
 }

@@ -1,10 +1,11 @@
 //! Creates and removes the staging keyspaces. The member with the lowest host ID changes the schema, and the others wait for it.
 
 use super::plan::{Placement, RestorePlan};
-use super::{fit, select};
+use super::{fit, select, shared_ring};
+use crate::backup::datacenters::{Replication, map_literal};
 use crate::backup::session::{Server, Session};
 use crate::backup::{Task, cql, schema};
-use crate::roles::{literal, name as quoted};
+use crate::roles::name as quoted;
 use driver_core::backup::format::{Schema, SchemaObject};
 use driver_core::backup::{Result, io_failure};
 use driver_core::volume::Volume;
@@ -45,6 +46,14 @@ fn staged_schema(plan: &RestorePlan) -> Schema {
 async fn existing(session: &mut Session) -> Result<Vec<String>> {
     let keyspaces: Vec<(String,)> = session.rows("SELECT keyspace_name FROM system_schema.keyspaces").await?;
     Ok(keyspaces.into_iter().map(|(name,)| name).filter(|name| is_staging(name)).collect())
+}
+
+/// The staging keyspaces that are not those of a restore in another datacenter.
+async fn leftovers(session: &mut Session, plan: &RestorePlan) -> Result<Vec<String>> {
+    let mut keyspaces: Vec<(String, Replication)> =
+        session.rows("SELECT keyspace_name, replication FROM system_schema.keyspaces").await?;
+    keyspaces.retain(|(name, replication)| is_staging(name) && !shared_ring::reaches(replication, &plan.others));
+    Ok(keyspaces.into_iter().map(|(name, _)| name).collect())
 }
 
 async fn drop_all(session: &mut Session, keyspaces: Vec<String>) -> Result<()> {
@@ -105,7 +114,7 @@ async fn create_or_await(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
             continue;
         }
         // No member has loaded anything yet, so an interrupted attempt starts over.
-        let leftovers = existing(session).await?;
+        let leftovers = leftovers(session, plan).await?;
         drop_all(session, leftovers).await?;
         schema::await_agreement(task, session).await?;
         create_objects(task, plan, session).await?;
@@ -120,7 +129,7 @@ async fn create_objects(task: &Task<'_>, plan: &RestorePlan, session: &mut Sessi
     for (object, saved) in staged.objects.iter().zip(&plan.schema.objects) {
         let Some(keyspace) = plan.keyspaces.get(&saved.keyspace) else { continue };
         let statements = match object.kind.as_str() {
-            "keyspace" => vec![create_keyspace(&keyspace.staging, &keyspace.replication)],
+            "keyspace" => vec![create_keyspace(keyspace)],
             "table" => schema::create_statements(object, &table_options(object, &keyspace.placement, age)),
             _ => schema::create_statements(object, &[]),
         };
@@ -140,10 +149,9 @@ async fn create_objects(task: &Task<'_>, plan: &RestorePlan, session: &mut Sessi
     Ok(())
 }
 
-fn create_keyspace(name: &str, replication: &BTreeMap<String, String>) -> String {
-    let options: Vec<String> =
-        replication.iter().map(|(key, value)| format!("{}: {}", literal(key), literal(value))).collect();
-    format!("CREATE KEYSPACE {name} WITH replication = {{{}}}", options.join(", "))
+fn create_keyspace(keyspace: &super::plan::Keyspace) -> String {
+    let replication = keyspace.local_replication.as_ref().unwrap_or(&keyspace.replication);
+    format!("CREATE KEYSPACE {} WITH replication = {}", keyspace.staging, map_literal(replication))
 }
 
 fn table_options(table: &SchemaObject, placement: &Placement, age: u64) -> Vec<(&'static str, Option<String>)> {

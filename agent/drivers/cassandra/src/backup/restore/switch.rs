@@ -5,7 +5,7 @@ use super::folders::Attempt;
 use super::jmx::{self, Call};
 use super::plan::{self, RestorePlan};
 use super::share::is_index_file;
-use super::{fit, gate, grants};
+use super::{fit, gate, grants, shared_ring};
 use crate::backup::session::Session;
 use crate::backup::{Task, roles, schema};
 use crate::roles::name as quoted;
@@ -40,6 +40,7 @@ pub(super) async fn recheck(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
     }
     let session = &mut task.server.admin_session().await?;
     roles::read(task.server).await?;
+    shared_ring::check_unchanged(session, plan).await?;
     if plan::ring(task, session).await? != plan.ring {
         return Err(Failure::permanent("token ranges have moved since the data was staged: run the restore again"));
     }
@@ -73,6 +74,7 @@ pub(super) async fn prepare(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
 }
 
 async fn drop_replaced(session: &mut Session, plan: &RestorePlan) -> Result<()> {
+    shared_ring::check_unchanged(session, plan).await?;
     let live = schema::read(session).await?;
     let surviving = fit::surviving(&plan.schema, &live, &plan.mode);
     for keyspace in live.replication.keys().filter(|keyspace| !surviving.replication.contains_key(*keyspace)) {
@@ -154,7 +156,7 @@ pub(super) async fn load(task: &Task<'_>, plan: &RestorePlan) -> Result<()> {
         }
         task.meter.advance(bytes(tables));
     }
-    Ok(())
+    shared_ring::spread(task, &sealed).await
 }
 
 /// Opens the new tables, and creates the views, indexes and triggers that are missing. They are built from the loaded rows.
