@@ -1,7 +1,9 @@
 //! Starts repairs on the policy's schedule, and warns about tables that go unrepaired for too long.
 
 use super::{coverage, run};
+use crate::assess::datacenters;
 use crate::assess::jobs::is_supported;
+use crate::assess::rebuild;
 use crate::plan::condition::{REPAIR_DELEGATED, REPAIR_OVERDUE};
 use crate::plan::{Plan, Rule};
 use crate::policy::schedule::{Schedule, rfc3339};
@@ -56,6 +58,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
     if next_due(world, record).is_none_or(|due| due > now)
         || run::active(record, JobKind::FullRepair).is_some()
         || delegated(world, record).is_some()
+        || rebuild::unfinished(world, record).is_some()
     {
         return Ok(None);
     }
@@ -78,7 +81,8 @@ pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     let (Some(now), Some(tables)) = (world.clock, &world.tables) else { return Ok(None) };
     let is_scheduled = schedule(world).is_some();
     let delegated = delegated(world, record).filter(|_| is_scheduled);
-    let is_watched = is_scheduled && delegated.is_none() && record.members.len() > 1;
+    let has_replicas = record.members.len() > 1 || datacenters::has_others(world);
+    let is_watched = is_scheduled && delegated.is_none() && has_replicas;
     match cx.update_condition(plan, REPAIR_DELEGATED, delegated, None)? {
         Some(plan) => Ok(Some(plan)),
         None => cx.update_condition(plan, REPAIR_OVERDUE, is_watched.then(|| overdue(cx, tables, now)).flatten(), None),

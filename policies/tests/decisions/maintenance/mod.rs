@@ -1,7 +1,9 @@
 //! Repairs, requests, windows, major upgrades, pausing, stopping and volume growth.
 
+mod datacenters;
 mod day_two;
 mod exclusions;
+mod rebuild;
 mod recovery;
 mod repair;
 mod requests;
