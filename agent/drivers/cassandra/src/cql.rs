@@ -1,8 +1,10 @@
 //! One client connection to one node: it asks what this node knows, and goes to no other.
 
+use super::datacenters::{Label, Labels};
 use super::leftovers::{self, Tokens};
 use super::rows::{Gossip, Keyspace, Local, Peer, Rows, Stream};
 use super::wire::{Access, Connection, CqlError};
+use scylla_cql::Consistency;
 use scylla_cql::deserialize::row::DeserializeRow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -15,8 +17,9 @@ const PEERS: &str =
     "SELECT peer, CAST(host_id AS text), CAST(schema_version AS text), data_center, rack FROM system.peers_v2";
 const OWN_TOKENS: &str = "SELECT tokens FROM system.local WHERE key = 'local'";
 const PEERS_TOKENS: &str = "SELECT peer, tokens FROM system.peers_v2";
-const GOSSIP: &str = "SELECT address, generation, heartbeat, host_id, status_with_port, status, \"schema\", load \
-     FROM system_views.gossip_info";
+const GOSSIP: &str = "SELECT address, generation, heartbeat, host_id, status_with_port, status, \"schema\", load, \
+     dc, rack, release_version FROM system_views.gossip_info";
+const CLUSTER_NAME: &str = "SELECT cluster_name FROM system.local WHERE key = 'local'";
 const KEYSPACES: &str = "SELECT keyspace_name, replication FROM system_schema.keyspaces";
 const TABLES: &str = "SELECT keyspace_name, gc_grace_seconds FROM system_schema.tables";
 const DATA_CENTER: &str = "SELECT data_center FROM system.local WHERE key = 'local'";
@@ -38,6 +41,7 @@ pub(super) struct Node {
     /// For how long tombstones are kept, and when that was asked.
     tombstones_kept: Option<(Instant, Option<u64>)>,
     leftovers: Leftovers,
+    labels: Labels,
 }
 
 /// Which peers were found to be left over, and from what. They stay for good, and each member may have hundreds of tokens: these are
@@ -52,19 +56,36 @@ struct Leftovers {
 impl Node {
     /// Connects to the node at this address.
     pub(super) async fn open(address: SocketAddr, access: Access<'_>) -> Result<Self, CqlError> {
-        let connection = Connection::open(address, access).await?;
-        Ok(Self { connection, tombstones_kept: None, leftovers: Leftovers::default() })
+        Ok(Self::over(Connection::open(address, access).await?))
+    }
+
+    /// The node at the other end of this connection.
+    pub(super) fn over(connection: Connection) -> Self {
+        Self { connection, tombstones_kept: None, leftovers: Leftovers::default(), labels: Labels::default() }
+    }
+
+    pub(super) fn connection(&mut self) -> &mut Connection {
+        &mut self.connection
+    }
+
+    /// What the last [`Self::look`] read beside its rows.
+    pub(super) fn labels(&self) -> &Labels {
+        &self.labels
     }
 
     /// Everything one look needs.
     pub(super) async fn look(&mut self) -> Result<Rows, CqlError> {
+        if self.labels.cluster_name.is_empty() {
+            let (name,) = self.rows::<(String,)>(CLUSTER_NAME).await?.pop().unwrap_or_default();
+            self.labels.cluster_name = name;
+        }
         let (local, peers) = self.members().await?;
         let gossip = self.gossip().await?;
         Ok(Rows {
             local,
             peers: self.without_leftovers(peers, &gossip).await?,
             gossip,
-            keyspaces: self.keyspaces().await?,
+            keyspaces: keyspaces(&mut self.connection).await?,
             streams: self.streams().await?,
             tombstones_kept: self.tombstones_kept().await?,
         })
@@ -123,28 +144,43 @@ impl Node {
             Option<String>,
             Option<String>,
             Option<String>,
+            Option<String>,
+            Option<String>,
+            Option<String>,
         );
         let rows = self.rows::<Row>(GOSSIP).await?;
+        let labels = &mut self.labels.nodes;
+        labels.clear();
         Ok(rows
             .into_iter()
-            .map(|(address, generation, heartbeat, host_id, with_port, status, schema, load)| {
-                Gossip {
+            .map(
+                |(
                     address,
-                    generation: generation.unwrap_or_default(),
-                    heartbeat: heartbeat.unwrap_or_default(),
+                    generation,
+                    heartbeat,
                     host_id,
-                    // The older `status` stays empty for most members.
-                    status: with_port.or(status),
+                    with_port,
+                    status,
                     schema,
                     load,
-                }
-            })
+                    datacenter,
+                    rack,
+                    version,
+                )| {
+                    labels.insert(address, Label { datacenter, rack, version });
+                    Gossip {
+                        address,
+                        generation: generation.unwrap_or_default(),
+                        heartbeat: heartbeat.unwrap_or_default(),
+                        host_id,
+                        // The older `status` stays empty for most members.
+                        status: with_port.or(status),
+                        schema,
+                        load,
+                    }
+                },
+            )
             .collect())
-    }
-
-    async fn keyspaces(&mut self) -> Result<Vec<Keyspace>, CqlError> {
-        let rows = self.rows::<(String, BTreeMap<String, String>)>(KEYSPACES).await?;
-        Ok(rows.into_iter().map(|(name, replication)| Keyspace { name, replication }).collect())
     }
 
     async fn tombstones_kept(&mut self) -> Result<Option<u64>, CqlError> {
@@ -193,6 +229,19 @@ pub(super) async fn data_center(connection: &mut Connection) -> Result<String, C
     rows.into_iter().next().map(|(center,)| center).ok_or(CqlError::Unexpected("no row in system.local"))
 }
 
+/// All keyspaces, as the node at the other end has them.
+pub(super) async fn keyspaces(connection: &mut Connection) -> Result<Vec<Keyspace>, CqlError> {
+    let rows = rows::<(String, BTreeMap<String, String>)>(connection, KEYSPACES).await?;
+    Ok(rows.into_iter().map(|(name, replication)| Keyspace { name, replication }).collect())
+}
+
+/// Whether a node of another datacenter owns tokens. Any role may read this.
+pub(super) async fn has_other_datacenters(connection: &mut Connection) -> Result<bool, CqlError> {
+    let own = data_center(connection).await?;
+    let peers = rows::<(Option<String>,)>(connection, "SELECT data_center FROM system.peers_v2").await?;
+    Ok(peers.into_iter().any(|(datacenter,)| datacenter.is_some_and(|datacenter| datacenter != own)))
+}
+
 /// Whether this role may read what a pilot has to.
 pub(super) async fn may_look(connection: &mut Connection) -> Result<(), CqlError> {
     rows::<(IpAddr,)>(connection, "SELECT address FROM system_views.gossip_info LIMIT 1").await.map(drop)
@@ -203,7 +252,19 @@ pub(super) async fn rows<R>(connection: &mut Connection, statement: &str) -> Res
 where
     R: for<'f, 'm> DeserializeRow<'f, 'm>,
 {
-    let answer = connection.rows(statement).await?;
+    rows_at(connection, Consistency::One, statement).await
+}
+
+/// The rows of a statement without values, at this consistency level.
+pub(super) async fn rows_at<R>(
+    connection: &mut Connection,
+    consistency: Consistency,
+    statement: &str,
+) -> Result<Vec<R>, CqlError>
+where
+    R: for<'f, 'm> DeserializeRow<'f, 'm>,
+{
+    let answer = connection.rows_at(consistency, statement).await?;
     let mut rows = Vec::new();
     for row in answer.rows_iter::<R>()? {
         rows.push(row?);

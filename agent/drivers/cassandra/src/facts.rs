@@ -2,6 +2,7 @@
 
 use super::rows::{Gossip, Keyspace, Peer, Rows, Stream};
 use protocol::database::{DatabasePhase, Progress, RingMember, RingStatus};
+use protocol::datacenter::is_lock_keyspace;
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::ProcessState;
 use std::collections::{BTreeMap, BTreeSet};
@@ -154,7 +155,7 @@ fn ring(rows: &Rows, now: Duration, heartbeats: &mut Heartbeats) -> Vec<RingMemb
 }
 
 /// Whether everybody in the ring has our schema. Members that left or said that they stop are not counted.
-fn schema_agreed(rows: &Rows, ring: &[RingMember]) -> Option<bool> {
+pub(super) fn schema_agreed(rows: &Rows, ring: &[RingMember]) -> Option<bool> {
     let own = rows.local.schema.as_deref()?;
     let counted: BTreeSet<&str> = ring
         .iter()
@@ -186,11 +187,14 @@ fn unreplicated(keyspaces: &[Keyspace]) -> bool {
 }
 
 /// Cassandra's own keyspaces of which members have each other's copies.
-const SHARED_OF_ITS_OWN: [&str; 3] = ["system_auth", "system_distributed", "system_traces"];
+pub(super) const SHARED_OF_ITS_OWN: [&str; 3] = ["system_auth", "system_distributed", "system_traces"];
 
 /// How many copies there are of a keyspace, in each data centre that has any. `None` where nothing may be concluded: of a strategy we do
 /// not know.
 fn factors(keyspace: &Keyspace) -> Option<Vec<u32>> {
+    if is_lock_keyspace(&keyspace.name) {
+        return Some(Vec::new());
+    }
     let options = &keyspace.replication;
     match options.get("class")?.rsplit('.').next()? {
         "LocalStrategy" => Some(Vec::new()),
@@ -203,7 +207,7 @@ fn factors(keyspace: &Keyspace) -> Option<Vec<u32>> {
 }
 
 /// `3`, or `3/1` where one of three replicas is transient.
-fn factor(text: &str) -> Option<u32> {
+pub(super) fn factor(text: &str) -> Option<u32> {
     text.split('/').next()?.trim().parse().ok()
 }
 

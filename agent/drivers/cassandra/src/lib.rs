@@ -7,10 +7,12 @@
 mod as_before;
 mod backup;
 mod base;
+mod calls;
 mod certificates;
 mod commit_log;
 mod connections;
 mod cql;
+mod datacenters;
 mod entry;
 mod facts;
 mod figures;
@@ -20,13 +22,16 @@ mod java;
 mod job;
 mod layout;
 mod leftovers;
+mod lock;
 mod maintenance;
 mod modes;
 mod notes;
 mod preflight;
 mod racks;
+mod removal;
 mod renamed;
 mod render;
+mod replication;
 mod roles;
 mod rollback;
 pub mod rows;
@@ -40,6 +45,7 @@ mod volume;
 mod wire;
 pub mod yaml;
 
+pub use datacenters::Ring;
 pub use entry::ENTRY;
 pub use facts::{HEARTBEAT_MAY_REST, Heartbeats, Mode, SILENCE_ALLOWED, Seen, mode, see};
 pub use modes::MODE_EVERY;
@@ -48,16 +54,18 @@ pub use tls::{ClientTls, InternodeTls, PlainText, Tls};
 
 use certificates::Certificates;
 use cql::Node;
+use datacenters::{Datacenters, View};
 use driver_core::backup::BackupSettings;
 use driver_core::{
-    BackupDriver, BoxFuture, Driver, Figure, JobDriver, Look, MovedAside, RenderError, RingDriver, RingError,
-    StartContext, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError,
+    AdminDriver, BackupDriver, BoxFuture, Driver, Figure, JobDriver, Look, MovedAside, RenderError, RingDriver,
+    RingError, StartContext, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError,
 };
 use facts::{Door, Signs};
 use modes::Modes;
 use policies::version::VersionRules;
 use policies::world::Capabilities;
 use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeState};
+use protocol::datacenter::RingDetails;
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program};
 use protocol::maintenance::StorageMode;
@@ -85,6 +93,10 @@ pub struct Cassandra {
     /// The storage mode of the next start, if an upgrade has pinned one.
     pinned_mode: Mutex<Option<StorageMode>>,
     repair_timeouts: job::Timeouts,
+    rebuilds: job::Rebuilds,
+    datacenters: Datacenters,
+    /// This member's part in the removal of its datacenter, if one is under way.
+    removal: Mutex<Option<protocol::removal::RemovalReport>>,
 }
 
 /// What one look leaves for the next.
@@ -103,6 +115,7 @@ struct Memory {
     complaint: Option<String>,
     certificates: Certificates,
     roles: Roles,
+    system_keyspaces: datacenters::system_keyspaces::Watch,
     place_noted: bool,
     maintenance: maintenance::Watch,
     rollback: rollback::Watch,
@@ -126,6 +139,7 @@ impl Memory {
             complaint: None,
             certificates: Certificates::default(),
             roles: Roles::default(),
+            system_keyspaces: datacenters::system_keyspaces::Watch::default(),
             place_noted: false,
             maintenance: maintenance::Watch::default(),
             rollback: rollback::Watch::default(),
@@ -169,6 +183,7 @@ impl Cassandra {
     /// A driver for one member.
     pub fn new(settings: Settings) -> Self {
         Self {
+            rebuilds: job::Rebuilds::load(&settings.volume),
             settings,
             backups: None,
             began: Instant::now(),
@@ -177,6 +192,8 @@ impl Cassandra {
             base: Mutex::default(),
             pinned_mode: Mutex::default(),
             repair_timeouts: job::Timeouts::default(),
+            datacenters: Datacenters::default(),
+            removal: Mutex::default(),
         }
     }
 
@@ -222,7 +239,11 @@ impl Cassandra {
             self.renew_certificates(&mut memory.certificates, look.tools).await;
         }
         let mut state = DatabaseState::bare(DatabasePhase::Unknown);
-        let seen = rows.as_ref().map(|rows| see(rows, self.began.elapsed(), &mut memory.heartbeats));
+        let mut seen = rows.as_ref().map(|rows| see(rows, self.began.elapsed(), &mut memory.heartbeats));
+        let mut view = None;
+        if let (Some(rows), Some(seen), Some((_, node))) = (&rows, &mut seen, &memory.node) {
+            view = Some(Arc::new(View::split(rows, node.labels(), self.ring_section().as_ref(), seen)));
+        }
         let own = rows.as_ref().and_then(|r| r.local.host_id.as_deref());
         let own_status = seen
             .as_ref()
@@ -238,9 +259,24 @@ impl Cassandra {
             previous: memory.phase,
         });
         memory.phase = state.phase;
+        // A member that counts as serving through a short silence must not seem to have lost the other datacenters.
+        if view.is_some() || state.phase != DatabasePhase::Serving {
+            self.set_view(view.clone());
+        }
+        self.follow_rebuilds().await;
         if matches!(look.process, ProcessState::Running { .. }) {
             let found = rows.as_ref().zip(seen.as_ref()).map(|(rows, seen)| Found { rows, ring: &seen.ring });
             self.keep_roles(&mut memory.roles, address, found, look.tools).await;
+            if view.is_some() || door == Door::Locked {
+                self.keep_system_keyspaces(&mut memory.system_keyspaces, address, view.as_deref(), own).await;
+            }
+        }
+        if let Some(view) = &view {
+            if !memory.place_noted {
+                self.note_cluster_name(view);
+            }
+            self.follow_removal(view);
+            self.follow_seeds(view, look.address, look.tools).await;
         }
         if let Some(rows) = &rows {
             state.tombstones_kept = rows.tombstones_kept;
@@ -394,7 +430,11 @@ impl Driver for Cassandra {
     }
 
     fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
-        render::program(&self.settings_for_start(), &self.base(), context)
+        let mut settings = self.settings_for_start();
+        if let Some(option) = self.schema_check_option() {
+            settings.jvm_options.insert(0, option);
+        }
+        render::program(&settings, &self.base(), context)
     }
 
     fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
@@ -415,7 +455,9 @@ impl Driver for Cassandra {
                 let tokens = backups.initial_tokens(&context).await;
                 self.base().tokens = tokens;
             }
-            self.prepare(context).await
+            let context = self.prepare(context).await?;
+            self.prepare_rebuild(&context).await?;
+            self.in_ring(context, tools).await
         })
     }
 
@@ -439,11 +481,25 @@ impl Driver for Cassandra {
         self.figures.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    fn stopped(&self) -> DatabaseState {
+        self.set_view(None);
+        DatabaseState::bare(DatabasePhase::Stopped)
+    }
+
+    fn ring_details(&self) -> Option<RingDetails> {
+        self.details()
+    }
+
+    fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
     fn capabilities(&self) -> Capabilities {
         Capabilities::RING
     }
 
     fn reload_seeds(&self, context: &StartContext) -> Result<Program, RenderError> {
+        let context = &self.with_foreign_seeds(context);
         if self.settings.run == Run::EntryPoint {
             return as_before::reload_seeds(&self.settings, context);
         }

@@ -17,5 +17,14 @@ pub(super) const ROLES: &str = "cassandra-roles";
 /// The parts of the schema that Cassandra 4 cannot load, one on each line.
 pub(super) const NEWER_SCHEMA: &str = "cassandra-newer-schema";
 
+/// The cluster name that the data has, as a JSON string.
+pub(super) const CLUSTER_NAME: &str = "cassandra-cluster-name";
+
+/// How far the removal of this member's datacenter has come. The leave program reads it.
+pub(super) const REMOVAL: &str = "cassandra-removal";
+
+/// Whether this datacenter has its data, and which keyspaces this member has yet to rebuild, as JSON.
+pub(super) const REBUILD: &str = "cassandra-rebuild";
+
 /// All of them.
-pub(super) const ALL: [&str; 5] = [VERSION, DATA_CENTER, RACK, ROLES, NEWER_SCHEMA];
+pub(super) const ALL: [&str; 8] = [VERSION, DATA_CENTER, RACK, ROLES, NEWER_SCHEMA, CLUSTER_NAME, REMOVAL, REBUILD];

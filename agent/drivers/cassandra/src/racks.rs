@@ -107,7 +107,8 @@ fn join(context: &StartContext, local: &Local, peers: &[Peer]) -> Option<StartCo
             "using the datacenter and rack that the cluster reports instead of the configured ones"
         );
     }
-    let racks = local.rack.iter().chain(peers.iter().filter_map(|peer| peer.rack.as_ref())).cloned().collect();
+    let neighbors = peers.iter().filter(|peer| peer.data_center.as_ref().is_none_or(|name| *name == data_center));
+    let racks = local.rack.iter().chain(neighbors.filter_map(|peer| peer.rack.as_ref())).cloned().collect();
     Some(StartContext { data_center, rack, racks, ..context.clone() })
 }
 
@@ -167,6 +168,14 @@ mod tests {
         let peer = Peer { address: lost, host_id: None, schema: None, data_center: place.0, rack: place.1 };
         assert_eq!(join(&replaces("c", &[]), &other, &[peer]), Some(replaces("b", &["a", "b"])));
         assert_eq!(join(&replaces("c", &[]), &other, &[]), None, "that one does not know it");
+    }
+
+    #[test]
+    fn racks_of_another_datacenter_do_not_count() {
+        let local = Local { data_center: Some("dc1".into()), rack: Some("a".into()), ..Local::default() };
+        let (data_center, rack) = (Some("vms".into()), Some("b".into()));
+        let foreign = Peer { address: [10, 0, 0, 7].into(), host_id: None, schema: None, data_center, rack };
+        assert_eq!(join(&joiner("a", &[]), &local, &[foreign]), Some(joiner("a", &["a"])));
     }
 
     #[tokio::test]

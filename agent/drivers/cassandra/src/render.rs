@@ -57,7 +57,9 @@ pub(super) fn program(
     };
     let run = commit_log::without_foreign_files(settings, context, run);
     let run = knowing_nobody_at_first(settings, context, run);
-    check_name("the cluster name", &context.cluster_name)?;
+    if !is_cluster_name(&context.cluster_name) {
+        return Err(RenderError::Name { what: "the cluster name", found: context.cluster_name.clone() });
+    }
     check_name("the datacenter", &context.data_center)?;
     check_name("the rack", &context.rack)?;
     write("cassandra.yaml", yaml::render(settings, base, context)?);
@@ -90,6 +92,11 @@ fn knowing_nobody_at_first(settings: &Settings, context: &StartContext, run: Pro
     let served = text(&settings.volume.join(notes::VERSION));
     let before = ["sh", "-c", KNOWING_NOBODY_AT_FIRST, "cassandra", &served].map(str::to_owned);
     Program { argv: before.into_iter().chain(run.argv).collect(), env: run.env }
+}
+
+/// An existing ring may have any printable name. It only goes into `cassandra.yaml`, where it is quoted.
+pub(super) fn is_cluster_name(name: &str) -> bool {
+    (1..=128).contains(&name.chars().count()) && !name.chars().any(char::is_control)
 }
 
 pub(super) fn check_name(what: &'static str, name: &str) -> Result<(), RenderError> {

@@ -2,7 +2,8 @@
 //! themselves what every new cluster needs: the superuser that people use, the role by which pilots look, an end of the role
 //! `cassandra` that everybody knows, and copies of all roles on several members.
 
-use super::cql::{data_center, may_look};
+use super::cql::{data_center, has_other_datacenters, may_look};
+use super::datacenters::role;
 use super::rows::{Keyspace, Rows};
 use super::settings::{Settings, Timing};
 use super::wire::{Connection, CqlError};
@@ -23,7 +24,7 @@ const KEYSPACE: &str = "system_auth";
 const STOCK: &str = "cassandra";
 /// As many members have a copy of the roles, where there are so many. Not two: Cassandra asks most of them for each login, and most of two
 /// are both.
-const COPIES: usize = 3;
+pub(super) const COPIES: usize = 3;
 /// Between two tries.
 const AGAIN: Duration = Duration::from_secs(5);
 /// For so long it is nothing to tell that roles cannot be made yet.
@@ -169,7 +170,10 @@ impl Cassandra {
         roles.again = Some(Instant::now() + AGAIN);
         // One that cannot be read is complained of where it is used.
         let Ok(own) = Credentials::read(own) else { return };
-        let keeper = Keeper { settings: self.settings.clone(), at, superuser };
+        let joined = !self.ring_settings().seeds.is_empty();
+        // `datacenters::system_keyspaces` keeps the replicas of a shared ring.
+        let is_shared = joined || self.view().is_some_and(|view| view.has_others());
+        let keeper = Keeper { settings: self.settings.clone(), at, superuser, joined };
         if roles.known.as_ref() != Some(&own) {
             let unknown_since = Arc::clone(&roles.unknown_since);
             roles.task = Some(tokio::spawn(async move {
@@ -180,6 +184,7 @@ impl Cassandra {
                 }
             }));
         } else if let Some(found) = found.filter(|_| whole_for >= settled(self.settings.timing))
+            && !is_shared
             && let Some(chore) = self.chore(&found)
         {
             let tools = Arc::clone(tools);
@@ -200,12 +205,32 @@ struct Keeper {
     settings: Settings,
     at: SocketAddr,
     superuser: PathBuf,
+    /// The cluster has joined an existing ring.
+    joined: bool,
 }
 
 impl Keeper {
     async fn open_as(&self, role: &Credentials) -> Result<Connection, CqlError> {
         // What is asked is the database in this pod.
         Connection::open_as(self.at, access(&self.settings, true), Some(role.clone())).await
+    }
+
+    /// Whether the roles also belong to another datacenter.
+    async fn is_shared(&self, connection: &mut Connection) -> Result<bool, CqlError> {
+        Ok(self.joined || has_other_datacenters(connection).await?)
+    }
+
+    /// A session as `cassandra`, if that role has its stock password and is this cluster's to close.
+    async fn open_stock(&self, stock: &Credentials) -> Result<Option<Connection>, CqlError> {
+        if self.joined {
+            return Ok(None);
+        }
+        let mut connection = match self.open_as(stock).await {
+            Ok(connection) => connection,
+            Err(CqlError::NotLetIn(_)) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        if self.is_shared(&mut connection).await? { Ok(None) } else { Ok(Some(connection)) }
     }
 
     /// Makes the superuser and the pilots' role where they are not there, and closes the role that everybody knows. Whatever is cut off
@@ -222,11 +247,7 @@ impl Keeper {
         let rotated = unknown_since.get_or_init(Instant::now).elapsed() >= rotated_after(self.settings.timing);
         let superuser = Credentials::read(&self.superuser)?;
         let stock = Credentials { username: STOCK.to_owned(), password: STOCK.to_owned() };
-        let open = match self.open_as(&stock).await {
-            Ok(connection) => Some(connection),
-            Err(CqlError::NotLetIn(_)) => None,
-            Err(error) => return Err(error),
-        };
+        let open = self.open_stock(&stock).await?;
         let closes = open.is_some() && superuser != stock && *own != stock;
         if let Some(mut stock) = open {
             let (role, password) = (name(&superuser.username), literal(&superuser.password));
@@ -239,6 +260,11 @@ impl Keeper {
             }
         }
         let mut connection = self.open_as(&superuser).await?;
+        if self.is_shared(&mut connection).await? {
+            let datacenter = data_center(&mut connection).await?;
+            role::provide(&mut connection, &datacenter, own, rotated).await?;
+            return may_look(&mut self.open_as(own).await?).await;
+        }
         if closes && superuser.username != STOCK {
             connection.run(&format!("ALTER ROLE {} WITH SUPERUSER = false AND LOGIN = false", name(STOCK))).await?;
         }
@@ -277,6 +303,9 @@ impl Keeper {
     async fn copy(&self, copies: usize) -> Result<(), CqlError> {
         let superuser = Credentials::read(&self.superuser)?;
         let mut connection = self.open_as(&superuser).await?;
+        if self.is_shared(&mut connection).await? {
+            return Err(CqlError::Refused(format!("{KEYSPACE} is now shared with another datacenter")));
+        }
         let center = data_center(&mut connection).await?;
         let replication = format!("{{'class': 'NetworkTopologyStrategy', {}: {copies}}}", literal(&center));
         connection.run(&format!("ALTER KEYSPACE {KEYSPACE} WITH replication = {replication}")).await
@@ -293,7 +322,7 @@ fn rotated_after(timing: Timing) -> Duration {
 }
 
 /// All members serve for so long before the roles are copied: more of them may be on their way.
-fn settled(timing: Timing) -> Duration {
+pub(super) fn settled(timing: Timing) -> Duration {
     match timing {
         Timing::Stock => Duration::from_secs(60),
         Timing::Short => Duration::from_secs(3),
@@ -382,7 +411,7 @@ mod tests {
         let settings =
             Settings::new(super::super::settings::Run::EntryPoint, folder.path().to_owned(), "/run/pilot".into());
         let unknown_since = |at| {
-            let keeper = Keeper { settings: settings.clone(), at, superuser: folder.path().to_owned() };
+            let keeper = Keeper { settings: settings.clone(), at, superuser: folder.path().to_owned(), joined: false };
             let own = own.clone();
             async move {
                 let since = OnceLock::new();

@@ -78,6 +78,19 @@ fn bootstrap_is_unfinished(volume: Volume<'_>, data: &Path) -> io::Result<bool> 
     Ok(in_progress)
 }
 
+/// Whether an SSTable of `system.local` has this host ID, which proves that the volume is that node's.
+pub(super) fn holds_host_id(settings: &Settings, host_id: &str) -> bool {
+    let Some(id) = hex::decode(host_id.replace('-', "")).ok().filter(|id| id.len() == 16) else { return false };
+    let volume = Volume::new(&settings.volume);
+    let tables = entries(volume, &settings.folder("data").join("system")).unwrap_or_default();
+    tables.iter().filter(|table| name(table).starts_with("local-")).any(|table| {
+        let files = entries(volume, table).unwrap_or_default();
+        let mut contents =
+            files.iter().filter_map(|file| read_sstable(volume, table, name(file).strip_suffix("-Data.db")?));
+        contents.any(|cells| cells.windows(id.len()).any(|bytes| bytes == id.as_slice()))
+    })
+}
+
 /// The uncompressed content of an SSTable, or `None` if it is incomplete, damaged or not compressed with LZ4.
 fn read_sstable(volume: Volume<'_>, table: &Path, sstable: &str) -> Option<Vec<u8>> {
     let read = |component: &str| volume.read(&table.join(format!("{sstable}-{component}")), SIZE_LIMIT as u64).ok();
@@ -231,6 +244,14 @@ mod tests {
                 volume.assert_nothing_is_discarded();
             }
         }
+    }
+
+    #[test]
+    fn volume_is_recognized_by_its_host_id() {
+        let volume = Volume::with(&["AAAAAAAAAAAAAAAB"]);
+        assert!(holds_host_id(&volume.settings, "41414141-4141-4141-4141-414141414142"));
+        assert!(!holds_host_id(&volume.settings, "41414141-4141-4141-4141-414141414143"));
+        assert!(!holds_host_id(&volume.settings, ""));
     }
 
     #[test]

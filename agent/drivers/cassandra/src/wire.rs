@@ -60,6 +60,11 @@ pub(super) enum CqlError {
     NoRole,
     #[error("Cassandra denied access to this role: {0}")]
     NotLetIn(String),
+    #[error(
+        "the pilots' role {role} cannot log in or read system_views, and this cluster does not change a role that it has not \
+         created: use a new role name, or put the role's password into the Secret and run `{grant}`"
+    )]
+    ForeignRole { role: String, grant: String },
     #[error("Cassandra rejected the request: {0}")]
     Refused(String),
     #[error("unexpected response from Cassandra: {0}")]
@@ -89,6 +94,7 @@ impl CqlError {
             // One side refuses the other's certificate, say because it has expired.
             Self::Connection(error) => error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()),
             Self::Refused(_)
+            | Self::ForeignRole { .. }
             | Self::Unexpected(_)
             | Self::Long(_)
             | Self::Request(_)
@@ -149,11 +155,6 @@ impl Connection {
         } else {
             Err(CqlError::Unexpected("no AUTH_SUCCESS after sending the password"))
         }
-    }
-
-    /// The rows of a statement without values, as this node alone has them.
-    pub(super) async fn rows(&mut self, statement: &str) -> Result<DeserializedMetadataAndRawRows, CqlError> {
-        self.rows_at(Consistency::One, statement).await
     }
 
     /// The rows of a statement without values, at this consistency level.

@@ -1,0 +1,35 @@
+//! Cassandra's admin report and calls. They exist only for a ring with several datacenters.
+
+use crate::Cassandra;
+use driver_core::{AdminDriver, AdminError, BoxFuture, Driver, JobContext};
+use protocol::admin::{AdminReport, Goal};
+use protocol::named_call::NamedCall;
+use std::net::IpAddr;
+
+impl AdminDriver for Cassandra {
+    fn report(&self) -> Option<AdminReport> {
+        let mut report = AdminReport::default();
+        report.datacenters = Some(self.datacenter_report()?);
+        report.removal = self.removal_report();
+        Some(report)
+    }
+
+    fn call(&self, goal: Goal, _address: IpAddr) -> BoxFuture<'_, Result<(), AdminError>> {
+        Box::pin(async move { Err(AdminError::Unsupported { driver: self.name(), goal }) })
+    }
+
+    fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move {
+            if let NamedCall::ClaimTopology(id) = call {
+                return self.claim_topology(id, context.address).await;
+            }
+            if let NamedCall::ReleaseTopology(id) = call {
+                return self.release_topology(id, context.address).await;
+            }
+            if let NamedCall::Removal(call) = call {
+                return self.call_removal(*call, context.address).await;
+            }
+            Err(AdminError::NoSuchCall(call.to_string()))
+        })
+    }
+}

@@ -1,0 +1,183 @@
+//! Whether a new datacenter may join the ring that a seed shows. Pure.
+//!
+//! The first line of a refusal has the problem and the remedy. Statements follow on further lines.
+
+use super::{Ring, View};
+use crate::replication::{self, Replication, is_system};
+use crate::{lock, rows::Keyspace};
+use protocol::datacenter::Statement;
+
+/// The settings of `cassandra.yaml` that all nodes must share, with their defaults.
+pub(super) const SHARED: [(&str, &str); 3] = [
+    ("partitioner", "Murmur3Partitioner"),
+    ("authenticator", "AllowAllAuthenticator"),
+    ("authorizer", "AllowAllAuthorizer"),
+];
+
+/// The first member of the new datacenter.
+pub(super) struct Applicant<'a> {
+    pub(super) ring: &'a Ring,
+    pub(super) cluster_name: &'a str,
+    pub(super) datacenter: &'a str,
+    /// The version of Cassandra that it would run, if that is known.
+    pub(super) version: Option<&'a str>,
+}
+
+/// Compares one of [`SHARED`]. A class may be written with or without its package.
+pub(super) fn same_class(setting: &str, ours: &str, theirs: &str) -> Result<(), String> {
+    if ours.rsplit('.').next() == theirs.rsplit('.').next() {
+        return Ok(());
+    }
+    Err(format!("the ring's {setting} is {theirs}, but this cluster's is {ours}: configure the same one on both sides"))
+}
+
+impl Applicant<'_> {
+    pub(super) fn check_name(&self, view: &View) -> Result<(), String> {
+        if self.cluster_name == view.cluster_name {
+            return Ok(());
+        }
+        Err(format!(
+            "the seeds belong to the cluster `{}`, not `{}`: correct ring.clusterName or ring.seeds",
+            view.cluster_name, self.cluster_name
+        ))
+    }
+
+    /// Checks a view from which an interrupted attempt of this member was taken out.
+    pub(super) fn check(&self, view: &View) -> Result<(), String> {
+        self.check_datacenters(view)?;
+        self.check_version(view)?;
+        check_keyspaces(view, self.datacenter)?;
+        check_topology(view)
+    }
+
+    fn check_datacenters(&self, view: &View) -> Result<(), String> {
+        let own = self.datacenter;
+        if let Some(node) = view.nodes.iter().find(|node| node.datacenter.as_deref() == Some(own)) {
+            return Err(format!(
+                "the ring already has a datacenter `{own}`: give this cluster another datacenter name. If its node {} is left \
+                 from an earlier attempt whose volume is gone, remove that node first",
+                node.identity.as_str()
+            ));
+        }
+        let unlisted: Vec<String> = view.extents().into_keys().filter(|name| !self.ring.lists(name)).collect();
+        if !unlisted.is_empty() {
+            return Err(format!("the ring has unlisted datacenters: add {} to ring.datacenters", unlisted.join(", ")));
+        }
+        Ok(())
+    }
+
+    /// Neither schema nor SSTables are transferred between major versions.
+    fn check_version(&self, view: &View) -> Result<(), String> {
+        let Some(ours) = self.version else { return Ok(()) };
+        let mut versions = view.nodes.iter().filter_map(|node| node.version.as_deref());
+        match versions.find(|theirs| theirs.split('.').next() != ours.split('.').next()) {
+            Some(theirs) => Err(format!(
+                "the ring runs Cassandra {theirs}, but this cluster has {ours}: join with the ring's major version, and upgrade \
+                 afterwards"
+            )),
+            None => Ok(()),
+        }
+    }
+}
+
+fn check_keyspaces(view: &View, own: &str) -> Result<(), String> {
+    let extents = view.extents();
+    let conversions: Vec<Statement> =
+        view.keyspaces.iter().filter_map(|keyspace| replication::conversion(keyspace, &extents)).collect();
+    if !conversions.is_empty() {
+        return Err(with_statements("change these keyspaces to NetworkTopologyStrategy first", &conversions));
+    }
+    // Replicas without nodes make local quorums fail, and Cassandra refuses any `ALTER` that repeats an unknown datacenter.
+    for keyspace in &view.keyspaces {
+        let Replication::PerDatacenter(factors) = Replication::of(keyspace) else { continue };
+        let is_stale = |name: &String| name == own || (is_system(&keyspace.name) && !extents.contains_key(name));
+        if let Some(stale) = factors.into_keys().find(is_stale) {
+            let mut statements = replication::removal(&view.keyspaces, &stale);
+            statements.iter_mut().filter(|it| !it.text.is_empty()).for_each(|it| it.warning = None);
+            let problem = format!("datacenter `{stale}` has no nodes: take it out of these keyspaces first");
+            return Err(with_statements(&problem, &statements));
+        }
+    }
+    Ok(())
+}
+
+fn with_statements(problem: &str, statements: &[Statement]) -> String {
+    let names: Vec<&str> = statements.iter().map(|statement| statement.keyspace.as_str()).collect();
+    let mut lines = vec![format!("{problem} (`pilot doctor` prints the statements): {}", names.join(", "))];
+    for statement in statements {
+        lines.extend(statement.warning.iter().map(|warning| format!("-- {}: {warning}", statement.keyspace)));
+        if !statement.text.is_empty() {
+            lines.push(statement.text.clone());
+        }
+    }
+    lines.join("\n")
+}
+
+fn check_topology(view: &View) -> Result<(), String> {
+    if let Some(node) = view.nodes.iter().find(|node| node.is_changing()) {
+        return Err(format!(
+            "node {} is joining, leaving or moving: wait until it has finished",
+            node.identity.as_str()
+        ));
+    }
+    let claim_of = |keyspace: &Keyspace| lock::claim_of(&keyspace.name, &keyspace.replication);
+    match view.keyspaces.iter().filter_map(claim_of).find(|claim| view.counts(&claim.datacenter).total() > 0) {
+        Some(claim) => Err(format!(
+            "datacenter `{}` has claimed the topology lock: wait for its operation. If its pilots are gone, run `DROP KEYSPACE {}`",
+            claim.datacenter,
+            claim.id.keyspace()
+        )),
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fixtures::{keyspace, listing, simple, view};
+    use super::*;
+    use protocol::database::RingStatus;
+
+    fn check(change: impl FnOnce(&mut View)) -> Result<(), String> {
+        let mut view = view(&["dc1", "dc1", "dc1"]);
+        change(&mut view);
+        let ring = listing(&["dc1", "dc2"]);
+        let applicant = Applicant { ring: &ring, cluster_name: "Shop", datacenter: "dc2", version: Some("5.0.2") };
+        applicant.check_name(&view)?;
+        applicant.check(&view)
+    }
+
+    #[track_caller]
+    fn assert_refused(change: impl FnOnce(&mut View), remedy: &str) {
+        let refusal = check(change).unwrap_err();
+        assert!(refusal.contains(remedy), "{refusal}");
+    }
+
+    #[test]
+    fn healthy_ring_admits_a_new_datacenter() {
+        assert_eq!(check(|view| view.keyspaces.push(keyspace("shop", &[("dc1", "3")]))), Ok(()));
+    }
+
+    #[test]
+    fn each_refusal_names_its_remedy() {
+        assert_refused(|view| view.cluster_name = "Other".into(), "correct ring.clusterName");
+        assert_refused(|view| view.nodes[1].datacenter = Some("dc2".into()), "another datacenter name");
+        assert_refused(|view| view.nodes[1].datacenter = Some("dc3".into()), "add dc3 to ring.datacenters");
+        assert_refused(|view| view.nodes[1].version = Some("4.1.10".into()), "the ring's major version");
+        assert_refused(|view| view.nodes[1].status = RingStatus::Leaving, "wait until it has finished");
+        assert_refused(|view| view.nodes[1].moving = true, "wait until it has finished");
+    }
+
+    #[test]
+    fn unfit_keyspaces_are_refused_with_their_statements() {
+        let statement =
+            "\nALTER KEYSPACE \"shop\" WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': '2'};";
+        assert_refused(|view| view.keyspaces.push(simple("shop", 2)), statement);
+        assert_refused(|view| view.keyspaces.push(keyspace("shop", &[("dc1", "2"), ("dc2", "3")])), statement);
+    }
+
+    #[test]
+    fn classes_are_compared_without_their_package() {
+        assert_eq!(same_class("authorizer", "CassandraAuthorizer", "a.b.CassandraAuthorizer"), Ok(()));
+        assert!(same_class("authorizer", "CassandraAuthorizer", "AllowAllAuthorizer").is_err());
+    }
+}

@@ -1,0 +1,273 @@
+//! What a start needs in a ring with several datacenters, above all that of the first member, which joins through a seed.
+
+use super::admission::{self, Applicant, SHARED};
+use super::{Ring, View, locked, name, role, seeds, system_keyspaces};
+use crate::base::class_name;
+use crate::cql::{self, rows};
+use crate::facts::{Heartbeats, see};
+use crate::tls::{self, PlainText};
+use crate::wire::{Connection, CqlError};
+use crate::{Cassandra, MEMBER_ANSWERS_WITHIN, Run, access, unfinished_join, yaml};
+use driver_core::credentials::Credentials;
+use driver_core::{StartContext, StartKind, ToolRunner, UpgradeDriver};
+use protocol::datacenter::{RingProblem, RingProblemKind};
+use serde_json::{Map, Value};
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// The limit for all checks through a seed.
+const CHECK_WITHIN: Duration = Duration::from_secs(90);
+/// A node that refuses plain text does so at once.
+const PLAIN_WITHIN: Duration = Duration::from_secs(1);
+/// How long a returning member waits for its foreign seeds to resolve. It starts without them.
+const RETURN_WAITS: Duration = Duration::from_secs(2);
+/// The number of seeds that the first member starts with.
+const FIRST_SEEDS: usize = 3;
+
+/// The ring as the node at the other end sees it. One reading cannot tell which nodes are up.
+async fn survey(node: &mut cql::Node) -> Result<View, CqlError> {
+    let rows = node.look().await?;
+    let mut seen = see(&rows, Duration::ZERO, &mut Heartbeats::default());
+    Ok(View::split(&rows, node.labels(), None, &mut seen))
+}
+
+/// The nodes outside `own` that gossip another schema version than the surveyed node.
+///
+/// A bootstrap waits for every version in gossip, and fails if only unreachable nodes have one.
+fn lagging(view: &View, own: &str) -> Vec<IpAddr> {
+    let differing = view.nodes.iter().filter(|node| node.schema.is_some() && node.schema != view.schema);
+    differing.filter(|node| !node.is_local(own)).filter_map(|node| node.address).collect()
+}
+
+impl Cassandra {
+    /// Gives a start its cluster name and foreign seeds. The first member of a cluster with `ring.seeds` becomes a joiner.
+    ///
+    /// # Errors
+    /// If the member must not start yet. The message has the remedy.
+    pub(crate) async fn in_ring(
+        &self,
+        mut context: StartContext,
+        tools: &Arc<dyn ToolRunner>,
+    ) -> Result<StartContext, String> {
+        let section = self.ring_section();
+        let ring = section.clone().unwrap_or_default();
+        let unreadable = locked(&self.datacenters.source).error.clone();
+        if let (Some(error), StartKind::Found) = (unreadable, context.kind) {
+            // It might initialize a ring of its own, or take the wrong name.
+            return Err(error);
+        }
+        locked(&self.datacenters.lagging).clear();
+        let mut wanted = ring.cluster_name.clone().unwrap_or_else(|| context.cluster_name.clone());
+        if context.kind == StartKind::Join {
+            match self.survey_members(&context).await {
+                Some(view) => {
+                    *locked(&self.datacenters.lagging) = lagging(&view, &view.own);
+                    wanted = view.cluster_name;
+                }
+                None if section.is_some() => {
+                    return Err("cannot join yet: no member reported the cluster name".to_owned());
+                }
+                None => {}
+            }
+        }
+        if self.settings.run == Run::EntryPoint {
+            // The container's own variables set the name, so this one is only compared.
+            context.cluster_name = wanted;
+        } else {
+            context.cluster_name = name::for_start(&self.settings.volume, &wanted, &context.cluster_name)?;
+        }
+        if ring.seeds.is_empty() {
+            *locked(&self.datacenters.problem) = None;
+            return Ok(context);
+        }
+        match context.kind {
+            StartKind::Found => self.join_first(context, &ring, tools).await,
+            StartKind::Return => {
+                if timeout(RETURN_WAITS, self.resolve_seeds(&ring, context.address)).await.is_err() {
+                    tracing::warn!("starting before ring.seeds has resolved");
+                }
+                Ok(self.with_foreign_seeds(&context))
+            }
+            StartKind::Join | StartKind::Adopt => Ok(context),
+        }
+    }
+
+    /// The JVM option that keeps the next bootstrap from waiting for the schema of unreachable foreign nodes.
+    pub(crate) fn schema_check_option(&self) -> Option<String> {
+        let addresses: Vec<String> = locked(&self.datacenters.lagging).iter().map(ToString::to_string).collect();
+        if addresses.is_empty() {
+            return None;
+        }
+        Some(format!("-Dcassandra.skip_schema_check_for_endpoints={}", addresses.join(",")))
+    }
+
+    /// Records the running member's cluster name, because its data may be older than that note.
+    pub(crate) fn note_cluster_name(&self, view: &View) {
+        if let Err(error) = name::record(&self.settings.volume, &view.cluster_name) {
+            tracing::warn!(%error, "cannot record the cluster name on the volume");
+        }
+    }
+
+    async fn survey_members(&self, context: &StartContext) -> Option<View> {
+        for member in context.seeds.iter().copied() {
+            if member == context.address {
+                continue;
+            }
+            let address = SocketAddr::new(member, self.settings.ports.native);
+            let surveyed = async { survey(&mut cql::Node::open(address, access(&self.settings, false)).await?).await };
+            match timeout(MEMBER_ANSWERS_WITHIN, surveyed).await {
+                Ok(Ok(view)) => return Some(view),
+                Ok(Err(error)) => tracing::debug!(%member, %error, "cannot read the ring from this member"),
+                Err(_) => tracing::debug!(%member, "timed out reading the ring from this member"),
+            }
+        }
+        None
+    }
+
+    async fn join_first(
+        &self,
+        context: StartContext,
+        ring: &Ring,
+        tools: &Arc<dyn ToolRunner>,
+    ) -> Result<StartContext, String> {
+        let admitted = match timeout(CHECK_WITHIN, self.admit(&context, ring, tools)).await {
+            Ok(admitted) => admitted,
+            Err(_) => Err("the seeds did not answer in time: check ring.seeds and ring.peerCidrs".to_owned()),
+        };
+        let admitted = admitted.map_err(|why| format!("cannot join the ring: {why}"));
+        let refusal = admitted.as_ref().err().map(|why| RingProblem::new(RingProblemKind::JoinRefused, why.as_str()));
+        *locked(&self.datacenters.problem) = refusal;
+        let racks = BTreeSet::from([context.rack.clone()]);
+        Ok(StartContext { kind: StartKind::Join, seeds: admitted?, racks, ..context })
+    }
+
+    /// Proves through a seed that this datacenter can join, then creates the pilots' role. Returns the seeds to start with.
+    async fn admit(
+        &self,
+        context: &StartContext,
+        ring: &Ring,
+        tools: &Arc<dyn ToolRunner>,
+    ) -> Result<Vec<IpAddr>, String> {
+        if self.backups.as_ref().is_some_and(|backups| backups.settings.restore_from.is_some()) {
+            return Err("restoreFrom would overwrite the ring's data: remove it or ring.seeds".to_owned());
+        }
+        let roles = self.joining_roles()?;
+        let superuser = roles.as_ref().map(|(_, superuser)| superuser.clone());
+        let resolved = self.resolve_seeds(ring, context.address).await;
+        let (seed, connection) = seeds::connect(&self.settings, ring, &resolved, superuser).await?;
+        let mut node = cql::Node::over(connection);
+        let mut view = survey(&mut node).await.map_err(|error| {
+            format!("cannot read the ring from {seed}, which takes Cassandra 4.1 or later and a superuser: {error}")
+        })?;
+        let version = self.installed_version(tools).await.ok().flatten();
+        let applicant = Applicant {
+            ring,
+            cluster_name: &context.cluster_name,
+            datacenter: &context.data_center,
+            version: version.as_deref(),
+        };
+        applicant.check_name(&view)?;
+        let itself = view.nodes.iter().position(|it| {
+            it.is_local(&context.data_center) && unfinished_join::holds_host_id(&self.settings, it.identity.as_str())
+        });
+        let itself = itself.map(|place| view.nodes.remove(place));
+        let mut addresses: Vec<IpAddr> =
+            view.nodes.iter().filter(|it| !it.is_local(&context.data_center)).filter_map(|it| it.address).collect();
+        addresses.sort_by_key(|address| (*address != seed.ip(), !resolved.contains(address)));
+        addresses.truncate(FIRST_SEEDS);
+        if itself.is_some_and(|itself| itself.status.is_of_a_member()) {
+            return Ok(addresses);
+        }
+        applicant.check(&view)?;
+        let connection = node.connection();
+        self.check_settings(connection, context).await?;
+        self.check_internode(context, &addresses).await?;
+        system_keyspaces::copy_roles(connection).await.map_err(|error| {
+            format!("the roles can only be copied while all replicas of system_auth are up: start them ({error})")
+        })?;
+        if let Some((own, superuser)) = &roles {
+            role::provide_through_seed(
+                &self.settings,
+                ring,
+                seed.ip(),
+                connection,
+                &context.data_center,
+                [own, superuser],
+            )
+            .await?;
+        }
+        *locked(&self.datacenters.lagging) = lagging(&view, &context.data_center);
+        Ok(addresses)
+    }
+
+    /// The pilots' role and the superuser, if passwords are on.
+    fn joining_roles(&self) -> Result<Option<(Credentials, Credentials)>, String> {
+        let Some(own) = &self.settings.credentials else { return Ok(None) };
+        let superuser =
+            self.superuser().ok_or("passwords are on: add a Secret with an existing superuser of the ring")?;
+        let own = Credentials::read(own).map_err(|error| error.to_string())?;
+        let superuser = Credentials::read(&superuser).map_err(|error| error.to_string())?;
+        Ok(Some((own, superuser)))
+    }
+
+    async fn check_settings(&self, connection: &mut Connection, context: &StartContext) -> Result<(), String> {
+        if self.settings.run == Run::EntryPoint {
+            // The pilot does not know that configuration.
+            return Ok(());
+        }
+        let file = yaml::render(&self.settings, &self.base(), context).map_err(|error| error.to_string())?;
+        let ours: Map<String, Value> = serde_saphyr::from_str(&file).map_err(|error| error.to_string())?;
+        for (setting, default) in SHARED {
+            let statement = format!("SELECT value FROM system_views.settings WHERE name = '{setting}'");
+            let found = rows::<(Option<String>,)>(connection, &statement).await;
+            let found = found.map_err(|error| format!("cannot read the ring's {setting}: {error}"))?.pop();
+            let theirs = found.and_then(|(value,)| value);
+            let ours = ours.get(setting).and_then(class_name);
+            admission::same_class(setting, ours.unwrap_or(default), theirs.as_deref().unwrap_or(default))?;
+        }
+        let port =
+            rows::<(Option<i32>,)>(connection, "SELECT broadcast_port FROM system.local WHERE key = 'local'").await;
+        let port = port.map_err(|error| format!("cannot read the ring's storage port: {error}"))?.pop();
+        match port {
+            Some((Some(port),)) if port != i32::from(self.settings.ports.storage) => Err(format!(
+                "the ring's storage_port is {port}, but this cluster's is {}: both must use the same",
+                self.settings.ports.storage
+            )),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Checks that the seeds accept what this member would send them: TLS or plain text.
+    async fn check_internode(&self, context: &StartContext, seeds: &[IpAddr]) -> Result<(), String> {
+        self.make_ready(&StartContext { seeds: seeds.to_vec(), ..context.clone() }).await?;
+        let seen_to = yaml::seen_to(&self.settings, &self.base()).map_err(|error| error.to_string())?;
+        let sends_plain = seen_to.by_us.internode.is_none_or(|internode| internode.plain_text == PlainText::Spoken);
+        if !sends_plain || seen_to.internode_by_user || self.settings.run == Run::EntryPoint {
+            return Ok(());
+        }
+        let Some(seed) = seeds.first() else { return Ok(()) };
+        if tls::refuses_plain(SocketAddr::new(*seed, self.settings.ports.storage), PLAIN_WITHIN).await {
+            return Err(format!(
+                "{seed} accepts only internode TLS: set tls.internode.secret to a certificate from a CA that the ring trusts"
+            ));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fixtures::view;
+    use super::*;
+
+    #[test]
+    fn bootstrap_skips_only_foreign_nodes_with_another_schema() {
+        let mut view = view(&["dc2", "dc2", "dc1", "dc1"]);
+        view.nodes[1].schema = Some("old".to_owned());
+        view.nodes[3].schema = Some("old".to_owned());
+        assert_eq!(lagging(&view, "dc2"), [IpAddr::from([10, 0, 0, 3])]);
+    }
+}

@@ -1,0 +1,56 @@
+//! The cluster name of a start. Cassandra refuses to start on data that was written under another name.
+
+use super::{Ring, View};
+use crate::{notes, render, volume};
+use driver_core::VolumeError;
+use protocol::database::VolumeState;
+use protocol::datacenter::{RingProblem, RingProblemKind};
+use std::path::Path;
+
+/// Records the name on the volume. It is quoted, because a note loses its outer spaces.
+pub(super) fn record(volume: &Path, name: &str) -> Result<(), VolumeError> {
+    notes::write(volume, notes::CLUSTER_NAME, &serde_json::Value::from(name).to_string())
+}
+
+/// The name to start with: `wanted` on an empty volume, and otherwise the one that the data has.
+///
+/// Data without a note is from a release that knew only the `generated` name.
+pub(super) fn for_start(volume: &Path, wanted: &str, generated: &str) -> Result<String, String> {
+    if volume::look(volume, None) == VolumeState::Empty {
+        record(volume, wanted).map_err(|error| error.to_string())?;
+        return Ok(wanted.to_owned());
+    }
+    let unusable = |why: String| format!("cannot use {}: {why}", volume.join(notes::CLUSTER_NAME).display());
+    let Some(noted) = notes::read(volume, notes::CLUSTER_NAME).map_err(|error| unusable(error.to_string()))? else {
+        return Ok(generated.to_owned());
+    };
+    let name = serde_json::from_str::<String>(&noted).ok().filter(|name| render::is_cluster_name(name));
+    name.ok_or_else(|| unusable("write the cluster name into it, in double quotes".to_owned()))
+}
+
+/// The problem, if `ring.clusterName` is not the name that the cluster has.
+pub(super) fn conflict(view: &View, ring: &Ring) -> Option<RingProblem> {
+    let wanted = ring.cluster_name.as_ref().filter(|wanted| **wanted != view.cluster_name)?;
+    let message = format!(
+        "a cluster cannot be renamed: set ring.clusterName to `{}` instead of `{wanted}`, which is ignored",
+        view.cluster_name
+    );
+    Some(RingProblem::new(RingProblemKind::ClusterName, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn member_with_data_keeps_its_name() {
+        let folder = tempfile::tempdir().unwrap();
+        let start = |wanted: &str| for_start(folder.path(), wanted, "orders-0123").unwrap();
+        assert_eq!([start("Typo"), start("Bob's shop ")], ["Typo", "Bob's shop "]);
+        std::fs::create_dir(folder.path().join("data")).unwrap();
+        std::fs::write(folder.path().join("data/x.db"), "").unwrap();
+        assert_eq!(start("Other"), "Bob's shop ");
+        std::fs::remove_file(folder.path().join(notes::CLUSTER_NAME)).unwrap();
+        assert_eq!(start("Other"), "orders-0123");
+    }
+}

@@ -1,0 +1,182 @@
+//! The seeds in other datacenters. The pilot resolves them, so that no start of Cassandra depends on DNS.
+
+use super::{Ring, View, locked};
+use crate::wire::{Access, Connection, CqlError};
+use crate::{Cassandra, Settings, access, tools};
+use driver_core::credentials::Credentials;
+use driver_core::{Driver, StartContext, StartKind, ToolRunner};
+use futures_util::future::join_all;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout};
+
+const RESOLVE_WITHIN: Duration = Duration::from_secs(6);
+const RESOLVE_EVERY: Duration = Duration::from_secs(30);
+const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+/// The most addresses that are taken from one name. A headless Service has one for each pod.
+const MOST_PER_NAME: usize = 5;
+
+/// The addresses of the names that resolve in time, without `own` and those of another IP version.
+pub(super) async fn resolve(names: Vec<String>, own: IpAddr) -> Vec<IpAddr> {
+    let mut found = BTreeSet::new();
+    for addresses in join_all(names.into_iter().map(look_up)).await {
+        let usable = addresses.into_iter().filter(|address| *address != own && address.is_ipv4() == own.is_ipv4());
+        found.extend(usable.take(MOST_PER_NAME));
+    }
+    found.into_iter().collect()
+}
+
+async fn look_up(name: String) -> BTreeSet<IpAddr> {
+    match timeout(RESOLVE_WITHIN, tokio::net::lookup_host((name.clone(), 0_u16))).await {
+        Ok(Ok(addresses)) => return addresses.map(|address| address.ip()).collect(),
+        Ok(Err(error)) => tracing::debug!(seed = %name, %error, "cannot resolve a name in ring.seeds"),
+        Err(_) => tracing::debug!(seed = %name, "timed out resolving a name in ring.seeds"),
+    }
+    BTreeSet::new()
+}
+
+fn seed_access<'a>(settings: &'a Settings, ring: &Ring) -> Result<Access<'a>, String> {
+    let own = access(settings, false);
+    match ring.seed_tls {
+        None => Ok(own),
+        Some(false) => Ok(Access { tls: None, ..own }),
+        Some(true) => {
+            let internode = settings.tls.internode.as_ref().map(|internode| internode.secret.as_path());
+            let secret = own
+                .tls
+                .or(internode)
+                .ok_or("ring.seedTls needs a CA: set tls.client.secret or tls.internode.secret")?;
+            Ok(Access { tls: Some(secret), plain_will_do: false, ..own })
+        }
+    }
+}
+
+/// Logs in to the first seed that answers, and returns its address too.
+pub(super) async fn connect(
+    settings: &Settings,
+    ring: &Ring,
+    seeds: &[IpAddr],
+    role: Option<Credentials>,
+) -> Result<(SocketAddr, Connection), String> {
+    if seeds.is_empty() {
+        return Err(format!("ring.seeds resolves to no address of another node: check {}", ring.seeds.join(", ")));
+    }
+    let access = seed_access(settings, ring)?;
+    let mut remedy =
+        "no seed answers: check ring.seeds, ring.peerCidrs, ring.seedTls and the route to their client port";
+    let mut failures = Vec::new();
+    for seed in seeds {
+        let address = SocketAddr::new(*seed, settings.ports.native);
+        let Ok(opened) = timeout(CONNECT_WITHIN, Connection::open_as(address, access, role.clone())).await else {
+            failures.push(format!("{address}: timed out"));
+            continue;
+        };
+        let error = match opened {
+            Ok(connection) => return Ok((address, connection)),
+            Err(error) => error,
+        };
+        if matches!(error, CqlError::NoRole) {
+            return Err(
+                "the ring requires passwords: set the pilots' credentials and a superuser of the ring".to_owned()
+            );
+        }
+        if matches!(error, CqlError::NotLetIn(_)) {
+            remedy = "the seeds refuse the superuser: its Secret must hold an existing superuser of the ring";
+        }
+        failures.push(format!("{address}: {error}"));
+    }
+    Err(format!("{remedy} [{}]", failures.join("; ")))
+}
+
+/// The periodic lookup.
+#[derive(Default)]
+pub(super) struct Watch {
+    addresses: Vec<IpAddr>,
+    looked_up: Option<Instant>,
+    lookup: Option<JoinHandle<Vec<IpAddr>>>,
+    /// The addresses that were last loaded because no foreign node was reachable.
+    loaded: Vec<IpAddr>,
+    reload: Option<JoinHandle<bool>>,
+}
+
+impl Cassandra {
+    /// Resolves the seeds now, and keeps the result.
+    pub(super) async fn resolve_seeds(&self, ring: &Ring, own: IpAddr) -> Vec<IpAddr> {
+        let addresses = resolve(ring.seeds.clone(), own).await;
+        locked(&self.datacenters.seeds).addresses.clone_from(&addresses);
+        addresses
+    }
+
+    /// Adds the addresses that the seeds last resolved to.
+    pub(crate) fn with_foreign_seeds(&self, context: &StartContext) -> StartContext {
+        let mut context = context.clone();
+        context.seeds.extend(locked(&self.datacenters.seeds).addresses.iter().copied());
+        context
+    }
+
+    /// Resolves the seeds beside the probes. If all foreign nodes are down, they may have moved, so the database gets the new seeds.
+    pub(crate) async fn follow_seeds(&self, view: &View, own: IpAddr, runner: &Arc<dyn ToolRunner>) {
+        let lookup = locked(&self.datacenters.seeds).lookup.take_if(|task| task.is_finished());
+        if let Some(lookup) = lookup {
+            let addresses = lookup.await.unwrap_or_default();
+            locked(&self.datacenters.seeds).addresses = addresses;
+            if view.has_others() && view.foreign().all(|node| node.up == Some(false)) {
+                self.load_seeds(view, own, runner).await;
+            }
+        }
+        let names = self.ring_settings().seeds;
+        let mut watch = locked(&self.datacenters.seeds);
+        if names.is_empty() {
+            watch.addresses.clear();
+        } else if watch.lookup.is_none() && watch.looked_up.is_none_or(|at| at.elapsed() >= RESOLVE_EVERY) {
+            watch.looked_up = Some(Instant::now());
+            watch.lookup = Some(tokio::spawn(resolve(names, own)));
+        }
+    }
+
+    async fn load_seeds(&self, view: &View, own: IpAddr, runner: &Arc<dyn ToolRunner>) {
+        let reload = locked(&self.datacenters.seeds).reload.take_if(|task| task.is_finished());
+        if let Some(reload) = reload
+            && !reload.await.unwrap_or(false)
+        {
+            locked(&self.datacenters.seeds).loaded.clear();
+        }
+        // Only the address and the seeds of this context are used.
+        let context = StartContext {
+            kind: StartKind::Return,
+            cluster_name: view.cluster_name.clone(),
+            address: own,
+            seeds: view.local().filter_map(|node| node.address).collect(),
+            data_center: view.own.clone(),
+            rack: String::new(),
+            racks: BTreeSet::new(),
+            replaces: None,
+        };
+        let Ok(program) = self.reload_seeds(&context) else { return };
+        let mut watch = locked(&self.datacenters.seeds);
+        let are_known = watch.addresses.iter().all(|seed| view.nodes.iter().any(|node| node.address == Some(*seed)));
+        if are_known || watch.reload.is_some() || watch.loaded == watch.addresses {
+            return;
+        }
+        tracing::info!(seeds = ?watch.addresses, "no node of another datacenter is reachable: loading their new seeds");
+        watch.loaded = watch.addresses.clone();
+        let runner = Arc::clone(runner);
+        watch.reload = Some(tokio::spawn(async move {
+            runner.run(&program, tools::LOOK_TIMEOUT).await.is_ok_and(|outcome| outcome.code == Some(0))
+        }));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn member_is_never_its_own_foreign_seed() {
+        let names = ["10.0.0.2", "10.0.0.1", "fd00::1", "10.0.0.1"].map(str::to_owned).to_vec();
+        assert_eq!(resolve(names, [10, 0, 0, 2].into()).await, [IpAddr::from([10, 0, 0, 1])]);
+    }
+}
