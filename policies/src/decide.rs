@@ -7,14 +7,17 @@ pub use crate::plan::record::{JOIN_FAILING, SIZE_REFUSED};
 pub use crate::policy::{Limits, Roll};
 
 use crate::assess::racks;
+use crate::assess::removal::is_finished;
 use crate::operation::join::{self, Joining, failures};
 use crate::operation::leave::{self, Leaving};
-use crate::operation::{admin, form, regroup, replace, reseed, restart, switchover, termination};
+use crate::operation::{
+    admin, form, regroup, removal, replace, reseed, restart, switchover, termination, topology_lock,
+};
 use crate::plan::condition::PAUSED;
 use crate::plan::{Act, Decision, Plan, Rule};
 use crate::reconcile::{
-    absence, conditions, diverged, document, drift, expansion, group_size, marks, members, pilots, pods, replicas,
-    routing, sets, sidecar, stale, stop, storage_mode, upgrade_pause, versions, volumes,
+    absence, conditions, datacenters, diverged, document, drift, expansion, group_size, marks, members, pilots, pods,
+    replicas, routing, sets, sidecar, stale, stop, storage_mode, upgrade_pause, versions, volumes,
 };
 use crate::world::{Context, DatabaseFacts, Observed, Outranked, RecordFacts, World};
 use crate::{automation, database, job};
@@ -47,7 +50,12 @@ const ALWAYS: &[Step] = &[
     regroup::advance,
     |cx, plan| reseed::recover(cx, plan),
     |cx, plan| group_size::report(cx, plan),
+    |cx, plan| job::removal::handle(cx, plan),
+    removal::advance,
 ];
+
+/// Run instead of all others once the datacenter has been removed.
+const AFTER_REMOVAL: &[Step] = &[|cx, plan| fence_cluster_state(cx, plan), |cx, plan| job::removal::handle(cx, plan)];
 
 /// Run before the open operation is advanced.
 const DURING_OPERATION: &[Step] = &[
@@ -73,11 +81,15 @@ const BETWEEN_OPERATIONS: &[Step] = &[
 
 /// Run if no operation has anything to do.
 const MAINTENANCE: &[Step] = &[
+    |cx, plan| topology_lock::follow(cx, plan),
+    |cx, plan| datacenters::report(cx, plan),
     |cx, plan| expansion::advance(cx, plan),
     automation::advance,
     |cx, plan| job::request::handle(cx, plan),
     |cx, plan| storage_mode::advance(cx, plan),
     |cx, plan| job::run::finish_upgrade(cx, plan),
+    |cx, plan| job::rebuild::advance(cx, plan),
+    |cx, plan| job::rebuild::report(cx, plan),
     |cx, plan| job::recovery::advance(cx, plan),
     |cx, plan| job::coverage::follow(cx, plan),
     |cx, plan| job::run::advance(cx, plan),
@@ -93,16 +105,25 @@ const WHILE_PAUSED: &[Step] = &[
     |cx, plan| report_pause(cx, plan),
     regroup::advance_while_paused,
     |cx, plan| Ok(termination::drain_for_restart(cx, plan)),
+    |cx, plan| topology_lock::follow(cx, plan),
+    |cx, plan| datacenters::report(cx, plan),
     |cx, plan| switchover::handle(cx, plan),
     |cx, plan| job::request::handle(cx, plan),
+    |cx, plan| job::removal::handle(cx, plan),
     |cx, plan| job::schedule::report(cx, plan),
     |cx, plan| automation::report(cx, plan),
     |cx, plan| Ok(Some(job::backup::advance(cx, plan.clone())?).filter(|plan| plan.act.is_some())),
 ];
 
 /// The first of these that acts, or that waits and keeps its turn, ends the decision.
-const OPERATIONS: &[fn(&Context<'_>, Plan) -> Decision] =
-    &[restart::begin_if_unavailable, replace::begin, leave::begin, join::begin, restart::begin];
+const OPERATIONS: &[fn(&Context<'_>, Plan) -> Decision] = &[
+    restart::begin_if_unavailable,
+    replace::begin,
+    leave::begin,
+    |cx, plan| Ok(removal::hold_other_operations(cx, plan)),
+    join::begin,
+    restart::begin,
+];
 
 /// Decides the next step of a cluster that has a cluster state. The `bootstrap` crate decides its initialization.
 ///
@@ -121,6 +142,9 @@ pub fn decide_with(world: &World, database: &DatabaseFacts, limits: Limits, fact
     let cx = &Context::new(limits, world, facts);
     if world.is_stopped() {
         return stop::stop(world);
+    }
+    if is_finished(cx.record) {
+        return after_removal(cx);
     }
     if world.is_paused() {
         return paused(cx);
@@ -204,6 +228,18 @@ fn paused(cx: &Context<'_>) -> Decision {
     }
 }
 
+/// Ends the decommission of a datacenter's last member. Nothing forms, joins or starts after it.
+fn after_removal(cx: &Context<'_>) -> Decision {
+    let mut plan = Plan::default();
+    if let Some(plan) = run(cx, &mut plan, AFTER_REMOVAL)? {
+        return Ok(plan);
+    }
+    if let Some(intent) = &cx.record.intent {
+        plan = advance_operation(cx, plan, intent)?;
+    }
+    housekeeping(plan, cx.world)
+}
+
 fn wait_for_resume(world: &World) -> Plan {
     Plan::default().wait(&world.set.object.name, Rule::Paused, "the cluster is paused: run `pilot resume`")
 }
@@ -237,7 +273,7 @@ fn begin_operation(cx: &Context<'_>, mut plan: Plan) -> Decision {
         return Ok(plan);
     }
     for start in OPERATIONS {
-        plan = start(cx, plan)?;
+        plan = topology_lock::admit(cx, start(cx, plan)?)?;
         if plan.act.is_some() || plan.holds_others_up {
             break;
         }

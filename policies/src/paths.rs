@@ -36,7 +36,10 @@ pub mod racks {
 
 /// Replacing a member whose data is lost.
 pub mod replace {
-    pub use crate::assess::approval::{APPROVE, electorate_with, with_repairs_done};
+    pub use crate::assess::approval::{
+        APPROVE, electorate_with, is_isolated, isolation_warning, with_repairs_done, without_isolation,
+    };
+    pub use crate::assess::datacenters::{topology_change, unlisted_datacenters, why_no_lock};
     pub use crate::database::implied::electorate;
     pub use crate::job::repair::{repair_wanted, repair_wanted_with};
     pub use crate::plan::record::DATA_LOST;

@@ -36,6 +36,9 @@ pub struct DatacenterReport {
     /// The keyspaces that concern this datacenter. Absent if they could not be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub keyspaces: Option<KeyspaceSummary>,
+    /// What the user must fix, in brief. A member that does not serve reports it too, and then nothing else.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem: Option<RingProblem>,
 }
 
 impl DatacenterReport {
@@ -53,6 +56,54 @@ impl DatacenterReport {
     pub fn has_others(&self) -> bool {
         self.omitted > 0 || self.present().next().is_some()
     }
+}
+
+/// Something that keeps a member from taking its place in the ring.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct RingProblem {
+    /// What it concerns.
+    pub kind: RingProblemKind,
+    /// The problem and its remedy. Further lines are statements to run.
+    pub message: String,
+}
+
+impl RingProblem {
+    /// The longest message in gossip, in bytes.
+    const BRIEF: usize = 200;
+
+    /// A problem of this kind.
+    pub fn new(kind: RingProblemKind, message: impl Into<String>) -> Self {
+        Self { kind, message: message.into() }
+    }
+
+    /// The same with the start of the message's first line, for gossip.
+    #[must_use]
+    pub fn brief(&self) -> Self {
+        let line = self.message.lines().next().unwrap_or_default();
+        let kept = line.char_indices().take_while(|(at, character)| at + character.len_utf8() <= Self::BRIEF);
+        let mut message: String = kept.map(|(_, character)| character).collect();
+        if message.len() < line.len() {
+            message.push_str("...");
+        }
+        Self { kind: self.kind, message }
+    }
+}
+
+/// What a [`RingProblem`] concerns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum RingProblemKind {
+    /// The first member does not start, because the ring of `ring.seeds` is not fit to be joined.
+    JoinRefused,
+    /// The database's own keyspaces cannot be replicated to this datacenter.
+    SystemKeyspaces,
+    /// `ring.clusterName` is not the name that the cluster has.
+    ClusterName,
+    /// A problem that a newer pilot reports.
+    #[serde(other)]
+    Unknown,
 }
 
 /// Another datacenter of the ring.
@@ -123,6 +174,9 @@ pub struct KeyspaceSummary {
     pub missing: KeyspaceSet,
     /// Those that have replicas here, and that this member has yet to rebuild.
     pub unbuilt: KeyspaceSet,
+    /// The datacenters that have no replicas of one in `unbuilt`. Bit N stands for entry N of [`DatacenterReport::others`].
+    #[serde(skip_serializing_if = "is_zero")]
+    pub partial_sources: u32,
     /// Those that have replicas here.
     pub dependent: KeyspaceSet,
 }
@@ -280,9 +334,9 @@ pub struct LockRecord {
     pub held: bool,
     /// The number of the next operation when the claim was recorded. A claim serves one operation.
     pub operation: u64,
-    /// When the last claim was given up, in seconds since 1970. It only delays the next claim.
+    /// When a claim was last recorded or released, in seconds since 1970. It never decides who holds the lock.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub released_at: Option<u64>,
+    pub changed_at: Option<u64>,
 }
 
 impl JobsRecord {
@@ -320,6 +374,9 @@ pub struct RingDetails {
     pub removal: BTreeMap<String, Vec<Statement>>,
     /// The claims on the topology lock.
     pub claims: Vec<Claim>,
+    /// What the user must fix. If the database does not answer, the other fields are empty.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem: Option<RingProblem>,
 }
 
 /// A keyspace and its replication.

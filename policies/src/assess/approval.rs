@@ -27,11 +27,36 @@ pub fn with_repairs_done(operation: &OperationId) -> Option<OperationId> {
     Some(OperationId::new(format!("{number}-replace-{names}")))
 }
 
+/// The approval that also lets this replacement start without the topology lock.
+pub(crate) fn isolated(operation: &OperationId) -> OperationId {
+    OperationId::new(operation.as_str().replacen('-', "-isolated-", 1))
+}
+
+/// Whether this approval lets a replacement start without the topology lock.
+pub fn is_isolated(operation: &OperationId) -> bool {
+    without_isolation(operation) != *operation
+}
+
+/// The same approval without that permission.
+pub fn without_isolation(operation: &OperationId) -> OperationId {
+    let Some((number, rest)) = operation.as_str().split_once('-') else { return operation.clone() };
+    OperationId::new(format!("{number}-{}", rest.strip_prefix("isolated-").unwrap_or(rest)))
+}
+
+/// What a user accepts with such an approval. `why` says why there is no lock.
+pub fn isolation_warning(why: &str) -> String {
+    format!(
+        "This replacement would run without the topology lock, because {why}. Make sure that no other datacenter adds, \
+         removes or replaces a node until it has finished."
+    )
+}
+
 /// The word that these may be given up: a person's for just them; or, of one alone that can only have run on a node that is out of
 /// service, that of whoever marked it so and deleted the claim. Of several there may be data that only they had: then it is asked for.
 pub(crate) fn approval(world: &Observed<'_>, record: &ClusterRecord, lost: &[Lost<'_>]) -> Option<OperationId> {
     let (first, repairing) = (lost.first()?, repairing_operation(record, lost));
-    let given = first.claim.approved.as_ref().filter(|word| **word == operation(record, lost) || **word == repairing);
+    let is_for_these = |word: OperationId| word == operation(record, lost) || word == repairing;
+    let given = first.claim.approved.as_ref().filter(|word| is_for_these(without_isolation(word)));
     let fenced = || lost.len() == 1 && is_fenced(world, record, first) == Some(true);
     given.cloned().or_else(|| fenced().then_some(repairing)).filter(|_| may_be_given_up(world, lost))
 }
@@ -82,7 +107,7 @@ pub(crate) fn repairs(world: &World, lost: &[Lost<'_>]) -> Repairs {
 
 /// Whether the approval leaves cleanup and repair to the pilots.
 pub(crate) fn pilots_prepare(world: &Observed<'_>, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
-    approval(world, record, lost).is_some_and(|approved| approved == repairing_operation(record, lost))
+    approval(world, record, lost).is_some_and(|word| without_isolation(&word) == repairing_operation(record, lost))
         && repairs(world, lost) != Repairs::NotNeeded
 }
 

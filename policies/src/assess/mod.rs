@@ -3,6 +3,7 @@
 pub(crate) mod approval;
 pub(crate) mod availability;
 pub(crate) mod cleanup;
+pub(crate) mod datacenters;
 pub(crate) mod fence;
 pub(crate) mod finalization;
 pub(crate) mod jobs;
@@ -10,8 +11,10 @@ pub(crate) mod loss;
 pub(crate) mod peers;
 pub(crate) mod primary;
 pub(crate) mod racks;
+pub(crate) mod rebuild;
 pub(crate) mod recovery;
 pub(crate) mod regroup;
+pub(crate) mod removal;
 pub(crate) mod restore;
 pub(crate) mod rollout;
 pub(crate) mod size;

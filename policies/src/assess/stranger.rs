@@ -1,6 +1,6 @@
 //! Whoever is in the ring and in no record: a joiner whose join was given up, and that came to own data after all.
 
-use super::loss;
+use super::{datacenters, loss};
 use crate::assess::peers::{line_of, peers_see_it_own_data};
 use crate::world::{Observed, World};
 use protocol::database::{RingMember, RingStatus, VolumeState};
@@ -29,11 +29,17 @@ pub(crate) fn strangers(world: &World, record: &ClusterRecord) -> BTreeSet<(Data
 /// Why nobody who serves may be taken away: copies of their data may be where nobody is heard.
 pub(crate) fn one_owns_data(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
     let (identity, _) = strangers(world, record).into_iter().find(|(_, status)| status.is_of_a_member())?;
+    if let Some(why) = datacenters::unlisted(world) {
+        return Some(why);
+    }
     Some(format!("unknown host ID {identity} owns data in the ring: check `{}`", world.traits().terms.list_members))
 }
 
 /// The only stranger there is, where members see it own data and none sees it up, or cannot tell.
-pub(crate) fn owner_that_is_down(world: &World, record: &ClusterRecord) -> Option<DatabaseIdentity> {
+pub(crate) fn owner_that_is_down(world: &Observed<'_>, record: &ClusterRecord) -> Option<DatabaseIdentity> {
+    if datacenters::unlisted(world).is_some() {
+        return None;
+    }
     let found = strangers(world, record);
     let [(identity, _)] = found.iter().collect::<Vec<_>>()[..] else { return None };
     let is_up = |line: &RingMember| line.up != Some(false);

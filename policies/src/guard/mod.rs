@@ -10,7 +10,7 @@ pub(crate) mod scale_in;
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::stranger::strangers;
-use crate::assess::upgrade;
+use crate::assess::{datacenters, upgrade};
 use crate::database::BackupBy;
 use crate::plan::{AN_ORDER_MAY_RUN, Plan, Rule, Verdict};
 use crate::world::rules::Objection;
@@ -155,11 +155,22 @@ pub(crate) fn no_snapshot_or_restore(cx: &Context<'_>) -> Check {
 
 /// Every host ID in the ring is recorded.
 pub(crate) fn no_unknown_ring_member(cx: &Context<'_>) -> Check {
+    datacenters_are_listed(cx)?;
     let Some((identity, _)) = strangers(cx.world, cx.record).into_iter().next() else { return Ok(()) };
     Err(Blocked::wait(
         Rule::OneAtATime,
         format!("the ring contains unknown host ID {identity}: check `{}`", cx.world.traits().terms.list_members),
     ))
+}
+
+/// `ring.datacenters` lists every other datacenter of the ring.
+pub(crate) fn datacenters_are_listed(cx: &Context<'_>) -> Check {
+    wait_if(Rule::OneAtATime, datacenters::unlisted(cx.world))
+}
+
+/// No node of another datacenter joins, leaves or moves. A datacenter without pilots does not heed the topology lock.
+pub(crate) fn other_datacenters_are_steady(cx: &Context<'_>) -> Check {
+    wait_if(Rule::OneAtATime, datacenters::changing(cx.world))
 }
 
 /// The database's own rules allow a join or decommission.

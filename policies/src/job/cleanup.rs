@@ -8,7 +8,7 @@ pub use crate::assess::cleanup::{new_record, outstanding};
 
 use crate::assess::cleanup::{self, pending};
 use crate::assess::jobs::status;
-use crate::assess::{approval, size, upgrade, window};
+use crate::assess::{approval, datacenters, size, upgrade, window};
 use crate::guard::scale_in;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
@@ -75,6 +75,9 @@ pub(super) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
 fn turn<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
     let Context { world, record, .. } = *cx;
     window::not_paused(world)?;
+    if let Some(why) = datacenters::unlisted(world).or_else(|| datacenters::changing(world)) {
+        return Err(why);
+    }
     if let Some(lost) = approval::waiting_for_cleanup(world, record) {
         return cleanup::next_member(world, record, &lost, None);
     }

@@ -2,12 +2,13 @@
 //!
 //! The cluster state lists the members that are done. Each member keeps the progress within its own share.
 
-use super::{cleanup, coverage, schedule};
+use super::{cleanup, coverage, extent, schedule};
 use crate::assess::availability::not_all_serving;
 use crate::assess::jobs::{count, describe, ring_digest, status};
 use crate::assess::peers::schema_unsettled;
+use crate::assess::rebuild;
 use crate::assess::stranger::strangers;
-use crate::assess::{upgrade, window};
+use crate::assess::{datacenters, upgrade, window};
 use crate::plan::condition::UPGRADE_UNFINISHED;
 use crate::plan::{Plan, Rule};
 use crate::reconcile::storage_mode;
@@ -26,7 +27,7 @@ use std::time::Duration;
 pub(super) const KINDS: [JobKind; 2] = [JobKind::FullRepair, JobKind::UpgradeSstables];
 
 /// A run waits this long for a join or restart to begin. A pod that is never scheduled must not prevent all repairs.
-const WAIT_FOR_OPERATION: Duration = Duration::from_mins(10);
+pub(super) const WAIT_FOR_OPERATION: Duration = Duration::from_mins(10);
 
 /// A name that no earlier job had: the cluster state has another resource version for every decision that writes it.
 pub(super) fn new_name(cx: &Context<'_>, kind: JobKind) -> OperationId {
@@ -43,7 +44,7 @@ pub(super) fn new(cx: &Context<'_>, kind: JobKind, trigger: Trigger, scope: Opti
         trigger,
         started,
         scope,
-        ring: ring(cx.record),
+        ring: extent::of(cx, kind),
         done: BTreeSet::new(),
     }
 }
@@ -122,7 +123,7 @@ fn progress(cx: &Context<'_>, kind: JobKind, run: &RunRecord) -> Option<(RunReco
     if unsteady(world, record).is_some() {
         return None;
     }
-    if run.ring != ring(record) {
+    if extent::has_changed(cx, kind, &run.ring) {
         return Some((start_over(cx, kind, run), format!("{kind} starts over, because token ranges have moved")));
     }
     let mut run = run.clone();
@@ -138,15 +139,11 @@ fn progress(cx: &Context<'_>, kind: JobKind, run: &RunRecord) -> Option<(RunReco
     Some((run, fact))
 }
 
-fn ring(record: &ClusterRecord) -> String {
-    ring_digest(record.members.values().map(|member| &member.identity))
-}
-
 fn next_member<'a>(record: &'a ClusterRecord, run: &RunRecord) -> Option<(&'a PilotName, &'a MemberRecord)> {
     record.members.iter().find(|(_, member)| !run.done.contains(&member.identity))
 }
 
-fn unsteady(world: &World, record: &ClusterRecord) -> Option<String> {
+pub(super) fn unsteady(world: &World, record: &ClusterRecord) -> Option<String> {
     if let Some(intent) = &record.intent {
         return Some(format!("operation {} is running", intent.operation));
     }
@@ -168,9 +165,12 @@ fn obstacle(cx: &Context<'_>, kind: JobKind, run: &RunRecord, next: &PilotName) 
         backup_task.filter(|task| task.work.action.restores() && !matches!(task.step, Step::Queued | Step::Approval));
     allowed
         .err()
+        .or_else(|| datacenters::unlisted(world))
         .or_else(|| unsteady(world, record))
-        .or_else(|| (run.ring != ring(record)).then(|| "token ranges have moved".to_owned()))
+        .or_else(|| extent::has_changed(cx, kind, &run.ring).then(|| "token ranges have moved".to_owned()))
         .or_else(|| restore.map(|_| "a restore is running".to_owned()))
+        .or_else(|| waits_for_rebuild(cx, run))
+        .or_else(|| extent::foreign_obstacle(world, kind))
         .or_else(|| upgrade::mixed(world, record))
         .or_else(|| schema_unsettled(world, record, None))
         .or_else(|| cleanup::upcoming_operation(cx).filter(|_| world.quiet_for < WAIT_FOR_OPERATION))
@@ -178,6 +178,25 @@ fn obstacle(cx: &Context<'_>, kind: JobKind, run: &RunRecord, next: &PilotName) 
         .or_else(|| schedule::delegated(world, record).filter(|_| is_scheduled_repair))
         .or_else(|| coverage::policies_differ(world, record).filter(|_| is_scheduled(&run.job)))
         .or_else(|| record.members.keys().find_map(|name| member_obstacle(world, kind, name, name == next)))
+}
+
+pub(super) fn volume_is_full(world: &World, name: &PilotName) -> Option<String> {
+    let disk = world.live_report(name)?.database.disk?;
+    let limit = world.policy.jobs.max_disk_percent;
+    if disk.used.saturating_mul(100).checked_div(disk.total)? <= u64::from(limit) {
+        return None;
+    }
+    Some(format!(
+        "the volume of {name} is more than {limit}% full (`jobs.maxDiskPercent`): clear snapshots or expand it"
+    ))
+}
+
+/// A repair would stream the missing data far more slowly. Before the first rebuild has started, a user may still request one.
+fn waits_for_rebuild(cx: &Context<'_>, run: &RunRecord) -> Option<String> {
+    if run.trigger != Trigger::Automatic && rebuild::active(cx.record).is_none() {
+        return None;
+    }
+    rebuild::unfinished(cx.world, cx.record)
 }
 
 fn member_obstacle(world: &World, kind: JobKind, name: &PilotName, is_next: bool) -> Option<String> {
@@ -190,12 +209,8 @@ fn member_obstacle(world: &World, kind: JobKind, name: &PilotName, is_next: bool
     {
         return Some(format!("{name} is still running a piece of {}", own.job));
     }
-    let percent = report.database.disk.and_then(|disk| disk.used.saturating_mul(100).checked_div(disk.total));
-    if percent > Some(limits.max_disk_percent.into()) {
-        return Some(format!(
-            "the volume of {name} is more than {}% full (`jobs.maxDiskPercent`): clear snapshots or expand it",
-            limits.max_disk_percent
-        ));
+    if let Some(why) = volume_is_full(world, name) {
+        return Some(why);
     }
     let queued = report.jobs.facts?.queued_compactions;
     (queued > limits.max_queued_compactions)

@@ -16,11 +16,13 @@ pub(crate) mod join;
 pub(crate) mod leave;
 mod named_calls;
 pub(crate) mod regroup;
+pub(crate) mod removal;
 pub(crate) mod replace;
 pub(crate) mod reseed;
 pub(crate) mod restart;
 pub(crate) mod switchover;
 pub(crate) mod termination;
+pub(crate) mod topology_lock;
 
 use crate::assess::peers::phase_word;
 use protocol::id::{OperationId, PilotName};

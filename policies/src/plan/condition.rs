@@ -22,6 +22,11 @@ pub const REPAIR_OVERDUE: ConditionType =
 /// Cassandra schedules its own repairs.
 pub const REPAIR_DELEGATED: ConditionType =
     ConditionType { name: "RepairDelegated", rule: Rule::RepairInTime, warns: false };
+/// This datacenter replicates data that it has yet to stream from another.
+pub const REBUILD_NEEDED: ConditionType = ConditionType { name: "RebuildNeeded", rule: Rule::AllServing, warns: true };
+/// A rebuild has finished, and the repair after it has not.
+pub const REPAIR_AFTER_REBUILD: ConditionType =
+    ConditionType { name: "RepairAfterRebuild", rule: Rule::RepairInTime, warns: false };
 /// All members run a new major version, but not yet in its storage mode.
 pub const UPGRADE_UNFINISHED: ConditionType =
     ConditionType { name: "UpgradeUnfinished", rule: Rule::UpgradeInSteps, warns: false };
@@ -36,6 +41,23 @@ pub const GROUP_TOO_SMALL: ConditionType =
 /// A member has transactions that its group lacks.
 pub const MEMBER_DIVERGED: ConditionType =
     ConditionType { name: "MemberDiverged", rule: Rule::ReplaceByApproval, warns: true };
+/// The ring has a datacenter that `ring.datacenters` does not list.
+pub const DATACENTER_UNLISTED: ConditionType =
+    ConditionType { name: "DatacenterUnlisted", rule: Rule::OneAtATime, warns: true };
+/// At least half of the nodes of another datacenter are down.
+pub const DATACENTER_UNREACHABLE: ConditionType =
+    ConditionType { name: "DatacenterUnreachable", rule: Rule::ClusterHealth, warns: true };
+/// A member cannot take its place in the ring, or `ring.clusterName` is not the cluster's name.
+pub const RING_PROBLEM: ConditionType = ConditionType { name: "RingProblem", rule: Rule::ClusterHealth, warns: true };
+/// A join, decommission or replacement waits for another datacenter.
+pub const TOPOLOGY_BLOCKED: ConditionType =
+    ConditionType { name: "TopologyChangeBlocked", rule: Rule::OneAtATime, warns: false };
+/// The removal of this datacenter is requested, and unfinished.
+pub const DATACENTER_REMOVAL: ConditionType =
+    ConditionType { name: "DatacenterRemoval", rule: Rule::LeaveByGrant, warns: false };
+/// The last member of this datacenter has left the ring.
+pub const DATACENTER_REMOVED: ConditionType =
+    ConditionType { name: "DatacenterRemoved", rule: Rule::RetiredStaysOut, warns: false };
 /// Kubernetes has refused to expand a PVC.
 pub const EXPANSION_REFUSED: ConditionType =
     ConditionType { name: "VolumeExpansionRefused", rule: Rule::VolumesGrow, warns: true };

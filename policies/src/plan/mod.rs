@@ -157,7 +157,20 @@ pub struct Plan {
     pub operation: Option<OperationReport>,
     /// Something waits that has its turn before what else could be begun.
     pub(crate) holds_others_up: bool,
+    /// Why an operation that could otherwise be opened waits for the topology lock.
+    pub(crate) lock_wait: Option<LockWait>,
     relabel: Option<Relabel>,
+}
+
+/// Why an operation waits for the topology lock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LockWait {
+    /// A claim is being made, or will be shortly.
+    Claiming,
+    /// Another datacenter has a claim.
+    Contested,
+    /// No claim can be made.
+    Blocked,
 }
 
 /// A change of a pod's role label. [`Act`] cannot grow, so it is part of the write of an [`Act::StampPod`].

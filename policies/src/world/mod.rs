@@ -435,7 +435,7 @@ pub struct World {
     pub revisions: BTreeMap<String, Template>,
     /// What was read lately that belongs to no namespace.
     pub outside: BTreeMap<Question, Finding>,
-    /// The wall clock in Unix seconds. It may make a job due or open a maintenance window, and decides nothing else.
+    /// The wall clock in Unix seconds. It may make a job due, open a maintenance window or end a wait, and decides nothing else.
     pub clock: Option<u64>,
     /// The policy in effect.
     pub policy: Arc<Policy>,

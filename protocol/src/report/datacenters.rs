@@ -47,8 +47,11 @@ fn count(others: &[OtherDatacenter]) -> u32 {
     u32::try_from(others.len()).unwrap_or(u32::MAX)
 }
 
-/// Only a name of hundreds of characters can make the report too long.
+/// Halves the problem's message. Without that, only a name of hundreds of characters can make the report too long.
 fn shorten(report: &mut DatacenterReport) -> bool {
+    if report.problem.as_mut().is_some_and(|problem| halve(&mut problem.message)) {
+        return true;
+    }
     let rival = report.lock.iter_mut().flat_map(|lock| &mut lock.rival).map(|claim| &mut claim.datacenter);
     rival.chain([&mut report.own]).max_by_key(|name| name.len()).is_some_and(halve)
 }
@@ -74,7 +77,12 @@ mod tests {
                 rival: Some(Claim::new(id, name(0))),
                 obstacle: Some(LockObstacle::MixedVersions),
             }),
-            keyspaces: Some(KeyspaceSummary { missing: set.clone(), unbuilt: set.clone(), dependent: set }),
+            keyspaces: Some(KeyspaceSummary {
+                missing: set.clone(),
+                unbuilt: set.clone(),
+                dependent: set,
+                partial_sources: 255,
+            }),
             ..DatacenterReport::default()
         }
     }

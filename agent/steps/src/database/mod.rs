@@ -6,3 +6,4 @@ pub mod etcd;
 pub mod mongodb;
 pub mod mysql;
 pub mod search;
+pub mod topology_lock;

@@ -6,6 +6,7 @@ use super::pause::Chore;
 use protocol::admin::{AdminReport, AdminReports, Drain};
 use protocol::id::PilotName;
 use protocol::named_call::NamedCall;
+use protocol::rebuild::RebuildStage;
 use protocol::regroup::Standing;
 use protocol::time::Timestamp;
 use std::sync::Arc;
@@ -15,6 +16,8 @@ pub(super) struct Reports {
     /// What the driver reported with its last probe.
     own: Option<AdminReport>,
     peers: AdminReports,
+    /// The highest stage of the rebuild that this pilot has read in the cluster state as the coordinator.
+    pub(super) recorded_rebuild: Option<RebuildStage>,
     /// What was gossiped last.
     pub(super) published: Option<AdminReport>,
 }
@@ -36,18 +39,33 @@ impl Pilot {
         reports
     }
 
+    /// Whether this datacenter has its data, as far as this member, a peer or the cluster state knows. The caller keeps it on the
+    /// volume, and the driver reports it from there.
+    pub fn rebuild_stage(&self) -> Option<RebuildStage> {
+        // Before its database starts, the volume may have a note from earlier data.
+        let own = if self.runs() { self.admin.own.as_ref().and_then(|report| report.rebuild) } else { None };
+        let of_peers = self.admin.peers.values().filter_map(|report| report.rebuild);
+        of_peers.chain(own).chain(self.admin.recorded_rebuild).max()
+    }
+
     /// This pilot's report. While a failed call backs off none is due, so that the coordinator backs off too.
     pub(super) fn admin_report(&self, now: Timestamp) -> Option<AdminReport> {
         let of_driver = self.admin.own.as_ref()?;
         if !self.runs() {
             // The last probe describes a process that may have exited.
-            return Some(AdminReport::default());
+            let mut report = AdminReport::default();
+            // Why a member does not start is known without a process.
+            if let Some(problem) = of_driver.datacenters.as_ref().and_then(|view| view.problem.clone()) {
+                report.datacenters.get_or_insert_default().problem = Some(problem);
+            }
+            return Some(report);
         }
         let mut report = of_driver.clone();
         if !self.local.pauses.over(Chore::Administer, now) {
             report.due.clear();
             report.maintenance.clear();
         }
+        report.rebuild = self.rebuild_stage();
         report.busy = self.named_call.is_some();
         report.hand_over = self.hand_over_status();
         Some(report)

@@ -1,8 +1,10 @@
 //! Cassandra.
 
 use crate::world::DatabaseRules;
-use crate::world::traits::{BackupBy, DatabaseTraits, Quorum, Replacement, Terms};
+use crate::world::traits::{BackupBy, DatabaseTraits, Predicted, Quorum, Replacement, Terms};
 use crate::world::wording::Wording;
+use protocol::admin::AdminReport;
+use protocol::report::DatabaseReport;
 
 pub(super) static TRAITS: DatabaseTraits = DatabaseTraits {
     takes_admin_calls: false,
@@ -43,6 +45,9 @@ impl DatabaseRules for CassandraRules {
     fn wording(&self) -> &'static Wording {
         &WORDING
     }
+
+    /// Its admin report only describes the other datacenters, which no step of a plan changes.
+    fn predict(&self, _event: Predicted<'_>, _database: &mut DatabaseReport, _admin: Option<&mut AdminReport>) {}
 
     /// The keyspace of `KEYSPACE.TABLE`.
     fn parent_name<'a>(&self, name: &'a str) -> Option<&'a str> {

@@ -173,6 +173,7 @@ fn smaller_racks_have_grown(cx: &Context<'_>, candidate: &Candidate<'_>) -> Chec
 }
 
 fn ring_is_recorded(cx: &Context<'_>) -> Check {
+    guard::datacenters_are_listed(cx)?;
     let Some((identity, _)) = strangers(cx.world, cx.record).into_iter().next() else { return Ok(()) };
     Err(Blocked::wait(
         Rule::OneAtATime,

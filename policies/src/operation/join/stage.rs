@@ -4,7 +4,7 @@ use super::{Joining, old_data};
 use crate::assess::availability::{not_all_serving, will_not_come_up};
 use crate::assess::peers::{PeersSay, most_have_told, peers_say, peers_see_it_own_data};
 use crate::assess::stranger::{may_hold, owner_that_is_down, strangers};
-use crate::assess::{loss, size, voters};
+use crate::assess::{datacenters, loss, size, voters};
 use crate::guard::{self, Blocked, Guard};
 use crate::operation::has_obeyed;
 use crate::plan::Rule;
@@ -13,13 +13,14 @@ use crate::world::{Context, PodFacts};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName, Uid, Voter};
 use protocol::order::{OldData, OrderName};
-use protocol::record::ClusterRecord;
 use protocol::report::Report;
 use std::collections::BTreeSet;
 
 /// Checked before every start of the new member's database.
 const GUARDS: &[Guard] = &[
     |cx, _| guard::all_serving(cx.world, cx.record, None),
+    |cx, _| guard::datacenters_are_listed(cx),
+    |cx, _| guard::other_datacenters_are_steady(cx),
     // The template may have changed since the operation was opened.
     guard::version_fits,
     |cx, _| guard::wait_if(Rule::RetiredStaysOut, voters::retired_member_is_listed(cx.world, cx.record)),
@@ -75,7 +76,7 @@ pub(super) fn stage<'a>(cx: &Context<'a>, joining: Joining<'a>) -> Stage<'a> {
     let Joining { joiner, .. } = joining;
     let report = world.live_report(&joiner.name).filter(|report| report.about.claim.as_ref() == Some(&joiner.claim));
     let unrecorded = strangers(world, record);
-    let identity = host_id(record, joiner, report, &unrecorded);
+    let identity = host_id(cx, joiner, report, &unrecorded);
     if let Some(identity) = &identity
         && peers_say(world, record, &joiner.name, identity) == PeersSay::Normal
     {
@@ -153,6 +154,7 @@ fn without_report<'a>(cx: &Context<'a>, joining: Joining<'a>, unrecorded: &Unrec
         return Stage::ScaledInOutsideRing;
     }
     if scaled_in
+        && datacenters::unlisted(world).is_none()
         && let Some((identity, _)) = only(unrecorded)
         && peers_see_it_own_data(world, record, identity, &lost)
     {
@@ -169,11 +171,12 @@ fn without_report<'a>(cx: &Context<'a>, joining: Joining<'a>, unrecorded: &Unrec
 /// The joiner's host ID. A database may not report it before it serves, so the only unrecorded full member of the ring
 /// is taken to be the joiner, unless it could be another.
 fn host_id(
-    record: &ClusterRecord,
+    cx: &Context<'_>,
     joiner: &Voter,
     report: Option<&Report>,
     unrecorded: &Unrecorded,
 ) -> Option<DatabaseIdentity> {
+    let record = cx.record;
     if let Some(reported) = report.and_then(|report| report.database.identity.as_ref())
         && !record.retired.contains_key(reported)
     {
@@ -181,7 +184,8 @@ fn host_id(
     }
     // Another member may have finished an abandoned join. Recording it under this name would declare its data lost.
     let may_be_another = report.is_some_and(|report| report.database.phase.is_down())
-        || record.abandoned.keys().any(|name| *name != joiner.name);
+        || record.abandoned.keys().any(|name| *name != joiner.name)
+        || datacenters::unlisted(cx.world).is_some();
     match only(unrecorded) {
         Some((identity, RingStatus::Normal)) if !may_be_another => Some(identity.clone()),
         Some(_) | None => None,

@@ -3,7 +3,7 @@
 use super::Leaving;
 use crate::assess::availability::{is_quiet, will_not_come_up};
 use crate::assess::peers::{PeersSay, all_see, is_asked_to_leave, line_of, peers_say, phase_word, rings};
-use crate::assess::{loss, size, stranger};
+use crate::assess::{loss, removal, size, stranger};
 use crate::guard::{self, Blocked, Check, Guard, scale_in};
 use crate::operation::{admin, hand_over, has_obeyed};
 use crate::plan::{ClaimMarks, Rule};
@@ -16,7 +16,11 @@ use protocol::regroup::Standing;
 use protocol::report::Report;
 
 /// Checked before the grant, and again before every command to decommission.
-const GUARDS: &[Guard] = &[leaver_serves, |cx, name| guard::all_serving(cx.world, cx.record, Some(name))];
+const GUARDS: &[Guard] = &[
+    leaver_serves,
+    |cx, name| guard::all_serving(cx.world, cx.record, Some(name)),
+    |cx, _| guard::other_datacenters_are_steady(cx),
+];
 
 /// Where a decommission stands, from its opening to its end.
 pub(super) enum Stage<'a> {
@@ -104,7 +108,7 @@ fn before_grant<'a>(cx: &Context<'a>, name: &PilotName) -> Stage<'a> {
         Err(blocked) if blocked.rule == Rule::UnknownHolds => return Stage::OnHold(blocked),
         Err(blocked) => return Stage::Postponed(blocked),
     }
-    if !size::wanted(cx).exclude(cx.world, name) {
+    if !size::wanted(cx).exclude(cx.world, name) && !removal::is_approved(cx.record) {
         return Stage::ScaledOutAgain;
     }
     if let Err(blocked) = guard::check(cx, name, GUARDS) {
@@ -220,6 +224,9 @@ fn peers_view(cx: &Context<'_>, leaving: Leaving<'_>) -> PeersSay {
     let name = &leaving.leaver.name;
     let identity = leaving.identity;
     if leaving.granted && group_runs_without(cx, name, identity) {
+        return PeersSay::Gone;
+    }
+    if removal::last_member_has_left(cx, name, &leaving.intent.operation) {
         return PeersSay::Gone;
     }
     let peers = peers_say(cx.world, cx.record, name, identity);

@@ -6,7 +6,7 @@ use crate::assess::loss::{self, Lost};
 use crate::assess::peers::is_asked_to_leave;
 use crate::assess::survivors::{self, NoRecovery, Recovery};
 use crate::assess::voters::majority_is_lost;
-use crate::assess::{cleanup, takeover};
+use crate::assess::{cleanup, datacenters, takeover};
 use crate::database::Replacement;
 use crate::plan::record::DATA_LOST;
 use crate::plan::{Decision, Plan, Rule, Verdict};
@@ -14,7 +14,7 @@ use crate::reconcile::absence::for_people;
 use crate::world::wording::Wording;
 use crate::world::{Context, Observed, World};
 use protocol::database::VolumeState;
-use protocol::id::PilotName;
+use protocol::id::{OperationId, PilotName};
 use protocol::order::OrderName;
 use protocol::record::{Approval, ClusterRecord, Condition, IntentKind, Missed};
 
@@ -52,6 +52,7 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
             (repairing_operation(record, lost), String::new(), then)
         }
     };
+    let (operation, isolation) = with_isolation(world, operation);
     let in_the_way = takeover::in_the_way(world, record, lost);
     let lies = match world.live_report(first.name).and_then(|report| report.database.volume.as_ref()) {
         Some(VolumeState::Holds(found)) => format!("its volume holds the data of retired host ID {found}"),
@@ -74,6 +75,7 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
              approve {operation}`, or annotate PVC {claim} with {APPROVE}={operation} yourself.{by_pilots}"
         )
     };
+    message += &isolation;
     message += &cleanup_hint(world, record, lost);
     message += &blocked_decommission_hint(world, record);
     if !loss::can_decide(record, lost) {
@@ -81,6 +83,14 @@ pub(super) fn report<L>(cx: &Context<'_, L>, plan: Plan, lost: &[Lost<'_>]) -> D
              approval.";
     }
     set(cx, plan, first.name, message, Some(Approval { operation, claim: claim.clone() }))
+}
+
+/// The approval to offer, and the warning that goes with it while the topology lock cannot be claimed.
+fn with_isolation(world: &Observed<'_>, operation: OperationId) -> (OperationId, String) {
+    match datacenters::isolation(world) {
+        Some(why) => (approval::isolated(&operation), format!(" {}", approval::isolation_warning(&why))),
+        None => (operation, String::new()),
+    }
 }
 
 /// Reports lost members that the database must drop, unless they are going to be replaced without approval.
@@ -174,7 +184,7 @@ fn report_long_absence<L>(
         for_people(&missed)
     );
     let (operation, mut message) = if may_be_given_up(world, lost) {
-        let replace = repairing_operation(record, lost);
+        let (replace, isolation) = with_isolation(world, repairing_operation(record, lost));
         // The replacement streams from every member in the ring.
         let in_the_way = takeover::in_the_way(world, record, lost).first();
         let out = in_the_way.map_or_else(String::new, |lost| {
@@ -186,7 +196,7 @@ fn report_long_absence<L>(
              stream from the replicas; data without another replica remains only in the old files. If you never \
              delete data, annotate the PVC with {APPROVE}={start} instead to start it on its old data."
         );
-        (replace, message + &cleanup_hint(world, record, lost))
+        (replace, message + &isolation + &cleanup_hint(world, record, lost))
     } else {
         let message = format!(
             "{why} Other members are down too, so it may hold the last replica of some data. To start it on its old \

@@ -14,7 +14,7 @@ mod guards;
 
 use crate::assess::approval::{self, is_approved};
 use crate::assess::loss::{self, Loss, Lost, all_lost, can_decide};
-use crate::assess::takeover;
+use crate::assess::{datacenters, takeover};
 use crate::database::{Quorum, Replacement};
 use crate::guard::{self, Blocked};
 use crate::plan::record::{DATA_LOST, open, without_voter};
@@ -139,6 +139,9 @@ fn stage<'a>(cx: &Context<'_>, first: &Lost<'_>, lost: &'a [Lost<'a>]) -> Stage<
     match approval::approval(cx.world, cx.record, lost).or(automatic) {
         None if lost.len() == 1 && approval::is_fenced(cx.world, cx.record, first).is_none() => Stage::CheckingNode,
         None => Stage::NotApproved,
+        Some(approved) if datacenters::isolation(cx.world).is_some() && !approval::is_isolated(&approved) => {
+            Stage::NotApproved
+        }
         Some(approved) => match guards::may_replace(cx, first, lost) {
             Ok(()) => Stage::Approved(approved),
             Err(blocked) => Stage::Blocked(blocked),

@@ -1,0 +1,108 @@
+//! The other datacenters of the ring, as the members report them. A member's view may lag, so the worst one counts.
+
+use crate::world::Observed;
+use protocol::database::DatabasePhase;
+use protocol::datacenter::{DatacenterReport, LockObstacle, OtherDatacenter};
+use protocol::id::PilotName;
+
+/// The reports of the members that serve, in order of name.
+pub(crate) fn by_member<'a>(world: &'a Observed<'_>) -> impl Iterator<Item = (&'a PilotName, &'a DatacenterReport)> {
+    world.database.admin.iter().filter_map(move |(name, admin)| {
+        let report = admin.datacenters.as_ref()?;
+        let is_member = world.record.as_ref()?.record.members.contains_key(name);
+        let serves = matches!(world.live_report(name)?.database.phase, DatabasePhase::Serving | DatabasePhase::Leaving);
+        if is_member && serves { Some((name, report)) } else { None }
+    })
+}
+
+/// The same without the names.
+pub(crate) fn reports<'a>(world: &'a Observed<'_>) -> impl Iterator<Item = &'a DatacenterReport> {
+    by_member(world).map(|(_, report)| report)
+}
+
+/// The first of them.
+pub(crate) fn view<'a>(world: &'a Observed<'_>) -> Option<&'a DatacenterReport> {
+    reports(world).next()
+}
+
+/// Whether the ring has a node outside this datacenter, listed or not.
+pub(crate) fn has_others(world: &Observed<'_>) -> bool {
+    reports(world).any(DatacenterReport::has_others)
+}
+
+/// Names a datacenter in which a node joins, leaves or moves.
+pub(crate) fn changing(world: &Observed<'_>) -> Option<String> {
+    reports(world).find_map(topology_change)
+}
+
+/// Names a datacenter in which a node is down.
+pub(crate) fn any_down(world: &Observed<'_>) -> Option<String> {
+    let other = reports(world).flat_map(DatacenterReport::present).find(|other| other.nodes.down > 0)?;
+    Some(format!("a node of datacenter {} is down", other.name))
+}
+
+/// Names a datacenter of which at most half of the nodes are up.
+pub(crate) fn unreachable(world: &Observed<'_>) -> Option<String> {
+    reports(world).find_map(unreachable_datacenter)
+}
+
+/// Names the datacenters that are in the ring and not listed, with the remedy.
+pub(crate) fn unlisted(world: &Observed<'_>) -> Option<String> {
+    reports(world).find_map(unlisted_datacenters)
+}
+
+/// Why the topology lock is needed and cannot be claimed.
+pub(crate) fn isolation(world: &Observed<'_>) -> Option<String> {
+    reports(world).find_map(why_no_lock)
+}
+
+/// Names a datacenter in which this member sees a node join, leave or move.
+pub fn topology_change(report: &DatacenterReport) -> Option<String> {
+    let Some(OtherDatacenter { name, nodes, .. }) = report.present().find(|other| other.nodes.changing() > 0) else {
+        if report.omitted > 0 {
+            return Some("the state of some datacenters is not known".to_owned());
+        }
+        return None;
+    };
+    let change = if nodes.joining > 0 {
+        "joining the ring"
+    } else if nodes.leaving > 0 {
+        "leaving the ring"
+    } else {
+        "moving its tokens"
+    };
+    Some(format!("a node of datacenter {name} is {change}"))
+}
+
+/// Names the datacenters that this member sees and `ring.datacenters` does not list, with the remedy.
+pub fn unlisted_datacenters(report: &DatacenterReport) -> Option<String> {
+    let names: Vec<&str> = report.present().filter(|other| !other.listed).map(|other| other.name.as_str()).collect();
+    if names.is_empty() {
+        return None;
+    }
+    let names = names.join(" and ");
+    Some(format!(
+        "the ring has nodes of datacenter {names}: add {names} to `ring.datacenters`, which restarts no member"
+    ))
+}
+
+/// Why this member needs the topology lock and cannot claim it.
+pub fn why_no_lock(report: &DatacenterReport) -> Option<String> {
+    if !report.has_others() {
+        return None;
+    }
+    if let Some(why) = unreachable_datacenter(report) {
+        return Some(why);
+    }
+    let why = match report.lock.as_ref()?.obstacle? {
+        LockObstacle::MixedVersions => "the ring runs several major versions until all datacenters are upgraded",
+        LockObstacle::NoSuperuser => "the database requires a login, and the pilots have no `superuser` Secret",
+        LockObstacle::Unknown | _ => "a newer pilot reports an obstacle",
+    };
+    Some(why.to_owned())
+}
+
+fn unreachable_datacenter(report: &DatacenterReport) -> Option<String> {
+    let other = report.present().find(|other| other.nodes.is_unreachable())?;
+    Some(format!("datacenter {} is unreachable (at least half of its nodes are down)", other.name))
+}

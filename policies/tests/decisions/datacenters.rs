@@ -1,0 +1,192 @@
+//! A cluster that is datacenter `b` of a larger ring: the topology lock, and what goes on without it.
+
+use crate::world::*;
+use policies::database::DatabaseTraits;
+use policies::decide::decide_with;
+use policies::plan::{Act, Plan, Rule};
+use policies::world::{DatabaseFacts, World};
+use protocol::admin::AdminReport;
+use protocol::database::{RingMember, RingStatus, VolumeState};
+use protocol::datacenter::{Claim, ClaimId, DatacenterReport, LockRecord, LockReport, NodeCounts, OtherDatacenter};
+use protocol::named_call::NamedCall;
+use protocol::record::IntentKind;
+use std::sync::Arc;
+
+struct Ring {
+    world: World,
+    other: OtherDatacenter,
+    lock: LockReport,
+}
+
+impl Ring {
+    fn new(mut world: World) -> Self {
+        world.clock = Some(1_000);
+        Self { world, other: OtherDatacenter::new("a", true, NodeCounts::new(3, 0)), lock: LockReport::default() }
+    }
+
+    fn scaling_out() -> Self {
+        let mut world = healthy(&[0, 1, 2], 4);
+        newcomer(&mut world, 3, VolumeState::Empty);
+        Self::new(world)
+    }
+
+    fn plan(&self) -> Plan {
+        let mut report = DatacenterReport::default();
+        report.own = "b".to_owned();
+        report.others = vec![self.other.clone()];
+        report.lock = Some(self.lock.clone());
+        let mut admin = AdminReport::default();
+        admin.datacenters = Some(report);
+        let mut database = DatabaseFacts::new(DatabaseTraits::of(self.world.capabilities));
+        database.admin = self.world.pilots.keys().map(|name| (name.clone(), Arc::new(admin.clone()))).collect();
+        decide_with(&self.world, &database, LIMITS, self.world.record.as_ref().expect("formed")).expect("coordinates")
+    }
+
+    /// Applies writes, up to the first plan that opens an operation or writes nothing.
+    fn settle(&mut self) -> Plan {
+        for _ in 0..20 {
+            let plan = self.plan();
+            let Some(Act::WriteRecord(_, next)) = plan.act.clone() else { return plan };
+            let opens = next.intent != record(&mut self.world).intent;
+            *record(&mut self.world) = *next;
+            if opens {
+                return plan;
+            }
+        }
+        panic!("the writes do not end: {:?}", self.plan());
+    }
+
+    fn call(&mut self) -> Option<NamedCall> {
+        let Some(Act::Order { operation, .. }) = self.settle().act else { return None };
+        NamedCall::parse(&operation)
+    }
+
+    fn recorded(&mut self) -> LockRecord {
+        record(&mut self.world).jobs.topology_lock()
+    }
+
+    fn condition(&mut self, kind: &str) -> String {
+        record(&mut self.world).condition(kind).map(|condition| condition.message.clone()).unwrap_or_default()
+    }
+
+    /// Goes on until the claim is in the schema.
+    fn claim(&mut self) -> ClaimId {
+        let call = self.call();
+        let id = self.recorded().claim.expect("recorded before it is made");
+        assert_eq!(call, Some(NamedCall::ClaimTopology(id.clone())));
+        self.lock.own = vec![id.clone()];
+        id
+    }
+
+    fn rival(&mut self, datacenter: &str) {
+        self.other.name = datacenter.to_owned();
+        self.lock.rival = Some(Claim::new(ClaimId::parse("theirs").expect("valid"), datacenter));
+    }
+}
+
+#[test]
+fn join_is_opened_under_a_held_claim_and_the_next_waits_for_the_others_turn() {
+    let mut ring = Ring::scaling_out();
+    let first = ring.claim();
+    assert_eq!(intent_of(&ring.settle()), None);
+    ring.lock.held = true;
+    assert!(matches!(intent_of(&ring.settle()), Some(IntentKind::Join { .. })));
+    ring.world.pilots.remove(&name(3));
+    ring.settle();
+    assert!(ring.recorded().held, "it is kept while the operation is open");
+
+    newcomer(&mut ring.world, 3, VolumeState::Empty);
+    record(&mut ring.world).intent = None;
+    assert_eq!(ring.call(), Some(NamedCall::ReleaseTopology(first.clone())));
+    ring.lock = LockReport::default();
+    assert!(waits_for(&ring.settle(), Rule::OneAtATime));
+    ring.world.clock = Some(1_020);
+    assert_ne!(ring.claim(), first);
+}
+
+#[test]
+fn claim_outlasts_the_schema_disagreement_that_it_causes_but_not_a_lasting_one() {
+    let mut ring = Ring::scaling_out();
+    let id = ring.claim();
+    pilot(&mut ring.world, 1).database.schema_agreed = Some(false);
+    assert!(waits_for(&ring.settle(), Rule::SchemaAgreed));
+    ring.world.clock = Some(1_120);
+    assert_eq!(ring.call(), Some(NamedCall::ReleaseTopology(id)));
+}
+
+#[test]
+fn of_two_claims_the_higher_datacenter_withdraws() {
+    for (rival, withdraws) in [("a", true), ("c", false)] {
+        let mut ring = Ring::scaling_out();
+        let id = ring.claim();
+        ring.rival(rival);
+        assert_eq!(ring.call() == Some(NamedCall::ReleaseTopology(id)), withdraws, "{rival}");
+        assert!(ring.condition("TopologyChangeBlocked").contains("DROP KEYSPACE pilotmesh_lock_theirs"));
+    }
+}
+
+#[test]
+fn no_claim_is_made_while_the_other_datacenter_is_busy_or_away() {
+    let obstacles: [fn(&mut Ring); 4] = [
+        |ring| ring.rival("c"),
+        |ring| ring.other.nodes.leaving = 1,
+        |ring| ring.other.nodes = NodeCounts::new(0, 3),
+        |ring| ring.other.nodes = NodeCounts::new(2, 2),
+    ];
+    for obstacle in obstacles {
+        let mut ring = Ring::scaling_out();
+        obstacle(&mut ring);
+        assert!(waits_for(&ring.settle(), Rule::OneAtATime), "{:?}", ring.plan());
+        assert_eq!(ring.recorded().claims, 0);
+    }
+}
+
+#[test]
+fn listed_datacenter_without_nodes_needs_no_lock() {
+    let mut ring = Ring::scaling_out();
+    ring.other.nodes = NodeCounts::default();
+    assert!(matches!(intent_of(&ring.settle()), Some(IntentKind::Join { .. })));
+}
+
+#[test]
+fn restart_goes_before_a_join_that_waits_for_an_unreachable_datacenter() {
+    let mut ring = Ring::scaling_out();
+    ring.other.nodes = NodeCounts::new(0, 3);
+    outdated(&mut ring.world, &[0]);
+    assert!(matches!(intent_of(&ring.settle()), Some(IntentKind::Restart { .. })), "{:?}", ring.plan());
+}
+
+#[test]
+fn replacement_without_the_lock_needs_an_approval_that_says_so() {
+    let mut ring = Ring::new(with_a_lost_disk());
+    ring.other.nodes = NodeCounts::new(0, 3);
+    approve(&mut ring.world, "9-replace-c-2");
+    assert_eq!(intent_of(&ring.settle()), None);
+    assert!(ring.condition("DataLost").contains("`pilot approve 9-isolated-repair-and-replace-c-2`"));
+    approve(&mut ring.world, "9-isolated-repair-and-replace-c-2");
+    assert_eq!(intent_of(&ring.settle()), None, "the survivors are repaired first");
+    repaired(&mut ring.world, "9-repair-and-replace-c-2");
+    assert_eq!(intent_of(&ring.settle()), Some(replacement()));
+    assert_eq!(ring.recorded().claims, 0);
+}
+
+#[test]
+fn isolated_approval_still_takes_the_lock_if_the_other_datacenter_is_back() {
+    let mut ring = Ring::new(with_a_lost_disk());
+    approve(&mut ring.world, "9-isolated-replace-c-2");
+    ring.claim();
+    ring.lock.held = true;
+    assert_eq!(intent_of(&ring.settle()), Some(replacement()));
+}
+
+#[test]
+fn unlisted_datacenter_is_to_be_listed() {
+    let mut ring = Ring::scaling_out();
+    ring.other.listed = false;
+    let mut lines = crate::world::ring(&[0, 1, 2]);
+    lines.push(RingMember { identity: identity(9), status: RingStatus::Normal, up: Some(true) });
+    pilot(&mut ring.world, 0).ring = Some(lines.into());
+    let plan = ring.settle();
+    assert!(plan.reasons.iter().any(|reason| reason.fact.contains("add a to `ring.datacenters`")), "{plan:?}");
+    assert!(ring.condition("DatacenterUnlisted").contains("add a to `ring.datacenters`"));
+}
