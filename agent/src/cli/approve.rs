@@ -9,7 +9,7 @@ use super::text::quiet;
 use super::{Done, Output, document, say};
 use crate::runtime::api::{self, ApiError};
 use clap::Args;
-use policies::replace::{APPROVE, with_repairs_done};
+use policies::replace::{APPROVE, with_repairs_done, without_isolation};
 use protocol::id::OperationId;
 use protocol::record::ClusterRecord;
 use serde::Serialize;
@@ -99,7 +99,8 @@ async fn approve_and_report(
 
 /// The warning for a replacement that was approved in its short form, `N-replace-…`.
 fn repair_warning(approved: &OperationId, pending: &[Awaited], namespace: &str) -> Option<String> {
-    let (_number, name) = approved.as_str().split_once('-')?;
+    let plain = without_isolation(approved);
+    let (_number, name) = plain.as_str().split_once('-')?;
     if !name.starts_with("replace-") {
         return None;
     }

@@ -2,6 +2,7 @@
 
 use super::{Action, Run};
 use policies::plan::{Reason, Rule, Verdict};
+use protocol::datacenter::ClaimId;
 use protocol::id::{OperationId, PilotName};
 use protocol::named_call::{MaintenanceScope, NamedCall};
 use std::sync::Arc;
@@ -33,7 +34,42 @@ impl Run {
                 self.cluster.blocked.push(Reason { verdict: Verdict::Wait, subject, rule: Rule::FoundOnce, fact });
                 false
             }
+            NamedCall::ClaimTopology(id) => {
+                self.set_claim(Some(&id));
+                let note = "each join, decommission and replacement first takes the topology lock, and waits while another \
+                            datacenter holds it";
+                if !self.cluster.notes.iter().any(|other| other == note) {
+                    self.cluster.notes.push(note.to_owned());
+                }
+                true
+            }
+            NamedCall::ReleaseTopology(_) => {
+                self.set_claim(None);
+                true
+            }
+            NamedCall::Removal(_) => {
+                let fact = "this datacenter is being removed: `pilot why` shows the next step".to_owned();
+                let subject = self.cluster.names.set.clone();
+                self.cluster.blocked.push(Reason { verdict: Verdict::Wait, subject, rule: Rule::LeaveByGrant, fact });
+                false
+            }
             _ => false,
+        }
+    }
+
+    /// Makes this the datacenter's only claim, held at once. A plan's clock stands still, so it skips the wait after a release.
+    fn set_claim(&mut self, id: Option<&ClaimId>) {
+        for report in self.cluster.database.admin.values_mut() {
+            let Some(lock) = Arc::make_mut(report).datacenters.as_mut().and_then(|view| view.lock.as_mut()) else {
+                continue;
+            };
+            lock.own = id.into_iter().cloned().collect();
+            lock.held = id.is_some();
+        }
+        if let Some(facts) = &mut self.cluster.world.record {
+            let mut lock = facts.record.jobs.topology_lock();
+            lock.changed_at = None;
+            facts.record.jobs.set_topology_lock(&lock);
         }
     }
 

@@ -17,6 +17,7 @@ use super::{Done, approve, say};
 use crate::driver::registry;
 use clap::Args;
 use plan::{Observed, Plan};
+use policies::replace::is_isolated;
 use protocol::id::PilotName;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -70,6 +71,12 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
     if args.dry_run {
         return say("Dry run: nothing was changed.\n");
     }
+    if args.yes && plan.isolation.is_some() {
+        return Err(format!(
+            "--yes does not confirm a replacement without the topology lock, so nothing was changed: run the command \
+             without it, or delete the PVCs and pod of {member} yourself and run `pilot approve`"
+        ));
+    }
     if !args.yes {
         confirm(&member).await?;
         if plan::plan(&observe(&cluster, &member, args.node_is_down).await?)?.as_ref() != Some(&plan) {
@@ -97,7 +104,7 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
 
 async fn observe(cluster: &Cluster, member: &PilotName, node_is_down: bool) -> Result<Observed, String> {
     let record = cluster.record().await?.ok_or_else(|| format!("cluster {} has no members yet", cluster.name))?;
-    let ClusterState { document: state, admin } = Source::best(cluster, PILOT_TIMEOUT).await?.get("/state").await?;
+    let ClusterState { document: state, admin, .. } = Source::best(cluster, PILOT_TIMEOUT).await?.get("/state").await?;
     let pod = cluster.read(&format!("pods/{member}")).await?;
     let mut claims = Vec::new();
     for name in claim_names(cluster, member) {
@@ -167,6 +174,11 @@ async fn approve_when_lost(cluster: &Cluster, plan: &Plan) -> Done {
                 return Ok(0);
             }
             if let Some(approval) = plan::pending_approval(&record, &plan.member)? {
+                if is_isolated(&approval.operation) && plan.isolation.is_none() {
+                    return Err(
+                        "the topology lock has become unavailable: run this command again to see why".to_owned()
+                    );
+                }
                 approve::approve(&cluster.client, &cluster.namespace, approval.operation.as_str()).await?;
                 return say(&format!("approved {}\n", approval.operation));
             }

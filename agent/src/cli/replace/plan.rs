@@ -7,9 +7,12 @@ use crate::http::summary::admin::AdminView;
 use crate::pilot::state::StateDocument;
 use policies::database::Replacement;
 use policies::plan::condition::PAUSED;
-use policies::replace::DATA_LOST;
+use policies::replace::{
+    DATA_LOST, isolation_warning, topology_change, unlisted_datacenters, why_no_lock, without_isolation,
+};
 use protocol::admin::AdminReports;
 use protocol::database::{DatabasePhase, RingStatus};
+use protocol::datacenter::DatacenterReport;
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::record::{Approval, ClusterRecord};
 use protocol::report::Report;
@@ -38,6 +41,8 @@ pub(super) struct Plan {
     pub(super) identity: DatabaseIdentity,
     pub(super) deletions: Vec<Deletion>,
     pub(super) risk: Risk,
+    /// Why the replacement would run without the topology lock, if it would.
+    pub(super) isolation: Option<String>,
     /// The coordinator's message, if it is already asking for the approval.
     request: Option<String>,
 }
@@ -73,6 +78,7 @@ pub(super) fn plan(observed: &Observed) -> Result<Option<Plan>, String> {
         identity: recorded.identity.clone(),
         deletions: Vec::new(),
         risk: Risk::SingleReplicas,
+        isolation: datacenter_reports(observed).find_map(why_no_lock),
         request: None,
     };
     if pending_approval(record, member)?.is_some() {
@@ -87,6 +93,7 @@ pub(super) fn plan(observed: &Observed) -> Result<Option<Plan>, String> {
     let (data, others): (Vec<&Value>, Vec<&Value>) =
         claims.iter().partition(|claim| claim["metadata"]["uid"] == recorded.claim.as_str());
     if !data.is_empty() {
+        check_other_datacenters(observed, plan.isolation.is_some())?;
         check_ring_is_recorded(observed)?;
         // The data PVC goes last: once it is gone, a repeated run deletes nothing.
         plan.deletions.extend(others.into_iter().chain(data).map(delete_claim));
@@ -103,7 +110,8 @@ pub(super) fn pending_approval<'a>(
     let Some((condition, approval)) = record.awaited().find(|(condition, _)| condition.kind == DATA_LOST) else {
         return Ok(None);
     };
-    let name = approval.operation.as_str().split_once('-').map_or("", |(_number, name)| name);
+    let operation = without_isolation(&approval.operation);
+    let name = operation.as_str().split_once('-').map_or("", |(_number, name)| name);
     if name == format!("repair-and-replace-{member}") || name == format!("replace-{member}") {
         return Ok(Some(approval));
     }
@@ -123,6 +131,33 @@ fn check_down(observed: &Observed, identity: &DatabaseIdentity) -> Result<(), St
         let ring = live_report(state, peer).and_then(|report| report.ring.as_deref()).unwrap_or_default();
         if ring.iter().any(|entry| entry.identity == *identity && entry.up == Some(true)) {
             return Err(format!("{peer} still sees {member} as up: stop its process, or wait if it has just stopped"));
+        }
+    }
+    Ok(())
+}
+
+/// What the other members see of the other datacenters.
+fn datacenter_reports(observed: &Observed) -> impl Iterator<Item = &DatacenterReport> {
+    let Observed { member, record, state, admin, .. } = observed;
+    let peers = record.members.keys().filter(move |name| *name != member && live_report(state, name).is_some());
+    peers.filter_map(move |name| admin.get(name)?.datacenters.as_ref())
+}
+
+/// The coordinator starts no replacement while another datacenter is unlisted, changes the topology or has the lock.
+fn check_other_datacenters(observed: &Observed, is_isolated: bool) -> Result<(), String> {
+    let refuse = |why: String| Err(format!("no replacement can start, so nothing was deleted: {}", quiet(&why)));
+    for report in datacenter_reports(observed) {
+        if let Some(why) = unlisted_datacenters(report) {
+            return refuse(why);
+        }
+        if let Some(why) = topology_change(report) {
+            return refuse(format!("{why}. Run this command again when that has finished"));
+        }
+        if !is_isolated && let Some(rival) = report.lock.as_ref().and_then(|lock| lock.rival.as_ref()) {
+            let holder = &rival.datacenter;
+            return refuse(format!(
+                "datacenter {holder} has the topology lock. Run this command again after its operation"
+            ));
         }
     }
     Ok(())
@@ -210,6 +245,9 @@ impl Plan {
         lines.extend(steps.zip(1..).map(|(step, number)| format!("  {number}. {step}")));
         lines.extend(self.request.iter().map(|message| format!("The coordinator reports: {message}")));
         lines.push(self.risk.warning().to_owned());
+        if self.request.is_none() {
+            lines.extend(self.isolation.as_deref().map(isolation_warning));
+        }
         lines.push("The old process must never run again: if its node is unreachable, power it off first.".to_owned());
         if self.deletions.iter().any(|deletion| deletion.force) {
             lines.push("With network storage, force-delete only the pod instead: it keeps its data.".to_owned());

@@ -3,6 +3,7 @@ use super::voters::Risk;
 use crate::http::sample::{name, state};
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
+use protocol::datacenter::{DatacenterReport, NodeCounts, OtherDatacenter};
 use protocol::id::DatabaseIdentity;
 use protocol::report::Report;
 use protocol::view::Liveness;
@@ -69,6 +70,26 @@ fn all_pvcs_are_deleted_and_the_pod_is_forced_only_on_a_dead_node() {
 fn nothing_is_deleted_if_the_volume_is_already_new_or_empty() {
     assert_eq!(deletions(|observed| observed.claims[0] = object("data-orders-2", "new")), Ok(vec![]));
     assert_eq!(deletions(|observed| request_approval(observed, "7-repair-and-replace-orders-2")), Ok(vec![]));
+}
+
+#[test]
+fn other_datacenter_can_stop_a_deletion_or_add_a_warning() {
+    let beside = |listed: bool, nodes: NodeCounts| {
+        let mut report = DatacenterReport::default();
+        report.others = vec![OtherDatacenter::new("dc1", listed, nodes)];
+        let mut admin = AdminReport::default();
+        admin.datacenters = Some(report);
+        let mut observed = dead_node();
+        observed.admin.insert(name(0), Arc::new(admin));
+        plan(&observed).map(|plan| plan.expect("not yet running").describe("shop"))
+    };
+    let mut nodes = NodeCounts::new(3, 0);
+    assert!(!beside(true, nodes).expect("allowed").contains("topology lock"));
+    assert!(beside(false, nodes).expect_err("unlisted").contains("add dc1 to `ring.datacenters`"));
+    nodes.joining = 1;
+    assert!(beside(true, nodes).expect_err("changing").contains("dc1 is joining"));
+    assert!(beside(true, NodeCounts::new(0, 3)).expect("allowed").contains("without the topology lock"));
+    assert_eq!(deletions(|observed| request_approval(observed, "7-isolated-repair-and-replace-orders-2")), Ok(vec![]));
 }
 
 #[test]
