@@ -1,6 +1,7 @@
 //! The desired size of each StatefulSet, and the sizes that are refused.
 
 use crate::assess::peers::replication;
+use crate::assess::removal;
 use crate::plan::Rule;
 use crate::world::traits::Quorum;
 use crate::world::{Context, SetFacts, World};
@@ -168,8 +169,8 @@ pub(crate) fn beyond<'a>(
     record.members.iter().filter(|(name, _)| wanted.exclude(world, name)).max_by_key(|(name, _)| name.ordinal())
 }
 
-/// The member to be decommissioned next, if the cluster is being scaled in.
+/// The member to be decommissioned next, if the cluster is being scaled in or its datacenter removed.
 pub(crate) fn next_leaver<'a>(cx: &Context<'a>) -> Option<&'a PilotName> {
     let Context { world, record, .. } = *cx;
-    beyond(world, record, &wanted(cx)).map(|(name, _)| name)
+    removal::leaver(cx).or_else(|| beyond(world, record, &wanted(cx))).map(|(name, _)| name)
 }

@@ -2,7 +2,7 @@
 
 use crate::assess::availability::{is_quiet, will_not_come_up};
 use crate::assess::peers::{PeersSay, peers_say, without_pod_beyond_the_size};
-use crate::assess::size;
+use crate::assess::{removal, size};
 use crate::guard::{self, Blocked, Check, Guard, scale_in};
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
@@ -21,10 +21,11 @@ const GUARDS: &[Guard] = &[
     |cx, _| guard::no_snapshot_or_restore(cx),
 ];
 
-/// Opens a decommission if a member is above the desired size and may leave.
+/// Opens a decommission if a member is above the desired size, or its datacenter is being removed, and it may leave.
 pub(crate) fn begin(cx: &Context<'_>, plan: Plan) -> Decision {
     let wanted = size::wanted(cx);
-    let Some((name, member)) = size::beyond(cx.world, cx.record, &wanted) else { return Ok(plan) };
+    let removed = removal::leaver(cx);
+    let Some((name, member)) = removed.or_else(|| size::beyond(cx.world, cx.record, &wanted)) else { return Ok(plan) };
     match (scale_in::may_start(cx), guard::check(cx, name, GUARDS)) {
         (Ok(()), Ok(())) => {}
         (Err(_), Ok(())) if is_already_removed(cx, name, member) => {}
@@ -32,7 +33,10 @@ pub(crate) fn begin(cx: &Context<'_>, plan: Plan) -> Decision {
     }
     let leaver = Voter { name: name.clone(), claim: member.claim.clone() };
     let kind = IntentKind::Leave { leaver, identity: member.identity.clone(), granted: false };
-    let fact = format!("scaling in to {} members: {name} will be decommissioned", wanted.sum());
+    let fact = match removed {
+        Some(_) => format!("removing this datacenter: {name} will be decommissioned"),
+        None => format!("scaling in to {} members: {name} will be decommissioned", wanted.sum()),
+    };
     cx.open_operation(plan, kind, Rule::LeaveByGrant, fact)
 }
 

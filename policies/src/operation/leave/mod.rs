@@ -8,6 +8,7 @@ pub(crate) use begin::begin;
 use super::{admin, hand_over, streaming_status};
 use crate::assess::peers::PeersSay;
 use crate::assess::recovery::repair_after_decommission;
+use crate::assess::removal;
 use crate::guard::Blocked;
 use crate::job::cleanup;
 use crate::plan::record::without_voter;
@@ -83,6 +84,10 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
                 "it has left the ring but its database keeps restarting: stopping it before its host ID is retired";
             Ok(plan.order((name, report), operation, OrderKind::EndAfterLeave, Rule::PeersDecide, fact))
         }
+        Stage::Left if cx.record.members.len() == 1 => {
+            let fact = format!("{name}, the last member, has left the ring: retiring host ID {identity}");
+            cx.write(plan, |record| retire(record, leaving), Rule::PeersDecide, fact)
+        }
         Stage::Left => {
             let fact = format!("the other members confirm that {name} has left the ring: retiring host ID {identity}");
             cx.write(plan, |record| retire(record, leaving), Rule::PeersDecide, fact)
@@ -120,5 +125,10 @@ fn retire(record: &mut ClusterRecord, leaving: Leaving<'_>) {
         Retirement { name: name.clone(), claim: claim.clone(), operation: leaving.intent.operation.clone() };
     record.members.remove(name);
     record.retired.insert(leaving.identity.clone(), retirement);
-    without_voter(record, name);
+    if record.members.is_empty() && removal::is_approved(record) {
+        // Its pilot keeps its vote. Without any voter, the cluster state could never be written again.
+        removal::finish(record);
+    } else {
+        without_voter(record, name);
+    }
 }

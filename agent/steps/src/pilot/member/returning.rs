@@ -115,7 +115,9 @@ impl Pilot {
             | IntentKind::Restart { .. }
             | IntentKind::Replace { .. } => false,
         });
-        under_way || leave.is_some_and(|leave| !record.knows(leave))
+        // The last member of a datacenter has no peers to ask. Its database refuses to start if it has left.
+        let is_last = || record.members.len() == 1 && record.jobs.removal().is_some();
+        (under_way && !is_last()) || leave.is_some_and(|leave| !record.knows(leave))
     }
 
     /// More than half of the roster's databases see this identity as a member that has not left; of two, the other one does.

@@ -1,0 +1,142 @@
+//! The request to remove this datacenter, and the repair that comes before it.
+
+use super::{request, run};
+use crate::assess::rebuild;
+use crate::assess::removal::facts;
+use crate::plan::condition::DATACENTER_REMOVAL;
+use crate::plan::{Plan, Rule};
+use crate::world::{Context, Outranked};
+use protocol::coverage::is_scheduled;
+use protocol::datacenter::KeyspaceSet;
+use protocol::job::JobKind;
+use protocol::maintenance::{RunRecord, RunState, Trigger};
+use protocol::record::{ClusterRecord, IntentKind};
+use protocol::removal::{REQUEST, Removal, RemovalRepair};
+use protocol::request::JobRequest;
+
+/// Acts on a new request.
+pub(crate) fn handle(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let Some(value) = request::unhandled(cx, REQUEST) else { return Ok(None) };
+    if let Some(plan) = request::ignore_repeated(cx, plan, REQUEST, value)? {
+        return Ok(Some(plan));
+    }
+    let mut jobs = cx.record.jobs.clone();
+    let result = apply(cx, value).map(|removal| {
+        let fact = match &removal {
+            Some(removal) => format!("the removal of datacenter {} is requested", removal.datacenter),
+            None => "the removal of this datacenter is cancelled".to_owned(),
+        };
+        jobs.set_removal(removal);
+        fact
+    });
+    request::record(cx, plan, REQUEST, value, jobs, result).map(Some)
+}
+
+/// The removal after this request, or the refusal.
+fn apply(cx: &Context<'_>, value: &str) -> Result<Option<Removal>, String> {
+    let parsed = JobRequest::parse(value).ok().filter(|parsed| parsed.scope.is_none());
+    let Some(parsed) = parsed else { return Err("write `ID [cancel] [now]`".to_owned()) };
+    match (cx.record.jobs.removal(), parsed.cancel) {
+        (Some(removal), _) if removal.finished => Err(format!("datacenter {} is already removed", removal.datacenter)),
+        (Some(_), true) if last_member_may_be_leaving(cx.record) => {
+            Err("the decommission of the last member has begun, and cannot be cancelled".to_owned())
+        }
+        (Some(_), true) => Ok(None),
+        (Some(removal), false) => Err(format!(
+            "the removal of datacenter {} is already requested: the condition {} says what it waits for",
+            removal.datacenter, DATACENTER_REMOVAL.name
+        )),
+        (None, true) => Err("no removal is requested".to_owned()),
+        (None, false) => {
+            let facts = facts(cx.world, cx.record)?;
+            let mut removal = Removal::default();
+            removal.datacenter.clone_from(&facts.ring.own);
+            removal.request = request::digest(value);
+            removal.urgent = parsed.now;
+            removal.dependent = facts.dependent.clone();
+            removal.unrepaired = facts.dependent.count == 0;
+            Ok(Some(removal))
+        }
+    }
+}
+
+fn last_member_may_be_leaving(record: &ClusterRecord) -> bool {
+    let kind = record.intent.as_ref().map(|intent| &intent.kind);
+    record.members.len() == 1 && matches!(kind, Some(IntentKind::Leave { granted: true, .. }))
+}
+
+/// Records a change of the keyspaces that have replicas here, and starts or ends their repair.
+pub(crate) fn follow_repair(
+    cx: &Context<'_>,
+    plan: &Plan,
+    recorded: &Removal,
+    dependent: &KeyspaceSet,
+) -> Result<Option<Plan>, Outranked> {
+    let mut removal = recorded.clone();
+    let mut started = None;
+    let name = &recorded.datacenter;
+    let fact = if *dependent != recorded.dependent {
+        note_change(&mut removal, dependent);
+        let unit = cx.world.traits().terms.replicated_unit;
+        format!("the number of {unit}s with replicas in datacenter {name} is now {}", dependent.count)
+    } else if dependent.count == 0 {
+        return Ok(None);
+    } else if recorded.repair == RemovalRepair::Due && rebuild::is_awaited(cx.world, cx.record) {
+        // It would stream all data to members that are about to leave, and that were never ready for clients.
+        removal.repair = RemovalRepair::Over;
+        removal.unrepaired = true;
+        format!("datacenter {name} was never rebuilt: it is not repaired before its removal")
+    } else if recorded.repair == RemovalRepair::Due {
+        // It covers everything that an unfinished repair would.
+        let trigger = if recorded.urgent { Trigger::UrgentRequest } else { Trigger::Request };
+        started = Some(run::new(cx, JobKind::FullRepair, trigger, None));
+        removal.repair = RemovalRepair::Started;
+        format!("starting a repair across datacenters before datacenter {name} is removed")
+    } else if recorded.repair == RemovalRepair::Started && cx.record.jobs.repair.as_ref().is_some_and(is_complete) {
+        removal.repair = RemovalRepair::Over;
+        format!("the repair before the removal of datacenter {name} has finished")
+    } else {
+        return Ok(None);
+    };
+    let change = |record: &mut ClusterRecord| {
+        record.jobs.set_removal(Some(removal));
+        if let Some(run) = started {
+            record.jobs.repair = Some(run);
+        }
+    };
+    cx.write(plan.clone(), change, Rule::RepairInTime, fact).map(Some)
+}
+
+/// Whether the last repair is unfinished, and will count once it has finished.
+pub(crate) fn is_repairing(record: &ClusterRecord) -> bool {
+    run::active(record, JobKind::FullRepair).is_some_and(covers_everything)
+}
+
+/// Cancels an unfinished repair. With no user keyspace here, it would only start over after each decommission.
+pub(crate) fn cancel_repair(record: &mut ClusterRecord) {
+    if let Some(run) = record.jobs.repair.as_mut().filter(|run| run.state == RunState::Active) {
+        run.state = RunState::Cancelled;
+    }
+}
+
+fn is_complete(run: &RunRecord) -> bool {
+    run.state == RunState::Finished && covers_everything(run)
+}
+
+/// A scheduled repair leaves out the tables that the policy excludes.
+fn covers_everything(run: &RunRecord) -> bool {
+    run.scope.is_none() && !is_scheduled(&run.job)
+}
+
+/// Members report only a count and a digest, so another set of the same size has both lost and gained a keyspace.
+fn note_change(removal: &mut Removal, dependent: &KeyspaceSet) {
+    if dependent.count <= removal.dependent.count && removal.repair != RemovalRepair::Over {
+        removal.unrepaired = true;
+    }
+    if dependent.count >= removal.dependent.count {
+        removal.repair = RemovalRepair::Due;
+        removal.approved = false;
+        removal.round = removal.round.saturating_add(1);
+    }
+    removal.dependent = dependent.clone();
+}

@@ -1,0 +1,131 @@
+//! The removal of a cluster's own datacenter from a larger ring.
+
+use crate::datacenter::KeyspaceSet;
+use crate::job::JobsRecord;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The request annotation. Its value is a [`JobRequest`](crate::request::JobRequest) without a scope.
+pub const REQUEST: &str = "remove-datacenter";
+
+const KEY: &str = "datacenterRemoval";
+
+/// A removal in the cluster state, from its request on. A cancelled one is deleted, and a finished one stays.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct Removal {
+    /// The datacenter's name.
+    pub datacenter: String,
+    /// A digest of the request. With `round`, it keeps an earlier approval from counting.
+    pub request: String,
+    /// How often a keyspace was given replicas here after the request.
+    pub round: u32,
+    /// True if its repair does not wait for a maintenance window.
+    pub urgent: bool,
+    /// The user keyspaces that had replicas here when all members last agreed on them.
+    pub dependent: KeyspaceSet,
+    /// The repair of those keyspaces.
+    pub repair: RemovalRepair,
+    /// True if a keyspace may have lost its replicas here without that repair.
+    pub unrepaired: bool,
+    /// True while members may be decommissioned.
+    pub approved: bool,
+    /// True from the first approval on. No member joins after it.
+    pub begun: bool,
+    /// The statement that the user runs after the last member has left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_statement: Option<String>,
+    /// True once the last member has left.
+    pub finished: bool,
+}
+
+/// How far the repair before a removal has come.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum RemovalRepair {
+    /// It has yet to start.
+    #[default]
+    Due,
+    /// It was started. The last repair in the cluster state is this one, or a later one.
+    Started,
+    /// It has finished, or is left out.
+    Over,
+}
+
+impl JobsRecord {
+    /// The removal of this datacenter, if one is requested or has finished.
+    pub fn removal(&self) -> Option<Removal> {
+        self.entry(KEY)
+    }
+
+    /// Replaces or deletes it.
+    pub fn set_removal(&mut self, removal: Option<Removal>) {
+        self.set_entry(KEY, &removal);
+    }
+}
+
+/// What a member reports between [`RemovalCall::Begin`] and [`RemovalCall::End`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct RemovalReport {
+    /// The number of members that it sees in its datacenter, if the database's own keyspaces allow one of them to leave.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ready_with: Option<u32>,
+    /// What the user has to change first, with the remedy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<String>,
+    /// What the user should know before approving, as a sentence without its full stop.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+    /// On the last member, the statement that the user runs after it has left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_statement: Option<String>,
+}
+
+/// The admin calls of a removal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RemovalCall {
+    /// Persist that the datacenter is being removed, stop adding it to the database's own keyspaces, and send a
+    /// [`RemovalReport`].
+    Begin,
+    /// Lower this datacenter's entries in the database's own keyspaces, so that one member can leave.
+    Prepare,
+    /// Undo [`Self::Begin`].
+    End,
+}
+
+impl RemovalCall {
+    /// Its word in the name of a command.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Begin => "begin",
+            Self::Prepare => "prepare",
+            Self::End => "end",
+        }
+    }
+
+    /// The call with this word.
+    pub fn parse(word: &str) -> Option<Self> {
+        [Self::Begin, Self::Prepare, Self::End].into_iter().find(|call| call.word() == word)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn removal_reads_back_and_a_deleted_one_leaves_nothing() {
+        let mut jobs = JobsRecord::default();
+        assert_eq!(jobs.removal(), None);
+        let removal = Removal { datacenter: "dc2".to_owned(), repair: RemovalRepair::Started, ..Removal::default() };
+        jobs.set_removal(Some(removal.clone()));
+        assert_eq!(jobs.removal(), Some(removal));
+        jobs.set_removal(None);
+        assert!(jobs.is_empty());
+    }
+}
