@@ -58,7 +58,7 @@ pub struct Durable {
 
 /// Raise this if a release corrects the drain or leave program: running launchers are then given the new programs, without a restart
 /// of their database.
-pub const PROGRAMS_REVISION: u32 = 1;
+pub const PROGRAMS_REVISION: u32 = 2;
 
 fn is_zero(number: &u32) -> bool {
     *number == 0

@@ -1,7 +1,7 @@
 //! The acts that only Java's management interface offers, as programs run beside the database.
 
 use super::settings::{Run, Settings, text};
-use super::{heap, java};
+use super::{heap, java, notes};
 use protocol::launcher::Program;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -46,14 +46,17 @@ pub(super) fn reload_certificates(settings: &Settings) -> Program {
 
 /// Decommissions the member. Exits with 0 only if Cassandra then reports `DECOMMISSIONED`.
 ///
-/// It can be repeated: it waits for a decommission that is still running, and succeeds at once after a finished one. It never
-/// passes `--force`, because Cassandra refuses a decommission only if a replica would be lost.
+/// It can be repeated: it waits for a decommission that is still running, and succeeds at once after a finished one. Cassandra
+/// refuses a decommission if a replica would be lost. `--force` is passed only while the pilot notes that this is the last member of
+/// a datacenter that is being removed, whose last replica of `system_auth` Cassandra does not let anything else give up.
 ///
 /// Cassandra skips the ranges that an earlier attempt recorded in `system.transferred_ranges_v2`, which loses whatever was written to
 /// them since (CASSANDRA-16290). So that table is truncated first. This goes through JMX: the launcher runs the program without its
 /// agent, and the pilot's role may not modify system tables. A truncation needs every member up, so it is skipped if the table is empty.
 pub(super) fn leave(settings: &Settings) -> Program {
     const SCRIPT: &str = r#"
+removal=$1
+shift
 mode() { "$@" netstats 2>/dev/null | sed -n 's/^Mode: //p'; }
 read_table() { table=$("$@" tablestats system.transferred_ranges_v2); }
 is_zero() { printf '%s\n' "$table" | grep -q "^[[:space:]]*$1: 0\$"; }
@@ -79,7 +82,8 @@ esac
 pause=2
 while :; do
   # This does nothing while a decommission runs. Cassandra 4 stays in LEAVING after a failure, and then this resumes it.
-  "$@" decommission; rc=$?
+  if grep -qsx last-member "$removal"; then "$@" decommission --force; else "$@" decommission; fi
+  rc=$?
   now=$(mode "$@")
   [ "$now" = LEAVING ] || break
   sleep "$pause"
@@ -91,6 +95,7 @@ if [ "$rc" = 0 ]; then exit 1; fi
 exit "$rc"
 "#;
     let mut argv = vec!["sh".to_owned(), "-c".to_owned(), SCRIPT.to_owned(), "leave".to_owned()];
+    argv.push(text(&settings.volume.join(notes::REMOVAL)));
     argv.extend(command(settings));
     program(argv)
 }
@@ -146,6 +151,7 @@ pub(super) fn program(argv: Vec<String>) -> Program {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::removal::{BEGUN, LAST_MEMBER};
     use std::os::unix::fs::PermissionsExt;
     use std::process::Command;
 
@@ -249,6 +255,24 @@ esac
         let (code, calls) = leave_with(&format!("{}DECOMMISSIONED", "LEAVING ".repeat(7)), [1, 1], true);
         let pauses = calls.replace("decommission", "").replace(" sleep-", "");
         assert_eq!((code, pauses.trim()), (Some(0), "2 4 8 16 30 30"));
+    }
+
+    #[test]
+    fn only_the_last_member_of_a_removed_datacenter_is_forced() {
+        let nodetool = r#"cd "${0%/*}"; case $3 in
+            netstats) if [ -e left ]; then echo "Mode: DECOMMISSIONED"; else echo "Mode: LEAVING"; fi ;;
+            decommission) touch left; echo "$3${4:+ $4}" ;;
+        esac"#;
+        for (note, expected) in
+            [(None, "decommission\n"), (Some(BEGUN), "decommission\n"), (Some(LAST_MEMBER), "decommission --force\n")]
+        {
+            let volume = tempfile::tempdir().expect("folder");
+            if let Some(note) = note {
+                notes::write(volume.path(), notes::REMOVAL, note).expect("written");
+            }
+            let settings = Settings::new(Run::EntryPoint, volume.path().into(), "/r".into());
+            assert_eq!(printed(|_| leave(&settings), nodetool), expected);
+        }
     }
 
     #[test]
