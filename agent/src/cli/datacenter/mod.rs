@@ -1,0 +1,166 @@
+//! `pilot datacenter`: lists the datacenters of a ring, checks whether one can be removed, and removes this cluster's own.
+
+mod check;
+mod list;
+
+use super::cluster::{Cluster, KubeArgs};
+use super::paint::Paint;
+use super::request::RequestArgs;
+use super::source::Source;
+use super::state::ClusterState;
+use super::text::quiet;
+use super::{AskArgs, Done, FAILED, Output, document, say};
+use crate::http::summary::overview;
+use check::{Check, Conditions};
+use clap::{Args, Command, Subcommand};
+use policies::job::outcome;
+use policies::plan::condition::DATACENTER_REMOVED;
+use protocol::datacenter::RingDetails;
+use protocol::record::ClusterRecord;
+use protocol::removal::REQUEST;
+use protocol::request::JobRequest;
+use std::time::SystemTime;
+
+/// The name of the command.
+pub(super) const NAME: &str = "datacenter";
+
+/// What `pilot datacenter` can do.
+#[derive(Debug, Subcommand)]
+pub(super) enum DatacenterCommand {
+    /// List the datacenters of the ring, with their nodes and replicas.
+    List(ViewArgs),
+    /// Show what still depends on a datacenter, and the steps that remove it. Changes nothing.
+    #[command(after_help = "Exits with 0 if its nodes can be decommissioned, and with 1 otherwise.")]
+    Check {
+        /// Any datacenter of the ring, with or without pilots.
+        datacenter: String,
+        #[command(flatten)]
+        view: ViewArgs,
+    },
+    /// Remove this cluster's datacenter from the ring. No member leaves before `pilot approve`.
+    #[command(after_help = "\
+Move the clients to another datacenter first. Then:
+  1. The pilots repair this datacenter against the others.
+  2. You run the statements that `pilot datacenter check NAME` prints.
+  3. You approve the removal with `pilot approve`.
+  4. The members are decommissioned, one at a time.
+`pilot status` shows the current step.")]
+    Remove(RemoveArgs),
+}
+
+/// The cluster whose view of the ring is read.
+#[derive(Debug, Args)]
+pub(super) struct ViewArgs {
+    /// The cluster to find through the kubeconfig. Default: the only one in the namespace.
+    cluster: Option<String>,
+    #[command(flatten)]
+    kube: KubeArgs,
+    #[command(flatten)]
+    ask: AskArgs,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
+}
+
+/// The arguments of `pilot datacenter remove`.
+#[derive(Debug, Args)]
+pub(super) struct RemoveArgs {
+    #[command(flatten)]
+    request: RequestArgs,
+    /// Cancel the removal. Members that have left join again. This is refused once the last member is leaving.
+    #[arg(long)]
+    cancel: bool,
+    /// Start the repair without waiting for a maintenance window.
+    #[arg(long, conflicts_with = "cancel")]
+    now: bool,
+}
+
+pub(super) fn command() -> Command {
+    DatacenterCommand::augment_subcommands(Command::new(NAME))
+        .about("List the datacenters of a ring, check what depends on one, or remove this one")
+        .long_about(None)
+        .subcommand_required(true)
+        .arg_required_else_help(true)
+}
+
+pub(super) async fn run(command: DatacenterCommand) -> Done {
+    match command {
+        DatacenterCommand::List(view) => list(&view).await,
+        DatacenterCommand::Check { datacenter, view } => check(&datacenter, &view).await,
+        DatacenterCommand::Remove(args) => remove(args).await,
+    }
+}
+
+async fn list(view: &ViewArgs) -> Done {
+    let source = connect(view).await?;
+    let rows = list::rows(&details(&source).await?);
+    match view.output {
+        Output::Text | Output::Wide => say(&list::render(&rows, Paint::for_stdout())),
+        Output::Json | Output::Yaml => say(&document(&rows, view.output)?),
+    }
+}
+
+async fn check(datacenter: &str, view: &ViewArgs) -> Done {
+    let source = connect(view).await?;
+    let found = Check::of(datacenter, &details(&source).await?, conditions(&source).await?.as_ref())?;
+    match view.output {
+        Output::Text | Output::Wide => say(&found.render())?,
+        Output::Json | Output::Yaml => say(&document(&found, view.output)?)?,
+    };
+    Ok(if found.removable { 0 } else { FAILED })
+}
+
+async fn remove(args: RemoveArgs) -> Done {
+    let id = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
+    let value = JobRequest { id, cancel: args.cancel, now: args.now, scope: None }.to_string();
+    let is_handled = |record: &ClusterRecord| outcome(&record.jobs, REQUEST, &value).is_some();
+    let Some(record) = args.request.send(REQUEST, Some(&value), is_handled).await? else {
+        return say(if args.cancel { "cancellation requested\n" } else { "removal requested\n" });
+    };
+    if let Some(Err(why)) = outcome(&record.jobs, REQUEST, &value) {
+        return Err(quiet(&why));
+    }
+    match record.jobs.removal() {
+        Some(removal) => say(&format!(
+            "the removal of datacenter {} is requested: `pilot status` shows each step, and no member leaves before \
+             `pilot approve`\n",
+            quiet(&removal.datacenter)
+        )),
+        None => say(
+            "the removal is cancelled, and members that have left join again. If you have taken replicas away from this \
+             datacenter, run the statements that `pilot doctor` prints and rebuild it before clients return\n",
+        ),
+    }
+}
+
+async fn connect(view: &ViewArgs) -> Result<Source, String> {
+    Source::of(&view.kube, view.cluster.as_deref(), &view.ask).await
+}
+
+/// The ring as a member sees it. A removed datacenter has no member left, and its condition says what remains to do.
+async fn details(source: &Source) -> Result<RingDetails, String> {
+    let error = match source.ring_details().await {
+        Ok(details) if details.datacenter.is_empty() => "no member is serving: see `pilot why`".to_owned(),
+        Ok(details) => return Ok(details),
+        Err(error) => error,
+    };
+    let conditions = conditions(source).await.ok().flatten().unwrap_or_default();
+    Err(conditions.get(DATACENTER_REMOVED.name).map_or(error, |message| quiet(message)))
+}
+
+/// The conditions that hold, or `None` if they are not known. Gossip may shorten their list, so the cluster state comes first.
+async fn conditions(source: &Source) -> Result<Option<Conditions>, String> {
+    if let Some(cluster) = source.cluster() {
+        return recorded_conditions(cluster).await;
+    }
+    let state: ClusterState = source.get("/state").await?;
+    let Some(overview) = overview(&state.document) else { return Ok(None) };
+    let named = overview.notices.iter().filter_map(|notice| Some((notice.condition.clone()?, notice.message.clone())));
+    Ok(Some(named.collect()))
+}
+
+async fn recorded_conditions(cluster: &Cluster) -> Result<Option<Conditions>, String> {
+    let Some(record) = cluster.record().await? else { return Ok(None) };
+    let holding = record.conditions.into_iter().filter(|condition| condition.status);
+    Ok(Some(holding.map(|condition| (condition.kind, condition.message)).collect()))
+}
