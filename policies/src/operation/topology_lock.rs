@@ -66,8 +66,8 @@ pub(crate) fn admit(cx: &Context<'_>, mut plan: Plan) -> Decision {
         Stage::Contested(Claim { id, datacenter, .. }) => {
             let why = format!(
                 "datacenter {datacenter} has claimed the topology lock, and releases it after its operation. Only if its \
-                 pilots are gone and none of its nodes joins or leaves, run `DROP KEYSPACE {}`",
-                id.keyspace()
+                 pilots are gone and none of its nodes joins or leaves, {}",
+                (cx.world.wording().drop_claim)(id)
             );
             block(cx, plan, &name, LockWait::Contested, why, None)
         }

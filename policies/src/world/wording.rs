@@ -1,5 +1,6 @@
 //! The sentences of shared decisions that a family of databases may put in its own words.
 
+use protocol::datacenter::ClaimId;
 use protocol::id::DatabaseIdentity;
 
 /// A family's sentences. It starts from [`Wording::NEUTRAL`] and replaces those that it has better words for.
@@ -36,6 +37,8 @@ pub(crate) struct Wording {
     pub(crate) remove_member: &'static str,
     /// The same for the member with this ID, as an instruction.
     pub(crate) remove_this_member: fn(&DatabaseIdentity) -> String,
+    /// How a user drops this claim on the topology lock, as an instruction.
+    pub(crate) drop_claim: fn(&ClaimId) -> String,
     /// What a survivor at this position has, after "has".
     pub(crate) applied: fn(u64) -> String,
     /// What to run to repair a member.
@@ -77,6 +80,7 @@ impl Wording {
         user_data: "user data",
         remove_member: "a manual removal",
         remove_this_member: |identity| format!("remove {identity} with the database's own tools"),
+        drop_claim: |id| format!("drop the claim {id} with the database's own tools"),
         applied: |position| format!("applied {position} log entries"),
         repair: "a repair",
         cleanup: "a cleanup",

@@ -27,6 +27,7 @@ static WORDING: Wording = Wording {
     user_data: "user keyspace",
     remove_member: "`nodetool removenode`",
     remove_this_member: |identity| format!("run `nodetool removenode {identity}`"),
+    drop_claim: |id| format!("run `DROP KEYSPACE {}`", id.keyspace()),
     repair: "`nodetool repair --full`",
     cleanup: "`nodetool flush` and `nodetool cleanup`",
     tombstone_lifetime: "`gc_grace_seconds`",
