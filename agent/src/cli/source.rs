@@ -5,6 +5,7 @@ use super::objects::{self, name_of};
 use super::{AskArgs, fetch};
 use bootstrap::pod::HTTP_PORT;
 use futures_util::{StreamExt, stream};
+use protocol::datacenter::RingDetails;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::time::Duration;
@@ -19,6 +20,15 @@ pub(super) enum Source {
 }
 
 impl Source {
+    /// The pilot at `--url`, unless the user has named a cluster or where it is.
+    pub(super) async fn of(kube: &KubeArgs, name: Option<&str>, ask: &AskArgs) -> Result<Self, String> {
+        if name.is_some() || kube.is_given() {
+            Self::connect(kube, name, ask.timeout).await
+        } else {
+            Ok(Self::Url(ask.clone()))
+        }
+    }
+
     /// The best pilot of the cluster that `name` belongs to.
     pub(super) async fn connect(kube: &KubeArgs, name: Option<&str>, timeout: Duration) -> Result<Self, String> {
         Self::best(&Cluster::connect(kube, name).await?, timeout).await
@@ -78,6 +88,31 @@ impl Source {
             Self::Url(ask) => fetch::get(ask, endpoint).await,
             Self::Pod { pod, .. } => fetch::parse(self.text(endpoint).await?.as_bytes(), &format!("pod {pod}")),
         }
+    }
+
+    /// Reads `/ring`. If this pilot's database does not answer, the cluster's other pilots are queried. If none does, the
+    /// details may have only the reason.
+    pub(super) async fn ring_details(&self) -> Result<RingDetails, String> {
+        let is_complete =
+            |answer: &Result<RingDetails, String>| answer.as_ref().is_ok_and(|it| !it.datacenter.is_empty());
+        let mut best = self.get::<RingDetails>("/ring").await;
+        let Self::Pod { cluster, pod: asked, timeout, .. } = self else { return best };
+        if is_complete(&best) {
+            return best;
+        }
+        let mut pods = cluster.pods().await?;
+        pods.retain(|pod| name_of(pod) != asked.as_str() && pod["status"]["podIP"].is_string());
+        let query = async |pod: &Value| Self::pod(cluster, pod, *timeout).get::<RingDetails>("/ring").await;
+        let mut answers = stream::iter(&pods).map(&query).buffer_unordered(PARALLEL);
+        while let Some(answer) = answers.next().await {
+            if is_complete(&answer) {
+                return answer;
+            }
+            if answer.is_ok() {
+                best = answer;
+            }
+        }
+        best
     }
 
     /// Reads any endpoint.

@@ -1,6 +1,7 @@
 //! A pilot's `/state`, as commands read it.
 
 use crate::http::summary::admin::AdminView;
+use crate::http::summary::ring::RingOverview;
 use crate::pilot::state::StateDocument;
 use protocol::admin::{AdminReport, AdminReports};
 use protocol::id::PilotName;
@@ -14,17 +15,18 @@ use std::sync::Arc;
 pub(super) struct ClusterState {
     pub(super) document: StateDocument,
     pub(super) admin: AdminReports,
+    pub(super) ring: Option<RingOverview>,
 }
 
 impl ClusterState {
     pub(super) fn admin_view(&self) -> AdminView {
-        AdminView::of(&self.document, &self.admin)
+        AdminView::with_ring(&self.document, &self.admin, self.ring.clone())
     }
 }
 
 impl From<StateDocument> for ClusterState {
     fn from(document: StateDocument) -> Self {
-        Self { document, admin: AdminReports::new() }
+        Self { document, admin: AdminReports::new(), ring: None }
     }
 }
 
@@ -38,6 +40,9 @@ impl TryFrom<Value> for ClusterState {
             if let (Ok(name), Ok(report)) = (PilotName::parse(name), AdminReport::deserialize(report)) {
                 state.admin.insert(name, Arc::new(report));
             }
+        }
+        if json["ring"].is_object() {
+            state.ring = Some(RingOverview::deserialize(&json["ring"]).unwrap_or_default());
         }
         Ok(state)
     }

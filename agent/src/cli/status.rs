@@ -7,6 +7,7 @@ use super::table::{self, Cell};
 use super::text::{bytes, duration, quiet, since_unix};
 use super::{DEGRADED, Done, Output, StatusArgs, document, fetch, say};
 use crate::http::summary::admin::AdminView;
+use crate::http::summary::ring::RingOverview;
 use crate::http::summary::{self, Level, Summary, peers};
 use crate::pilot::state::{MemberState, StateDocument};
 use protocol::admin::HealthLevel;
@@ -18,11 +19,7 @@ use protocol::view::Liveness;
 use std::fmt::Write;
 
 pub(super) async fn connect(args: &StatusArgs) -> Result<Source, String> {
-    if args.cluster.is_some() || args.kube.is_given() {
-        Source::connect(&args.kube, args.cluster.as_deref(), args.ask.timeout).await
-    } else {
-        Ok(Source::Url(args.ask.clone()))
-    }
+    Source::of(&args.kube, args.cluster.as_deref(), &args.ask).await
 }
 
 pub(super) async fn run(args: StatusArgs) -> Done {
@@ -96,6 +93,9 @@ fn header(state: &StateDocument, admin: &AdminView, summary: &Summary, paint: Pa
     }
     let desired = summary.desired.map(|desired| format!(", {desired} desired")).unwrap_or_default();
     line("members", Tone::Plain, format!("{} ready{desired}", summary.ready));
+    for fact in admin.ring.iter().flat_map(RingOverview::lines) {
+        line(fact.label, if fact.level == Level::Healthy { Tone::Plain } else { tone(fact.level) }, fact.text);
+    }
     match &state.coordinator {
         None => line("coordinator", Tone::Bad, "none known".to_owned()),
         Some(coordinator) => {

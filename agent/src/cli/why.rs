@@ -50,7 +50,8 @@ pub(super) async fn run(args: WhyArgs) -> Done {
 /// The answer, then the history. Both are limited to the subject, if one is given.
 pub(super) fn render(state: &ClusterState, decisions: &DecisionsDocument, args: &WhyArgs, paint: Paint) -> String {
     let admin = &state.admin_view();
-    let meaning: fn(Rule) -> &'static str = if state.admin.is_empty() { meaning } else { neutral_meaning };
+    let meaning: fn(Rule) -> &'static str =
+        if state.admin.is_empty() || state.ring.is_some() { meaning } else { neutral_meaning };
     let state = &state.document;
     let subject = args.subject.as_deref();
     let concerns = |text: &str| subject.is_none_or(|subject| text == subject || mentions(text, subject));

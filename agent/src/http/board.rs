@@ -1,6 +1,8 @@
 //! What the runtime has to say to readers: the latest of everything, and counts.
 
 use super::counters::{Counters, Task};
+use super::summary::admin::AdminView;
+use super::summary::ring::RingOverview;
 use super::summary::timeline::{self, Event};
 use crate::driver::Figure;
 use crate::gossip::GossipCounters;
@@ -9,8 +11,10 @@ use crate::pilot::decisions::Entry;
 use crate::pilot::state::{DecisionsDocument, MemberState, SelfState, StateDocument};
 use crate::stream::StreamCounters;
 use hyper::body::Bytes;
+use policies::database::{DatabaseTraits, Replacement};
 use policies::policy::Policy;
 use protocol::admin::AdminReports;
+use protocol::datacenter::RingDetails;
 use protocol::order::OrderName;
 use protocol::time::Timestamp;
 use schemars::JsonSchema;
@@ -52,6 +56,7 @@ pub(super) struct Published {
     pub(super) document: StateDocument,
     /// The admin reports that pilots have sent.
     pub(super) admin: AdminReports,
+    ring: Option<RingOverview>,
     json: OnceLock<Result<Bytes, String>>,
 }
 
@@ -63,13 +68,21 @@ pub(super) struct StateBody<'a> {
     /// Each member's role, lag and admin work, by pod name. Absent if the database's driver sends no such report.
     #[serde(skip_serializing_if = "Option::is_none")]
     admin: Option<&'a AdminReports>,
+    /// The ring's name and datacenters. Absent if the database has no datacenters, or nothing is known about them yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ring: Option<&'a RingOverview>,
 }
 
 impl Published {
     /// What `/state` serves.
     pub(super) fn body(&self) -> StateBody<'_> {
         let admin = if self.admin.is_empty() { None } else { Some(&self.admin) };
-        StateBody { document: &self.document, admin }
+        StateBody { document: &self.document, admin, ring: self.ring.as_ref() }
+    }
+
+    /// The admin reports and the ring, prepared for display.
+    pub(super) fn admin_view(&self) -> AdminView {
+        AdminView::with_ring(&self.document, &self.admin, self.ring.clone())
     }
 
     /// The document as one line of JSON.
@@ -96,6 +109,9 @@ struct Rest {
     gossip: Option<GossipCounters>,
     streams: Option<StreamCounters>,
     figures: Vec<Figure>,
+    /// Whether the database is a token ring.
+    is_ring: bool,
+    ring_details: Option<Arc<RingDetails>>,
     beat: Option<Instant>,
 }
 
@@ -132,6 +148,8 @@ impl Board {
                 gossip: None,
                 streams: None,
                 figures: Vec::new(),
+                is_ring: false,
+                ring_details: None,
                 beat: None,
             }),
             counters: Mutex::new(Counters::default()),
@@ -151,7 +169,12 @@ impl Board {
         decisions: DecisionsDocument,
         health: Health,
     ) {
-        let published = Arc::new(Published { document: state, admin, json: OnceLock::new() });
+        let mut ring = RingOverview::of(&state, &admin, self.ring_details().as_deref());
+        // The reports of stopped members are empty, and readers would take them for those of a database with a primary.
+        if ring.is_none() && !admin.is_empty() && self.is_ring() {
+            ring = Some(RingOverview::default());
+        }
+        let published = Arc::new(Published { document: state, admin, ring, json: OnceLock::new() });
         let previous = lock(&self.0.latest).replace(published.clone());
         {
             let mut rest = lock(&self.0.rest);
@@ -168,7 +191,9 @@ impl Board {
         }
         self.0.changed.send_if_modified(|shown| {
             let same = shown.as_ref().is_some_and(|shown| {
-                shown.admin == published.admin && differ_in_clocks_only(&shown.document, &published.document)
+                shown.admin == published.admin
+                    && shown.ring == published.ring
+                    && differ_in_clocks_only(&shown.document, &published.document)
             });
             if !same {
                 *shown = Some(published);
@@ -207,6 +232,24 @@ impl Board {
 
     pub(crate) fn figures(&self) -> Vec<Figure> {
         lock(&self.0.rest).figures.clone()
+    }
+
+    /// Sets the kind of database that the pilot runs.
+    pub(crate) fn set_traits(&self, traits: &DatabaseTraits) {
+        lock(&self.0.rest).is_ring = traits.replacement == Replacement::TakeOver && !traits.has_primary;
+    }
+
+    pub(super) fn is_ring(&self) -> bool {
+        lock(&self.0.rest).is_ring
+    }
+
+    /// Sets what `/ring` serves.
+    pub(crate) fn set_ring_details(&self, details: Option<RingDetails>) {
+        lock(&self.0.rest).ring_details = details.map(Arc::new);
+    }
+
+    pub(super) fn ring_details(&self) -> Option<Arc<RingDetails>> {
+        lock(&self.0.rest).ring_details.clone()
     }
 
     /// Counts a call to the Kubernetes API that came to an end.

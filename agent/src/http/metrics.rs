@@ -1,8 +1,9 @@
 //! `/metrics`: OpenMetrics text, from the state document and the counts.
 //!
 //! Names are `pilot_<noun>_<unit>`, or begin with the database's name where it is the one that counts; counters end in `_total`, units
-//! are base units. Labels come from enums of ours only: the number of series does not grow with members, names or time.
+//! are base units. Labels come from enums of ours, or name a datacenter: the number of series does not grow with members, names or time.
 
+mod datacenters;
 mod encode;
 mod health;
 
@@ -19,6 +20,7 @@ use protocol::archive::ArchiveStatus;
 use protocol::database::DatabasePhase;
 use protocol::report::{ApiReach, DatabaseReport, Role};
 use protocol::view::Liveness;
+use std::sync::Arc;
 
 /// All figures as they are now.
 pub(super) fn render(board: &Board) -> String {
@@ -29,7 +31,10 @@ pub(super) fn render(board: &Board) -> String {
         backups(&mut metrics, &published.document);
         let own = published.admin.get(&published.document.me.name);
         log_archive(&mut metrics, own.and_then(|report| report.archive.as_ref()));
-        health::render(&mut metrics, &published.document, &published.admin);
+        health::render(&mut metrics, &published.document, &published.admin_view(), own.map(Arc::as_ref));
+        if let Some(report) = own.and_then(|report| report.datacenters.as_ref()) {
+            datacenters::render(&mut metrics, &published.document, report);
+        }
     }
     happened(&mut metrics, &board.counters());
     if let Some(gossip) = board.gossip() {

@@ -30,7 +30,11 @@ pub use stall::STALL;
 pub use watch::{HEARTBEAT, MOST_WATCHERS};
 
 #[cfg(test)]
+mod ring_tests;
+#[cfg(test)]
 pub(crate) mod sample;
+#[cfg(test)]
+pub(crate) mod sample_ring;
 #[cfg(test)]
 mod schema_tests;
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use super::board::StateBody;
 use crate::pilot::state::{DecisionsDocument, StateDocument};
+use protocol::datacenter::RingDetails;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ read-only and accept only `GET` and `HEAD`. To change anything, edit Kubernetes 
 | `/` | a live status page. It reads `/page.json`, which is internal and may change |
 | `/state` | one [StateDocument](#statedocument); `?pretty` indents it. 503 while the pilot is starting |
 | `/state/watch` | a StateDocument immediately and on every change, one per line, with an empty line after 10 s without a change. Changes to only `self.now`, `phi` or `timeout` are not sent. A slow client skips intermediate documents but always gets the latest; a client that reads nothing for 10 s is disconnected. 503 beyond 48 watchers |
+| `/ring` | one [RingDetails](#ringdetails), as this pilot's member sees the ring; `?pretty` indents it. 503 while its database does not answer, 404 for a database without datacenters |
 | `/policy` | the policy in effect, as a [policy file](policy.md) |
 | `/decisions` | one [DecisionsDocument](#decisionsdocument); `?pretty` indents it |
 | `/metrics` | OpenMetrics: [metrics.md](metrics.md) |
@@ -37,10 +39,11 @@ Scripts most often use `.self.name`, `.coordinator.pilot`, `.coordinator.epoch`,
 `.members[].database.phase`, `.members[].database.identity`, `.operation` and `.policy.hash`.
 ";
 
-/// The schema of both documents: that of `/state`, and that of `/decisions` as `$defs/DecisionsDocument`.
+/// The schema of `/state`, with that of `/decisions` as `$defs/DecisionsDocument` and that of `/ring` as `$defs/RingDetails`.
 pub fn schema() -> Value {
     let mut generator = SchemaSettings::draft2020_12().for_serialize().into_generator();
     let _: schemars::Schema = generator.subschema_for::<DecisionsDocument>();
+    let _: schemars::Schema = generator.subschema_for::<RingDetails>();
     let mut schema = generator.into_root_schema_for::<StateBody<'_>>().to_value();
     if let Some(root) = schema.as_object_mut() {
         let document = schemars::schema_for!(StateDocument);
@@ -59,6 +62,7 @@ pub fn markdown() -> String {
     let mut told = BTreeSet::new();
     tell(&mut page, &schema, "StateDocument", &schema, &mut told);
     tell(&mut page, &schema, "DecisionsDocument", &schema["$defs"]["DecisionsDocument"], &mut told);
+    tell(&mut page, &schema, "RingDetails", &schema["$defs"]["RingDetails"], &mut told);
     page
 }
 

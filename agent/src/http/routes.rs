@@ -17,6 +17,7 @@ const ROUTES: &str = "\
 /state        this pilot's view of the cluster, as JSON (?pretty)
 /state/watch  the same on every change, one JSON document per line
 /decisions    recent decisions and their reasons, as JSON (?pretty)
+/ring         the datacenters and the replication of the ring, as JSON (?pretty)
 /policy       the policy in effect, as a policy file
 /metrics      OpenMetrics
 /livez        liveness: the pilot process is responsive (?verbose, ?exclude=<check>)
@@ -47,13 +48,13 @@ impl Routes {
         let query = request.uri().query().unwrap_or_default();
         match request.uri().path() {
             "/" => page::answer(),
-            "/page.json" => self
-                .board
-                .latest()
-                .map_or_else(starting, |latest| json(&page::data(&self.board, &latest.document, &latest.admin), false)),
+            "/page.json" => self.board.latest().map_or_else(starting, |latest| {
+                json(&page::data(&self.board, &latest.document, &latest.admin_view()), false)
+            }),
             "/state" => self.state(pretty(query)),
             "/state/watch" => self.watch(request.method() == Method::HEAD),
             "/decisions" => json(&*self.board.decisions(), pretty(query)),
+            "/ring" => self.ring(pretty(query)),
             "/policy" => self
                 .board
                 .policy()
@@ -74,6 +75,17 @@ impl Routes {
                 Ok(line) => reply::full(StatusCode::OK, reply::JSON, line),
                 Err(error) => unwritable(&error),
             },
+        }
+    }
+
+    fn ring(&self, pretty: bool) -> Response<Body> {
+        match self.board.ring_details() {
+            Some(details) => json(&*details, pretty),
+            None if self.board.is_ring() => reply::text(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "this member's database does not answer: query the pilot of a serving member",
+            ),
+            None => reply::text(StatusCode::NOT_FOUND, "this database has no datacenters"),
         }
     }
 

@@ -101,6 +101,15 @@ fn the_served_documents_are_those_of_the_schema() {
 }
 
 #[test]
+fn ring_in_the_state_and_its_details_match_the_schema() {
+    use super::sample_ring;
+    let schema = reference::schema();
+    let state = sample_ring::state(&sample_ring::reports(protocol::datacenter::NodeCounts::new(3, 0)));
+    assert_eq!(validate(&schema, &schema["$defs"]["RingOverview"], &state["ring"], ""), Ok(()));
+    assert_eq!(validate(&schema, &schema["$defs"]["RingDetails"], &json!(sample_ring::details()), ""), Ok(()));
+}
+
+#[test]
 fn the_schema_refuses_what_is_missing_or_of_another_type() {
     let schema = reference::schema();
     for (pointer, replacement) in [

@@ -82,6 +82,7 @@ pub(super) async fn start<M: Machine>(
     let (launcher, launcher_events) = LauncherClient::connect_on(machine.clone(), &settings.launcher);
     let board = Board::new();
     board.set_policy(&policy);
+    board.set_traits(settings.driver.traits());
     let (http, endpoints) =
         machine.serve(settings.http, board.clone()).await.map_err(|e| AgentError::Http(e.to_string()))?;
 

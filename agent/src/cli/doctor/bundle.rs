@@ -56,15 +56,20 @@ pub(super) async fn write(path: &Path, cluster: &Cluster, checks: String, timeou
         let (name, source) = (name_of(pod), Source::pod(cluster, pod, timeout));
         eprintln!("collecting {name}");
         let log = cluster.path(&format!("pods/{name}/log?container={container}&tailLines=5000&limitBytes=4000000"));
-        let (state, decisions, page, metrics, log) = tokio::join!(
+        let (state, decisions, ring, page, metrics, log) = tokio::join!(
             source.text("/state?pretty"),
             source.text("/decisions?pretty"),
+            source.text("/ring?pretty"),
             source.get::<Value>("/page.json"),
             source.text("/metrics"),
             tokio::time::timeout(timeout, objects::read_text(&cluster.client, &log)),
         );
         bundle.add(&format!("{name}/state.json"), state)?;
         bundle.add(&format!("{name}/decisions.json"), decisions)?;
+        // Most databases have no datacenters.
+        if ring.is_ok() {
+            bundle.add(&format!("{name}/ring.json"), ring)?;
+        }
         bundle.add(&format!("{name}/policy.json"), page.map(|page| format!("{:#}\n", page["settings"])))?;
         bundle.add(&format!("{name}/metrics.txt"), metrics)?;
         bundle.add(&format!("{name}/pilot.log"), log.unwrap_or_else(|late| Err(late.to_string())))?;

@@ -28,7 +28,7 @@ fn merge<'a>(reports: impl Iterator<Item = (&'a PilotName, &'a AdminReport)>) ->
         } else {
             Outcome::Warning(warnings.join("; "))
         };
-        checks.push(Check { check: check.to_owned(), outcome });
+        checks.push(Check::new(check, outcome));
     }
     checks
 }

@@ -3,6 +3,7 @@
 mod bundle;
 mod certificates;
 mod database;
+pub(super) mod datacenters;
 mod deployment;
 mod sizing;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use super::{Done, FAILED, Output, document, say};
 use crate::http::summary::{Level, Summary};
 use crate::pilot::state::StateDocument;
 use clap::Args;
+use protocol::datacenter::Statement;
 use serde::Serialize;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -59,6 +61,15 @@ struct Check {
     check: String,
     #[serde(flatten)]
     outcome: Outcome,
+    /// What the user should run in the database.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    statements: Vec<Statement>,
+}
+
+impl Check {
+    fn new(check: &str, outcome: Outcome) -> Self {
+        Self { check: check.to_owned(), outcome, statements: Vec::new() }
+    }
 }
 
 /// The first StatefulSet's pod template, which further racks copy.
@@ -90,9 +101,16 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
     let first = cluster.sets.iter().find(|set| name_of(set) == cluster.name);
     let first = first.ok_or_else(|| format!("StatefulSet {} is missing: apply your manifests again", cluster.name))?;
     let template = Template(&first["spec"]["template"]);
-    let state = async { Source::best(cluster, timeout).await?.get::<ClusterState>("/state").await }.await;
+    let source = Source::best(cluster, timeout).await;
+    let state = match &source {
+        Ok(source) => source.get::<ClusterState>("/state").await,
+        Err(error) => Err(error.clone()),
+    };
     let health = state.as_ref().map_or_else(|error| Outcome::Failed(error.clone()), |s| health(s, &cluster.namespace));
-    let reported = state.as_ref().map(database::checks).unwrap_or_default();
+    let mut reported = state.as_ref().map(database::checks).unwrap_or_default();
+    if let (Ok(source), Ok(state)) = (&source, &state) {
+        reported.extend(datacenters::checks(source, state).await);
+    }
     let state = || state.as_ref().map(|state| &state.document).map_err(|_| "no pilot answered".to_owned());
     let outcomes = [
         ("health", Ok(health)),
@@ -104,8 +122,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
         ("certificates", certificates::check(cluster, template, SystemTime::now()).await),
         ("backup", Ok(backup(state().ok(), template))),
     ];
-    let checks = outcomes
-        .map(|(check, outcome)| Check { check: check.to_owned(), outcome: outcome.unwrap_or_else(Outcome::Skipped) });
+    let checks = outcomes.map(|(check, outcome)| Check::new(check, outcome.unwrap_or_else(Outcome::Skipped)));
     Ok(checks.into_iter().chain(reported).collect())
 }
 
@@ -143,5 +160,10 @@ fn render(checks: &[Check], paint: Paint) -> String {
         };
         vec![Cell::plain(quiet(&check.check)), Cell::new(tone, word), Cell::plain(quiet(message))]
     };
-    table::render(paint, &["CHECK", "RESULT", "DETAILS"], &checks.iter().map(row).collect::<Vec<_>>())
+    let mut text = table::render(paint, &["CHECK", "RESULT", "DETAILS"], &checks.iter().map(row).collect::<Vec<_>>());
+    for check in checks.iter().filter(|check| !check.statements.is_empty()) {
+        text.push('\n');
+        text.push_str(&datacenters::script(&check.statements));
+    }
+    text
 }

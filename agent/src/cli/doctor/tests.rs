@@ -1,8 +1,11 @@
-use super::{Outcome, bundle, examine};
+use super::{Outcome, bundle, examine, render};
 use crate::answered::answered;
 use crate::cli::cluster::Cluster;
+use crate::cli::paint::Paint;
 use crate::http::sample::healthy;
+use crate::http::sample_ring;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use protocol::datacenter::{NodeCounts, RingDetails, RingProblem, RingProblemKind};
 use serde_json::{Value, json};
 use std::time::{Duration, SystemTime};
 
@@ -88,6 +91,36 @@ async fn each_mistake_is_reported_by_its_check_alone() {
             .collect();
         assert_eq!(reported.join(", "), expected, "{pointer}: {checks:#?}");
     }
+}
+
+#[tokio::test]
+async fn missing_statements_follow_the_table_and_are_in_the_json() {
+    let mut responses = responses();
+    responses["state"] = sample_ring::state(&sample_ring::reports(NodeCounts::new(3, 0)));
+    responses["ring"] = json!(sample_ring::details());
+    let checks = examine(&cluster(responses).await, TIMEOUT).await.expect("checks");
+    let text = render(&checks, Paint::Plain);
+    assert!(text.contains("dc1: 3 of 3 nodes up") && text.contains("dc2 lacks replicas of shop"), "{text}");
+    assert!(text.ends_with(&format!("\n\n{}\n", sample_ring::STATEMENT)), "{text}");
+    let last = json!(checks.last());
+    assert_eq!(last["result"], "warning");
+    assert_eq!(last["statements"][0]["text"], sample_ring::STATEMENT);
+}
+
+#[tokio::test]
+async fn refused_join_fails_and_prints_its_statements() {
+    let mut responses = responses();
+    for member in responses["state"]["members"].as_array_mut().expect("members") {
+        member["database"]["phase"] = json!("held");
+    }
+    let mut details = RingDetails::default();
+    let message = format!("change it first\n-- shop: this moves data\n{}", sample_ring::STATEMENT);
+    details.problem = Some(RingProblem::new(RingProblemKind::JoinRefused, message));
+    responses["ring"] = json!(details);
+    let checks = examine(&cluster(responses).await, TIMEOUT).await.expect("checks");
+    assert_eq!(checks.last().expect("a check").outcome, Outcome::Failed("change it first".to_owned()));
+    let text = render(&checks, Paint::Plain);
+    assert!(text.ends_with(&format!("\n\n-- shop: this moves data\n{}\n", sample_ring::STATEMENT)), "{text}");
 }
 
 #[tokio::test]

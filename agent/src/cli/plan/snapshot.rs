@@ -21,7 +21,7 @@ use std::time::{Duration, SystemTime};
 impl Snapshot {
     /// Reads the objects that a coordinator would, with the user's credentials.
     pub(super) async fn read(cluster: &Cluster, state: ClusterState) -> Result<Self, String> {
-        let ClusterState { document: state, admin } = state;
+        let ClusterState { document: state, admin, .. } = state;
         let name = &cluster.name;
         let first =
             cluster.sets.iter().find(|set| name_of(set) == name).ok_or(format!("StatefulSet {name} does not exist"))?;

@@ -5,11 +5,11 @@ use super::flag;
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::{self, Level, Summary};
 use crate::pilot::state::StateDocument;
-use protocol::admin::{AdminReport, AdminReports, MemberRole};
+use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 
-pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, sent: &AdminReports) {
-    let summary = Summary::of(state, &AdminView::of(state, sent), None);
+pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, admin: &AdminView, sent: Option<&AdminReport>) {
+    let summary = Summary::of(state, admin, None);
     let mut gauge = |name, help, value: Option<usize>| {
         let mut family = metrics.family(name, Kind::Gauge, "", help);
         if let Some(value) = value {
@@ -27,7 +27,7 @@ pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, sent: &AdminR
     gauge("pilot_members_desired", "The requested number of members.", summary.desired);
     gauge("pilot_approvals_pending", "Operations that wait for `pilot approve`.", summary.desired.map(|_| approvals));
     gauge("pilot_jobs_running", "Unfinished jobs, such as a cleanup.", Some(state.jobs.len()));
-    let down = usize::from(is_member && own.is_none_or(is_down));
+    let down = usize::from(is_member && !summary::is_datacenter_removed(state) && own.is_none_or(is_down));
     gauge("pilot_database_down", "1 if this pod is a member and neither serves, joins nor leaves.", Some(down));
 
     let mut family = metrics.family("pilot_cluster_status", Kind::Gauge, "", "1 for the verdict of `pilot status`.");
@@ -38,7 +38,9 @@ pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, sent: &AdminR
     for condition in summary.findings.iter().filter_map(|finding| finding.notice.as_ref()?.condition.as_deref()) {
         family.sample("", &[("condition", condition)], 1);
     }
-    if let Some(report) = sent.get(&state.me.name) {
+    if let Some(report) = sent
+        && admin.ring.is_none()
+    {
         role_and_lag(metrics, report);
     }
 }

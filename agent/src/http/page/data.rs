@@ -5,35 +5,37 @@ use crate::http::summary::admin::AdminView;
 use crate::http::summary::{self, Summary, peers, timeline};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::policy::Policy;
-use protocol::admin::AdminReports;
 use serde_json::{Value, json};
 
 const EVENTS: usize = 100;
 
-pub(crate) fn data(board: &Board, state: &StateDocument, sent: &AdminReports) -> Value {
+pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView) -> Value {
     let mut events = timeline::decisions(&board.decisions());
     events.retain(|event| !event.is_internal());
     events.extend(board.transitions());
     events.sort_by_key(|event| std::cmp::Reverse(event.at));
     let mut events = timeline::fold(events);
     events.truncate(EVENTS);
-    let admin = AdminView::of(state, sent);
     let mut data = json!({
-        "summary": Summary::of(state, &admin, std::env::var("POD_NAMESPACE").ok().as_deref()),
+        "summary": Summary::of(state, admin, std::env::var("POD_NAMESPACE").ok().as_deref()),
         "self": state.me,
         "coordinator": state.coordinator,
-        "members": state.members.iter().map(|one| member(state, &admin, one)).collect::<Vec<_>>(),
+        "members": state.members.iter().map(|one| member(state, admin, one)).collect::<Vec<_>>(),
         "events": events,
         "policy": { "hash": state.policy.hash, "differing": peers::with_other_policy(state) },
         "settings": board.policy().iter().flat_map(|policy| settings(policy)).collect::<Vec<_>>(),
     });
-    if !sent.is_empty() {
+    if admin.has_columns {
         let headings = admin.headings();
         let cells = |member: &MemberState| -> Vec<_> {
             headings.iter().map(|heading| admin.cell(&member.name, heading)).collect()
         };
         let rows: Vec<_> = state.members.iter().map(cells).collect();
         data["columns"] = json!({ "headings": headings, "rows": rows });
+    }
+    if let Some(ring) = &admin.ring {
+        let missing = board.ring_details().map(|details| details.missing.clone()).unwrap_or_default();
+        data["ring"] = json!({ "lines": ring.lines(), "missing": missing });
     }
     data
 }

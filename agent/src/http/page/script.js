@@ -188,8 +188,18 @@ function showTables() {
     row(html("code", "", path), changed ? html("b", "", value, " (not the default)") : value)));
 }
 
+function showRing() {
+  const { lines = [], missing = [] } = data.ring ?? {};
+  byId("ring").hidden = lines.length === 0;
+  fill("datacenters", ...lines.map(({ label, level, text }) =>
+    html("tr", "", html("th", "", label), html("td", level === "healthy" ? "" : level, text))));
+  const statements = missing.map(({ text, warning }) => html("p", "working", warning ?? "", html("code", "", text)));
+  if (statements.length) statements.unshift(html("p", "", "To replicate the remaining data to this datacenter, run:"));
+  fill("missing", ...statements);
+}
+
 function show() {
-  if (data) for (const part of [showVerdict, showMesh, showTasks, showTimeline, showTables]) part();
+  if (data) for (const part of [showVerdict, showMesh, showTasks, showTimeline, showTables, showRing]) part();
 }
 
 let freshAt = Date.now();

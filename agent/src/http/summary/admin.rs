@@ -1,9 +1,11 @@
 //! The members' admin reports, prepared for display: roles, lag, drains and the cluster's health.
 
+use super::ring::RingOverview;
 use crate::pilot::state::StateDocument;
 use policies::database::DatabaseTraits;
 use protocol::admin::{AdminReport, AdminReports, ClusterHealth, Column, Drain, HealthLevel, Lag, MemberRole};
 use protocol::id::PilotName;
+use protocol::rebuild::RebuildStage;
 use protocol::view::Liveness;
 use std::collections::BTreeMap;
 
@@ -19,11 +21,20 @@ pub(crate) struct AdminView {
     pub(crate) health: Option<ClusterHealth>,
     /// Whether a reachable member has sent a report in which it is the elected one.
     pub(crate) has_leader: bool,
+    /// Whether the status page shows the columns of the reports.
+    pub(crate) has_columns: bool,
+    /// Set if the members form a token ring. They then have no roles or lag, even if they send reports.
+    pub(crate) ring: Option<RingOverview>,
 }
 
 impl AdminView {
     pub(crate) fn of(state: &StateDocument, sent: &AdminReports) -> Self {
-        let traits = if sent.is_empty() {
+        Self::with_ring(state, sent, RingOverview::of(state, sent, None))
+    }
+
+    /// As [`Self::of`], with the ring that the answering pilot has published.
+    pub(crate) fn with_ring(state: &StateDocument, sent: &AdminReports, ring: Option<RingOverview>) -> Self {
+        let traits = if sent.is_empty() || ring.is_some() {
             DatabaseTraits::of_reports(state.members.iter().filter_map(|member| member.database.as_ref()))
         } else {
             &ANY_DATABASE
@@ -31,6 +42,7 @@ impl AdminView {
         let mut reports = BTreeMap::new();
         for member in &state.members {
             let report = match sent.get(&member.name) {
+                Some(sent) if ring.is_some() => Some(of_ring_member(sent)),
                 Some(sent) => Some(spelled_out(sent, traits)),
                 None => member.database.as_ref().and_then(AdminReport::derived),
             };
@@ -43,12 +55,12 @@ impl AdminView {
         let has_leader = roles.any(|role| role == MemberRole::Primary);
         let healths = reachable.filter_map(|member| reports.get(&member.name)?.health.as_ref());
         let health = healths.max_by_key(|health| health.level).cloned();
-        Self { traits, reports, health, has_leader }
+        Self { traits, reports, health, has_leader, has_columns: !sent.is_empty(), ring }
     }
 
-    /// Whether any member has a report.
+    /// Whether any member has a report from which the cluster's health should follow.
     pub(crate) fn has_reports(&self) -> bool {
-        !self.reports.is_empty()
+        self.ring.is_none() && !self.reports.is_empty()
     }
 
     pub(crate) fn report(&self, member: &PilotName) -> Option<&AdminReport> {
@@ -71,6 +83,20 @@ impl AdminView {
         let column = self.report(member)?.columns.iter().find(|column| column.name == heading)?;
         if column.value.is_empty() { None } else { Some(&column.value) }
     }
+}
+
+/// Whether the member's datacenter has joined a ring and lacks its data.
+pub(super) fn awaits_rebuild(report: &AdminReport) -> bool {
+    report.rebuild == Some(RebuildStage::Awaited)
+}
+
+/// A sent report with a note for the rebuild.
+fn of_ring_member(sent: &AdminReport) -> AdminReport {
+    let mut report = sent.clone();
+    if awaits_rebuild(sent) {
+        report.notes.push("not ready until the rebuild has finished".to_owned());
+    }
+    report
 }
 
 /// A sent report with columns, notes and a health for its typed fields.

@@ -1,7 +1,7 @@
 //! What stands between the cluster and good health, and what the user can do about it.
 
 use super::admin::AdminView;
-use super::{Level, cluster_name, disk_percent, overview, phase, phase_name};
+use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::Terms;
 use protocol::admin::HealthLevel;
@@ -44,11 +44,13 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     let namespace = namespace.map(|name| format!(" -n {name}")).unwrap_or_default();
     let notices = overview(state).into_iter().flat_map(|overview| &overview.notices);
     let mut findings = mesh(state, &namespace);
-    findings.extend(notices.map(|notice| of_notice(notice, &admin.traits.terms, cluster_name(state), &namespace)));
+    findings.extend(notices.map(|notice| of_notice(state, notice, &admin.traits.terms, &namespace)));
     // An isolated pilot knows nothing about the others, and must not suggest replacing them.
     let is_isolated = is_isolated(state);
     let members = state.members.iter().filter(|member| !is_isolated || member.name == state.me.name);
-    findings.extend(members.filter_map(|member| of_member(state, member, &namespace)));
+    if !is_datacenter_removed(state) {
+        findings.extend(members.filter_map(|member| of_member(state, member, &namespace)));
+    }
     findings.extend(database_health(admin));
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.level));
     findings
@@ -83,7 +85,8 @@ fn mesh(state: &StateDocument, namespace: &str) -> Vec<Finding> {
     findings
 }
 
-fn of_notice(notice: &Notice, terms: &Terms, cluster: &str, namespace: &str) -> Finding {
+fn of_notice(state: &StateDocument, notice: &Notice, terms: &Terms, namespace: &str) -> Finding {
+    let cluster = cluster_name(state);
     let level = match notice.condition.as_deref() {
         _ if notice.approved => Level::Working,
         // This rule also refuses for the few seconds that a new pod needs to report. If it lasts, `Stalled` is set.
@@ -91,7 +94,12 @@ fn of_notice(notice: &Notice, terms: &Terms, cluster: &str, namespace: &str) -> 
         // `SizeRefused` stays after the replica count was put back.
         Some("SizeRefused" | "RepairDelegated" | "EvenSize") => Level::Healthy,
         Some("UpgradeUnfinished") if notice.approval.is_none() => Level::Working,
-        Some("Paused" | "VolumesExpanding") | None => Level::Working,
+        Some("RebuildNeeded") if is_rebuilding(state) => Level::Working,
+        // Their repair starts by itself. If it is cancelled, the next step is the user's.
+        Some("RepairAfterRebuild" | "DatacenterRemoval") if notice.approval.is_none() && is_busy(state) => {
+            Level::Working
+        }
+        Some("Paused" | "VolumesExpanding" | "TopologyChangeBlocked") | None => Level::Working,
         Some(_) => Level::Attention,
     };
     let (message, action) = match &notice.approval {
@@ -104,6 +112,10 @@ fn of_notice(notice: &Notice, terms: &Terms, cluster: &str, namespace: &str) -> 
         Some(_) | None => message,
     };
     Finding { level, message, action, notice: Some(notice.clone()) }
+}
+
+fn is_busy(state: &StateDocument) -> bool {
+    state.operation.is_some() || !state.jobs.is_empty()
 }
 
 /// Rules are matched by name, because the coordinator may run a newer release.

@@ -5,6 +5,7 @@
 pub(crate) mod admin;
 mod findings;
 pub(crate) mod peers;
+pub(crate) mod ring;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timeline;
@@ -13,9 +14,11 @@ pub(crate) use findings::Finding;
 
 use crate::pilot::state::{MemberState, StateDocument};
 use admin::AdminView;
+use policies::plan::condition::DATACENTER_REMOVED;
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
 use protocol::overview::{Estimate, StatusOverview};
+use protocol::rebuild::is_rebuild;
 use protocol::view::Liveness;
 use serde::Serialize;
 
@@ -62,8 +65,11 @@ impl Summary {
     /// Summarizes a state. The namespace, if known, goes into suggested commands.
     pub(crate) fn of(state: &StateDocument, admin: &AdminView, namespace: Option<&str>) -> Self {
         let name = cluster_name(state).to_owned();
-        let is_ready =
-            |member: &&MemberState| member.liveness == Liveness::Live && phase(member) == DatabasePhase::Serving;
+        let is_ready = |member: &&MemberState| {
+            member.liveness == Liveness::Live
+                && phase(member) == DatabasePhase::Serving
+                && !admin.report(&member.name).is_some_and(admin::awaits_rebuild)
+        };
         let ready = state.members.iter().filter(is_ready).count();
         let desired = overview(state).and_then(|overview| usize::try_from(overview.desired?).ok());
         let (findings, tasks) = (findings::all(state, admin, namespace), tasks(state));
@@ -111,6 +117,17 @@ pub(crate) fn overview(state: &StateDocument) -> Option<&StatusOverview> {
     Some(&state.members.iter().find(|member| member.name == *coordinator)?.report.as_ref()?.overview)
 }
 
+/// Whether the cluster's datacenter has left its ring. Its pods stay, and no database starts in them.
+pub(crate) fn is_datacenter_removed(state: &StateDocument) -> bool {
+    let mut notices = overview(state).into_iter().flat_map(|overview| &overview.notices);
+    notices.any(|notice| notice.condition.as_deref() == Some(DATACENTER_REMOVED.name))
+}
+
+/// Whether a rebuild is unfinished.
+pub(crate) fn is_rebuilding(state: &StateDocument) -> bool {
+    state.jobs.iter().any(|job| is_rebuild(&job.job))
+}
+
 /// The progress of the operation or job with this name.
 pub(crate) fn progress<'a>(state: &'a StateDocument, name: &OperationId) -> Option<&'a Estimate> {
     overview(state)?.progress.iter().find(|estimate| estimate.name == *name)
@@ -119,7 +136,7 @@ pub(crate) fn progress<'a>(state: &'a StateDocument, name: &OperationId) -> Opti
 /// A member's rack or pool. Its StatefulSet stands in if its pilot reports none.
 pub(crate) fn group<'a>(member: &'a MemberState, admin: &AdminView) -> &'a str {
     let reported = member.report.as_ref().and_then(|report| report.overview.rack.as_deref());
-    let has_pools = admin.report(&member.name).is_some();
+    let has_pools = admin.ring.is_none() && admin.report(&member.name).is_some();
     match reported {
         // A pilot that was given no pool reports the default rack.
         Some(bootstrap::pod::DEFAULT_RACK) if has_pools => member.name.set(),
@@ -162,7 +179,7 @@ fn tasks(state: &StateDocument) -> Vec<Task> {
         }
     });
     let jobs = state.jobs.iter().map(|job| Task {
-        title: format!("{}, {} of {} members done", job.kind, job.members_done, job.members_total),
+        title: format!("{}, {} of {} members done", job.name(), job.members_done, job.members_total),
         step: job.step.clone(),
         progress: progress(state, &job.job).cloned(),
     });

@@ -70,6 +70,30 @@ fn unknown_condition_needs_the_user_but_a_past_refusal_does_not() {
 }
 
 #[test]
+fn missing_rebuild_needs_the_user_only_until_it_runs() {
+    let with_job = |job: &str| {
+        summary(|state| {
+            state.jobs = crate::http::sample::state().jobs;
+            state.jobs[0].job = OperationId::new(job);
+            overview(state).notices.push(Notice { condition: Some("RebuildNeeded".into()), ..Notice::default() });
+        })
+    };
+    assert_eq!(with_job("cleanup-3").level, Level::Attention);
+    assert_eq!(with_job("rebuild-3").headline, "orders is working: rebuild, 1 of 3 members done");
+}
+
+#[test]
+fn removed_datacenter_shows_its_condition_and_no_stopped_member() {
+    let removed = summary(|state| {
+        database(state).phase = DatabasePhase::Stopped;
+        let condition = Some("DatacenterRemoved".into());
+        overview(state).notices.push(Notice { condition, message: "uninstall it".into(), ..Notice::default() });
+    });
+    assert_eq!(removed.headline, "orders needs you: uninstall it");
+    assert_eq!(removed.findings.len(), 1);
+}
+
+#[test]
 fn alternating_repeats_are_folded_into_the_newest() {
     let mut decisions = decisions();
     decisions.own = (1..=3).map(|number| entry(number, 60_000 + number)).collect();
