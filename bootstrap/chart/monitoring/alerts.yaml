@@ -108,6 +108,34 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} has been paused for 6 hours, and runs no backup or repair.
           runbook_url: docs/troubleshooting/alerts/PilotmeshPausedTooLong.md
+      - alert: PilotmeshDatacenterUnreachable
+        expr: count by (job, datacenter) ((pilot_datacenter_nodes{job="pilotmesh", state="down"} > 0) >= ignoring (state) pilot_datacenter_nodes{job="pilotmesh", state="up"})
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} reaches at most half of the nodes of datacenter {{ $labels.datacenter }}.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshDatacenterUnreachable.md
+      - alert: PilotmeshDatacenterUnlisted
+        expr: max by (job, datacenter) (pilot_datacenter_listed{job="pilotmesh"}) == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The ring of {{ $labels.job }} has the unlisted datacenter {{ $labels.datacenter }}, so operations wait.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshDatacenterUnlisted.md
+      - alert: PilotmeshTopologyLockStuck
+        expr: max by (job) (pilot_datacenter_lock_claimed{job="pilotmesh", claimant="other"}) == 1 unless max by (job) (pilot_datacenter_nodes_changing{job="pilotmesh"}) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Another datacenter in the ring of {{ $labels.job }} claims the topology lock without using it.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshTopologyLockStuck.md
+      - alert: PilotmeshRebuildNeeded
+        expr: max by (job) (pilot_condition{job="pilotmesh", condition="RebuildNeeded"}) == 1 unless max by (job) (pilot_datacenter_rebuild_running{job="pilotmesh"}) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} lacks data that it should have, and no rebuild is running.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshRebuildNeeded.md
       - alert: PilotmeshSearchClusterRed
         expr: max by (job) (search_cluster_health{job="pilotmesh", status="red"}) == 1
         for: 5m

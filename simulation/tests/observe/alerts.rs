@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// A healthy pilot's series, without their job and instance.
-const HEALTHY: [(&str, &str); 25] = [
+const HEALTHY: [(&str, &str); 31] = [
     ("up", "1"),
     ("pilot_coordinator_known", "1"),
     ("pilot_coordinator_degraded", "0"),
@@ -21,6 +21,12 @@ const HEALTHY: [(&str, &str); 25] = [
     ("pilot_database_disk_size_bytes", "100"),
     ("pilot_backup_age_seconds", "650000"),
     ("pilot_cluster_status status='attention'", "0"),
+    ("pilot_datacenter_nodes datacenter='dc1',state='up'", "2"),
+    ("pilot_datacenter_nodes datacenter='dc1',state='down'", "1"),
+    ("pilot_datacenter_nodes_changing datacenter='dc1',change='joining'", "0"),
+    ("pilot_datacenter_listed datacenter='dc1'", "1"),
+    ("pilot_datacenter_lock_claimed claimant='other'", "0"),
+    ("pilot_datacenter_rebuild_running", "0"),
     ("search_cluster_health status='red'", "0"),
     ("database_member_role role='primary'", "1"),
     ("etcd_database_size_bytes", "79"),
@@ -37,7 +43,7 @@ const HEALTHY: [(&str, &str); 25] = [
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 38] = [
+const CASES: [(&str, &str, &[&str]); 43] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -56,6 +62,11 @@ const CASES: [(&str, &str, &[&str]); 38] = [
     ("pilot_backup_age_seconds", "700000", &["BackupOld"]),
     ("pilot_condition condition='RestoreIncomplete'", "1", &["RestoreIncomplete"]),
     ("pilot_condition condition='Paused'", "1", &[]),
+    ("pilot_datacenter_nodes datacenter='dc1',state='down'", "2", &["DatacenterUnreachable"]),
+    ("pilot_datacenter_listed datacenter='dc1'", "0", &["DatacenterUnlisted"]),
+    ("pilot_datacenter_lock_claimed claimant='other'", "1", &["TopologyLockStuck"]),
+    ("pilot_datacenter_lock_claimed claimant='own'", "1", &[]),
+    ("pilot_condition condition='RebuildNeeded'", "1", &["RebuildNeeded"]),
     ("search_cluster_health status='red'", "1", &["SearchClusterRed"]),
     ("database_member_role role='primary'", "0", &["NoPrimary"]),
     ("pilot_condition condition='QuotaExceeded'", "1", &["QuotaExceeded"]),

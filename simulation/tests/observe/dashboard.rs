@@ -70,7 +70,7 @@ fn general_panels_have_data() {
         sandbox.command("scale 2");
         sandbox
     };
-    let specific = ["cassandra_", "search_", "mongodb_", "mysql_", "pilot_log_archive_"];
+    let specific = ["cassandra_", "search_", "mongodb_", "mysql_", "pilot_log_archive_", "pilot_datacenter_"];
     let is_general = |query: &str| !specific.iter().any(|prefix| query.contains(prefix)) && !is_of_etcd(query);
     check(start, "cassandra-0", is_general);
 }
@@ -84,6 +84,18 @@ fn database_panels_have_data_on_real_servers() {
     for (database, prefix) in [("cassandra", "cassandra_"), ("opensearch", "search_")] {
         let start = || Sandbox::start(Path::new(SANDBOX), &format!("--database {database} --replicas 1"));
         check(start, &format!("{database}-0"), |query| query.contains(prefix));
+    }
+}
+
+/// The sandbox of the other tests is a single datacenter, which exports none of these metrics.
+#[test]
+fn datacenter_panels_query_documented_metrics() {
+    let dashboard = include_str!("../../../bootstrap/chart/monitoring/dashboard.json");
+    let queries = queries(&serde_json::from_str(dashboard).expect("JSON")).join(" ");
+    let names: Vec<&str> = queries.split(['(', '{']).filter(|word| word.starts_with("pilot_datacenter_")).collect();
+    assert!(!names.is_empty());
+    for name in names {
+        assert!(include_str!("../../../docs/reference/metrics.md").contains(&format!("| `{name}` |")), "{name}");
     }
 }
 
