@@ -17,13 +17,13 @@ use std::time::Instant;
 /// The chart.
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../bootstrap/chart");
 /// The Secret with the pilots' role.
-const ROLE: &str = "cassandra-pilot-role";
+pub(crate) const ROLE: &str = "cassandra-pilot-role";
 /// The Secret with the superuser.
 const SUPERUSER: &str = "cassandra-superuser";
 /// Its password.
-const PASSWORD: &str = "wide";
+pub(crate) const PASSWORD: &str = "wide";
 /// The Secret with the certificates.
-const TLS: &str = "cassandra-tls";
+pub(crate) const TLS: &str = "cassandra-tls";
 /// The file of values that the page names.
 pub(crate) const VALUES: &str = "docs/examples/orders-values.yaml";
 /// How the page changes the policy.
@@ -136,7 +136,7 @@ impl Story {
     }
 
     /// As cert-manager would write it.
-    fn put_secret(&self, secret: &Secret) -> Result<(), String> {
+    pub(crate) fn put_secret(&self, secret: &Secret) -> Result<(), String> {
         let object = json!({
             "apiVersion": "v1",
             "kind": "Secret",

@@ -25,6 +25,7 @@
 mod adopt;
 mod cluster;
 mod cost;
+mod datacenters;
 mod document;
 mod drift;
 mod helm;
@@ -77,6 +78,7 @@ const LINES: &[Line] = &[
     Line { name: "webhook", parts: WEBHOOK, needs: webhook::needs },
     Line { name: "helm", parts: HELM, needs: helm::needs },
     Line { name: "racks", parts: RACKS, needs: racks::needs },
+    Line { name: "datacenters", parts: DATACENTERS, needs: helm::needs },
     // First of the shared lines: it measures pilots that have no client and no history.
     Line { name: "cost", parts: COST, needs: || Ok(()) },
     Line { name: "outage", parts: OUTAGE, needs: outage::needs },
@@ -192,6 +194,17 @@ const RACKS: &[Part] = &[
     (Previous, "what_pilots_made_goes_with_the_release_and_all_racks_return_with_the_next", |s| {
         Box::pin(s.racks_again())
     }),
+];
+
+const DATACENTERS: &[Part] = &[
+    (Setup, "helm_installs_an_ordinary_cluster_with_passwords_and_tls", |s| Box::pin(s.install_first_datacenter())),
+    (Setup, "listing_another_datacenter_restarts_no_database", |s| Box::pin(s.list_second_datacenter())),
+    (Setup, "release_in_another_namespace_joins_through_the_service", |s| Box::pin(s.join_second_datacenter())),
+    (Previous, "its_pod_is_ready_only_after_the_rebuild_and_has_every_row", |s| {
+        Box::pin(s.rebuild_second_datacenter())
+    }),
+    (Previous, "its_approved_removal_leaves_every_row_in_the_first", |s| Box::pin(s.remove_second_datacenter())),
+    (Check, "nothing_a_pilot_asked_for_was_forbidden", |s| Box::pin(s.nothing_forbidden())),
 ];
 
 const OUTAGE: &[Part] = &[
@@ -433,11 +446,11 @@ fn run(name: &str, parts: &[Part], images: &Images, is_shared: bool, summary: &m
     let namespace = format!("pilot-{name}-{seconds}");
     let cluster = Cluster::open(&namespace)?;
     println!("\nrunning {} stories on Kubernetes, {name}, in namespace {namespace}", parts.len());
-    let passed = runtime.block_on(async {
+    let (passed, second) = runtime.block_on(async {
         let mut story = Story::begin(cluster, images.clone(), is_shared)?;
         let passed = runner::run(&format!("kubernetes::{name}"), &mut story, parts, summary).await;
         println!("\n{}", story.evidence.render());
-        Ok::<_, String>(passed)
+        Ok::<_, String>((passed, story.second.as_ref().map(|second| second.cluster.namespace.clone())))
     })?;
     if is_shared
         && !passed
@@ -446,15 +459,21 @@ fn run(name: &str, parts: &[Part], images: &Images, is_shared: bool, summary: &m
         println!("the nodes were not restored: {error}");
     }
     if std::env::var_os("PILOT_E2E_KEEP").is_none() {
-        // Pods are not waited for as long as they may drain: nothing in them is needed any more.
-        for arguments in [
-            &["--namespace", &namespace, "delete", "statefulset,pod", "--all", "--grace-period=1", "--timeout=120s"][..],
-            &["delete", "namespace", &namespace, "--timeout=180s"][..],
-        ] {
-            if let Err(error) = kubectl(arguments, None) {
-                println!("namespace {namespace} was not removed: {error}");
-            }
+        for namespace in second.iter().chain([&namespace]) {
+            remove_namespace(namespace);
         }
     }
     Ok(())
+}
+
+fn remove_namespace(namespace: &str) {
+    // Pods are not waited for as long as they may drain: nothing in them is needed any more.
+    for arguments in [
+        &["--namespace", namespace, "delete", "statefulset,pod", "--all", "--grace-period=1", "--timeout=120s"][..],
+        &["delete", "namespace", namespace, "--timeout=180s"][..],
+    ] {
+        if let Err(error) = kubectl(arguments, None) {
+            println!("namespace {namespace} was not removed: {error}");
+        }
+    }
 }

@@ -56,6 +56,8 @@ pub(crate) struct Story {
     pub(crate) outages: Vec<(Duration, Duration)>,
     /// Whether its scenarios drain or power off nodes, so that it must restore them after a failure.
     pub(crate) disrupts_nodes: bool,
+    /// The cluster in another namespace that joins this one as a datacenter.
+    pub(crate) second: Option<Box<Story>>,
     /// When each part ended on the writer's clock, and the machine's load then: a gap is told with where it fell.
     ended: Vec<(&'static str, Duration, String)>,
 }
@@ -95,6 +97,7 @@ impl Story {
             ended: Vec::new(),
             outages: Vec::new(),
             disrupts_nodes,
+            second: None,
         })
     }
 

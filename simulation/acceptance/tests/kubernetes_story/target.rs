@@ -95,6 +95,16 @@ impl Fixture for Story {
     }
 
     async fn diagnose(&self) {
+        self.print_diagnosis();
+        if let Some(second) = &self.second {
+            println!("==== namespace {}", second.cluster.namespace);
+            second.print_diagnosis();
+        }
+    }
+}
+
+impl Story {
+    fn print_diagnosis(&self) {
         let seen = self.watcher.now();
         println!("---- the pilots' view\n{}", seen.mesh.report());
         let show = |arguments: &[&str]| match self.cluster.kubectl(arguments) {
