@@ -1,4 +1,4 @@
-//! `pilot job`: lists, starts and cancels repairs, cleanups and SSTable upgrades.
+//! `pilot job`: lists, starts and cancels repairs, cleanups, SSTable upgrades and rebuilds.
 
 use super::cluster::{Cluster, KubeArgs};
 use super::paint::Paint;
@@ -8,12 +8,13 @@ use super::text::quiet;
 use super::{Done, Output, document, say};
 use clap::Subcommand;
 use policies::job::{JOB_FAILING, cleanup, outcome};
-use policies::plan::condition::{PAUSED, REPAIR_DELEGATED, REPAIR_OVERDUE};
+use policies::plan::condition::{PAUSED, REBUILD_NEEDED, REPAIR_AFTER_REBUILD, REPAIR_DELEGATED, REPAIR_OVERDUE};
 use policies::policy::schedule::rfc3339;
 use protocol::coverage::is_scheduled;
 use protocol::id::OperationId;
 use protocol::job::JobKind;
-use protocol::maintenance::RunState;
+use protocol::maintenance::{RunRecord, RunState};
+use protocol::rebuild::{REBUILD, RebuildRequest, Target};
 use protocol::record::{ClusterRecord, Condition};
 use protocol::request::{JOBS, JobRequest, parse_scope};
 use serde::Serialize;
@@ -37,14 +38,17 @@ pub enum JobCommand {
     /// Start a job. It runs on one member at a time, and `pilot status` shows its progress.
     Start {
         /// The job.
-        #[arg(value_parser = JOBS.map(|(name, _)| name))]
+        #[arg(value_parser = kinds())]
         kind: String,
         /// Which cluster.
         #[command(flatten)]
         request: RequestArgs,
-        /// Repair only this keyspace or table.
+        /// Repair only this keyspace or table, or rebuild only this keyspace.
         #[arg(long, value_name = "KEYSPACE[.TABLE]", value_parser = parse_scope)]
         only: Option<String>,
+        /// The datacenter that a rebuild streams from.
+        #[arg(long, value_name = "DATACENTER", required_if_eq("kind", REBUILD))]
+        from: Option<String>,
         /// Do not wait for a maintenance window. This also releases a job that is already waiting for one.
         #[arg(long)]
         now: bool,
@@ -52,7 +56,7 @@ pub enum JobCommand {
     /// Cancel a job. A cancelled cleanup resumes if a decommission or replacement needs it.
     Cancel {
         /// The job.
-        #[arg(value_parser = JOBS.map(|(name, _)| name))]
+        #[arg(value_parser = kinds())]
         kind: String,
         /// Which cluster.
         #[command(flatten)]
@@ -63,7 +67,7 @@ pub enum JobCommand {
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Listing<'a> {
-    jobs: Vec<Listed<'a>>,
+    jobs: Vec<Listed>,
     last_repair: Option<String>,
     /// What that repair did not cover.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -77,14 +81,17 @@ struct Listing<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Listed<'a> {
+struct Listed {
     kind: &'static str,
-    job: &'a OperationId,
+    job: OperationId,
     state: RunState,
     members_done: usize,
     members_total: usize,
     started: Option<String>,
-    scope: Option<&'a str>,
+    scope: Option<String>,
+    /// The source of a rebuild.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    from: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     left_out: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,11 +101,11 @@ struct Listed<'a> {
 pub(super) async fn run(command: JobCommand) -> Done {
     let id = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     match command {
-        JobCommand::Start { kind, request, only, now } => {
-            send(&request, &kind, &JobRequest { id, cancel: false, now, scope: only }).await
+        JobCommand::Start { kind, request, only, from, now } => {
+            send(&request, &kind, JobRequest { id, cancel: false, now, scope: only }, from).await
         }
         JobCommand::Cancel { kind, request } => {
-            send(&request, &kind, &JobRequest { id, cancel: true, ..JobRequest::default() }).await
+            send(&request, &kind, JobRequest { id, cancel: true, ..JobRequest::default() }, None).await
         }
         JobCommand::List { cluster, kube, output } => {
             let cluster = Cluster::connect(&kube, cluster.as_deref()).await?;
@@ -112,22 +119,49 @@ pub(super) async fn run(command: JobCommand) -> Done {
     }
 }
 
-async fn send(args: &RequestArgs, kind: &str, request: &JobRequest) -> Done {
+fn kinds() -> Vec<&'static str> {
+    JOBS.into_iter().map(|(name, _)| name).chain([REBUILD]).collect()
+}
+
+/// The value of the request annotation.
+fn annotation(kind: &str, request: JobRequest, from: Option<String>) -> Result<String, String> {
+    if kind == REBUILD {
+        let value = RebuildRequest::new(request, from).to_string();
+        RebuildRequest::parse(&value)?;
+        return Ok(value);
+    }
+    if from.is_some() {
+        return Err(format!("--from applies only to a rebuild, not to {kind}: leave it out"));
+    }
     let value = request.to_string();
     JobRequest::parse(&value).map_err(|_| "the value of --only is too long")?;
+    Ok(value)
+}
+
+async fn send(args: &RequestArgs, kind: &str, request: JobRequest, from: Option<String>) -> Done {
+    let cancel = request.cancel;
+    let value = annotation(kind, request, from)?;
     let is_handled = |record: &ClusterRecord| outcome(&record.jobs, kind, &value).is_some();
     let Some(record) = args.send(kind, Some(&value), is_handled).await? else { return say("requested\n") };
     match outcome(&record.jobs, kind, &value).and_then(Result::err) {
         Some(why) => Err(quiet(&why)),
-        None if request.cancel => say(&format!("{kind} cancelled\n")),
+        None if cancel => say(&format!("{kind} cancelled\n")),
         None => say(&format!("{kind} accepted: `pilot status` shows its progress, or what it waits for\n")),
     }
 }
 
 fn listing(record: &ClusterRecord) -> Listing<'_> {
-    let conditions = [PAUSED.name, JOB_FAILING, REPAIR_OVERDUE.name, REPAIR_DELEGATED.name];
+    let conditions = [
+        PAUSED.name,
+        JOB_FAILING,
+        REPAIR_OVERDUE.name,
+        REPAIR_DELEGATED.name,
+        REBUILD_NEEDED.name,
+        REPAIR_AFTER_REBUILD.name,
+    ];
+    let jobs = JOBS.into_iter().filter_map(|(name, kind)| listed(record, name, kind));
     Listing {
-        jobs: JOBS.into_iter().filter_map(|(name, kind)| listed(record, name, kind)).collect(),
+        jobs: jobs.chain(listed_rebuild(record)).collect(),
         last_repair: record.jobs.repaired.all.map(rfc3339),
         left_out: record.jobs.left_out().by_last_complete.names().map(str::to_owned).collect(),
         pending_repair: record.jobs.recovery().owed,
@@ -136,7 +170,7 @@ fn listing(record: &ClusterRecord) -> Listing<'_> {
     }
 }
 
-fn listed<'a>(record: &'a ClusterRecord, name: &'static str, kind: JobKind) -> Option<Listed<'a>> {
+fn listed(record: &ClusterRecord, name: &'static str, kind: JobKind) -> Option<Listed> {
     let members_total = record.members.len();
     if kind == JobKind::Cleanup {
         let (job, left) = (&record.jobs.cleanup.as_ref()?.job, cleanup::outstanding(record).count());
@@ -147,12 +181,13 @@ fn listed<'a>(record: &'a ClusterRecord, name: &'static str, kind: JobKind) -> O
         };
         return Some(Listed {
             kind: name,
-            job,
+            job: job.clone(),
             state,
             members_done: members_total - left,
             members_total,
             started: None,
             scope: None,
+            from: None,
             left_out: Vec::new(),
             reason: None,
         });
@@ -160,16 +195,33 @@ fn listed<'a>(record: &'a ClusterRecord, name: &'static str, kind: JobKind) -> O
     let run = record.jobs.run(kind)?;
     let left_out = record.jobs.left_out().by_scheduled_run;
     Some(Listed {
-        kind: name,
-        job: &run.job,
-        state: run.state,
-        members_done: run.done.len(),
-        members_total: if run.state == RunState::Finished { run.done.len() } else { members_total },
-        started: Some(rfc3339(run.started)),
-        scope: run.scope.as_deref(),
         left_out: if is_scheduled(&run.job) { left_out.names().map(str::to_owned).collect() } else { Vec::new() },
         reason: if kind == JobKind::FullRepair { record.jobs.repair_reason() } else { None },
+        ..listed_run(record, name, run)
     })
+}
+
+fn listed_rebuild(record: &ClusterRecord) -> Option<Listed> {
+    let run = record.jobs.rebuild().run?;
+    let target = Target::of_scope(run.scope.as_deref())?;
+    Some(Listed { scope: target.only, from: Some(target.source), ..listed_run(record, REBUILD, &run) })
+}
+
+fn listed_run(record: &ClusterRecord, name: &'static str, run: &RunRecord) -> Listed {
+    let present = record.members.values().filter(|member| run.done.contains(&member.identity)).count();
+    let is_finished = run.state == RunState::Finished;
+    Listed {
+        kind: name,
+        job: run.job.clone(),
+        state: run.state,
+        members_done: if is_finished { run.done.len() } else { present },
+        members_total: if is_finished { run.done.len() } else { record.members.len() },
+        started: Some(rfc3339(run.started)),
+        scope: run.scope.clone(),
+        from: None,
+        left_out: Vec::new(),
+        reason: None,
+    }
 }
 
 /// Names the first few. `-o json` has all of them.
@@ -183,14 +235,15 @@ fn except(names: &[String]) -> String {
 
 fn render(listing: &Listing<'_>, wide: bool) -> String {
     let cells = |texts: &[&str]| texts.iter().map(|text| Cell::plain(quiet(text))).collect::<Vec<_>>();
-    let row = |job: &Listed<'_>| {
+    let row = |job: &Listed| {
         let state = match job.state {
             RunState::Active => "active",
             RunState::Finished => "finished",
             RunState::Cancelled => "cancelled",
         };
         let members = format!("{}/{}", job.members_done, job.members_total);
-        let tables = format!("{}{}", job.scope.unwrap_or("all"), except(&job.left_out));
+        let from = job.from.as_ref().map(|source| format!(" from {source}")).unwrap_or_default();
+        let tables = format!("{}{}{from}", job.scope.as_deref().unwrap_or("all"), except(&job.left_out));
         cells(&[job.kind, state, &members, job.started.as_deref().unwrap_or("-"), &tables])
     };
     let rows: Vec<_> = listing.jobs.iter().map(row).collect();

@@ -150,6 +150,7 @@ impl<M: Machine> Agent<M> {
             let mut admin = self.executor.driver.admin().and_then(|admin| admin.report());
             if let Some(report) = &mut admin {
                 self.archive.add_status(report);
+                report.rebuild = self.executor.driver.jobs().and_then(|jobs| jobs.rebuild_stage());
             }
             return Input::Probe(state, admin.map(Box::new));
         }
@@ -359,6 +360,9 @@ impl<M: Machine> Agent<M> {
         if own.and_then(|member| member.report.as_ref()?.jobs.backup.as_ref()).is_some_and(|backup| backup.restoring) {
             health.ready.push(("restore".to_owned(), Err("the backup has not been loaded yet".to_owned())));
         }
+        if self.awaits_rebuild() {
+            health.ready.push(("rebuild".to_owned(), Err("this datacenter has not been rebuilt yet".to_owned())));
+        }
         let transfers =
             own.and_then(|member| member.report.as_deref()).is_some_and(super::consolidation::transfers_data);
         self.transfers_data.send_if_modified(|known| std::mem::replace(known, transfers) != transfers);
@@ -369,6 +373,16 @@ impl<M: Machine> Agent<M> {
             self.archive.add_status(Arc::make_mut(own));
         }
         board.set_with_admin(state, admin, self.pilot.decisions(), health);
+    }
+
+    /// Has the driver note what the pilot has learned about the rebuild, and returns whether the pod must stay unready.
+    fn awaits_rebuild(&self) -> bool {
+        let Some(jobs) = self.executor.driver.jobs() else { return false };
+        let learned = self.pilot.rebuild_stage();
+        if let Some(stage) = learned {
+            jobs.note_rebuild_stage(stage);
+        }
+        learned.max(jobs.rebuild_stage()) == Some(protocol::rebuild::RebuildStage::Awaited)
     }
 
     fn now(&self) -> Timestamp {

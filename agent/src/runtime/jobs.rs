@@ -5,6 +5,8 @@ use crate::driver::{Driver, JobContext, JobDriver};
 use crate::event::Event;
 use crate::launch_client::LauncherClient;
 use crate::runtime::member::ThroughLauncher;
+use protocol::job::Job;
+use protocol::rebuild::job_name;
 use std::net::IpAddr;
 use std::sync::Arc;
 use steps::job::{JobCall, JobReply};
@@ -27,11 +29,11 @@ pub(super) async fn call(
     let reply = match (&call, result) {
         (_, Ok(reply)) => reply,
         (JobCall::Cancel(job), Err(error)) => {
-            tracing::warn!(job = %job.id, %error, "could not stop the running {}", job.kind);
+            tracing::warn!(job = %job.id, %error, "could not stop the running {}", name(job));
             None
         }
         (JobCall::Plan(job) | JobCall::Run(job, _), Err(error)) => {
-            tracing::warn!(job = %job.id, %error, "{} did not finish and will be retried", job.kind);
+            tracing::warn!(job = %job.id, %error, "{} did not finish and will be retried", name(job));
             Some(JobReply::Failed(error))
         }
     };
@@ -41,25 +43,29 @@ pub(super) async fn call(
     }
 }
 
+fn name(job: &Job) -> String {
+    job_name(job.kind, &job.id)
+}
+
 async fn answer(jobs: &dyn JobDriver, call: &JobCall, context: JobContext<'_>) -> Result<Option<JobReply>, String> {
     match call {
         JobCall::Plan(job) => {
             let pieces = jobs.plan(job, context).await?;
-            tracing::info!(job = %job.id, pieces = pieces.len(), "{} planned", job.kind);
+            tracing::info!(job = %job.id, pieces = pieces.len(), "{} planned", name(job));
             Ok(Some(JobReply::Planned(pieces)))
         }
         JobCall::Run(job, piece) => {
             if jobs.is_busy(job, context).await? {
-                tracing::debug!(job = %job.id, "waiting for an earlier {} that is still running", job.kind);
+                tracing::debug!(job = %job.id, "waiting for an earlier {} that is still running", name(job));
                 return Ok(Some(JobReply::Busy));
             }
-            tracing::info!(job = %job.id, piece = %piece.description, "{} piece started", job.kind);
+            tracing::info!(job = %job.id, piece = %piece.description, "{} piece started", name(job));
             jobs.run(job, piece, context).await?;
-            tracing::info!(job = %job.id, piece = %piece.description, "{} piece finished", job.kind);
+            tracing::info!(job = %job.id, piece = %piece.description, "{} piece finished", name(job));
             Ok(Some(JobReply::Finished))
         }
         JobCall::Cancel(job) => {
-            tracing::info!(job = %job.id, "stopping the running piece of {}", job.kind);
+            tracing::info!(job = %job.id, "stopping the running piece of {}", name(job));
             jobs.cancel(job, context).await.map(|()| None)
         }
     }

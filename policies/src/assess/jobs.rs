@@ -3,6 +3,7 @@
 use crate::world::World;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
+use protocol::rebuild::job_name;
 use sha2::{Digest, Sha256};
 
 /// A short digest of a set of host IDs, given in order.
@@ -21,6 +22,7 @@ pub(crate) fn status<'a>(world: &'a World, member: &PilotName, job: &OperationId
 
 /// What the assigned member is doing, for example "cleanup is running on orders-1: shop.items (2 of 5 pieces done)".
 pub(crate) fn describe(world: &World, kind: JobKind, job: &OperationId, member: &PilotName) -> String {
+    let kind = job_name(kind, job);
     let Some(status) = status(world, member, job).filter(|status| status.pieces_total > 0 || status.error.is_some())
     else {
         return format!("{kind} is starting on {member}");
@@ -41,6 +43,11 @@ pub(crate) fn describe(world: &World, kind: JobKind, job: &OperationId, member: 
 /// The step of a job with its progress over all members, as a reason to wait.
 pub(crate) fn progress(job: &JobAssignment) -> String {
     format!("{}; {} of {} members done", job.step, job.members_done, job.members_total)
+}
+
+pub(crate) fn describe_bytes(done: u64, total: u64) -> String {
+    let (shift, unit) = if total < 10 << 20 { (10, "KiB") } else { (20, "MiB") };
+    format!("{} of {} {unit}", done.div_ceil(1 << shift), total.div_ceil(1 << shift))
 }
 
 pub(crate) fn count(n: usize) -> u32 {

@@ -15,6 +15,10 @@ pub(crate) fn repair_after_decommission(world: &World, record: &mut ClusterRecor
     owe(world, record, format!("the decommission of {name} was called off"));
 }
 
+pub(crate) fn repair_after_rebuild(world: &World, record: &mut ClusterRecord) {
+    owe(world, record, "the rebuild read one replica of each range".to_owned());
+}
+
 fn owe(world: &World, record: &mut ClusterRecord, reason: String) {
     if is_supported(world, JobKind::FullRepair) {
         record.jobs.change_recovery(|recovery| {

@@ -1,12 +1,14 @@
 //! What the coordinator gossips about maintenance.
 
 use super::{cleanup, run, schedule};
+use crate::assess::rebuild;
 use crate::database;
 use crate::plan::condition::{REPAIR_OVERDUE, UPGRADE_UNFINISHED};
 use crate::policy::Limits;
 use crate::world::{Context, DatabaseFacts, Observed, World};
 use protocol::job::{JobKind, JobState, JobStatus};
 use protocol::maintenance::MaintenanceSummary;
+use protocol::rebuild::is_rebuild;
 
 /// The summary, unless there is nothing to report.
 pub fn summary(limits: Limits, world: &World) -> Option<MaintenanceSummary> {
@@ -38,6 +40,7 @@ fn is_unwanted(cx: &Context<'_>, own: &JobStatus) -> bool {
         JobKind::FullRepair | JobKind::UpgradeSstables => {
             run::active(cx.record, own.kind).is_none_or(|run| run.job != own.job)
         }
+        JobKind::Unknown if is_rebuild(&own.job) => rebuild::active(cx.record).is_none_or(|run| run.job != own.job),
         JobKind::Repair | JobKind::Unknown => false,
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{BoxFuture, ToolRunner};
 use protocol::job::{Job, JobKind, Piece};
+use protocol::rebuild::RebuildStage;
 use std::net::IpAddr;
 
 /// How a job reaches its own database.
@@ -31,4 +32,12 @@ pub trait JobDriver: Send + Sync {
 
     /// Asks the database to stop the running piece.
     fn cancel<'a>(&'a self, job: &'a Job, context: JobContext<'a>) -> BoxFuture<'a, Result<(), String>>;
+
+    /// Whether this datacenter has its data, as noted on the volume. It must not block.
+    fn rebuild_stage(&self) -> Option<RebuildStage> {
+        None
+    }
+
+    /// Raises that stage, so that it holds after a restart without the API or a peer. It must not block.
+    fn note_rebuild_stage(&self, _stage: RebuildStage) {}
 }

@@ -2,6 +2,7 @@
 
 use super::task::{Current, Stage};
 use super::{Backups, report};
+use crate::assess::jobs::describe_bytes;
 use crate::world::World;
 use humantime::format_duration;
 use protocol::backup::{Failure, Step, StepStatus};
@@ -83,11 +84,6 @@ pub(super) fn reported_stage(backups: &Backups<'_>, current: Current<'_>) -> Sta
     parts.push(format!("{} of {} members done", workers.len() - unfinished.len(), workers.len()));
     parts.extend(retried);
     Stage::Running(parts.join(", "))
-}
-
-fn describe_bytes(done: u64, total: u64) -> String {
-    let (shift, unit) = if total < 10 << 20 { (10, "KiB") } else { (20, "MiB") };
-    format!("{} of {} {unit}", done.div_ceil(1 << shift), total.div_ceil(1 << shift))
 }
 
 /// Assumes that the step goes on at its average rate so far.

@@ -10,6 +10,7 @@ use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::DatabaseIdentity;
 use protocol::job::{Checkpoint, Job, JobAssignment, JobKind, JobState, JobStatus, JobsReport, Piece, RepairOptions};
 use protocol::maintenance::{MaintenanceSummary, all_except};
+use protocol::rebuild::is_rebuild;
 use protocol::repair::{RepairState, RepairWish};
 use protocol::report::Report;
 use protocol::shared::Shared;
@@ -221,7 +222,7 @@ impl Pilot {
                 Job { id: assignment.job.clone(), kind: assignment.kind, lost: Vec::new(), repair }
             }
         };
-        self.setup.jobs.contains(&job.kind).then_some(job)
+        (self.setup.jobs.contains(&job.kind) || is_rebuild(&job.id)).then_some(job)
     }
 
     /// The repair that the coordinator requests of this member.

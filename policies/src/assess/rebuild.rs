@@ -1,0 +1,33 @@
+//! Whether this datacenter has the data that it replicates.
+
+use crate::world::Observed;
+use protocol::maintenance::{RunRecord, RunState};
+use protocol::rebuild::RebuildStage;
+use protocol::record::ClusterRecord;
+
+/// The highest stage that the cluster state or a member knows. The members know it first, and outlast a lost cluster state.
+pub(crate) fn stage(world: &Observed<'_>, record: &ClusterRecord) -> Option<RebuildStage> {
+    let reported = world.database.admin.values().filter_map(|report| report.rebuild);
+    reported.chain(record.jobs.rebuild().stage).max()
+}
+
+/// Whether the datacenter has joined a ring, and has yet to get its data.
+pub(crate) fn is_awaited(world: &Observed<'_>, record: &ClusterRecord) -> bool {
+    stage(world, record) == Some(RebuildStage::Awaited)
+}
+
+/// The rebuild that is running or paused.
+pub(crate) fn active(record: &ClusterRecord) -> Option<RunRecord> {
+    record.jobs.rebuild().run.filter(|run| run.state == RunState::Active)
+}
+
+/// Why work that needs complete data must wait.
+pub(crate) fn unfinished(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+    if active(record).is_some() {
+        return Some("a rebuild is unfinished".to_owned());
+    }
+    if is_awaited(world, record) {
+        return Some("this datacenter has no data yet: run `pilot job start rebuild --from DATACENTER`".to_owned());
+    }
+    None
+}

@@ -1,0 +1,157 @@
+//! The rebuild of datacenter `b` from `a`.
+
+use super::*;
+use policies::database::{DatabaseFacts, DatabaseTraits};
+use policies::decide::decide_with;
+use policies::job::{assignment_with, outcome};
+use policies::plan::condition::{REBUILD_NEEDED, REPAIR_AFTER_REBUILD};
+use protocol::admin::AdminReport;
+use protocol::datacenter::{DatacenterReport, KeyspaceSet, KeyspaceSummary, NodeCounts, OtherDatacenter};
+use protocol::rebuild::{REBUILD, RebuildStage};
+
+struct Joined {
+    world: World,
+    report: DatacenterReport,
+    /// What the members have noted.
+    stage: RebuildStage,
+}
+
+impl Joined {
+    fn new(stage: RebuildStage) -> Self {
+        let mut report = DatacenterReport::default();
+        report.own = "b".to_owned();
+        report.others = vec![OtherDatacenter::new("a", true, NodeCounts::new(3, 0))];
+        report.schema_agreed = Some(true);
+        report.keyspaces = Some(KeyspaceSummary::default());
+        let mut joined = Self { world: cluster(3, ""), report, stage };
+        joined.settle();
+        joined
+    }
+
+    fn database(&self) -> DatabaseFacts {
+        let mut admin = AdminReport::default();
+        admin.datacenters = Some(self.report.clone());
+        admin.rebuild = Some(self.stage);
+        let mut database = DatabaseFacts::new(DatabaseTraits::of(self.world.capabilities));
+        for name in self.world.pilots.keys() {
+            database.admin.insert(name.clone(), Arc::new(admin.clone()));
+        }
+        database
+    }
+
+    fn settle(&mut self) {
+        for _ in 0..20 {
+            let facts = self.world.record.as_ref().expect("formed");
+            let plan = decide_with(&self.world, &self.database(), LIMITS, facts).expect("coordinates");
+            let Some(Act::WriteRecord(_, written)) = plan.act else { return };
+            *record(&mut self.world) = *written;
+            self.world.record.as_mut().expect("formed").object.version.0.push('1');
+        }
+        panic!("the cluster state is written endlessly");
+    }
+
+    fn summary(&mut self) -> &mut KeyspaceSummary {
+        self.report.keyspaces.get_or_insert_default()
+    }
+
+    fn request(&mut self, value: &str) -> Result<(), String> {
+        self.world.set.requests.insert(REBUILD.to_owned(), value.to_owned());
+        self.settle();
+        outcome(&record(&mut self.world).jobs, REBUILD, value).expect("handled")
+    }
+
+    fn job(&self) -> JobAssignment {
+        let record = &self.world.record.as_ref().expect("formed").record;
+        assignment_with(&self.world, &self.database(), LIMITS, record).expect("a job")
+    }
+
+    fn report_done(&mut self) {
+        let JobAssignment { job, kind, member, .. } = self.job();
+        let ordinal = member.and_then(|name| name.ordinal()).expect("assigned");
+        let state = JobState::Done;
+        let own =
+            JobStatus { job, kind, state, pieces_done: 2, pieces_total: 2, piece: None, failures: 0, error: None };
+        pilot(&mut self.world, ordinal).jobs.own = Some(own);
+    }
+
+    fn finish(&mut self, members: u32) {
+        for _ in 0..members {
+            self.report_done();
+            self.settle();
+        }
+    }
+
+    fn recorded_stage(&mut self) -> Option<RebuildStage> {
+        record(&mut self.world).jobs.rebuild().stage
+    }
+}
+
+#[test]
+fn datacenter_is_complete_after_the_last_member_and_is_then_repaired() {
+    let mut joined = Joined::new(RebuildStage::Awaited);
+    assert!(condition(&joined.world, REBUILD_NEEDED).is_some());
+    assert_eq!(joined.request("1 from=a"), Ok(()));
+    assert_eq!(joined.job().name(), "rebuild");
+    joined.finish(2);
+    assert_eq!(joined.recorded_stage(), Some(RebuildStage::Awaited));
+    joined.finish(1);
+    assert_eq!(joined.recorded_stage(), Some(RebuildStage::Complete));
+    assert_eq!(condition(&joined.world, REBUILD_NEEDED), None);
+    assert!(condition(&joined.world, REPAIR_AFTER_REBUILD).is_some());
+    assert_eq!(joined.job().kind, JobKind::FullRepair);
+    joined.finish(3);
+    assert_eq!(condition(&joined.world, REPAIR_AFTER_REBUILD), None);
+}
+
+#[test]
+fn next_member_starts_before_the_last_is_recorded() {
+    let mut joined = Joined::new(RebuildStage::Awaited);
+    assert_eq!(joined.request("1 from=a"), Ok(()));
+    joined.report_done();
+    assert_eq!(joined.job().member, Some(name(1)));
+}
+
+#[test]
+fn partial_or_cancelled_rebuild_leaves_the_pods_unready() {
+    let mut joined = Joined::new(RebuildStage::Awaited);
+    assert_eq!(joined.request("1 only=shop from=a"), Ok(()));
+    joined.finish(3);
+    assert_eq!(joined.request("2 from=a"), Ok(()));
+    assert_eq!(joined.request("3 cancel"), Ok(()));
+    assert_eq!(joined.recorded_stage(), Some(RebuildStage::Awaited));
+    assert!(condition(&joined.world, REBUILD_NEEDED).is_some_and(|message| message.contains("not ready")));
+}
+
+#[test]
+fn wrong_source_and_missing_replicas_are_refused() {
+    let mut joined = Joined::new(RebuildStage::Awaited);
+    assert!(joined.request("1 from=b").is_err_and(|why| why.contains("is this datacenter")));
+    assert!(joined.request("2 from=c").is_err_and(|why| why.contains("has no datacenter")));
+    joined.summary().partial_sources = 1;
+    assert!(joined.request("3 from=a").is_err_and(|why| why.contains("a has no replicas")));
+    joined.summary().missing = KeyspaceSet::of(["shop"]);
+    assert!(joined.request("4 from=a").is_err_and(|why| why.contains("pilot doctor")));
+}
+
+#[test]
+fn rebuild_waits_for_its_source_and_for_schema_agreement() {
+    let mut joined = Joined::new(RebuildStage::Awaited);
+    joined.report.others[0].nodes = NodeCounts::new(2, 1);
+    assert_eq!(joined.request("1 from=a"), Ok(()));
+    assert_eq!(joined.job().step, "rebuild is paused: c-0 sees 1 of 3 nodes of a down");
+    joined.report.others[0].nodes = NodeCounts::new(3, 0);
+    joined.report.schema_agreed = Some(false);
+    assert_eq!(joined.job().member, None);
+    joined.report.schema_agreed = Some(true);
+    assert_eq!(joined.job().member, Some(name(0)));
+}
+
+#[test]
+fn keyspace_that_is_extended_later_needs_a_rebuild() {
+    let mut joined = Joined::new(RebuildStage::Complete);
+    assert_eq!(condition(&joined.world, REBUILD_NEEDED), None);
+    joined.summary().unbuilt = KeyspaceSet::of(["shop"]);
+    joined.settle();
+    assert!(condition(&joined.world, REBUILD_NEEDED).is_some_and(|message| message.contains("--only")));
+    assert_eq!(joined.recorded_stage(), Some(RebuildStage::Complete));
+}
