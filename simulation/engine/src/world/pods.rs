@@ -189,9 +189,10 @@ impl World {
             .processes
             .get(name)
             .is_some_and(|p| !p.hangs(now) && matches!(p.stage, Stage::Serving | Stage::Leaving(_)));
+        let withheld = self.model.withholds_readiness(self, name);
         let Some(pod) = self.pods.get_mut(name) else { return };
         // As the sidecar's probe says it: its member serves.
-        let ready = serves && pod.agent.is_some() && pod.launcher.is_some();
+        let ready = serves && !withheld && pod.agent.is_some() && pod.launcher.is_some();
         let runs = pod.launcher.is_some() && pod.agent.is_some();
         let pilot_runs = pod.pilot_runs.map(|_| pod.agent.is_some());
         if (runs && !pod.running) || ready != pod.ready || pilot_runs != pod.pilot_runs {

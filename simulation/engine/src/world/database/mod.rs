@@ -21,6 +21,7 @@ pub mod versions;
 
 pub use kind::Kind;
 pub use registry::Model;
+pub use ring::{RingAction, RingLayout};
 
 use super::chance::Chance;
 use consensus::Directory;

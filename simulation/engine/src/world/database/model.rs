@@ -131,6 +131,11 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
         None
     }
 
+    /// Whether the agent keeps this pod unready although its database serves.
+    fn withholds_readiness(&self, _world: &World, _pod: &PilotName) -> bool {
+        false
+    }
+
     /// What the driver reports while no process runs.
     fn probe_stopped(&self, _world: &World, _pod: &PilotName) -> DatabaseState {
         DatabaseState::bare(DatabasePhase::Stopped)

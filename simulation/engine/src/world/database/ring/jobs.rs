@@ -7,6 +7,7 @@ use crate::world::{World, marks};
 use protocol::id::PilotName;
 use protocol::job::{Job, JobKind};
 use protocol::maintenance::StorageMode;
+use protocol::rebuild::is_rebuild;
 
 /// Larger clusters run no cleanup: cleaning a thousand members one at a time takes hours of simulated time.
 const MOST_MEMBERS: u32 = 50;
@@ -39,8 +40,12 @@ impl World {
                 self.marks.mark(marks::REPAIRED);
                 self.repair_among_survivors(pod, &job.lost, covers)
             }
+            JobKind::FullRepair if self.is_partitioned_from_datacenters() => {
+                Err("the replicas in other datacenters do not answer".to_owned())
+            }
             JobKind::FullRepair => self.repair_piece(pod, job, piece, covers),
             JobKind::UpgradeSstables => self.rewrite_sstables(pod, job, piece),
+            JobKind::Unknown if is_rebuild(&job.id) => self.rebuild_piece(pod, job, covers),
             JobKind::Unknown => Err("the model has no such job".to_owned()),
         }
     }

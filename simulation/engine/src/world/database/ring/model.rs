@@ -2,6 +2,7 @@
 
 use super::jobs;
 use crate::world::World;
+use crate::world::agents::Life;
 use crate::world::database::model::{DatabaseModel, Features, Replacement};
 use crate::world::database::{Data, Process, REPLICATION, Start};
 use crate::world::fault::planted::Planted;
@@ -10,9 +11,11 @@ use crate::world::invariant::members::Sent;
 use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
 use policies::world::Capabilities;
+use protocol::admin::AdminReport;
 use protocol::database::{DatabaseState, RingMember};
 use protocol::id::{PilotName, Uid};
 use protocol::job::{Job, JobKind};
+use protocol::named_call::NamedCall;
 use protocol::record::ClusterRecord;
 
 pub(crate) struct Ring;
@@ -42,6 +45,9 @@ impl DatabaseModel for Ring {
     }
 
     fn start(&self, world: &mut World, pod: &PilotName, claim: &Uid, start: Start) {
+        if start == Start::Founder {
+            world.note_first_member(claim);
+        }
         if let Some(volume) = world.volumes.get_mut(claim) {
             world.databases.start(world.now, pod, claim, &mut volume.data, start);
         }
@@ -49,18 +55,34 @@ impl DatabaseModel for Ring {
 
     fn turn(&self, world: &mut World) {
         world.turn_ring();
+        world.turn_datacenters();
     }
 
     fn probe(&self, world: &mut World, pod: &PilotName) -> DatabaseState {
         match world.databases.processes.get(pod) {
             Some(process) if world.options.planted == Some(Planted::PortIsEnough) => probe_ports(world, process),
-            Some(process) => process.look(world.now),
+            Some(process) => world.with_datacenters(pod, process.look(world.now)),
             None => self.probe_stopped(world, pod),
         }
     }
 
+    fn admin_report(&self, world: &World, pod: &PilotName) -> Option<AdminReport> {
+        world.report_datacenters(pod)
+    }
+
+    fn withholds_readiness(&self, world: &World, pod: &PilotName) -> bool {
+        world.awaits_rebuild(pod)
+    }
+
+    fn call_named(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
+        let result = world.call_in_ring(pod, life, call);
+        world.end_admin_call(life, local, result);
+    }
+
     fn write(&self, world: &mut World) {
-        world.write_row_to_ring();
+        if !world.write_row_elsewhere() {
+            world.write_row_to_ring();
+        }
     }
 
     fn owns_data(&self, _world: &World, data: &Data) -> bool {
@@ -69,6 +91,7 @@ impl DatabaseModel for Ring {
 
     fn judge_writes(&self, world: &mut World) {
         world.judge_rows_of_ring();
+        world.judge_rows_of_rival();
     }
 
     fn judge_eviction(&self, world: &mut World, pod: &PilotName, sent: &Sent) {
@@ -81,6 +104,7 @@ impl DatabaseModel for Ring {
 
     /// A member is its own seed if and only if it has been a full member.
     fn judge_start(&self, world: &mut World, pod: &PilotName, claim: &Uid, start: &Start) {
+        world.judge_start_after_removal(pod);
         let Start::Returner(seeds) = start else { return };
         let data = world.volumes.get(claim).and_then(|volume| volume.data.as_ref());
         if !data.is_some_and(|data| data.bootstrapped) {
@@ -94,6 +118,14 @@ impl DatabaseModel for Ring {
         }
     }
 
+    fn judge_record(&self, world: &mut World, before: &ClusterRecord, after: &ClusterRecord) {
+        world.judge_record_in_ring(before, after);
+    }
+
+    fn unrest(&self, world: &World, record: &ClusterRecord) -> Option<(Rule, String)> {
+        world.unrest_of_datacenters(record)
+    }
+
     fn job_kinds(&self, options: &Options) -> Vec<JobKind> {
         jobs::kinds(options)
     }
@@ -104,6 +136,11 @@ impl DatabaseModel for Ring {
 
     fn volume_lost(&self, world: &mut World, claim: &Uid) {
         world.rows_are_lost_with(claim);
+        world.lose_notes(claim);
+    }
+
+    fn heal(&self, world: &mut World) {
+        world.heal_datacenters();
     }
 
     /// A member that was down when another was removed from the ring brings it back, so the user removes it again.

@@ -1,6 +1,6 @@
 //! One round of the ring: its processes gossip and advance, and rows move with them.
 
-use crate::world::database::{Databases, Process, REPLICATION, Seed, Stage, Turn};
+use crate::world::database::{Databases, Process, Seed, Stage, Turn};
 use crate::world::invariant::oracle::Rule;
 use crate::world::volumes::Volume;
 use crate::world::{World, marks};
@@ -87,7 +87,7 @@ impl World {
                         None => volume.lost,
                     };
                     let stay = self.volumes.values().filter(stays).count();
-                    if stay < REPLICATION as usize {
+                    if stay < self.members_needed_after(&name) as usize {
                         self.oracle.broken(Rule::Copies, format!("{name} left and {stay} members stay"));
                     }
                     self.end_leave(&name, 0);
