@@ -1,6 +1,6 @@
 //! Repairs, major upgrades, pausing and stopping, under faults.
 
-use crate::support::{at_rest, founded, pass, size, until, world};
+use crate::support::{at_rest, founded, pass, seeds, size, until, world};
 use engine::world::World;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom, draw};
@@ -42,11 +42,6 @@ fn finishes(world: &mut World, kind: JobKind) {
         run.done.len() >= 3 && members.into_iter().all(|(pod, _)| world.has_run_all_pieces(&run.job, pod)),
         "{run:?}"
     );
-}
-
-fn seeds(default: u64) -> impl Iterator<Item = u64> {
-    let count = std::env::var("SEEDS").ok().and_then(|count| count.parse().ok()).unwrap_or(default);
-    (0..count).inspect(|seed| println!("seed {seed}"))
 }
 
 #[test]

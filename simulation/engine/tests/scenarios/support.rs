@@ -48,3 +48,9 @@ pub(crate) fn size(world: &World) -> usize {
 pub(crate) fn epoch(world: &World) -> u64 {
     world.coordinators().last().map_or(0, |(_, epoch)| *epoch)
 }
+
+/// The first `default` seeds, or as many as `SEEDS` says.
+pub(crate) fn seeds(default: u64) -> impl Iterator<Item = u64> {
+    let count = std::env::var("SEEDS").ok().and_then(|count| count.parse().ok()).unwrap_or(default);
+    (0..count).inspect(|seed| println!("seed {seed}"))
+}
