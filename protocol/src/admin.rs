@@ -11,7 +11,9 @@ use crate::datacenter::DatacenterReport;
 use crate::id::{OperationId, PilotName};
 use crate::named_call::Maintenance;
 use crate::primary::HandOverStatus;
+use crate::rebuild::RebuildStage;
 use crate::regroup::GroupReport;
+use crate::removal::RemovalReport;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -99,6 +101,12 @@ pub struct AdminReport {
     /// The ring beyond this datacenter. Absent without a `ring` section or other datacenters.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub datacenters: Option<DatacenterReport>,
+    /// Whether this datacenter has its data. Absent unless it has joined an existing ring.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rebuild: Option<RebuildStage>,
+    /// The member's part in the removal of its datacenter. Absent unless one is under way.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub removal: Option<RemovalReport>,
     /// The conditions that the member raises, by type, with their messages.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub conditions: BTreeMap<String, String>,

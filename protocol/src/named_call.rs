@@ -6,6 +6,7 @@ use crate::id::{DatabaseIdentity, OperationId};
 use crate::order::OrderKind;
 use crate::record::ClusterRecord;
 use crate::regroup::Group;
+use crate::removal::RemovalCall;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -38,6 +39,8 @@ pub enum NamedCall {
     ClaimTopology(ClaimId),
     /// Drop this claim on the topology lock, if it exists and is this datacenter's.
     ReleaseTopology(ClaimId),
+    /// Take a step in the removal of this datacenter.
+    Removal(RemovalCall),
 }
 
 impl NamedCall {
@@ -61,6 +64,7 @@ impl NamedCall {
             ("prepare", generation) => Some(Self::PrepareRegroup(generation.parse().ok()?)),
             ("claim", id) => ClaimId::parse(id).map(Self::ClaimTopology),
             ("release", id) => ClaimId::parse(id).map(Self::ReleaseTopology),
+            ("removal", word) => RemovalCall::parse(word).map(Self::Removal),
             ("start", arguments) => Self::parse_start(arguments),
             _ => None,
         }
@@ -82,6 +86,7 @@ impl fmt::Display for NamedCall {
             Self::StageRecovery(recovery) => write!(f, "stage-{recovery}"),
             Self::ClaimTopology(id) => write!(f, "claim-{id}"),
             Self::ReleaseTopology(id) => write!(f, "release-{id}"),
+            Self::Removal(call) => write!(f, "removal-{}", call.word()),
             Self::PrepareRegroup(generation) => write!(f, "prepare-{generation}"),
             Self::StartGroup { group, digest } => write!(f, "start-{}-{:x}-{digest}", group.generation, group.lineage),
         }
@@ -141,6 +146,7 @@ mod tests {
             NamedCall::Maintain("enable-authentication".to_owned()),
             NamedCall::StageRecovery(OperationId::new("7-recover-call-remove-0")),
             NamedCall::PrepareRegroup(12),
+            NamedCall::Removal(RemovalCall::Prepare),
             NamedCall::ClaimTopology(ClaimId::new("c", 1)),
             NamedCall::ReleaseTopology(ClaimId::new("c", 1)),
             NamedCall::StartGroup { group: Group { generation: 12, lineage: 0xab_cdef }, digest: "00ff".to_owned() },

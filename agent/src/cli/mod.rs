@@ -9,6 +9,7 @@ pub mod backup;
 mod cluster;
 mod completions;
 mod container;
+mod datacenter;
 pub mod deploy;
 mod doctor;
 mod expand;
@@ -30,6 +31,8 @@ pub mod setup;
 mod source;
 mod state;
 mod status;
+#[cfg(test)]
+mod status_ring_tests;
 mod switchover;
 mod table;
 mod text;
@@ -107,7 +110,7 @@ pub enum Command {
     /// Print the Kubernetes manifests for a cluster resource in a file, ready for `kubectl apply`.
     Render(deploy::RenderArgs),
     /// Add pilots to an existing StatefulSet manifest, or remove them.
-    #[command(arg(deploy::pool_flag()))]
+    #[command(arg(deploy::pool_flag()), args(deploy::ring::flags()))]
     Inject(Box<deploy::InjectArgs>),
     /// Print the ServiceAccount, Role and RoleBinding for a StatefulSet's pilots.
     Rbac(deploy::RbacArgs),
@@ -291,7 +294,7 @@ type Done = Result<u8, String>;
 
 /// The whole command line. [`Command`] is a released type that cannot grow, so later subcommands are added here.
 fn command() -> clap::Command {
-    Cli::command().subcommand(switchover::command())
+    Cli::command().subcommand(switchover::command()).subcommand(datacenter::command())
 }
 
 /// Runs the whole program.
@@ -308,6 +311,10 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> 
     if let Some(matches) = matches.subcommand_matches(protocol::request::SWITCHOVER) {
         let args = switchover::SwitchoverArgs::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
         return exit_code(blocking(switchover::run(args)));
+    }
+    if let Some(matches) = matches.subcommand_matches(datacenter::NAME) {
+        let command = datacenter::DatacenterCommand::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
+        return exit_code(blocking(datacenter::run(command)));
     }
     match backup::Extension::of(&matches) {
         Some(extension) => exit_code(blocking(extension.run())),

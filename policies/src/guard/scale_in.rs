@@ -3,7 +3,8 @@
 
 use super::{Blocked, Check, defer_if};
 use crate::assess::peers::replication;
-use crate::assess::{cleanup, loss, racks, size, voters};
+use crate::assess::rebuild;
+use crate::assess::{cleanup, loss, racks, removal, size, voters};
 use crate::database::Quorum;
 use crate::guard;
 use crate::plan::Rule;
@@ -22,20 +23,26 @@ const BEFORE_GRANT: &[ClusterGuard] = &[
     no_data_lost,
     // With a decommission waiting for the upgrade, no other member would be restarted.
     guard::one_release_line,
+    is_rebuilt,
     cleanup_finished,
 ];
 
 /// Checked from the grant until the member begins to decommission.
 const AFTER_GRANT: &[ClusterGuard] = &[enough_members_remain, no_data_lost];
 
+/// Checked instead of both if the datacenter is being removed. No user data moves then, and no member has to remain.
+const DURING_REMOVAL: &[ClusterGuard] = &[no_data_lost, guard::one_release_line, nothing_depends_on_datacenter];
+
 /// Whether a decommission may be opened or granted.
 pub(crate) fn may_start(cx: &Context<'_>) -> Check {
-    BEFORE_GRANT.iter().try_for_each(|guard| guard(cx))
+    let guards = if removal::is_approved(cx.record) { DURING_REMOVAL } else { BEFORE_GRANT };
+    guards.iter().try_for_each(|guard| guard(cx))
 }
 
 /// Whether a granted decommission may still begin.
 pub(crate) fn may_continue(cx: &Context<'_>) -> Check {
-    AFTER_GRANT.iter().try_for_each(|guard| guard(cx))
+    let guards = if removal::is_approved(cx.record) { DURING_REMOVAL } else { AFTER_GRANT };
+    guards.iter().try_for_each(|guard| guard(cx))
 }
 
 /// Whether a member is to be decommissioned as soon as the others are cleaned up.
@@ -95,6 +102,18 @@ fn database_rules_allow(cx: &Context<'_>) -> Check {
 /// A replacement streams from all other members, including the one that would leave.
 fn no_data_lost(cx: &Context<'_>) -> Check {
     defer_if(Rule::AllServing, loss::undecided(cx.world, cx.record))
+}
+
+fn nothing_depends_on_datacenter(cx: &Context<'_>) -> Check {
+    match removal::objection(cx.world, cx.record) {
+        Some((rule, why)) => Err(Blocked::defer(rule, why)),
+        None => Ok(()),
+    }
+}
+
+/// A member that is not rebuilt would hand incomplete ranges to one that is.
+fn is_rebuilt(cx: &Context<'_>) -> Check {
+    defer_if(Rule::AllServing, rebuild::unfinished(cx.world, cx.record))
 }
 
 fn cleanup_finished(cx: &Context<'_>) -> Check {

@@ -6,7 +6,10 @@
 pub mod backup;
 pub mod cleanup;
 pub(crate) mod coverage;
+mod extent;
+pub(crate) mod rebuild;
 pub(crate) mod recovery;
+pub(crate) mod removal;
 pub(crate) mod repair;
 pub(crate) mod request;
 pub(crate) mod run;
@@ -23,6 +26,7 @@ use crate::plan::{Decision, Plan, Rule};
 use crate::policy::Limits;
 use crate::world::{Context, DatabaseFacts, Observed, World};
 use protocol::job::{JobAssignment, JobKind};
+use protocol::rebuild::is_rebuild;
 use protocol::record::{ClusterRecord, Condition};
 
 /// The type of the condition that reports a job whose current piece keeps failing.
@@ -51,7 +55,8 @@ fn unfinished(cx: &Context<'_>) -> Option<JobAssignment> {
     repair::repair_assignment(cx.world, cx.record).or_else(|| {
         let runs = run::KINDS.into_iter().filter_map(|kind| run::assignment(cx, kind));
         // A paused job does not hold up the next.
-        cleanup::assignment(cx).into_iter().chain(runs).min_by_key(|job| job.member.is_none())
+        let jobs = cleanup::assignment(cx).into_iter().chain(rebuild::assignment(cx)).chain(runs);
+        jobs.min_by_key(|job| job.member.is_none())
     })
 }
 
@@ -101,12 +106,13 @@ fn failing(world: &World, job: &JobAssignment) -> Option<(Rule, String)> {
     let member = job.member.as_ref()?;
     jobs::status(world, member, &job.job).filter(|status| status.failures >= FAILURES_REPORTED)?;
     let (rule, blocked) = match job.kind {
+        JobKind::Unknown if is_rebuild(&job.job) => (Rule::JobRequested, "the remaining members wait"),
         JobKind::Repair => (Rule::ReplaceByApproval, "the replacement waits"),
         JobKind::FullRepair => (Rule::RepairInTime, "the remaining ranges wait"),
         JobKind::UpgradeSstables => (Rule::UpgradeInSteps, "the remaining members wait"),
         JobKind::Cleanup | JobKind::Unknown => (Rule::CleanupFirst, "decommissions wait"),
     };
-    let kind = job.kind;
+    let kind = job.name();
     Some((
         rule,
         format!("{kind} keeps failing on {member} and is being retried; {blocked}. `pilot status` shows the error"),

@@ -26,7 +26,7 @@ pub(crate) fn handle(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
         let result = result.map(|verb| format!("{verb} {kind} on request"));
         return record(cx, plan, name, value, jobs, result).map(Some);
     }
-    Ok(None)
+    super::rebuild::handle(cx, plan)
 }
 
 /// The value of this request annotation, unless it is the one that was handled last.

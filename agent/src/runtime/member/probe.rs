@@ -100,6 +100,7 @@ pub async fn look(
                 let members = state.ring.as_ref().map_or(0, |ring| ring.len());
                 let pause = if now.is_idle { IDLE_PROBE_EVERY } else { probe_pause(fastest, begun.elapsed(), members) };
                 board.set_figures(driver.figures());
+                board.set_ring_details(driver.ring_details());
                 let version = state.version.clone();
                 if events.send(Event::Database(Box::new(state))).await.is_err() {
                     return;
@@ -109,7 +110,10 @@ pub async fn look(
             }
             Some(process @ (ProcessState::Held | ProcessState::Stopped | ProcessState::Backoff { .. })) => {
                 board.set_figures(Vec::new());
-                if events.send(Event::Database(Box::new(driver.stopped()))).await.is_err() {
+                let stopped = driver.stopped();
+                // They say why a start is refused.
+                board.set_ring_details(driver.ring_details());
+                if events.send(Event::Database(Box::new(stopped))).await.is_err() {
                     return;
                 }
                 // These families refuse to start a member without its data, so that may be why it crashes.
@@ -121,6 +125,7 @@ pub async fn look(
             }
             None => {
                 board.set_figures(Vec::new());
+                board.set_ring_details(None);
                 driver.launcher_is_unreachable(address);
                 VOLUME_EVERY
             }

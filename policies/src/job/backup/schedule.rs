@@ -1,7 +1,7 @@
 //! The tasks that the pilots start by themselves: `restoreFrom`, the schedules and retention.
 
 use super::{Backups, Origin, archive, reports};
-use crate::assess::upgrade_pause;
+use crate::assess::{removal, upgrade_pause};
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::Schedule;
 use protocol::backup::{Action, LATEST, Summary, Work};
@@ -22,7 +22,10 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
         return restore_new_cluster(backups, plan);
     }
     // A backup of partly restored data would become `latest`, and retention would then delete the good ones.
-    if details.incomplete.is_some() {
+    if details.incomplete.is_some() || crate::assess::rebuild::unfinished(cx.world, cx.record).is_some() {
+        return Ok(plan);
+    }
+    if removal::ends_backups(cx.record) {
         return Ok(plan);
     }
     let work = |action, backup: &str| Work { action, backup: backup.to_owned(), ..Work::default() };

@@ -4,7 +4,7 @@ use super::{Backups, Next, archive, describe, outcome, progress, report, request
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::restore::missing_members;
-use crate::assess::upgrade;
+use crate::assess::{datacenters, upgrade};
 use crate::database::BackupBy;
 use crate::plan::{self, Decision, Plan};
 use crate::policy::schedule::rfc3339;
@@ -187,6 +187,9 @@ fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
     let Context { world, record, .. } = *backups.cx;
     let wait_if = |why: Option<String>| why.map_or(Ok(()), Err);
     wait_if(record.intent.as_ref().map(|intent| format!("waiting for operation {}", intent.operation)))?;
+    if task.work.action == Action::Create || task.work.action.restores() {
+        wait_if(crate::assess::rebuild::unfinished(world, record))?;
+    }
     if backups.state.awaits_restore {
         wait_if(missing_members(world, record))?;
     }
@@ -210,6 +213,10 @@ fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
     }
     wait_if(not_all_serving(world, record, None))?;
     wait_if(schema_unsettled(world, record, None))?;
+    if task.work.action.restores() {
+        // Its schema changes and its data must reach every datacenter.
+        wait_if(datacenters::any_down(world).or_else(|| datacenters::changing(world)))?;
+    }
     wait_if(upgrade::mixed(world, record).filter(|_| task.work.action.restores()))?;
     Ok(members.collect())
 }

@@ -1,7 +1,8 @@
 //! Repairs in a ring with another datacenter.
 
 use super::*;
-use policies::database::{DatabaseFacts, DatabaseTraits};
+use policies::database::DatabaseTraits;
+use policies::world::DatabaseFacts;
 use policies::decide::decide_with;
 use policies::job::assignment_with;
 use protocol::admin::AdminReport;

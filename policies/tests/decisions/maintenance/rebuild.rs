@@ -1,7 +1,8 @@
 //! The rebuild of datacenter `b` from `a`.
 
 use super::*;
-use policies::database::{DatabaseFacts, DatabaseTraits};
+use policies::database::DatabaseTraits;
+use policies::world::DatabaseFacts;
 use policies::decide::decide_with;
 use policies::job::{assignment_with, outcome};
 use policies::plan::condition::{REBUILD_NEEDED, REPAIR_AFTER_REBUILD};

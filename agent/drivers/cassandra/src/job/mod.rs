@@ -5,12 +5,14 @@
 mod cleanup;
 mod full_repair;
 pub(crate) mod ranges;
+mod rebuild;
 mod repair;
 mod segments;
 mod sstables;
 pub(crate) mod topology;
 
 pub(super) use full_repair::Timeouts;
+pub(super) use rebuild::Rebuilds;
 
 use super::settings::Settings;
 use super::wire::{Connection, CqlError};
@@ -20,6 +22,7 @@ use protocol::coverage::STAGING_PREFIX;
 use protocol::datacenter::is_lock_keyspace;
 use protocol::job::{Job, JobKind, Piece};
 use protocol::launcher::{Program, ToolOutcome};
+use protocol::rebuild::{RebuildStage, is_rebuild};
 use scylla_cql::deserialize::row::DeserializeRow;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -125,6 +128,7 @@ impl JobDriver for Cassandra {
                 JobKind::Repair => repair::plan(server, &job.lost).await,
                 JobKind::FullRepair => full_repair::plan(server, job, &self.repair_timeouts).await,
                 JobKind::UpgradeSstables => sstables::plan(server).await,
+                JobKind::Unknown if is_rebuild(&job.id) => rebuild::plan(self, job),
                 JobKind::Unknown => Err(unsupported(job)),
             }
         })
@@ -138,6 +142,8 @@ impl JobDriver for Cassandra {
                 JobKind::UpgradeSstables => server.runs_task("upgrade sstables").await,
                 JobKind::FullRepair => repair::is_running(server, job.repair.segment_timeout).await,
                 JobKind::Repair => repair::is_running(server, repair::PIECE_TIMEOUT).await,
+                // A piece waits for an earlier stream itself, and takes over its result.
+                JobKind::Unknown if is_rebuild(&job.id) => Ok(false),
                 JobKind::Unknown => Err(unsupported(job)),
             }
         })
@@ -151,6 +157,7 @@ impl JobDriver for Cassandra {
                 JobKind::Repair => repair::run(server, piece).await,
                 JobKind::FullRepair => full_repair::run(server, job, piece, &self.repair_timeouts).await,
                 JobKind::UpgradeSstables => sstables::run(server, piece).await,
+                JobKind::Unknown if is_rebuild(&job.id) => rebuild::run(self, job, piece, context).await,
                 JobKind::Unknown => Err(unsupported(job)),
             }
         })
@@ -165,10 +172,22 @@ impl JobDriver for Cassandra {
                 JobKind::FullRepair => return full_repair::terminate(server).await,
                 // nodetool cannot stop a repair that has reached its streaming phase.
                 JobKind::Repair => "VALIDATION",
+                JobKind::Unknown if is_rebuild(&job.id) => {
+                    self.rebuilds.cancel();
+                    return Ok(());
+                }
                 JobKind::Unknown => return Err(unsupported(job)),
             };
             server.nodetool(&words(["stop", compaction_type]), QUERY_TIMEOUT).await.map(drop)
         })
+    }
+
+    fn rebuild_stage(&self) -> Option<RebuildStage> {
+        self.rebuilds.stage()
+    }
+
+    fn note_rebuild_stage(&self, stage: RebuildStage) {
+        self.rebuilds.raise(stage);
     }
 }
 

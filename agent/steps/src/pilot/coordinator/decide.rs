@@ -54,6 +54,7 @@ impl Pilot {
         if let Some(facts) = &world.record {
             self.ask_outside(now, fence::questions(&world, &facts.record));
             self.remember_membership(&facts.record);
+            self.admin.recorded_rebuild = self.admin.recorded_rebuild.max(facts.record.jobs.rebuild().stage);
         }
         match plan {
             Err(outranked) => {

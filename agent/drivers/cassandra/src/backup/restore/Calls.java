@@ -21,7 +21,7 @@ import javax.management.remote.JMXServiceURL;
 /**
  * Makes many JMX calls on the local Cassandra from one JVM. `nodetool` makes one, and cannot stream SSTables.
  *
- * Arguments: the JMX port, then the calls that jmx.rs and job/ranges.rs describe. It stops at the first failure.
+ * Arguments: the JMX port, then the calls that jmx.rs and the folder job describe. It stops at the first failure.
  * The pilot embeds the class file. To rebuild it: javac --release 8 -g:none Calls.java
  */
 public final class Calls {
@@ -59,6 +59,12 @@ public final class Calls {
                 } else if (args[at].equals("repair-ranges")) {
                     repairRanges(args[at + 1], args[at + 2], args[at + 3], args[at + 4], args[at + 5]);
                     at += 6;
+                } else if (args[at].equals("rebuild")) {
+                    rebuild(args[at + 1], args[at + 2], null);
+                    at += 3;
+                } else if (args[at].equals("rebuild-slice")) {
+                    rebuildSlice(args[at + 1], args[at + 2], Long.parseLong(args[at + 3]), Long.parseLong(args[at + 4]));
+                    at += 5;
                 } else {
                     fail(1, "unknown call " + args[at]);
                 }
@@ -189,6 +195,50 @@ public final class Calls {
                     problem = event.getMessage();
                 }
             }
+        }
+    }
+
+    /** Returns when the stream has ended. Without ranges, it streams all that this node replicates. */
+    private static void rebuild(String source, String keyspace, String ranges) throws Exception {
+        String text = "java.lang.String";
+        Object[] values = {source, keyspace, ranges, null};
+        server.invoke(new ObjectName(STORAGE), "rebuild", values, new String[] {text, text, text, text});
+    }
+
+    /** Rebuilds this node's ranges within the Murmur3 tokens (low, high]. Cassandra refuses a range that spans two of its own. */
+    private static void rebuildSlice(String source, String keyspace, long low, long high) throws Exception {
+        ObjectName storage = new ObjectName(STORAGE);
+        Map<?, ?> endpoints = (Map<?, ?>) server.getAttribute(storage, "HostIdToEndpointWithPort");
+        Object own = endpoints.get(server.getAttribute(storage, "LocalHostId"));
+        Object[] values = {keyspace};
+        Object ring = server.invoke(storage, "getRangeToEndpointWithPortMap", values, new String[] {"java.lang.String"});
+        StringBuilder ranges = new StringBuilder();
+        boolean isReplica = false;
+        for (Map.Entry<?, ?> range : ((Map<?, ?>) ring).entrySet()) {
+            if (!((List<?>) range.getValue()).contains(own)) {
+                continue;
+            }
+            isReplica = true;
+            long start = Long.parseLong((String) ((List<?>) range.getKey()).get(0));
+            long end = Long.parseLong((String) ((List<?>) range.getKey()).get(1));
+            if (start < end) {
+                appendRange(ranges, Math.max(start, low), Math.min(end, high));
+            } else {
+                appendRange(ranges, Math.max(start, low), high);
+                appendRange(ranges, low, Math.min(end, high));
+            }
+        }
+        if (!isReplica) {
+            throw new IllegalStateException(own + " owns no range of keyspace " + keyspace);
+        }
+        if (ranges.length() > 0) {
+            rebuild(source, keyspace, ranges.toString());
+        }
+    }
+
+    private static void appendRange(StringBuilder ranges, long start, long end) {
+        if (start < end) {
+            ranges.append(ranges.length() > 0 ? ",(" : "(").append(start).append(',').append(end).append(']');
         }
     }
 

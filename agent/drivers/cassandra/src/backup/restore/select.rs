@@ -2,7 +2,7 @@
 
 use super::staging;
 use crate::backup::{cql, schema};
-use driver_core::backup::format::{Schema, SchemaObject};
+use driver_core::backup::format::Schema;
 use driver_core::backup::name_matches;
 use protocol::datacenter::is_lock_keyspace;
 use protocol::restore::Selection;
