@@ -5,7 +5,8 @@ use agent::backup::download::Reader;
 use agent::backup::format::{CHUNK_SIZE, Manifest, Member};
 use agent::backup::upload::Target;
 use agent::backup::{Backup, Meter, Repository, Result, StorageArgs};
-use protocol::backup::Summary;
+use protocol::backup::{Action, Assignment, Step, Summary, Work};
+use protocol::id::{ClusterId, OperationId};
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -108,6 +109,29 @@ async fn empty_large_and_index_files_come_back_exactly() {
     site.back_up("1").await;
     assert!(site.export("1").await.unwrap() == contents(&site.path("data")));
     assert_eq!(site.back_up("2").await.added_bytes, 0);
+}
+
+#[tokio::test]
+async fn cluster_finds_its_own_backup_if_another_datacenter_has_one_of_that_name() {
+    let site = Site::new();
+    site.back_up("1").await;
+    site.upload("orders/2", "1", "other-host").await;
+    let repository = site.open();
+    repository.commit("orders/2", "shop", "1", 1, 1).await.unwrap();
+    let task = |cluster: &str| Assignment {
+        id: OperationId::new("verify-1"),
+        cluster: ClusterId::new(cluster),
+        work: Work { action: Action::Verify, backup: "1".to_owned(), ..Work::default() },
+        step: Step::Verify,
+        started: 0,
+        member: None,
+        members: 1,
+        paused: false,
+    };
+    for cluster in ["1", "2"] {
+        assert_eq!(repository.find_for("orders", &task(cluster)).await.unwrap().cluster_id(), cluster);
+    }
+    refused(repository.find_for("orders", &task("3")).await, "ambiguous");
 }
 
 #[tokio::test]

@@ -106,7 +106,8 @@ impl Repository {
         })
     }
 
-    /// The backup that a task of the cluster with this name is about. A name may be that of an earlier cluster's backup.
+    /// The backup that a task of the cluster with this name is about. A name may be that of an earlier cluster's backup,
+    /// unless this cluster has one of that name: two datacenters with the same schedule name their backups alike.
     ///
     /// # Errors
     /// As [`Self::find`], if its key is not configured, or if the log archive does not lead to the task's target time.
@@ -114,9 +115,13 @@ impl Repository {
         let work = &task.work;
         let source = Source::of(work);
         let cluster = source.cluster.unwrap_or(own_cluster);
+        let own_home = format!("{own_cluster}/{}", task.cluster);
+        let is_own = source.cluster.is_none()
+            && source.id.is_none()
+            && (work.backup == LATEST || self.read_marker(&own_home, &work.backup).await?.is_some());
         let homes = match source.id {
             Some(id) => vec![format!("{cluster}/{id}")],
-            None if source.cluster.is_none() && work.backup == LATEST => vec![format!("{cluster}/{}", task.cluster)],
+            None if is_own => vec![own_home],
             None => self.homes(cluster).await?,
         };
         let backup = self.find(&homes, &work.backup).await?;
