@@ -6,7 +6,7 @@
 
 use super::ranges::{REPAIR_RANGES, RangeRepair, share};
 use super::repair::{TokenRange, describe_ring};
-use super::segments::Segment;
+use super::segments::{Segment, Tokens, merge};
 use super::{DISK_USAGE, QUERY_TIMEOUT, Server, needs_repair, output, words};
 use crate::tools;
 use protocol::id::OperationId;
@@ -109,7 +109,13 @@ pub(super) async fn run(server: Server<'_>, job: &Job, piece: &Piece, timeouts: 
     // Each table adds a fixed time that smaller segments do not save.
     let within = job.repair.segment_timeout.saturating_mul(1 + timeouts.of(job, keyspace));
     let program = if piece.arguments.first().is_some_and(|first| first == REPAIR_RANGES) {
-        server.java(piece.arguments.clone())?
+        let topology = server.topology().await?;
+        let mut call = piece.arguments.clone();
+        if let Some(ranges) = call.last_mut() {
+            let parts = Tokens::of(&topology).and_then(|tokens| tokens.cut_merged(ranges.as_str()));
+            *ranges = parts.map_err(|error| error.to_string())?;
+        }
+        server.java(call)?
     } else {
         tools::nodetool(server.settings, &piece.arguments.iter().map(String::as_str).collect::<Vec<_>>())
     };
@@ -169,7 +175,7 @@ impl Target<'_> {
         Piece {
             key: format!("{keyspace}/!{key}"),
             description: format!("keyspace {keyspace}, {} ranges in ({start}, {end}], all datacenters", ranges.len()),
-            arguments: RangeRepair { keyspace, tables, hosts: "", paxos: true }.call(ranges),
+            arguments: RangeRepair { keyspace, tables, hosts: "", paxos: true }.call(&merge(ranges)),
         }
     }
 

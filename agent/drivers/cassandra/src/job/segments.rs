@@ -109,6 +109,18 @@ impl<'a> Tokens<'a> {
         Ok(parts.into_iter().map(|span| self.text(span)).collect())
     }
 
+    /// The reverse of [`merge`], for the tokens that the ring has now.
+    pub(super) fn cut_merged(&self, merged: &str) -> Result<String, DivisionError> {
+        let all = self.positions(self.topology.nodes.iter())?;
+        let mut parts = Vec::new();
+        for range in merged.split(',') {
+            let (start, end) = range.split_once(':').ok_or_else(|| DivisionError::Token(range.to_owned()))?;
+            let spans = cut((self.position(start)?, self.position(end)?), &all);
+            parts.extend(spans.into_iter().map(|span| self.text(span)));
+        }
+        Ok(parts.join(","))
+    }
+
     /// This member's share, divided so that all data on it would make `wanted` segments. `ranges` have their local replicas.
     ///
     /// Segments are in the order of their tokens, and none wraps. So whatever the division, those with a greater key than a
@@ -154,6 +166,18 @@ impl<'a> Tokens<'a> {
             ranges: spans.iter().map(|span| self.text(*span)).collect(),
         })
     }
+}
+
+/// Joins a segment's adjacent ranges, so that a plan does not hold every foreign token for every keyspace.
+pub(super) fn merge(ranges: &[String]) -> Vec<String> {
+    let mut merged: Vec<(&str, &str)> = Vec::new();
+    for (start, end) in ranges.iter().filter_map(|range| range.split_once(':')) {
+        match merged.last_mut() {
+            Some(last) if last.1 == start => last.1 = end,
+            Some(_) | None => merged.push((start, end)),
+        }
+    }
+    merged.iter().map(|(start, end)| format!("{start}:{end}")).collect()
 }
 
 /// Cuts a span, which may wrap around the ring, at these positions.
@@ -266,5 +290,17 @@ mod tests {
         assert_eq!(tokens.cut_at_all_tokens("100", "0").unwrap(), ["100:500", "500:-50", "-50:0"]);
         let parts = tokens.cut_at_local_tokens(&[TokenRange::example(0, 0, &[1])]).unwrap();
         assert_eq!(parts, [TokenRange::example(0, 100, &[1]), TokenRange::example(100, 0, &[1])]);
+    }
+
+    #[test]
+    fn merged_ranges_are_cut_at_the_tokens_of_the_time_of_the_repair() {
+        let mut topology = topology();
+        topology.own = IpAddr::from([10, 0, 0, 2]);
+        let segment = share(&topology, &ranges(), 0, 0).remove(0);
+        let merged = merge(&segment.ranges).join(",");
+        assert_eq!(merged, format!("{}:0,100:{}", i64::MIN, i64::MAX));
+        assert_eq!(Tokens::of(&topology).unwrap().cut_merged(&merged).unwrap(), segment.ranges.join(","));
+        topology.nodes[2].2.push("45".to_owned());
+        assert_eq!(Tokens::of(&topology).unwrap().cut_merged("30:60").unwrap(), "30:45,45:60");
     }
 }
