@@ -1,6 +1,6 @@
 //! What a backup holds of a ring with several datacenters, and how its replication fits the ring that it is restored into.
 
-use super::{cql, schema};
+use super::{cql, restore, schema};
 use crate::job::topology::{Topology, has_replicas_in, is_per_datacenter};
 use crate::roles::literal;
 use driver_core::backup::format::Schema;
@@ -26,25 +26,40 @@ pub(super) fn listing(text: &str, names: &[&String]) -> Option<String> {
     }
 }
 
-/// Reduces the live schema to what this datacenter can back up, and returns the warnings.
-pub(super) fn for_backup(live: &mut Schema, topology: &Topology) -> Vec<String> {
+/// Reduces the live schema to what this datacenter can back up, and returns the warnings. `unbuilt` are the keyspaces that
+/// this member has yet to rebuild.
+pub(super) fn for_backup(live: &mut Schema, topology: &Topology, unbuilt: &BTreeSet<String>) -> Vec<String> {
     if !topology.has_others() {
         return Vec::new();
     }
     let elsewhere = remove_keyspaces(live, |replication| topology.is_elsewhere(replication));
+    let closed = remove_closed_tables(live);
     let mut partial = Vec::new();
     for (name, replication) in &mut live.replication {
         if !is_per_datacenter(replication) {
-            replication.insert(PARTIAL.to_owned(), "true".to_owned());
+            mark_partial(replication);
             partial.push(name);
+        } else if unbuilt.contains(name) {
+            mark_partial(replication);
         }
     }
     let lacks = format!("it lacks the keyspaces that have no replicas in datacenter {}", topology.datacenter);
     let warnings = [
+        listing("it lacks rows of the keyspaces that await a rebuild", &unbuilt.iter().collect::<Vec<_>>()),
+        listing("it lacks the tables whose restore has not finished", &closed.iter().collect::<Vec<_>>()),
         listing(&lacks, &elsewhere.iter().collect::<Vec<_>>()),
         listing("it may lack rows of the keyspaces that do not use NetworkTopologyStrategy", &partial),
     ];
     warnings.into_iter().flatten().collect()
+}
+
+/// Removes the tables that a restore in any datacenter is still filling, and returns their names. They have no views yet.
+fn remove_closed_tables(live: &mut Schema) -> Vec<String> {
+    let closed = live.tables.iter().filter(|(_, table)| restore::is_closed(table));
+    let closed: Vec<String> = closed.map(|(name, _)| name.clone()).collect();
+    live.tables.retain(|name, _| !closed.contains(name));
+    live.objects.retain(|object| object.table.as_ref().is_none_or(|table| !closed.contains(table)));
+    closed
 }
 
 /// Removes the keyspaces that had replicas in other datacenters only, and returns their names. An earlier release saved their
@@ -68,6 +83,24 @@ fn remove_keyspaces(schema: &mut Schema, is_removed: impl Fn(&Replication) -> bo
     schema.tables.retain(|name, _| is_kept(schema::split(name).0));
     schema.objects.retain(|object| is_kept(&object.keyspace));
     removed
+}
+
+fn mark_partial(replication: &mut Replication) {
+    replication.insert(PARTIAL.to_owned(), "true".to_owned());
+}
+
+/// Whether a keyspace of this backup has replicas in several datacenters, so that a member may not have rebuilt it.
+pub(super) fn spans_datacenters(saved: &Schema) -> bool {
+    saved.replication.values().any(|replication| is_per_datacenter(replication) && replication.len() > 2)
+}
+
+/// Marks the keyspaces that another member of the same backup has marked as partial.
+pub(super) fn add_marks(saved: &mut Schema, other: &Schema) {
+    for (name, replication) in &mut saved.replication {
+        if other.replication.get(name).is_some_and(is_partial) {
+            mark_partial(replication);
+        }
+    }
 }
 
 /// Whether the backup may lack rows of a keyspace with this saved replication.
@@ -176,7 +209,7 @@ mod tests {
     fn keyspace_without_local_replicas_is_neither_saved_nor_restored() {
         let mut live = per_datacenter("old=3");
         assert_eq!(
-            for_backup(&mut live, &shared()),
+            for_backup(&mut live, &shared(), &BTreeSet::new()),
             ["it lacks the keyspaces that have no replicas in datacenter new: k"]
         );
         assert_eq!(live, Schema::default());
@@ -188,10 +221,36 @@ mod tests {
     fn simple_strategy_is_marked_partial_only_beside_another_datacenter() {
         let simple = keyspace("SimpleStrategy", "replication_factor=3");
         let mut saved = simple.clone();
-        assert!(for_backup(&mut saved, &Topology::example(&[(1, "new", &[0])])).is_empty());
+        assert!(for_backup(&mut saved, &Topology::example(&[(1, "new", &[0])]), &BTreeSet::new()).is_empty());
         assert_eq!(saved, simple);
-        assert_eq!(for_backup(&mut saved, &shared()).len(), 1);
+        assert_eq!(for_backup(&mut saved, &shared(), &BTreeSet::new()).len(), 1);
         assert!(is_partial(&saved.replication["k"]));
         assert_eq!(in_ring(saved, "new", "new", &BTreeSet::new()).replication, simple.replication);
+    }
+
+    #[test]
+    fn keyspace_that_one_member_has_not_rebuilt_is_partial_and_gets_its_replication_back() {
+        let whole = per_datacenter("old=3 new=3");
+        let mut unbuilt = whole.clone();
+        let warnings = for_backup(&mut unbuilt, &shared(), &BTreeSet::from(["k".to_owned()]));
+        assert_eq!(warnings, ["it lacks rows of the keyspaces that await a rebuild: k"]);
+        let mut catalog = whole.clone();
+        assert!(spans_datacenters(&catalog) && !spans_datacenters(&per_datacenter("new=3")));
+        add_marks(&mut catalog, &unbuilt);
+        assert!(is_partial(&catalog.replication["k"]));
+        assert_eq!(in_ring(catalog, "new", "new", &BTreeSet::from(["old".to_owned()])).replication, whole.replication);
+    }
+
+    #[test]
+    fn table_that_a_restore_still_fills_is_left_out() {
+        let open = per_datacenter("old=3 new=3");
+        let mut live = open.clone();
+        let key = vec!["pilotmesh_restoring partition_key 0 none int".to_owned()];
+        live.tables.insert("k.closed".to_owned(), Table { key, ..Table::default() });
+        let table = Some("k.closed".to_owned());
+        live.objects.push(SchemaObject { kind: "table".into(), table, ..open.objects[0].clone() });
+        let warnings = for_backup(&mut live, &shared(), &BTreeSet::new());
+        assert_eq!(warnings, ["it lacks the tables whose restore has not finished: k.closed"]);
+        assert_eq!(live, open);
     }
 }

@@ -148,13 +148,14 @@ pub(super) async fn await_agreement(task: &Task<'_>, session: &mut Session) -> R
         let peers: Vec<(Option<String>, Option<String>)> = session.rows(PEERS).await?;
         let mut others = task.run.ring.iter().filter(|host| **host != task.run.host);
         // Another datacenter must not miss a step of a restore's schema changes either.
-        lagging = session.foreign_gossip().await?.into_iter().find(|(_, schema)| *schema != own);
+        lagging =
+            session.foreign_gossip().await?.into_iter().find(|node| node.schema != own).map(|node| node.datacenter);
         if others.all(|host| peers.contains(&(Some(host.to_string()), own.clone()))) && lagging.is_none() {
             return Ok(());
         }
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
-    if let Some((datacenter, _)) = lagging {
+    if let Some(datacenter) = lagging {
         return Err(Failure::transient(format!(
             "a node of datacenter {datacenter} is down or has another schema: check `nodetool describecluster`"
         )));

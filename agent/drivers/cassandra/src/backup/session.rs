@@ -27,6 +27,14 @@ pub(super) struct Server<'a> {
 
 pub(super) struct Session(Connection);
 
+/// What a node of another datacenter gossips.
+pub(super) struct ForeignNode {
+    pub(super) datacenter: String,
+    pub(super) schema: Option<String>,
+    /// Such as `NORMAL,TOKEN`.
+    pub(super) status: String,
+}
+
 impl Server<'_> {
     /// Logs in as the pilots' role.
     pub(super) async fn session(self) -> Result<Session> {
@@ -132,8 +140,8 @@ impl Session {
         limited(Topology::read(&mut self.0)).await
     }
 
-    /// The datacenter and schema version of each node of another datacenter that gossip knows, unless it has left.
-    pub(super) async fn foreign_gossip(&mut self) -> Result<Vec<(String, Option<String>)>> {
+    /// Each node of another datacenter that gossip knows, unless it has left.
+    pub(super) async fn foreign_gossip(&mut self) -> Result<Vec<ForeignNode>> {
         const GOSSIP: &str = "SELECT dc, \"schema\", status_with_port, status FROM system_views.gossip_info";
         type Row = (Option<String>, Option<String>, Option<String>, Option<String>);
         let own = limited(crate::cql::data_center(&mut self.0)).await?;
@@ -144,7 +152,7 @@ impl Session {
             if let Some(datacenter) = datacenter.filter(|name| *name != own)
                 && !has_left
             {
-                nodes.push((datacenter, schema));
+                nodes.push(ForeignNode { datacenter, schema, status });
             }
         }
         Ok(nodes)
@@ -153,7 +161,7 @@ impl Session {
     /// The other datacenters, listed or not, and also one whose first node is still joining.
     pub(super) async fn other_datacenters(&mut self) -> Result<BTreeSet<String>> {
         let mut others = self.topology().await?.others();
-        others.extend(self.foreign_gossip().await?.into_iter().map(|(datacenter, _)| datacenter));
+        others.extend(self.foreign_gossip().await?.into_iter().map(|node| node.datacenter));
         Ok(others)
     }
 

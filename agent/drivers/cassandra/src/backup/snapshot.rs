@@ -1,6 +1,8 @@
 //! Takes, uploads and clears this member's snapshot.
 
 use super::{Task, datacenters, roles, schema};
+use crate::job::noted_unbuilt;
+use crate::rows::Keyspace;
 use crate::settings::Settings;
 use driver_core::backup::format::Manifest;
 use driver_core::backup::upload::Target;
@@ -25,7 +27,12 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Vec<String>> {
     let mut session = server.session().await?;
     let member = session.member(&task.settings.pod).await?;
     let mut schema = schema::read(&mut session).await?;
-    let mut warnings = datacenters::for_backup(&mut schema, &session.topology().await?);
+    let mut keyspaces = Vec::new();
+    for (name, replication) in &schema.replication {
+        keyspaces.push(Keyspace { name: name.clone(), replication: replication.clone() });
+    }
+    let unbuilt = noted_unbuilt(&server.settings.volume, &keyspaces, &member.datacenter);
+    let mut warnings = datacenters::for_backup(&mut schema, &session.topology().await?, &unbuilt);
     // The `nodetool` of an agent that was killed may still be running, so each attempt has a tag of its own.
     let tag = format!("{TAG}{}-{:04x}", task.run.task.work.backup, rand::random::<u16>());
     if !schema.tables.is_empty() {

@@ -12,7 +12,7 @@ mod sstables;
 pub(crate) mod topology;
 
 pub(super) use full_repair::Timeouts;
-pub(super) use rebuild::Rebuilds;
+pub(super) use rebuild::{Rebuilds, noted_unbuilt};
 
 use super::settings::Settings;
 use super::wire::{Connection, CqlError};

@@ -10,7 +10,7 @@ use driver_core::backup::format::{SchemaObject, Table};
 
 const COLUMN: &str = "pilotmesh_restoring";
 
-pub(super) fn is_closed(table: &Table) -> bool {
+pub(in crate::backup) fn is_closed(table: &Table) -> bool {
     table.key.iter().any(|column| column.starts_with(&format!("{COLUMN} partition_key ")))
 }
 

@@ -22,6 +22,7 @@ mod staging;
 mod switch;
 mod unstaged;
 
+pub(super) use gate::is_closed;
 pub(super) use staging::is_staging;
 
 use super::session::Server;

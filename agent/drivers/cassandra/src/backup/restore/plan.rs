@@ -130,7 +130,15 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
     let selection = Selection::of(work);
     let Manifest { member, mut schema, roles, .. } = repository.catalog(&backup).await?;
     datacenters::remove_unsaved(&mut schema, &member.datacenter);
+    if datacenters::spans_datacenters(&schema) {
+        for host in backup.marker.members.keys() {
+            datacenters::add_marks(&mut schema, &repository.manifest(&backup, host).await?.schema);
+        }
+    }
     let schema = select::select(schema, &selection).map_err(Failure::permanent)?;
+    let partial = schema.replication.iter().filter(|(_, replication)| datacenters::is_partial(replication));
+    let partial: Vec<&String> = partial.map(|(name, _)| name).collect();
+    let warning = datacenters::listing("warning: rows that only other datacenters had are missing in", &partial);
     // How the saved members shared the rows, under this datacenter's name.
     let mut saved_replication = schema.replication.clone();
     for replication in saved_replication.values_mut() {
@@ -169,9 +177,6 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
     super::grants::check(&plan, &live_roles)?;
     plan.bytes = measure(task, &plan, &repository, &backup, &saved_replication).await?;
     task.workspace.save(SAVED, &plan)?;
-    let partial = saved_replication.iter().filter(|(_, replication)| datacenters::is_partial(replication));
-    let partial: Vec<&String> = partial.map(|(name, _)| name).collect();
-    let warning = datacenters::listing("warning: rows that only other datacenters had are missing in", &partial);
     Ok(warning.into_iter().chain(notes::of(&plan, &live, &surviving, &live_roles, task.run.task.started)).collect())
 }
 
@@ -198,6 +203,7 @@ fn place(
     let saved =
         backup.marker.members.values().map(|summary| (summary.member.rack.as_str(), &summary.member.tokens[..]));
     let live = plan.ring.iter().map(|(_, rack, tokens)| (rack.as_deref().unwrap_or_default(), tokens.as_slice()));
+    let scope = if plan.others.is_empty() { "" } else { datacenter };
     let mut keyspaces = BTreeMap::new();
     for (number, (name, restored)) in plan.schema.replication.iter().enumerate() {
         let replication = surviving.replication.get(name).unwrap_or(restored);
@@ -210,7 +216,7 @@ fn place(
         shared_ring::check_keyspace(name, replication, datacenter, &plan.others).map_err(Failure::permanent)?;
         let host = counterpart(&before, &after, task.rank()?).and_then(|index| backup.marker.members.keys().nth(index));
         let keyspace = Keyspace {
-            staging: staging::name(&task.run.task.id, number),
+            staging: staging::name(&task.run.task.id, scope, number),
             replication: replication.clone(),
             local_replication: Some(local.clone()),
             replicas: after.replicas().unwrap_or(1) as u64,

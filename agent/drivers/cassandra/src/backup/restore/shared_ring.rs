@@ -4,11 +4,11 @@
 use super::fetch::{REPAIR_BYTES, REPAIR_TABLES, Sealed};
 use super::plan::RestorePlan;
 use crate::backup::datacenters::Replication;
-use crate::backup::session::{Session, TOOL_TIMEOUT};
+use crate::backup::session::{ForeignNode, Session, TOOL_TIMEOUT};
 use crate::backup::{Task, schema};
 use crate::job::Server;
 use crate::job::ranges::{self, RangeRepair};
-use crate::job::topology::{has_replicas_in, is_per_datacenter};
+use crate::job::topology::{Topology, has_replicas_in, is_per_datacenter};
 use driver_core::backup::Result;
 use protocol::backup::Failure;
 use std::collections::BTreeSet;
@@ -94,13 +94,37 @@ pub(super) async fn spread(task: &Task<'_>, sealed: &Sealed) -> Result<()> {
             let repair = RangeRepair { keyspace, tables: &tables, hosts: &hosts, paxos: false };
             for segment in ranges::share(&topology, &ring, bytes.div_ceil(REPAIR_BYTES), 0).map_err(failed)? {
                 let receipt = format!("spread-{keyspace}-{number}-{}-{}", segment.start, segment.end);
-                let work =
-                    async { server.call(repair.call(&segment.ranges), TOOL_TIMEOUT).await.map(drop).map_err(failed) };
+                let work = async {
+                    check_steady(task, &topology).await?;
+                    server.call(repair.call(&segment.ranges), TOOL_TIMEOUT).await.map_err(failed)?;
+                    check_steady(task, &topology).await
+                };
                 task.workspace.once(&receipt, work).await?;
             }
         }
     }
     Ok(())
+}
+
+/// A repair leaves out a node that is about to become a replica, and that node may have streamed before the rows arrived.
+async fn check_steady(task: &Task<'_>, planned: &Topology) -> Result<()> {
+    let mut session = task.server.session().await?;
+    let gossip = session.foreign_gossip().await?;
+    match topology_change(planned, &session.topology().await?, &gossip) {
+        Some(why) => Err(Failure::transient(format!("the copy to the other datacenters waits, because {why}"))),
+        None => Ok(()),
+    }
+}
+
+fn topology_change(planned: &Topology, now: &Topology, gossip: &[ForeignNode]) -> Option<String> {
+    const CHANGING: [&str; 4] = ["BOOT", "LEAVING", "MOVING", "removing"];
+    if let Some(node) = gossip.iter().find(|node| CHANGING.iter().any(|status| node.status.starts_with(*status))) {
+        return Some(format!("a node of datacenter {} joins, leaves or moves", node.datacenter));
+    }
+    if !planned.foreign().eq(now.foreign()) {
+        return Some("their nodes have changed".to_owned());
+    }
+    None
 }
 
 #[cfg(test)]
@@ -125,5 +149,17 @@ mod tests {
         assert_eq!(check_keyspace("k", &with("NetworkTopologyStrategy", "new"), "new", &others), Ok(()));
         let elsewhere = check_keyspace("k", &with("NetworkTopologyStrategy", "old"), "new", &others);
         assert_eq!(elsewhere, Err(Refusal::Elsewhere { keyspace: "k".to_owned(), own: "new".to_owned() }));
+    }
+
+    #[test]
+    fn copy_does_not_count_while_or_after_a_foreign_node_joins() {
+        let before = Topology::example(&[(1, "new", &[0]), (9, "old", &[5])]);
+        let after = Topology::example(&[(1, "new", &[0]), (9, "old", &[5]), (10, "old", &[7])]);
+        let gossip = |status: &str| [ForeignNode { datacenter: "old".into(), schema: None, status: status.into() }];
+        assert_eq!(topology_change(&before, &before, &gossip("NORMAL,5")), None);
+        assert!(topology_change(&before, &after, &gossip("NORMAL,7")).is_some());
+        for status in ["BOOT,7", "BOOT_REPLACE,10.0.0.9", "LEAVING,5", "MOVING,6", "removing,id"] {
+            assert!(topology_change(&before, &before, &gossip(status)).is_some(), "{status}");
+        }
     }
 }

@@ -30,8 +30,10 @@ pub(in crate::backup) fn is_staging(keyspace: &str) -> bool {
 }
 
 /// A name that no other task uses, so that a member that cleans up late drops nothing of the next.
-pub(super) fn name(task: &OperationId, number: usize) -> String {
-    let digest = ring::digest::digest(&ring::digest::SHA256, task_name(task).as_bytes());
+///
+/// Tasks of two datacenters can have the same name, so `scope` is this datacenter if the ring has others, and otherwise empty.
+pub(super) fn name(task: &OperationId, scope: &str, number: usize) -> String {
+    let digest = ring::digest::digest(&ring::digest::SHA256, format!("{scope}{}", task_name(task)).as_bytes());
     format!("{PREFIX}{}_{number}", hex::encode(&digest.as_ref()[..4]))
 }
 
@@ -246,4 +248,15 @@ fn remove_snapshots(server: Server<'_>, plan: &RestorePlan, existing: &[String])
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_tasks_of_two_datacenters_stage_apart() {
+        let task = OperationId::new("restore-20300102-020000-1");
+        assert_ne!(name(&task, "east", 0), name(&task, "west", 0));
+    }
 }

@@ -138,6 +138,15 @@ impl Cassandra {
     }
 }
 
+/// Those of these keyspaces that the member with this volume replicates and has yet to rebuild.
+pub(crate) fn noted_unbuilt(volume: &Path, keyspaces: &[Keyspace], own: &str) -> BTreeSet<String> {
+    let rebuilds = Rebuilds::load(volume);
+    let ledger = rebuilds.ledger();
+    let mut unbuilt = placements(keyspaces, own);
+    unbuilt.retain(|placement| ledger.is_unbuilt(placement));
+    unbuilt.into_iter().map(|placement| placement.keyspace).collect()
+}
+
 /// The user keyspaces that are replicated by datacenter.
 fn placements(keyspaces: &[Keyspace], own: &str) -> Vec<Placement> {
     let mut placements = Vec::new();
