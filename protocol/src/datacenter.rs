@@ -101,6 +101,8 @@ pub enum RingProblemKind {
     SystemKeyspaces,
     /// `ring.clusterName` is not the name that the cluster has.
     ClusterName,
+    /// `ring.seeds` is set, but the running cluster has no other datacenter.
+    SeedsIgnored,
     /// A problem that a newer pilot reports.
     #[serde(other)]
     Unknown,

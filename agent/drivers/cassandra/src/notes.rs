@@ -26,5 +26,9 @@ pub(super) const REMOVAL: &str = "cassandra-removal";
 /// Whether this datacenter has its data, and which keyspaces this member has yet to rebuild, as JSON.
 pub(super) const REBUILD: &str = "cassandra-rebuild";
 
+/// Exists while the ring of this data has another datacenter.
+pub(super) const SHARED_RING: &str = "cassandra-shared-ring";
+
 /// All of them.
-pub(super) const ALL: [&str; 8] = [VERSION, DATA_CENTER, RACK, ROLES, NEWER_SCHEMA, CLUSTER_NAME, REMOVAL, REBUILD];
+pub(super) const ALL: [&str; 9] =
+    [VERSION, DATA_CENTER, RACK, ROLES, NEWER_SCHEMA, CLUSTER_NAME, REMOVAL, REBUILD, SHARED_RING];

@@ -8,10 +8,25 @@ use crate::{lock, rows::Keyspace};
 use protocol::datacenter::Statement;
 
 /// The settings of `cassandra.yaml` that all nodes must share, with their defaults.
-pub(super) const SHARED: [(&str, &str); 3] = [
+pub(super) const SHARED: [(&str, &str); 6] = [
     ("partitioner", "Murmur3Partitioner"),
     ("authenticator", "AllowAllAuthenticator"),
     ("authorizer", "AllowAllAuthorizer"),
+    ("role_manager", "CassandraRoleManager"),
+    // Without these two, a role that the ring restricts could log in here from anywhere.
+    ("network_authorizer", "AllowAllNetworkAuthorizer"),
+    ("cidr_authorizer", "AllowAllCIDRAuthorizer"),
+];
+
+/// The snitches that take another node's datacenter from gossip.
+const GOSSIPING_SNITCHES: [&str; 7] = [
+    "GossipingPropertyFileSnitch",
+    "AlibabaCloudSnitch",
+    "AzureSnitch",
+    "CloudstackSnitch",
+    "Ec2MultiRegionSnitch",
+    "Ec2Snitch",
+    "GoogleCloudSnitch",
 ];
 
 /// The first member of the new datacenter.
@@ -25,10 +40,44 @@ pub(super) struct Applicant<'a> {
 
 /// Compares one of [`SHARED`]. A class may be written with or without its package.
 pub(super) fn same_class(setting: &str, ours: &str, theirs: &str) -> Result<(), String> {
-    if ours.rsplit('.').next() == theirs.rsplit('.').next() {
+    if without_package(ours) == without_package(theirs) {
         return Ok(());
     }
+    if without_package(theirs) == "AllowAllAuthorizer" {
+        return Err(format!(
+            "the ring has no authorizer, but this cluster needs {ours}: enable it on the ring first. From then on, every role \
+             that is not a superuser needs its permissions granted"
+        ));
+    }
     Err(format!("the ring's {setting} is {theirs}, but this cluster's is {ours}: configure the same one on both sides"))
+}
+
+fn without_package(class: &str) -> &str {
+    class.rsplit('.').next().unwrap_or(class)
+}
+
+/// With any other snitch, the ring would count the new, empty members as replicas of its own datacenter.
+pub(super) fn check_snitch(theirs: &str) -> Result<(), String> {
+    if GOSSIPING_SNITCHES.contains(&without_package(theirs)) {
+        return Ok(());
+    }
+    Err(format!(
+        "the ring's endpoint_snitch is {theirs}, which may take this cluster's members for its own: change ALL its nodes to \
+         GossipingPropertyFileSnitch first, keeping their datacenter and rack names"
+    ))
+}
+
+/// `CASSANDRA_4`, the default, has an older messaging version than the other modes. Neither schema nor SSTables cross that line.
+pub(super) fn check_storage_mode(ours: Option<&str>, theirs: Option<&str>) -> Result<(), String> {
+    const OLD: &str = "CASSANDRA_4";
+    let (ours, theirs) = (ours.unwrap_or(OLD), theirs.unwrap_or(OLD));
+    if ours.eq_ignore_ascii_case(OLD) == theirs.eq_ignore_ascii_case(OLD) {
+        return Ok(());
+    }
+    Err(format!(
+        "the ring's storage_compatibility_mode is {theirs}, but this cluster's is {ours}: set it to {theirs} in this cluster's \
+         settings"
+    ))
 }
 
 impl Applicant<'_> {
@@ -173,6 +222,35 @@ mod tests {
             "\nALTER KEYSPACE \"shop\" WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': '2'};";
         assert_refused(|view| view.keyspaces.push(simple("shop", 2)), statement);
         assert_refused(|view| view.keyspaces.push(keyspace("shop", &[("dc1", "2"), ("dc2", "3")])), statement);
+    }
+
+    #[test]
+    fn ring_must_learn_datacenters_from_gossip() {
+        assert_eq!(check_snitch("org.apache.cassandra.locator.GossipingPropertyFileSnitch"), Ok(()));
+        assert_eq!(check_snitch("Ec2Snitch"), Ok(()));
+        for snitch in ["SimpleSnitch", "PropertyFileSnitch", "RackInferringSnitch", "com.example.OwnSnitch"] {
+            assert!(check_snitch(snitch).unwrap_err().contains(snitch));
+        }
+    }
+
+    #[test]
+    fn storage_modes_must_share_a_messaging_version() {
+        assert_eq!(check_storage_mode(Some("CASSANDRA_4"), None), Ok(()));
+        assert_eq!(check_storage_mode(Some("NONE"), Some("UPGRADING")), Ok(()));
+        assert!(check_storage_mode(None, Some("NONE")).unwrap_err().contains("set it to NONE"));
+        assert!(check_storage_mode(Some("NONE"), None).unwrap_err().contains("set it to CASSANDRA_4"));
+    }
+
+    #[test]
+    fn restrictions_on_logins_must_also_apply_here() {
+        for (setting, theirs) in
+            [("network_authorizer", "CassandraNetworkAuthorizer"), ("cidr_authorizer", "CassandraCIDRAuthorizer")]
+        {
+            let (_, default) = SHARED.into_iter().find(|(name, _)| *name == setting).unwrap();
+            assert!(same_class(setting, default, theirs).unwrap_err().contains(theirs));
+        }
+        let refusal = same_class("authorizer", "CassandraAuthorizer", "AllowAllAuthorizer").unwrap_err();
+        assert!(refusal.contains("permissions granted"), "{refusal}");
     }
 
     #[test]

@@ -26,6 +26,7 @@ const PLAIN_WITHIN: Duration = Duration::from_secs(1);
 const RETURN_WAITS: Duration = Duration::from_secs(2);
 /// The number of seeds that the first member starts with.
 const FIRST_SEEDS: usize = 3;
+const STORAGE_MODE: &str = "storage_compatibility_mode";
 
 /// The ring as the node at the other end sees it. One reading cannot tell which nodes are up.
 async fn survey(node: &mut cql::Node) -> Result<View, CqlError> {
@@ -40,6 +41,19 @@ async fn survey(node: &mut cql::Node) -> Result<View, CqlError> {
 fn lagging(view: &View, own: &str) -> Vec<IpAddr> {
     let differing = view.nodes.iter().filter(|node| node.schema.is_some() && node.schema != view.schema);
     differing.filter(|node| !node.is_local(own)).filter_map(|node| node.address).collect()
+}
+
+/// A setting of the node at the other end. `None` if it is not set, or unknown to that version.
+async fn ring_setting(connection: &mut Connection, setting: &str) -> Result<Option<String>, String> {
+    // Cassandra 5.0 lists a class that takes parameters under the second name.
+    for key in [setting.to_owned(), format!("{setting}.class_name")] {
+        let statement = format!("SELECT value FROM system_views.settings WHERE name = '{key}'");
+        let found = rows::<(Option<String>,)>(connection, &statement).await;
+        if let Some((value,)) = found.map_err(|error| format!("cannot read the ring's {setting}: {error}"))?.pop() {
+            return Ok(value);
+        }
+    }
+    Ok(None)
 }
 
 impl Cassandra {
@@ -65,6 +79,7 @@ impl Cassandra {
             match self.survey_members(&context).await {
                 Some(view) => {
                     *locked(&self.datacenters.lagging) = lagging(&view, &view.own);
+                    name::check_joiner(&self.settings, &view.cluster_name)?;
                     wanted = view.cluster_name;
                 }
                 None if section.is_some() => {
@@ -214,6 +229,8 @@ impl Cassandra {
     }
 
     async fn check_settings(&self, connection: &mut Connection, context: &StartContext) -> Result<(), String> {
+        let snitch = ring_setting(connection, "endpoint_snitch").await?;
+        admission::check_snitch(snitch.as_deref().unwrap_or("unknown"))?;
         if self.settings.run == Run::EntryPoint {
             // The pilot does not know that configuration.
             return Ok(());
@@ -221,13 +238,12 @@ impl Cassandra {
         let file = yaml::render(&self.settings, &self.base(), context).map_err(|error| error.to_string())?;
         let ours: Map<String, Value> = serde_saphyr::from_str(&file).map_err(|error| error.to_string())?;
         for (setting, default) in SHARED {
-            let statement = format!("SELECT value FROM system_views.settings WHERE name = '{setting}'");
-            let found = rows::<(Option<String>,)>(connection, &statement).await;
-            let found = found.map_err(|error| format!("cannot read the ring's {setting}: {error}"))?.pop();
-            let theirs = found.and_then(|(value,)| value);
+            let theirs = ring_setting(connection, setting).await?;
             let ours = ours.get(setting).and_then(class_name);
             admission::same_class(setting, ours.unwrap_or(default), theirs.as_deref().unwrap_or(default))?;
         }
+        let mode = ring_setting(connection, STORAGE_MODE).await?;
+        admission::check_storage_mode(ours.get(STORAGE_MODE).and_then(Value::as_str), mode.as_deref())?;
         let port =
             rows::<(Option<i32>,)>(connection, "SELECT broadcast_port FROM system.local WHERE key = 'local'").await;
         let port = port.map_err(|error| format!("cannot read the ring's storage port: {error}"))?.pop();

@@ -85,7 +85,7 @@ impl Cassandra {
 
     fn problem(&self, view: Option<&View>, ring: &Ring) -> Option<RingProblem> {
         let noted = locked(&self.datacenters.problem).clone();
-        noted.or_else(|| name::conflict(view?, ring))
+        noted.or_else(|| name::conflict(view?, ring)).or_else(|| seeds::ignored(view?, ring))
     }
 
     /// The report for gossip. `None` without a `ring` section and other datacenters.

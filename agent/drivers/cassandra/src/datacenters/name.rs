@@ -1,7 +1,7 @@
 //! The cluster name of a start. Cassandra refuses to start on data that was written under another name.
 
 use super::{Ring, View};
-use crate::{notes, render, volume};
+use crate::{Run, Settings, notes, render, volume};
 use driver_core::VolumeError;
 use protocol::database::VolumeState;
 use protocol::datacenter::{RingProblem, RingProblemKind};
@@ -28,6 +28,21 @@ pub(super) fn for_start(volume: &Path, wanted: &str, generated: &str) -> Result<
     name.ok_or_else(|| unusable("write the cluster name into it, in double quotes".to_owned()))
 }
 
+/// Refuses a joiner whose earlier attempt wrote its data under another name than the members have.
+pub(super) fn check_joiner(settings: &Settings, of_members: &str) -> Result<(), String> {
+    if settings.run == Run::EntryPoint {
+        return Ok(());
+    }
+    let own = for_start(&settings.volume, of_members, of_members)?;
+    if own == of_members {
+        return Ok(());
+    }
+    Err(format!(
+        "cannot join `{of_members}`: this volume was initialized for the cluster `{own}`. Set ring.clusterName to `{of_members}`, \
+         and give this pod an empty volume"
+    ))
+}
+
 /// The problem, if `ring.clusterName` is not the name that the cluster has.
 pub(super) fn conflict(view: &View, ring: &Ring) -> Option<RingProblem> {
     let wanted = ring.cluster_name.as_ref().filter(|wanted| **wanted != view.cluster_name)?;
@@ -50,6 +65,9 @@ mod tests {
         std::fs::create_dir(folder.path().join("data")).unwrap();
         std::fs::write(folder.path().join("data/x.db"), "").unwrap();
         assert_eq!(start("Other"), "Bob's shop ");
+        let settings = Settings::new(Run::Image { conf: "/c".into() }, folder.path().into(), "/r".into());
+        assert_eq!(check_joiner(&settings, "Bob's shop "), Ok(()));
+        assert!(check_joiner(&settings, "Other").unwrap_err().contains("an empty volume"));
         std::fs::remove_file(folder.path().join(notes::CLUSTER_NAME)).unwrap();
         assert_eq!(start("Other"), "orders-0123");
     }

@@ -2,10 +2,11 @@
 
 use super::{Ring, View, locked};
 use crate::wire::{Access, Connection, CqlError};
-use crate::{Cassandra, Settings, access, tools};
+use crate::{Cassandra, Settings, access, notes, tools};
 use driver_core::credentials::Credentials;
 use driver_core::{Driver, StartContext, StartKind, ToolRunner};
 use futures_util::future::join_all;
+use protocol::datacenter::{RingProblem, RingProblemKind};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -91,6 +92,15 @@ pub(super) async fn connect(
     Err(format!("{remedy} [{}]", failures.join("; ")))
 }
 
+/// The problem, if a running cluster has seeds and no other datacenter.
+pub(super) fn ignored(view: &View, ring: &Ring) -> Option<RingProblem> {
+    if ring.seeds.is_empty() || view.has_others() {
+        return None;
+    }
+    let message = "ring.seeds is ignored, because this ring has no other datacenter: remove it. Only a new cluster can join a ring";
+    Some(RingProblem::new(RingProblemKind::SeedsIgnored, message))
+}
+
 /// The periodic lookup.
 #[derive(Default)]
 pub(super) struct Watch {
@@ -110,15 +120,39 @@ impl Cassandra {
         addresses
     }
 
-    /// Adds the addresses that the seeds last resolved to.
+    /// Adds the addresses that the seeds last resolved to, if this member's ring has another datacenter.
+    ///
+    /// Otherwise they belong to another ring. Gossip would merge the two if they have the same name, with their schemas and roles.
     pub(crate) fn with_foreign_seeds(&self, context: &StartContext) -> StartContext {
         let mut context = context.clone();
-        context.seeds.extend(locked(&self.datacenters.seeds).addresses.iter().copied());
+        if self.shares_ring() {
+            context.seeds.extend(locked(&self.datacenters.seeds).addresses.iter().copied());
+        }
         context
+    }
+
+    fn shares_ring(&self) -> bool {
+        notes::read(&self.settings.volume, notes::SHARED_RING).is_ok_and(|note| note.is_some())
+    }
+
+    fn note_other_datacenters(&self, view: &View) {
+        let (volume, has_others) = (&self.settings.volume, view.has_others());
+        if self.shares_ring() == has_others {
+            return;
+        }
+        let result = if has_others {
+            notes::write(volume, notes::SHARED_RING, "true").map_err(|error| error.to_string())
+        } else {
+            driver_core::notes::remove(volume, notes::SHARED_RING).map_err(|error| error.to_string())
+        };
+        if let Err(error) = result {
+            tracing::debug!(%error, "cannot record whether the ring has another datacenter");
+        }
     }
 
     /// Resolves the seeds beside the probes. If all foreign nodes are down, they may have moved, so the database gets the new seeds.
     pub(crate) async fn follow_seeds(&self, view: &View, own: IpAddr, runner: &Arc<dyn ToolRunner>) {
+        self.note_other_datacenters(view);
         let lookup = locked(&self.datacenters.seeds).lookup.take_if(|task| task.is_finished());
         if let Some(lookup) = lookup {
             let addresses = lookup.await.unwrap_or_default();
@@ -172,7 +206,26 @@ impl Cassandra {
 
 #[cfg(test)]
 mod tests {
+    use super::super::fixtures::view;
     use super::*;
+    use crate::Run;
+
+    #[tokio::test]
+    async fn seeds_never_merge_two_rings() {
+        let folder = tempfile::tempdir().unwrap();
+        let cassandra = Cassandra::new(Settings::new(Run::EntryPoint, folder.path().into(), folder.path().into()));
+        let ring = Ring { seeds: vec!["10.8.0.1".to_owned()], ..Ring::default() };
+        let context = StartContext::example(StartKind::Return, &[]);
+        cassandra.resolve_seeds(&ring, context.address).await;
+        assert!(cassandra.with_foreign_seeds(&context).seeds.is_empty());
+        let (shared, alone) = (view(&["dc2", "dc1"]), view(&["dc2"]));
+        cassandra.note_other_datacenters(&shared);
+        assert_eq!(cassandra.with_foreign_seeds(&context).seeds.len(), 1);
+        cassandra.note_other_datacenters(&alone);
+        assert!(cassandra.with_foreign_seeds(&context).seeds.is_empty());
+        assert!(ignored(&shared, &ring).is_none() && ignored(&alone, &Ring::default()).is_none());
+        assert_eq!(ignored(&alone, &ring).unwrap().kind, RingProblemKind::SeedsIgnored);
+    }
 
     #[tokio::test]
     async fn member_is_never_its_own_foreign_seed() {

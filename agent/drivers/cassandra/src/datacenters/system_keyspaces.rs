@@ -18,6 +18,7 @@ use driver_core::credentials::Credentials;
 use protocol::database::RingStatus;
 use protocol::datacenter::{RingProblem, RingProblemKind};
 use scylla_cql::Consistency;
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -110,13 +111,37 @@ fn due(view: &View, is_first: bool, copied: Option<u32>, is_settled: bool) -> Op
     Some(if is_first { Step::Raise(factor.min(wanted)) } else { Step::Copy })
 }
 
+/// The other datacenters' factors in `system_auth`.
+fn foreign_factors(view: &View) -> BTreeMap<String, u32> {
+    let auth = view.keyspaces.iter().find(|keyspace| keyspace.name == AUTH).map(Replication::of);
+    let Some(Replication::PerDatacenter(mut factors)) = auth else { return BTreeMap::new() };
+    factors.remove(&view.own);
+    factors
+}
+
+/// How many settling periods this datacenter waits before it raises its entries.
+///
+/// Of two simultaneous `ALTER`s one undoes the other, and all pilots see the ring settle at the same moment. So the datacenters that
+/// may want more replicas take turns in order of name.
+fn turn(view: &View) -> u32 {
+    let factors = foreign_factors(view);
+    let full = u32::try_from(COPIES).unwrap_or(u32::MAX);
+    let mut turn = 1;
+    for (datacenter, extent) in view.extents() {
+        let may_raise = extent.nodes >= full && factors.get(&datacenter).is_none_or(|factor| *factor < full);
+        turn += u32::from(datacenter < view.own && may_raise);
+    }
+    turn
+}
+
 /// What one probe leaves for the next.
 #[derive(Default)]
 pub(crate) struct Watch {
     task: Option<JoinHandle<Result<Step, String>>>,
     tried: Option<Instant>,
-    /// Since when all nodes of all datacenters are up and keep their tokens.
+    /// Since when all nodes of all datacenters are up and keep their tokens, and `foreign_factors` is unchanged.
     steady_since: Option<Instant>,
+    foreign_factors: BTreeMap<String, u32>,
     failures: u32,
     marked: bool,
 }
@@ -137,6 +162,12 @@ impl Cassandra {
         let is_steady = view.is_some_and(|view| {
             view.nodes.iter().all(|node| node.status == RingStatus::Normal && !node.moving && node.up == Some(true))
         });
+        if let Some(factors) = view.map(foreign_factors)
+            && factors != watch.foreign_factors
+        {
+            watch.foreign_factors = factors;
+            watch.steady_since = None;
+        }
         if is_steady {
             watch.steady_since.get_or_insert_with(Instant::now);
         } else {
@@ -213,9 +244,13 @@ impl Cassandra {
         if !has_seeds && !has_others {
             return if watch.marked { None } else { Some(Step::Mark) };
         }
-        let steady_for = watch.steady_since?.elapsed();
+        if view.schema_agreed() != Some(true) {
+            // An `ALTER` from an older schema would undo a change to another datacenter's entry.
+            return None;
+        }
+        let is_settled = watch.steady_since?.elapsed() >= settled(self.settings.timing) * turn(view);
         let is_first = view.local().next().is_some_and(|node| Some(node.identity.as_str()) == host_id);
-        due(view, is_first, copied.and_then(|text| text.parse().ok()), steady_for >= settled(self.settings.timing))
+        due(view, is_first, copied.and_then(|text| text.parse().ok()), is_settled)
     }
 }
 
@@ -298,6 +333,16 @@ mod tests {
         assert_eq!(due(&datacenter(3, "1"), true, Some(1), true), Some(Step::Raise(2)));
         assert_eq!(due(&datacenter(9, "2"), true, Some(2), true), Some(Step::Raise(3)));
         assert_eq!(due(&datacenter(9, "3"), true, Some(3), true), None);
+    }
+
+    #[test]
+    fn datacenters_raise_their_entries_in_turns() {
+        let turn_of = |own: &str, other: &str, factor: &str| {
+            let keyspaces = vec![keyspace(AUTH, &[(own, "1"), (other, factor)])];
+            turn(&View { keyspaces, ..view(&[own, own, own, other, other, other]) })
+        };
+        assert_eq!([turn_of("dc1", "dc2", "1"), turn_of("dc2", "dc1", "1")], [1, 2]);
+        assert_eq!([turn_of("dc2", "dc1", "2"), turn_of("dc2", "dc1", "3")], [2, 1]);
     }
 
     #[test]

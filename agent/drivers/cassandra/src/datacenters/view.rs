@@ -189,7 +189,7 @@ impl View {
     }
 
     /// Whether the reachable nodes of all datacenters have the schema of this one.
-    fn schema_agreed(&self) -> Option<bool> {
+    pub(super) fn schema_agreed(&self) -> Option<bool> {
         let own = self.schema.as_deref()?;
         let mut reachable = self.nodes.iter().filter(|node| node.up != Some(false));
         Some(reachable.all(|node| node.schema.as_deref().is_none_or(|schema| schema == own)))
