@@ -181,6 +181,12 @@ pub struct KeyspaceSummary {
     pub partial_sources: u32,
     /// Those that have replicas here.
     pub dependent: KeyspaceSet,
+    /// How many in `dependent` may have no copy in another datacenter.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub only_here: u32,
+    /// A digest of the replication that those in `dependent` have in other datacenters. Empty if they have none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub placement: String,
 }
 
 /// A set of keyspaces, in a fixed size.

@@ -25,6 +25,10 @@ pub struct Removal {
     pub urgent: bool,
     /// The user keyspaces that had replicas here when all members last agreed on them.
     pub dependent: KeyspaceSet,
+    /// The digest of their replication in other datacenters at that time. A repair counts only for what it compared.
+    pub placement: String,
+    /// True once one of them has lost its replicas here.
+    pub shrunk: bool,
     /// The repair of those keyspaces.
     pub repair: RemovalRepair,
     /// True if a keyspace may have lost its replicas here without that repair.
@@ -83,6 +87,9 @@ pub struct RemovalReport {
     /// On the last member, the statement that the user runs after it has left.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_statement: Option<String>,
+    /// True if its database does not run, and its data says that it has left the ring.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub left: bool,
 }
 
 /// The admin calls of a removal.

@@ -1,9 +1,10 @@
 //! What the removal of this datacenter depends on, and which member leaves next.
 
+use super::datacenters;
 use crate::plan::Rule;
 use crate::plan::condition::DATACENTER_REMOVED;
 use crate::world::{Context, Observed};
-use protocol::datacenter::{DatacenterReport, KeyspaceSet, LockRecord};
+use protocol::datacenter::{DatacenterReport, KeyspaceSummary, LockRecord};
 use protocol::id::{OperationId, PilotName};
 use protocol::record::{ClusterRecord, Condition, MemberRecord};
 use protocol::removal::{Removal, RemovalRepair, RemovalReport};
@@ -17,7 +18,7 @@ pub(crate) struct Facts<'a> {
     /// One member's view.
     pub(crate) ring: &'a DatacenterReport,
     /// The user keyspaces that have replicas here.
-    pub(crate) dependent: &'a KeyspaceSet,
+    pub(crate) summary: &'a KeyspaceSummary,
 }
 
 /// The facts, or why there are none. Every member must report: one that is down may have a keyspace that the others lack.
@@ -33,14 +34,24 @@ pub(crate) fn facts<'a>(world: &'a Observed<'_>, record: &ClusterRecord) -> Resu
         if !ring.present().any(|other| other.listed) {
             return Err(ONLY_DATACENTER.to_owned());
         }
-        if agreed.as_ref().is_some_and(|agreed| *agreed.dependent != keyspaces.dependent) {
+        if agreed.as_ref().is_some_and(|agreed| !is_same(agreed.summary, keyspaces)) {
             return Err(format!(
                 "{name} and the other members see different replication: waiting for schema agreement"
             ));
         }
-        agreed = Some(Facts { ring, dependent: &keyspaces.dependent });
+        agreed = Some(Facts { ring, summary: keyspaces });
     }
     agreed.ok_or_else(|| "the cluster has no members".to_owned())
+}
+
+fn is_same(one: &KeyspaceSummary, other: &KeyspaceSummary) -> bool {
+    one.dependent == other.dependent && one.only_here == other.only_here && one.placement == other.placement
+}
+
+/// Whether members serve, and none of them sees a node of a listed datacenter.
+pub(crate) fn is_alone(world: &Observed<'_>) -> bool {
+    let mut others = datacenters::reports(world).flat_map(DatacenterReport::present);
+    datacenters::view(world).is_some() && !others.any(|other| other.listed)
 }
 
 /// A member's part in the removal, once it has been notified.
@@ -66,7 +77,8 @@ pub(crate) fn is_finished(record: &ClusterRecord) -> bool {
 
 /// Whether keyspaces may have lost their replicas here. A backup without them would push the complete ones out of retention.
 pub(crate) fn ends_backups(record: &ClusterRecord) -> bool {
-    record.jobs.removal().is_some_and(|removal| removal.repair == RemovalRepair::Over || removal.unrepaired)
+    let Some(removal) = record.jobs.removal() else { return false };
+    removal.repair == RemovalRepair::Over || removal.unrepaired || removal.shrunk
 }
 
 /// The member that an approved removal decommissions next. The first pod of the first StatefulSet is the last.
@@ -84,7 +96,7 @@ pub(crate) fn objection(world: &Observed<'_>, record: &ClusterRecord) -> Option<
         Ok(facts) => facts,
         Err(why) => return Some((Rule::UnknownHolds, why)),
     };
-    if facts.dependent.count > 0 {
+    if facts.summary.dependent.count > 0 {
         return Some((Rule::ReplicasKeepHomes, "user data is replicated to this datacenter again".to_owned()));
     }
     if let Some(name) = unprepared(world, record) {
@@ -94,12 +106,13 @@ pub(crate) fn objection(world: &Observed<'_>, record: &ClusterRecord) -> Option<
     None
 }
 
-/// Whether the last member has left the ring. No peer remains to confirm it, so its own database has to.
+/// Whether the last member has left the ring. No peer remains to confirm it, so its own database has to, or the data of one
+/// that has exited since.
 pub(crate) fn last_member_has_left(cx: &Context<'_>, name: &PilotName, operation: &OperationId) -> bool {
     let leave = cx.world.live_report(name).and_then(|report| report.database.leave.as_ref());
-    cx.record.members.len() == 1
-        && leave.is_some_and(|(of, succeeded)| of == operation && *succeeded)
-        && is_approved(cx.record)
+    let has_succeeded = leave.is_some_and(|(of, succeeded)| of == operation && *succeeded);
+    let data_says_so = report(cx.world, name).is_some_and(|report| report.left);
+    cx.record.members.len() == 1 && (has_succeeded || data_says_so) && is_approved(cx.record)
 }
 
 /// Part of the write that retires the last member. The conditions and the lock end with the datacenter.

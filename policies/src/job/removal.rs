@@ -7,7 +7,7 @@ use crate::plan::condition::DATACENTER_REMOVAL;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use protocol::coverage::is_scheduled;
-use protocol::datacenter::KeyspaceSet;
+use protocol::datacenter::KeyspaceSummary;
 use protocol::job::JobKind;
 use protocol::maintenance::{RunRecord, RunState, Trigger};
 use protocol::record::{ClusterRecord, IntentKind};
@@ -53,8 +53,9 @@ fn apply(cx: &Context<'_>, value: &str) -> Result<Option<Removal>, String> {
             removal.datacenter.clone_from(&facts.ring.own);
             removal.request = request::digest(value);
             removal.urgent = parsed.now;
-            removal.dependent = facts.dependent.clone();
-            removal.unrepaired = facts.dependent.count == 0;
+            removal.dependent = facts.summary.dependent.clone();
+            removal.placement.clone_from(&facts.summary.placement);
+            removal.unrepaired = facts.summary.dependent.count == 0;
             Ok(Some(removal))
         }
     }
@@ -70,16 +71,26 @@ pub(crate) fn follow_repair(
     cx: &Context<'_>,
     plan: &Plan,
     recorded: &Removal,
-    dependent: &KeyspaceSet,
+    summary: &KeyspaceSummary,
 ) -> Result<Option<Plan>, Outranked> {
+    let dependent = &summary.dependent;
     let mut removal = recorded.clone();
     let mut started = None;
     let name = &recorded.datacenter;
     let fact = if *dependent != recorded.dependent {
-        note_change(&mut removal, dependent);
+        note_change(&mut removal, summary);
         let unit = cx.world.traits().terms.replicated_unit;
         format!("the number of {unit}s with replicas in datacenter {name} is now {}", dependent.count)
     } else if dependent.count == 0 {
+        return Ok(None);
+    } else if summary.placement != recorded.placement
+        || (summary.only_here > 0 && recorded.repair != RemovalRepair::Due)
+    {
+        removal.placement.clone_from(&summary.placement);
+        removal.repair = RemovalRepair::Due;
+        format!("the replicas outside datacenter {name} have changed: an earlier repair does not cover them")
+    } else if summary.only_here > 0 {
+        // A repair would finish without having copied that data anywhere.
         return Ok(None);
     } else if recorded.repair == RemovalRepair::Due && rebuild::is_awaited(cx.world, cx.record) {
         // It would stream all data to members that are about to leave, and that were never ready for clients.
@@ -129,9 +140,11 @@ fn covers_everything(run: &RunRecord) -> bool {
 }
 
 /// Members report only a count and a digest, so another set of the same size has both lost and gained a keyspace.
-fn note_change(removal: &mut Removal, dependent: &KeyspaceSet) {
-    if dependent.count <= removal.dependent.count && removal.repair != RemovalRepair::Over {
-        removal.unrepaired = true;
+fn note_change(removal: &mut Removal, summary: &KeyspaceSummary) {
+    let dependent = &summary.dependent;
+    if dependent.count <= removal.dependent.count {
+        removal.shrunk = true;
+        removal.unrepaired |= removal.repair != RemovalRepair::Over;
     }
     if dependent.count >= removal.dependent.count {
         removal.repair = RemovalRepair::Due;
@@ -139,4 +152,5 @@ fn note_change(removal: &mut Removal, dependent: &KeyspaceSet) {
         removal.round = removal.round.saturating_add(1);
     }
     removal.dependent = dependent.clone();
+    removal.placement.clone_from(&summary.placement);
 }

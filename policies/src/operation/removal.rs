@@ -13,13 +13,15 @@ use crate::world::{Context, Outranked};
 use protocol::datacenter::digest;
 use protocol::id::{OperationId, PilotName};
 use protocol::named_call::NamedCall;
-use protocol::record::{Approval, ClusterRecord};
+use protocol::record::{Approval, ClusterRecord, IntentKind};
 use protocol::removal::{Removal, RemovalCall, RemovalRepair};
 
 const RULE: Rule = Rule::LeaveByGrant;
 
 /// Where a removal stands between two operations.
 enum Stage<'a> {
+    /// Some user data may have no copy in another datacenter.
+    OnlyCopy,
     /// The repair across datacenters is unfinished.
     Repairing,
     /// A user has cancelled that repair.
@@ -47,6 +49,14 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
     if cx.record.intent.is_some() {
         return Ok(None);
     }
+    let name = &recorded.datacenter;
+    if removal::is_alone(cx.world) {
+        let message = format!(
+            "the removal of datacenter {name} cannot go on, because no other datacenter in `ring.datacenters` has nodes \
+             in the ring: list those that have, or run `pilot datacenter remove --cancel`"
+        );
+        return cx.update_condition(plan, DATACENTER_REMOVAL, Some(message), None);
+    }
     let facts = match removal::facts(cx.world, cx.record) {
         Ok(facts) => facts,
         Err(why) => {
@@ -54,12 +64,17 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>,
             return Ok(None);
         }
     };
-    if let Some(plan) = job::removal::follow_repair(cx, plan, &recorded, facts.dependent)? {
+    if let Some(plan) = job::removal::follow_repair(cx, plan, &recorded, facts.summary)? {
         return Ok(Some(plan));
     }
-    let name = &recorded.datacenter;
     let unit = cx.world.traits().terms.replicated_unit;
-    let message = match stage(cx, &recorded) {
+    let message = match stage(cx, &recorded, &facts) {
+        Stage::OnlyCopy => format!(
+            "the removal of datacenter {name} waits, because {} {unit}(s) may have no copy elsewhere: `pilot datacenter \
+             check {name}` names them. Give each one replicas in another datacenter and KEEP those here until the \
+             repair has finished, or drop it",
+            facts.summary.only_here
+        ),
         Stage::Repairing => format!(
             "datacenter {name} is being repaired against the others before its removal. Its clients must have moved \
              by now. Do not change the replication yet: `pilot job list` shows the progress"
@@ -91,8 +106,11 @@ pub(crate) fn hold_other_operations(cx: &Context<'_>, mut plan: Plan) -> Plan {
     plan
 }
 
-fn stage<'a>(cx: &Context<'a>, recorded: &Removal) -> Stage<'a> {
+fn stage<'a>(cx: &Context<'a>, recorded: &Removal, facts: &Facts<'_>) -> Stage<'a> {
     let Context { world, record, .. } = *cx;
+    if facts.summary.only_here > 0 {
+        return Stage::OnlyCopy;
+    }
     if recorded.dependent.count > 0 {
         if recorded.repair == RemovalRepair::Over {
             return Stage::Replicated;
@@ -144,7 +162,7 @@ fn await_approval(
         "NOT all data was repaired while it had replicas here, so writes that reached only this datacenter will \
          be lost"
     } else {
-        "Its data was repaired against the other datacenters"
+        "Its data was repaired against the other datacenters, except for what clients wrote here after that repair began"
     };
     let warning = record.members.keys().find_map(|member| removal::report(world, member)?.warning.as_ref());
     let warning = warning.map(|warning| format!(" {warning}.")).unwrap_or_default();
@@ -195,7 +213,12 @@ fn undo(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     if let Some(plan) = cx.update_condition(plan, DATACENTER_REMOVAL, None, None)? {
         return Ok(Some(plan));
     }
-    let mut notified = cx.world.database.admin.iter().filter(|(_, report)| report.removal.is_some());
+    // The members would raise the replication of system data, and the database would then refuse the decommission.
+    if cx.record.intent.as_ref().is_some_and(|intent| matches!(intent.kind, IntentKind::Leave { .. })) {
+        return Ok(None);
+    }
+    let reports = cx.world.database.admin.iter();
+    let mut notified = reports.filter(|(_, admin)| admin.removal.as_ref().is_some_and(|report| !report.left));
     let end = NamedCall::Removal(RemovalCall::End);
     let fact = "notifying it that the removal of its datacenter is cancelled";
     Ok(notified.find_map(|(name, _)| named_calls::command(cx, plan, name, &end, RULE, fact)))

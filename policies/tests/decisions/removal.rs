@@ -13,7 +13,7 @@ use protocol::id::OperationId;
 use protocol::maintenance::RunState;
 use protocol::named_call::NamedCall;
 use protocol::order::{OrderKind, OrderName};
-use protocol::record::{ClusterRecord, Condition};
+use protocol::record::{ClusterRecord, Condition, IntentKind};
 use protocol::removal::{REQUEST, RemovalCall, RemovalReport};
 use std::sync::Arc;
 
@@ -66,6 +66,17 @@ impl Datacenter {
         let mut summary = KeyspaceSummary::default();
         summary.dependent = KeyspaceSet::of(keyspaces.iter().copied());
         self.ring().keyspaces = Some(summary);
+    }
+
+    /// Sets how the user data is replicated in other datacenters.
+    fn places(&mut self, only_here: u32, placement: &str) {
+        let summary = self.ring().keyspaces.as_mut().expect("reported");
+        summary.only_here = only_here;
+        placement.clone_into(&mut summary.placement);
+    }
+
+    fn recorded(&self) -> &ClusterRecord {
+        &self.world.record.as_ref().expect("a cluster state").record
     }
 
     fn request(&mut self, value: &str) -> Result<(), String> {
@@ -258,4 +269,70 @@ fn last_member_is_retired_only_after_its_decommission_succeeded() {
     pilot(&mut datacenter.world, 0).database.leave.as_mut().expect("leaving").1 = false;
     assert!(datacenter.request("2 cancel").is_err_and(|why| why.contains("cannot be cancelled")));
     assert_eq!(datacenter.record().members.len(), 1);
+}
+
+#[test]
+fn last_member_in_a_new_pod_is_retired_by_what_its_data_says() {
+    for phase in [DatabasePhase::Held, DatabasePhase::CrashLooping] {
+        let mut datacenter = Datacenter::awaiting_approval(1);
+        datacenter.approve();
+        datacenter.run_until(|datacenter| datacenter.left.len() == 1);
+        let report = pilot(&mut datacenter.world, 0);
+        report.database.phase = phase;
+        report.database.leave = None;
+        report.mesh.obeyed = None;
+        let mut removal = RemovalReport::default();
+        removal.left = true;
+        datacenter.admin = AdminReport::default();
+        datacenter.admin.removal = Some(removal);
+        datacenter.settle();
+        assert!(datacenter.record().condition("DatacenterRemoved").is_some(), "{phase:?}");
+    }
+}
+
+#[test]
+fn data_without_another_copy_is_never_called_repaired() {
+    let mut datacenter = Datacenter::new(3);
+    datacenter.places(1, "");
+    datacenter.request("1").expect("accepted");
+    assert!(datacenter.condition().message.contains("may have no copy elsewhere"));
+    assert!(datacenter.record().jobs.repair.is_none());
+    datacenter.replicates(&[]);
+    datacenter.settle();
+    assert!(datacenter.condition().message.contains("NOT all data was repaired"));
+}
+
+#[test]
+fn new_replicas_elsewhere_are_repaired_too() {
+    let mut datacenter = Datacenter::new(3);
+    datacenter.request("1").expect("accepted");
+    datacenter.end_repair(RunState::Finished);
+    datacenter.places(0, "more");
+    datacenter.settle();
+    assert!(datacenter.condition().message.contains("is being repaired"));
+}
+
+#[test]
+fn approval_is_withdrawn_if_the_other_datacenter_leaves_first() {
+    let mut datacenter = Datacenter::awaiting_approval(3);
+    datacenter.approve();
+    datacenter.ring().others.clear();
+    datacenter.settle();
+    let condition = datacenter.condition();
+    assert!(datacenter.left.is_empty() && condition.approval.is_none());
+    assert!(condition.message.contains("cannot go on"), "{condition:?}");
+}
+
+#[test]
+fn members_learn_of_a_cancellation_only_after_the_granted_decommission() {
+    let mut datacenter = Datacenter::awaiting_approval(3);
+    datacenter.approve();
+    datacenter.run_until(|datacenter| {
+        let kind = datacenter.recorded().intent.as_ref().map(|intent| &intent.kind);
+        matches!(kind, Some(IntentKind::Leave { granted: true, .. }))
+    });
+    datacenter.world.set.requests.insert(REQUEST.to_owned(), "2 cancel".to_owned());
+    datacenter.run_until(|datacenter| datacenter.recorded().intent.is_none() || datacenter.admin.removal.is_none());
+    assert_eq!(datacenter.recorded().jobs.removal(), None);
+    assert!(datacenter.admin.removal.is_some());
 }

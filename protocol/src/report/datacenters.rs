@@ -82,6 +82,8 @@ mod tests {
                 unbuilt: set.clone(),
                 dependent: set,
                 partial_sources: 255,
+                only_here: 9_999,
+                placement: digest([]),
             }),
             ..DatacenterReport::default()
         }

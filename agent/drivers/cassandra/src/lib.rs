@@ -220,6 +220,9 @@ impl Cassandra {
             ProcessState::Held | ProcessState::Backoff { .. } | ProcessState::Stopped => None,
         };
         memory.turn_to(running);
+        if running.is_none() {
+            self.follow_departure();
+        }
         let address = SocketAddr::new(look.address, self.settings.ports.native);
         let (door, rows) = match running {
             // What runs in this pod may still speak plain text until it restarts, and nobody can come between.

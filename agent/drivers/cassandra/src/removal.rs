@@ -8,7 +8,7 @@ use super::datacenters::{View, system_keyspaces};
 use super::replication::{self, AUTH, Replication};
 use super::rows::Keyspace;
 use super::settings::Settings;
-use super::{Cassandra, cql, notes};
+use super::{Cassandra, cql, notes, unfinished_join};
 use driver_core::AdminError;
 use driver_core::credentials::Credentials;
 use protocol::datacenter::Statement;
@@ -113,10 +113,23 @@ impl<'a> Sight<'a> {
             if !self.others().any(|other| factors.contains_key(other)) {
                 return Some(format!("{name} has no replicas in another datacenter: add some, then repair it"));
             }
+            // Cassandra refuses every change of a replication map that has such an entry.
+            if let Some(gone) = factors.keys().find(|other| *other != self.own && self.nodes_in(other) == 0) {
+                return Some(format!(
+                    "{name} names datacenter {gone}, which has no nodes: run the statements that `pilot datacenter check \
+                     {gone}` prints"
+                ));
+            }
         }
         let roles = self.factors(AUTH)?;
         if let Some(other) = self.others().find(|other| !roles.contains_key(*other)) {
             return Some(format!("{AUTH} has no replicas in datacenter {other}: add some, then repair it"));
+        }
+        if let Some(other) = self.others().find(|other| roles.get(*other).copied() > Some(self.nodes_in(other))) {
+            return Some(format!(
+                "{AUTH} has more replicas than nodes in datacenter {other}, so the roles cannot be copied to all: lower \
+                 its factor there"
+            ));
         }
         if self.login == Login::DefaultRole && self.locks_out_default_role() {
             return Some(format!(
@@ -135,6 +148,11 @@ impl<'a> Sight<'a> {
         let counted = elsewhere().map(|(_, factor)| u64::from(*factor)).sum::<u64>() + 1;
         let present: u64 = elsewhere().map(|(name, factor)| u64::from(self.nodes_in(name).min(*factor))).sum();
         factors.contains_key(self.own) && present * 2 <= counted
+    }
+
+    /// Whether every replica of the roles here has a node. If not, a read at `ALL` fails.
+    fn can_copy_roles(&self) -> bool {
+        self.factors(AUTH).and_then(|factors| factors.get(self.own).copied()) <= Some(self.nodes_in(self.own))
     }
 
     /// Our entries that keep one member from leaving, each with its new factor. `None` drops the entry.
@@ -227,7 +245,15 @@ impl Cassandra {
         *noted = Some(report);
     }
 
-    /// The member's part in a removal, as of the last probe that the database answered.
+    /// Without a process, only the data can say that the last member has left. Cassandra refuses to start on it.
+    pub(super) fn follow_departure(&self) {
+        let note = notes::read(&self.settings.volume, notes::REMOVAL).ok().flatten();
+        let mut report = RemovalReport::default();
+        report.left = note.is_some() && unfinished_join::was_decommissioned(&self.settings);
+        *self.removal.lock().unwrap_or_else(PoisonError::into_inner) = Some(report).filter(|report| report.left);
+    }
+
+    /// The member's part in a removal, as of the last probe that the database answered, or that found no process.
     pub(super) fn removal_report(&self) -> Option<RemovalReport> {
         self.removal.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -261,6 +287,10 @@ impl Cassandra {
         let sight = Sight::new(&view, &keyspaces, self.login());
         if let Some(why) = sight.obstacle() {
             return Err(failed(CALL, why));
+        }
+        if sight.can_copy_roles() {
+            // The replicas that remain may lack some, and the repair before the removal may have been left out.
+            system_keyspaces::copy_roles(&mut connection).await.map_err(|error| failed(CALL, error))?;
         }
         for (keyspace, factor) in sight.changes() {
             let changed = system_keyspaces::set_factor(&mut connection, keyspace, &view.own, factor).await;
@@ -362,5 +392,15 @@ mod tests {
             let only_superuser = Sight { login: Login::DefaultRole, ..sight(3, &keyspaces) };
             assert_eq!(only_superuser.obstacle().is_some(), locked_out);
         }
+    }
+
+    #[test]
+    fn entries_without_their_nodes_are_an_obstacle() {
+        let gone = schema(&[("gone", 1), ("new", 3), ("old", 1)]);
+        assert!(sight(1, &gone).obstacle().is_some_and(|why| why.contains("check gone")));
+        let too_many = schema(&[("new", 4), ("old", 1)]);
+        assert!(sight(1, &too_many).obstacle().is_some_and(|why| why.contains("more replicas than nodes")));
+        let keyspaces = schema(&[("new", 3), ("old", 3)]);
+        assert_eq!([3, 2].map(|members| sight(members, &keyspaces).can_copy_roles()), [true, false]);
     }
 }

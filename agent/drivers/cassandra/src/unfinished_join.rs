@@ -81,13 +81,22 @@ fn bootstrap_is_unfinished(volume: Volume<'_>, data: &Path) -> io::Result<bool> 
 /// Whether an SSTable of `system.local` has this host ID, which proves that the volume is that node's.
 pub(super) fn holds_host_id(settings: &Settings, host_id: &str) -> bool {
     let Some(id) = hex::decode(host_id.replace('-', "")).ok().filter(|id| id.len() == 16) else { return false };
+    local_table_has(settings, &id)
+}
+
+/// Whether the node has left the ring. Cassandra flushes that state last, after it has announced it to the other nodes.
+pub(super) fn was_decommissioned(settings: &Settings) -> bool {
+    local_table_has(settings, b"DECOMMISSIONED")
+}
+
+fn local_table_has(settings: &Settings, value: &[u8]) -> bool {
     let volume = Volume::new(&settings.volume);
     let tables = entries(volume, &settings.folder("data").join("system")).unwrap_or_default();
     tables.iter().filter(|table| name(table).starts_with("local-")).any(|table| {
         let files = entries(volume, table).unwrap_or_default();
         let mut contents =
             files.iter().filter_map(|file| read_sstable(volume, table, name(file).strip_suffix("-Data.db")?));
-        contents.any(|cells| cells.windows(id.len()).any(|bytes| bytes == id.as_slice()))
+        contents.any(|cells| cells.windows(value.len()).any(|bytes| bytes == value))
     })
 }
 
@@ -231,6 +240,12 @@ mod tests {
         ] {
             Volume::with(states).assert_nothing_is_discarded();
         }
+    }
+
+    #[test]
+    fn decommission_that_was_only_announced_is_not_finished() {
+        assert!(!was_decommissioned(&Volume::with(&["COMPLETED", "NEEDS_BOOTSTRAP"]).settings));
+        assert!(was_decommissioned(&Volume::with(&["NEEDS_BOOTSTRAP", "DECOMMISSIONED"]).settings));
     }
 
     #[test]

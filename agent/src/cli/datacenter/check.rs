@@ -67,6 +67,10 @@ impl Check {
             return Ok(Self { datacenter: row.name, removable: false, problems: vec![problem], steps: Vec::new() });
         }
         let mut problems = replica_problems(&row, all, &remaining);
+        if row.nodes.total() > 0 {
+            let unreachable = others.iter().filter(|other| other.nodes.is_unreachable());
+            problems.extend(unreachable.map(|other| format!("{} would remain, but is unreachable", other.name)));
+        }
         if details.schema_agreed != Some(true) {
             problems.push("the nodes do not agree on the schema, so this check may be outdated: try again".to_owned());
         }
@@ -110,6 +114,14 @@ fn replica_problems(row: &Row, all: &[KeyspaceDetails], remaining: &[&str]) -> V
         } else {
             problems.push(format!(
                 "{} exists ONLY in this datacenter: replicate it in another and rebuild that, or drop it",
+                one.name
+            ));
+        }
+    }
+    for one in all.iter().filter(|one| one.system && one.replicas.contains_key(&row.name)) {
+        if !remaining.iter().any(|other| one.replicas.contains_key(*other)) {
+            problems.push(format!(
+                "{} exists ONLY in this datacenter: replicate it in the others, then repair it",
                 one.name
             ));
         }
@@ -161,6 +173,11 @@ fn steps(row: &Row, details: &RingDetails, all: &[KeyspaceDetails], conditions: 
             steps.push(Step::new("Move its clients to another datacenter."));
             steps.push(Step::new("Run `pilot job start repair`, and wait until it has finished."));
             steps.push(Step::with("Remove its replicas:", user));
+        } else {
+            steps.push(Step::new(
+                "This check cannot see whether a repair ran before its replicas were removed. If none did, give it its \
+                 replicas back and repair first.",
+            ));
         }
         if !system.is_empty() {
             steps.push(Step::with("If it has no pilots, run:", system));
@@ -259,5 +276,14 @@ mod tests {
         assert!(check("old", &details).render().contains("ALTER system_auth;"));
         let unknown = Check::of("dc9", &details, None).expect_err("no such datacenter");
         assert!(unknown.ends_with("its datacenters are new"), "{unknown}");
+    }
+
+    #[test]
+    fn roles_need_a_copy_in_a_reachable_datacenter() {
+        let only_there = ring(vec![keyspace("system_roles", &["old"])]);
+        assert!(check("old", &only_there).problems[0].starts_with("system_roles exists ONLY"));
+        let mut cut_off = ring(Vec::new());
+        cut_off.others[0].nodes = NodeCounts::new(0, 3);
+        assert_eq!(check("new", &cut_off).problems, ["old would remain, but is unreachable"]);
     }
 }

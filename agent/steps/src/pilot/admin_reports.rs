@@ -58,6 +58,8 @@ impl Pilot {
             if let Some(problem) = of_driver.datacenters.as_ref().and_then(|view| view.problem.clone()) {
                 report.datacenters.get_or_insert_default().problem = Some(problem);
             }
+            // So is that its data has left the ring.
+            report.removal = of_driver.removal.clone().filter(|removal| removal.left);
             return Some(report);
         }
         let mut report = of_driver.clone();

@@ -9,8 +9,11 @@ use std::net::IpAddr;
 impl AdminDriver for Cassandra {
     fn report(&self) -> Option<AdminReport> {
         let mut report = AdminReport::default();
-        report.datacenters = Some(self.datacenter_report()?);
+        report.datacenters = self.datacenter_report();
         report.removal = self.removal_report();
+        if report.datacenters.is_none() && !report.removal.as_ref().is_some_and(|removal| removal.left) {
+            return None;
+        }
         Some(report)
     }
 

@@ -68,7 +68,7 @@ pub(crate) async fn set_factor(
 }
 
 /// Brings all roles and permissions to every replica, or fails. A read at `ALL` returns only after it has repaired them.
-pub(super) async fn copy_roles(connection: &mut Connection) -> Result<(), CqlError> {
+pub(crate) async fn copy_roles(connection: &mut Connection) -> Result<(), CqlError> {
     let tables = format!("SELECT table_name FROM system_schema.tables WHERE keyspace_name = '{AUTH}'");
     let tables = rows::<(String,)>(connection, &tables).await?;
     for (table,) in tables {

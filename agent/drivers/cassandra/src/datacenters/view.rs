@@ -229,6 +229,7 @@ impl View {
         let mut keyspaces = KeyspaceSummary::default();
         keyspaces.missing = KeyspaceSet::of(self.missing(ring).iter().map(|statement| statement.keyspace.as_str()));
         keyspaces.dependent = KeyspaceSet::of(self.keyspaces.iter().filter(depends).map(|it| it.name.as_str()));
+        self.add_other_copies(&mut keyspaces, self.keyspaces.iter().filter(depends));
         let mut report = DatacenterReport::default();
         report.own.clone_from(&self.own);
         report.others = others;
@@ -237,6 +238,24 @@ impl View {
         report.schema_agreed = self.schema_agreed();
         report.keyspaces = Some(keyspaces);
         report
+    }
+
+    /// Notes where else these keyspaces have replicas. An entry of a datacenter without nodes holds no data.
+    fn add_other_copies<'a>(&self, summary: &mut KeyspaceSummary, dependent: impl Iterator<Item = &'a Keyspace>) {
+        let with_nodes: BTreeSet<&str> = self.foreign().filter_map(|node| node.datacenter.as_deref()).collect();
+        let mut entries = Vec::new();
+        for keyspace in dependent {
+            let mut factors = match Replication::of(keyspace) {
+                Replication::PerDatacenter(factors) => factors,
+                Replication::Local | Replication::Simple(_) | Replication::Unknown => BTreeMap::new(),
+            };
+            factors.remove(&self.own);
+            summary.only_here += u32::from(!factors.keys().any(|name| with_nodes.contains(name.as_str())));
+            entries.extend(factors.iter().map(|(name, factor)| format!("{} {name} {factor}", keyspace.name)));
+        }
+        if !entries.is_empty() {
+            summary.placement = digest(entries.iter().map(String::as_str));
+        }
     }
 
     /// The full view, with keyspaces and statements.
@@ -363,5 +382,17 @@ mod tests {
         assert_eq!(missing, ["old", "shop"]);
         let summary = view.report(&ring).keyspaces.unwrap();
         assert_eq!((summary.missing.count, summary.dependent.count), (2, 1));
+    }
+
+    #[test]
+    fn only_replicas_on_foreign_nodes_are_another_copy() {
+        let summary = |shop: Keyspace| {
+            let view = View { keyspaces: vec![shop], ..view(&["dc2", "dc1"]) };
+            view.report(&listing(&["dc1"])).keyspaces.unwrap()
+        };
+        let with = |other, factor| summary(keyspace("shop", &[("dc2", "1"), (other, factor)]));
+        let found = [with("dc1", "1"), with("dc1", "0"), with("misspelt", "1"), summary(simple("shop", 3))];
+        assert_eq!(found.map(|summary| summary.only_here), [0, 1, 1, 1]);
+        assert_ne!(with("dc1", "1").placement, with("dc1", "3").placement);
     }
 }
