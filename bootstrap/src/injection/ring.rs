@@ -18,8 +18,13 @@ impl Judge<'_> {
     /// The content of [`FILE`], if there are flags. Rejects them if it would not reach the pilots.
     pub(super) fn ring_settings(&mut self, facts: &Facts, options: &Options) -> Option<Map> {
         let (extras, injection) = (self.extras, self.injection);
-        let settings = injection.ring_settings(self, &facts.container, extras.ring.as_ref()?, options)?;
+        let Some(flags) = &extras.ring else {
+            self.check_stored_superuser(options);
+            return None;
+        };
+        let settings = injection.ring_settings(self, &facts.container, flags, options)?;
         let name = self.policy_name(options);
+        self.check_policy_is_own(&name, options);
         let is_printed = extras.companions == Companions::All && options.policy.is_none();
         if !is_printed && self.other("ConfigMap", &name).is_none() {
             let rule = format!("come with ConfigMap {}, in which the pilots read them", quiet(&name));
@@ -31,6 +36,40 @@ impl Judge<'_> {
             self.conflict(&keys(&[FLAGS]), "set", rule, "remove one of the two");
         }
         Some(settings)
+    }
+
+    /// An adopted cluster's pilots find the superuser through [`FILE`], which is written only with the flags.
+    fn check_stored_superuser(&mut self, options: &Options) {
+        let is_needed = options.adopt && options.settings.is_none() && self.extras.superuser.is_some();
+        let stored = self.yaml_in(&self.policy_name(options), FILE);
+        if is_needed && stored.is_some_and(|file| file.at(&["superuser"]).is_none()) {
+            let rule = format!("come with the {FLAGS} flags, or the pilots would not use it");
+            self.conflict(&keys(&["--superuser-secret"]), "new", &rule, "repeat those flags");
+        }
+    }
+
+    /// Every cluster that mounts the ConfigMap reads [`FILE`], and would take its seeds and its cluster name.
+    fn check_policy_is_own(&mut self, name: &str, options: &Options) {
+        let mounts_it = |object: &Map| {
+            let Some(spec) = object.get("spec") else { return false };
+            let volumes = spec.list_at(&["template", "spec", "volumes"]);
+            volumes.iter().any(|volume| volume.text_at(&["configMap", "name"]) == Some(name))
+        };
+        let own = self.own_name();
+        let mut sets = self.others.iter().copied().filter(|object| identity(object).0 == "StatefulSet");
+        if let Some(other) = sets.find(|object| identity(object).1 != own && mounts_it(object)) {
+            let rule = format!(
+                "not be stored in ConfigMap {}, which StatefulSet {} mounts too",
+                quiet(name),
+                quiet(identity(other).1)
+            );
+            self.conflict(&keys(&[FLAGS]), "set", &rule, "give this cluster a policy ConfigMap of its own");
+        } else if options.policy.is_some() {
+            self.notes.push(format!(
+                "the {FLAGS} flags apply to every cluster that uses ConfigMap {}: do not share it",
+                quiet(name)
+            ));
+        }
     }
 
     /// The datacenters that the flags list, or else those that an earlier injection stored.

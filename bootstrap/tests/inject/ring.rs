@@ -127,3 +127,24 @@ fn invalid_values_and_other_databases_are_refused() {
     let etcd = include_str!("../../../docs/examples/etcd-statefulset.yaml");
     assert!(run(etcd, &adopting(), &beside_dc1()).unwrap_err().contains("in one datacenter only"));
 }
+
+#[test]
+fn superuser_that_is_added_later_needs_the_flags_again() {
+    let options = Options { credentials: Some("role".to_owned()), ..adopting() };
+    let adopted = run(BEFORE, &options, &beside_dc1()).unwrap();
+    let [mut bare, mut repeated] = [without_flags(), beside_dc1()];
+    bare.superuser = Some("admin".to_owned());
+    repeated.superuser = Some("admin".to_owned());
+    assert!(run(&adopted.after, &options, &bare).unwrap_err().contains("repeat those flags"));
+    let done = run(&adopted.after, &options, &repeated).unwrap();
+    assert_eq!(stored(&run(&done.after, &options, &bare).unwrap())["superuser"], "/etc/pilot/superuser");
+}
+
+#[test]
+fn policy_that_another_cluster_mounts_is_refused() {
+    let other = "apiVersion: apps/v1\nkind: StatefulSet\nmetadata: {name: carts}\n\
+                 spec: {template: {spec: {volumes: [{name: p, configMap: {name: orders-policy}}]}}}\n";
+    let options = Options { set: Some("orders".to_owned()), ..adopting() };
+    let errors = run(&format!("{BEFORE}---\n{other}"), &options, &beside_dc1()).unwrap_err();
+    assert!(errors.contains("StatefulSet carts mounts too"), "{errors}");
+}
