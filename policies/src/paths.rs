@@ -39,7 +39,7 @@ pub mod replace {
     pub use crate::assess::approval::{
         APPROVE, electorate_with, is_isolated, isolation_warning, with_repairs_done, without_isolation,
     };
-    pub use crate::assess::datacenters::{topology_change, unlisted_datacenters, why_no_lock};
+    pub use crate::assess::datacenters::{change_in_reach, rival_in_reach, unlisted_datacenters, why_no_lock};
     pub use crate::database::implied::electorate;
     pub use crate::job::repair::{repair_wanted, repair_wanted_with};
     pub use crate::plan::record::DATA_LOST;

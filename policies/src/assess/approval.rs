@@ -47,7 +47,8 @@ pub fn without_isolation(operation: &OperationId) -> OperationId {
 pub fn isolation_warning(why: &str) -> String {
     format!(
         "This replacement would run without the topology lock, because {why}. Make sure that no other datacenter adds, \
-         removes or replaces a node until it has finished."
+         removes or replaces a node until it has finished. While a datacenter is unreachable, it also does without the \
+         recovery of unfinished transactions."
     )
 }
 

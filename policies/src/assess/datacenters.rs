@@ -2,7 +2,7 @@
 
 use crate::world::Observed;
 use protocol::database::DatabasePhase;
-use protocol::datacenter::{DatacenterReport, LockObstacle, OtherDatacenter};
+use protocol::datacenter::{Claim, DatacenterReport, LockObstacle, OtherDatacenter};
 use protocol::id::PilotName;
 
 /// The reports of the members that serve, in order of name.
@@ -35,6 +35,16 @@ pub(crate) fn changing(world: &Observed<'_>) -> Option<String> {
     reports(world).find_map(topology_change)
 }
 
+/// The same for a replacement, which does not wait for an unreachable datacenter.
+pub(crate) fn changing_in_reach(world: &Observed<'_>) -> Option<String> {
+    reports(world).find_map(change_in_reach)
+}
+
+/// Why a join or decommission that has not begun gives way. While it is open, no restart or replacement can start.
+pub(crate) fn reason_to_postpone(world: &Observed<'_>) -> Option<String> {
+    changing(world).or_else(|| unreachable(world))
+}
+
 /// Names a datacenter in which a node is down.
 pub(crate) fn any_down(world: &Observed<'_>) -> Option<String> {
     let other = reports(world).flat_map(DatacenterReport::present).find(|other| other.nodes.down > 0)?;
@@ -57,8 +67,27 @@ pub(crate) fn isolation(world: &Observed<'_>) -> Option<String> {
 }
 
 /// Names a datacenter in which this member sees a node join, leave or move.
-pub fn topology_change(report: &DatacenterReport) -> Option<String> {
-    let Some(OtherDatacenter { name, nodes, .. }) = report.present().find(|other| other.nodes.changing() > 0) else {
+fn topology_change(report: &DatacenterReport) -> Option<String> {
+    change_among(report, report.present())
+}
+
+/// The same without unreachable datacenters, whose last known state stays in gossip until they are back.
+pub fn change_in_reach(report: &DatacenterReport) -> Option<String> {
+    change_among(report, report.present().filter(|other| !other.nodes.is_unreachable()))
+}
+
+/// Another datacenter's claim, unless that datacenter is unreachable and so cannot release it.
+pub fn rival_in_reach(report: &DatacenterReport) -> Option<&Claim> {
+    let rival = report.lock.as_ref()?.rival.as_ref()?;
+    let is_unreachable = report.other(&rival.datacenter).is_some_and(|other| other.nodes.is_unreachable());
+    if is_unreachable { None } else { Some(rival) }
+}
+
+fn change_among<'a>(
+    report: &DatacenterReport,
+    mut others: impl Iterator<Item = &'a OtherDatacenter>,
+) -> Option<String> {
+    let Some(OtherDatacenter { name, nodes, .. }) = others.find(|other| other.nodes.changing() > 0) else {
         if report.omitted > 0 {
             return Some("the state of some datacenters is not known".to_owned());
         }

@@ -170,7 +170,9 @@ pub(crate) fn datacenters_are_listed(cx: &Context<'_>) -> Check {
 
 /// No node of another datacenter joins, leaves or moves. A datacenter without pilots does not heed the topology lock.
 pub(crate) fn other_datacenters_are_steady(cx: &Context<'_>) -> Check {
-    wait_if(Rule::OneAtATime, datacenters::changing(cx.world))
+    let replaces = cx.record.intent.as_ref().is_some_and(|intent| intent.kind.replaces().is_some());
+    let change = if replaces { datacenters::changing_in_reach(cx.world) } else { datacenters::changing(cx.world) };
+    wait_if(Rule::OneAtATime, change)
 }
 
 /// The database's own rules allow a join or decommission.

@@ -75,11 +75,14 @@ pub(super) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
 fn turn<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
     let Context { world, record, .. } = *cx;
     window::not_paused(world)?;
-    if let Some(why) = datacenters::unlisted(world).or_else(|| datacenters::changing(world)) {
+    if let Some(why) = datacenters::unlisted(world).or_else(|| datacenters::changing_in_reach(world)) {
         return Err(why);
     }
     if let Some(lost) = approval::waiting_for_cleanup(world, record) {
         return cleanup::next_member(world, record, &lost, None);
+    }
+    if let Some(why) = datacenters::changing(world) {
+        return Err(why);
     }
     let next = cleanup::next_member(world, record, &BTreeSet::new(), size::next_leaver(cx))?;
     let is_urgent =

@@ -41,6 +41,8 @@ enum Stage<'a> {
     Unclaimed,
     /// The recorded claim is not held yet. This member makes it.
     Claiming(&'a PilotName, ClaimId),
+    /// The same for too long. The user may be able to approve going on without it.
+    Stalled { member: &'a PilotName, id: ClaimId, why: String, approval: Option<Approval> },
     /// A member has seen it held.
     SeenHeld,
 }
@@ -63,27 +65,26 @@ pub(crate) fn admit(cx: &Context<'_>, mut plan: Plan) -> Decision {
         Stage::Free => Ok(plan),
         Stage::MustRelease(why) => release(cx, plan, lock, &why),
         Stage::Blocked(why, approval) => block(cx, plan, &name, LockWait::Blocked, why, approval),
-        Stage::Contested(Claim { id, datacenter, .. }) => {
-            let why = format!(
-                "datacenter {datacenter} has claimed the topology lock, and releases it after its operation. Only if its \
-                 pilots are gone and none of its nodes joins or leaves, {}",
-                (cx.world.wording().drop_claim)(id)
-            );
-            block(cx, plan, &name, LockWait::Contested, why, None)
-        }
+        Stage::Contested(rival) => block(cx, plan, &name, LockWait::Contested, describe_rival(cx, rival), None),
         Stage::OthersTurn => {
             let why = "the topology lock was just released: another datacenter may take its turn first";
             Ok(wait(cx, plan, &lock, &name, why))
         }
         Stage::Unclaimed => record_claim(cx, plan, lock, &name),
         Stage::Claiming(member, id) => {
-            let call = NamedCall::ClaimTopology(id);
-            let command = named_calls::command(cx, &plan, member, &call, RULE, "claiming the topology lock");
+            let command = command_claim(cx, &plan, member, id);
             let why = format!(
                 "waiting for the claim on the topology lock to reach every datacenter; if it does not, see the log of the \
                  pilot of {member}"
             );
             Ok(command.unwrap_or_else(|| wait(cx, plan, &lock, &name, &why)))
+        }
+        Stage::Stalled { member, id, why, approval } => {
+            let plan = block(cx, plan, &name, LockWait::Contested, why, approval)?;
+            if plan.act.is_some() {
+                return Ok(plan);
+            }
+            Ok(command_claim(cx, &plan, member, id).unwrap_or(plan))
         }
         Stage::SeenHeld => {
             let mut lock = lock;
@@ -112,6 +113,19 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     }
 }
 
+fn command_claim(cx: &Context<'_>, plan: &Plan, member: &PilotName, id: ClaimId) -> Option<Plan> {
+    named_calls::command(cx, plan, member, &NamedCall::ClaimTopology(id), RULE, "claiming the topology lock")
+}
+
+fn describe_rival(cx: &Context<'_>, rival: &Claim) -> String {
+    format!(
+        "datacenter {} has claimed the topology lock, and releases it after its operation. Only if its pilots are gone \
+         and none of its nodes joins or leaves, {}",
+        rival.datacenter,
+        (cx.world.wording().drop_claim)(&rival.id)
+    )
+}
+
 fn changes_topology(kind: &IntentKind) -> bool {
     matches!(kind, IntentKind::Join { .. } | IntentKind::Leave { .. } | IntentKind::Replace { .. })
 }
@@ -122,14 +136,24 @@ fn stage<'a>(cx: &Context<'a>, lock: &LockRecord, kind: &IntentKind, next: &Clus
     if lock.claim.is_some() && lock.operation != cx.record.next_operation {
         return Stage::MustRelease("its operation has ended".to_owned());
     }
-    if let Some(why) = datacenters::changing(world) {
+    let replaces = kind.replaces().is_some();
+    let change = if replaces { datacenters::changing_in_reach(world) } else { datacenters::changing(world) };
+    if let Some(why) = change {
         return Stage::Blocked(format!("{why}, and only one datacenter changes the topology at a time"), None);
     }
     if let Some(why) = datacenters::isolation(world) {
-        return without_lock(cx, kind, next, &why);
+        if let Some(rival) = datacenters::reports(world).find_map(datacenters::rival_in_reach) {
+            return Stage::Blocked(describe_rival(cx, rival), None);
+        }
+        return match without_lock(cx, kind, next, &why) {
+            Ok(()) => Stage::Free,
+            Err((why, approval)) => Stage::Blocked(why, approval),
+        };
     }
     if lock.held {
-        return Stage::Free;
+        // A user may have dropped it while no pilot coordinated.
+        let exists = locks(cx).any(|(_, report)| report.own.iter().any(|id| lock.claim.as_ref() == Some(id)));
+        return if exists { Stage::Free } else { Stage::MustRelease("no member sees it any more".to_owned()) };
     }
     let Some((member, _)) = locks(cx).next() else {
         return Stage::Blocked("no member has reported the state of the topology lock".to_owned(), None);
@@ -144,28 +168,48 @@ fn stage<'a>(cx: &Context<'a>, lock: &LockRecord, kind: &IntentKind, next: &Clus
             Stage::MustRelease(format!("datacenter {} has claimed it too, and goes first", rival.datacenter))
         }
         (Some(_) | None, Some(rival)) => Stage::Contested(rival),
-        (Some(id), None) => Stage::Claiming(member, id.clone()),
+        (Some(id), None) if is_patient(cx, lock) => Stage::Claiming(member, id.clone()),
+        (Some(id), None) => {
+            let why = format!(
+                "its claim has not reached enough nodes in {PATIENCE} s (check that the datacenters agree on the schema, \
+                 and see the log of the pilot of {member})"
+            );
+            match without_lock(cx, kind, next, &why) {
+                Ok(()) => Stage::Free,
+                Err((why, approval)) => Stage::Stalled { member, id: id.clone(), why, approval },
+            }
+        }
         (None, None) if leftover(cx, lock).is_some() || is_recent(cx, lock, OTHERS_TURN) => Stage::OthersTurn,
         (None, None) => Stage::Unclaimed,
     }
 }
 
-/// Only a replacement may do without the lock, and only under an approval that says so.
-fn without_lock<'a>(cx: &Context<'_>, kind: &IntentKind, next: &ClusterRecord, why: &str) -> Stage<'a> {
+/// Only a replacement may do without the lock, and only under an approval that says so. The error has the message for the user,
+/// and that approval.
+fn without_lock(
+    cx: &Context<'_>,
+    kind: &IntentKind,
+    next: &ClusterRecord,
+    why: &str,
+) -> Result<(), (String, Option<Approval>)> {
     let blocked = format!("the topology lock cannot be claimed: {why}");
-    let Some(identity) = kind.replaces() else { return Stage::Blocked(blocked, None) };
-    if next.retired.get(identity).is_some_and(|retired| approval::is_isolated(&retired.operation)) {
-        return Stage::Free;
+    let Some(identity) = kind.replaces() else { return Err((blocked, None)) };
+    let approved = next.retired.get(identity).map(|retired| &retired.operation);
+    if approved.is_some_and(approval::is_isolated) {
+        return Ok(());
     }
-    // It was declared lost with others while the lock was available.
     let name = &kind.subject().name;
-    let Some(claim) = cx.world.claims.get(name) else { return Stage::Blocked(blocked, None) };
-    let operation = approval::isolated(&cx.record.name_operation("replace", name));
+    let Some(claim) = cx.world.claims.get(name) else { return Err((blocked, None)) };
+    let operation = match approved {
+        Some(approved) if !cx.record.retired.contains_key(identity) => approval::isolated(approved),
+        // It was declared lost earlier, with others.
+        Some(_) | None => approval::isolated(&cx.record.name_operation("replace", name)),
+    };
     if claim.approved.as_ref() == Some(&operation) {
-        return Stage::Free;
+        return Ok(());
     }
     let message = format!("{} To replace {name}, run `pilot approve {operation}`", approval::isolation_warning(why));
-    Stage::Blocked(message, Some(Approval { operation, claim: claim.object.name.clone() }))
+    Err((message, Some(Approval { operation, claim: claim.object.name.clone() })))
 }
 
 fn locks<'a>(cx: &Context<'a>) -> impl Iterator<Item = (&'a PilotName, &'a LockReport)> {

@@ -167,7 +167,7 @@ pub struct Plan {
 pub(crate) enum LockWait {
     /// A claim is being made, or will be shortly.
     Claiming,
-    /// Another datacenter has a claim.
+    /// Another datacenter has a claim, or ours is overdue. Ours is kept.
     Contested,
     /// No claim can be made.
     Blocked,

@@ -7,7 +7,9 @@ use policies::plan::{Act, Plan, Rule};
 use policies::world::{DatabaseFacts, World};
 use protocol::admin::AdminReport;
 use protocol::database::{RingMember, RingStatus, VolumeState};
-use protocol::datacenter::{Claim, ClaimId, DatacenterReport, LockRecord, LockReport, NodeCounts, OtherDatacenter};
+use protocol::datacenter::{
+    Claim, ClaimId, DatacenterReport, LockObstacle, LockRecord, LockReport, NodeCounts, OtherDatacenter,
+};
 use protocol::named_call::NamedCall;
 use protocol::record::IntentKind;
 use std::sync::Arc;
@@ -177,6 +179,66 @@ fn isolated_approval_still_takes_the_lock_if_the_other_datacenter_is_back() {
     ring.claim();
     ring.lock.held = true;
     assert_eq!(intent_of(&ring.settle()), Some(replacement()));
+}
+
+#[test]
+fn replacement_starts_whatever_an_unreachable_datacenter_was_last_seen_doing() {
+    let mut ring = Ring::new(with_a_lost_disk());
+    ring.other.nodes.leaving = 1;
+    ring.rival("a");
+    approve(&mut ring.world, "9-isolated-replace-c-2");
+    assert_eq!(intent_of(&ring.settle()), None, "it is still reachable");
+    ring.other.nodes.up = 0;
+    ring.other.nodes.down = 3;
+    assert_eq!(intent_of(&ring.settle()), Some(replacement()));
+    let plan = ring.settle();
+    assert!(!plan.reasons.iter().any(|reason| reason.fact.contains("datacenter a is leaving")), "{plan:?}");
+}
+
+#[test]
+fn replacement_without_the_lock_waits_for_the_claim_of_a_reachable_datacenter() {
+    let mut ring = Ring::new(with_a_lost_disk());
+    ring.lock.obstacle = Some(LockObstacle::NoSuperuser);
+    ring.rival("a");
+    approve(&mut ring.world, "9-isolated-replace-c-2");
+    assert_eq!(intent_of(&ring.settle()), None);
+    ring.lock.rival = None;
+    assert_eq!(intent_of(&ring.settle()), Some(replacement()));
+}
+
+#[test]
+fn claim_that_is_never_held_lets_the_user_approve_a_replacement_without_it() {
+    let mut ring = Ring::new(with_a_lost_disk());
+    approve(&mut ring.world, "9-replace-c-2");
+    let id = ring.claim();
+    ring.world.clock = Some(1_120);
+    assert_eq!(ring.call(), Some(NamedCall::ClaimTopology(id)));
+    assert!(ring.condition("TopologyChangeBlocked").contains("`pilot approve 9-isolated-replace-c-2`"));
+    approve(&mut ring.world, "9-isolated-replace-c-2");
+    assert_eq!(intent_of(&ring.settle()), Some(replacement()));
+}
+
+#[test]
+fn claim_that_was_dropped_by_hand_is_not_held() {
+    let mut ring = Ring::scaling_out();
+    ring.claim();
+    let mut lock = ring.recorded();
+    lock.held = true;
+    record(&mut ring.world).jobs.set_topology_lock(&lock);
+    ring.lock.own.clear();
+    assert_eq!(intent_of(&ring.settle()), None);
+    assert_eq!(ring.recorded().claim, None);
+}
+
+#[test]
+fn join_that_has_not_begun_gives_way_if_the_other_datacenter_is_cut_off() {
+    let mut ring = Ring::scaling_out();
+    ring.claim();
+    ring.lock.held = true;
+    assert!(matches!(intent_of(&ring.settle()), Some(IntentKind::Join { .. })));
+    ring.other.nodes = NodeCounts::new(0, 3);
+    ring.settle();
+    assert_eq!(record(&mut ring.world).intent, None);
 }
 
 #[test]

@@ -437,6 +437,9 @@ impl Driver for Cassandra {
         if let Some(option) = self.schema_check_option() {
             settings.jvm_options.insert(0, option);
         }
+        for option in self.isolation_options() {
+            settings.jvm_options.insert(0, option.to_owned());
+        }
         render::program(&settings, &self.base(), context)
     }
 

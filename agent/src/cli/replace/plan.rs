@@ -8,7 +8,7 @@ use crate::pilot::state::StateDocument;
 use policies::database::Replacement;
 use policies::plan::condition::PAUSED;
 use policies::replace::{
-    DATA_LOST, isolation_warning, topology_change, unlisted_datacenters, why_no_lock, without_isolation,
+    DATA_LOST, change_in_reach, isolation_warning, rival_in_reach, unlisted_datacenters, why_no_lock, without_isolation,
 };
 use protocol::admin::AdminReports;
 use protocol::database::{DatabasePhase, RingStatus};
@@ -93,7 +93,7 @@ pub(super) fn plan(observed: &Observed) -> Result<Option<Plan>, String> {
     let (data, others): (Vec<&Value>, Vec<&Value>) =
         claims.iter().partition(|claim| claim["metadata"]["uid"] == recorded.claim.as_str());
     if !data.is_empty() {
-        check_other_datacenters(observed, plan.isolation.is_some())?;
+        check_other_datacenters(observed)?;
         check_ring_is_recorded(observed)?;
         // The data PVC goes last: once it is gone, a repeated run deletes nothing.
         plan.deletions.extend(others.into_iter().chain(data).map(delete_claim));
@@ -143,17 +143,18 @@ fn datacenter_reports(observed: &Observed) -> impl Iterator<Item = &DatacenterRe
     peers.filter_map(move |name| admin.get(name)?.datacenters.as_ref())
 }
 
-/// The coordinator starts no replacement while another datacenter is unlisted, changes the topology or has the lock.
-fn check_other_datacenters(observed: &Observed, is_isolated: bool) -> Result<(), String> {
+/// The coordinator starts no replacement while another datacenter is unlisted, or a reachable one changes the topology or has
+/// the lock.
+fn check_other_datacenters(observed: &Observed) -> Result<(), String> {
     let refuse = |why: String| Err(format!("no replacement can start, so nothing was deleted: {}", quiet(&why)));
     for report in datacenter_reports(observed) {
         if let Some(why) = unlisted_datacenters(report) {
             return refuse(why);
         }
-        if let Some(why) = topology_change(report) {
+        if let Some(why) = change_in_reach(report) {
             return refuse(format!("{why}. Run this command again when that has finished"));
         }
-        if !is_isolated && let Some(rival) = report.lock.as_ref().and_then(|lock| lock.rival.as_ref()) {
+        if let Some(rival) = rival_in_reach(report) {
             let holder = &rival.datacenter;
             return refuse(format!(
                 "datacenter {holder} has the topology lock. Run this command again after its operation"

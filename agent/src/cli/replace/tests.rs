@@ -88,7 +88,9 @@ fn other_datacenter_can_stop_a_deletion_or_add_a_warning() {
     assert!(beside(false, nodes).expect_err("unlisted").contains("add dc1 to `ring.datacenters`"));
     nodes.joining = 1;
     assert!(beside(true, nodes).expect_err("changing").contains("dc1 is joining"));
-    assert!(beside(true, NodeCounts::new(0, 3)).expect("allowed").contains("without the topology lock"));
+    let mut cut_off = NodeCounts::new(0, 3);
+    cut_off.leaving = 1;
+    assert!(beside(true, cut_off).expect("allowed").contains("without the topology lock"));
     assert_eq!(deletions(|observed| request_approval(observed, "7-isolated-repair-and-replace-orders-2")), Ok(vec![]));
 }
 

@@ -245,6 +245,9 @@ fn reason_to_withdraw(cx: &Context<'_>, name: &PilotName, report: &Report) -> Op
     if let Some(lost) = record.given_up.keys().next() {
         return postponed(Rule::JoinByGrant, format!("{lost} must be replaced first"));
     }
+    if let Some(why) = datacenters::reason_to_postpone(world) {
+        return postponed(Rule::OneAtATime, why);
+    }
     if let Some(why) = loss::undecided(world, record)
         && not_all_serving(world, record, None).is_some()
     {

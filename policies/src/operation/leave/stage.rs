@@ -3,7 +3,7 @@
 use super::Leaving;
 use crate::assess::availability::{is_quiet, will_not_come_up};
 use crate::assess::peers::{PeersSay, all_see, is_asked_to_leave, line_of, peers_say, phase_word, rings};
-use crate::assess::{loss, removal, size, stranger};
+use crate::assess::{datacenters, loss, removal, size, stranger};
 use crate::guard::{self, Blocked, Check, Guard, scale_in};
 use crate::operation::{admin, hand_over, has_obeyed};
 use crate::plan::{ClaimMarks, Rule};
@@ -111,6 +111,9 @@ fn before_grant<'a>(cx: &Context<'a>, name: &PilotName) -> Stage<'a> {
     if !size::wanted(cx).exclude(cx.world, name) && !removal::is_approved(cx.record) {
         return Stage::ScaledOutAgain;
     }
+    if let Some(why) = datacenters::reason_to_postpone(cx.world) {
+        return Stage::Postponed(Blocked::defer(Rule::OneAtATime, why));
+    }
     if let Err(blocked) = guard::check(cx, name, GUARDS) {
         return Stage::Blocked(blocked);
     }
@@ -135,6 +138,11 @@ fn after_grant<'a>(cx: &Context<'a>, leaving: Leaving<'_>, report: &'a Report) -
             return Stage::Postponed(blocked);
         }
         Err(blocked) => return Stage::OnHold(blocked),
+    }
+    if let Some(why) = datacenters::reason_to_postpone(cx.world)
+        && can_stay(cx, leaving, report)
+    {
+        return Stage::Postponed(Blocked::defer(Rule::OneAtATime, why));
     }
     let name = &leaving.leaver.name;
     if let Err(blocked) = guard::check(cx, name, GUARDS) {

@@ -74,11 +74,15 @@ impl Cassandra {
             return Err(error);
         }
         locked(&self.datacenters.lagging).clear();
+        locked(&self.datacenters.isolation).clear();
         let mut wanted = ring.cluster_name.clone().unwrap_or_else(|| context.cluster_name.clone());
         if context.kind == StartKind::Join {
             match self.survey_members(&context).await {
                 Some(view) => {
                     *locked(&self.datacenters.lagging) = lagging(&view, &view.own);
+                    if context.replaces.is_some() && view.has_others() {
+                        self.note_isolation(&context).await?;
+                    }
                     name::check_joiner(&self.settings, &view.cluster_name)?;
                     wanted = view.cluster_name;
                 }

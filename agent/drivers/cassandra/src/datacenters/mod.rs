@@ -4,6 +4,7 @@ mod admin;
 mod admission;
 #[cfg(test)]
 pub(crate) mod fixtures;
+mod isolation;
 mod join;
 mod name;
 pub(crate) mod role;
@@ -31,6 +32,8 @@ pub(crate) struct Datacenters {
     problem: Mutex<Option<RingProblem>>,
     /// The foreign nodes whose schema the next bootstrap does not wait for.
     lagging: Mutex<Vec<IpAddr>>,
+    /// The JVM options that the next replacement needs because a datacenter is unreachable.
+    isolation: Mutex<Vec<&'static str>>,
     seeds: Mutex<seeds::Watch>,
     pub(crate) last_claim: crate::lock::LastClaim,
 }

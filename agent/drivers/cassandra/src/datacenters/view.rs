@@ -89,12 +89,14 @@ fn nodes(rows: &Rows, labels: &Labels, ring: &[RingMember]) -> Vec<Node> {
         let peer = peers.get(member.identity.as_str()).copied();
         let row = latest.get(member.identity.as_str()).copied();
         let label = row.and_then(|row| labels.nodes.get(&row.address)).cloned().unwrap_or_default();
+        // A node that replaces another at the same address hibernates while it streams.
+        let hibernates = row.and_then(|row| row.status.as_deref()).is_some_and(|text| text.starts_with("hibernate"));
         nodes.push(Node {
             identity: member.identity.clone(),
             address: row.map(|row| row.address).or(peer.map(|peer| peer.address)),
             datacenter: label.datacenter.or_else(|| peer?.data_center.clone()),
             rack: label.rack.or_else(|| peer?.rack.clone()),
-            status: member.status,
+            status: if hibernates { RingStatus::Joining } else { member.status },
             moving: row.and_then(|row| row.status.as_deref()).is_some_and(|status| status.starts_with("MOVING")),
             up: member.up,
             schema: row.and_then(|row| row.schema.clone()),
@@ -356,6 +358,12 @@ mod tests {
         });
         assert_eq!(many, few + 2);
         assert!(many < protocol::keys::LONGEST_VALUE, "{many}");
+    }
+
+    #[test]
+    fn replacement_at_the_same_address_counts_as_joining() {
+        let nodes = [(Some("dc2"), "NORMAL"), (Some("dc1"), "hibernate,true"), (Some("dc1"), "shutdown,true")];
+        assert_eq!(probe(&nodes, Some(&listing(&["dc1"]))).0.counts("dc1").joining, 1);
     }
 
     #[test]

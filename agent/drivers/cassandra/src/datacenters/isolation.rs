@@ -1,0 +1,88 @@
+//! Lets a replacement bootstrap while another datacenter is unreachable.
+
+use super::{View, locked};
+use crate::facts::{HEARTBEAT_MAY_REST, Heartbeats, see};
+use crate::wire::CqlError;
+use crate::{Cassandra, MEMBER_ANSWERS_WITHIN, access, cql};
+use driver_core::StartContext;
+use protocol::datacenter::NodeCounts;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// With Paxos v2, a bootstrap first repairs Paxos state, which needs a quorum in every datacenter.
+const SKIP_PAXOS_REPAIR: &str = "-Dcassandra.skip_paxos_repair_on_topology_change=true";
+/// Cassandra refuses a bootstrap while gossip shows a node that joins, leaves or moves, even a dead one. The option changes
+/// nothing else for a replacement, which never streams with strict consistency.
+const ALLOW_OTHER_CHANGES: &str = "-Dcassandra.consistent.rangemovement=false";
+/// Long enough to tell a node that is down from its heartbeat.
+const WATCH_FOR: Duration = HEARTBEAT_MAY_REST.saturating_add(Duration::from_secs(1));
+
+fn options(view: &View) -> Vec<&'static str> {
+    let names = view.extents().into_keys().filter(|name| *name != view.own);
+    let (unreachable, reachable): (Vec<NodeCounts>, Vec<NodeCounts>) =
+        names.map(|name| view.counts(&name)).partition(NodeCounts::is_unreachable);
+    let changes = |datacenters: &[NodeCounts]| datacenters.iter().any(|nodes| nodes.changing() > 0);
+    let mut options = Vec::new();
+    if !unreachable.is_empty() {
+        options.push(SKIP_PAXOS_REPAIR);
+    }
+    if changes(&unreachable) && !changes(&reachable) {
+        options.push(ALLOW_OTHER_CHANGES);
+    }
+    options
+}
+
+impl Cassandra {
+    /// Finds out through a member which datacenters are unreachable, for the replacement that is about to start.
+    pub(super) async fn note_isolation(&self, context: &StartContext) -> Result<(), String> {
+        for member in context.seeds.iter().copied().filter(|member| *member != context.address) {
+            match timeout(WATCH_FOR + MEMBER_ANSWERS_WITHIN, self.watch_ring(member)).await {
+                Ok(Ok(view)) => {
+                    *locked(&self.datacenters.isolation) = options(&view);
+                    return Ok(());
+                }
+                Ok(Err(error)) => tracing::debug!(%member, %error, "cannot watch the ring through this member"),
+                Err(_) => tracing::debug!(%member, "timed out watching the ring through this member"),
+            }
+        }
+        Err("cannot start the replacement yet: no member reported the state of the other datacenters".to_owned())
+    }
+
+    /// The JVM options that follow from it.
+    pub(crate) fn isolation_options(&self) -> Vec<&'static str> {
+        locked(&self.datacenters.isolation).clone()
+    }
+
+    async fn watch_ring(&self, member: IpAddr) -> Result<View, CqlError> {
+        let address = SocketAddr::new(member, self.settings.ports.native);
+        let mut node = cql::Node::open(address, access(&self.settings, false)).await?;
+        let mut heartbeats = Heartbeats::default();
+        let first = node.look().await?;
+        see(&first, Duration::ZERO, &mut heartbeats);
+        sleep(WATCH_FOR).await;
+        let rows = node.look().await?;
+        let mut seen = see(&rows, WATCH_FOR, &mut heartbeats);
+        Ok(View::split(&rows, node.labels(), None, &mut seen))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fixtures::view;
+    use super::*;
+    use protocol::database::RingStatus;
+
+    #[test]
+    fn checks_are_skipped_only_for_an_unreachable_datacenter() {
+        let mut view = view(&["b", "b", "a", "c"]);
+        view.nodes[1].up = Some(false);
+        assert!(options(&view).is_empty());
+        view.nodes[2].up = Some(false);
+        assert_eq!(options(&view), [SKIP_PAXOS_REPAIR]);
+        view.nodes[2].status = RingStatus::Leaving;
+        assert_eq!(options(&view), [SKIP_PAXOS_REPAIR, ALLOW_OTHER_CHANGES]);
+        view.nodes[3].moving = true;
+        assert_eq!(options(&view), [SKIP_PAXOS_REPAIR]);
+    }
+}
