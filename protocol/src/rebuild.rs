@@ -144,6 +144,8 @@ pub struct RebuildRecord {
     pub finished: Option<u64>,
     /// True until a repair that started after it has covered all tables.
     pub repair_due: bool,
+    /// Since when all members are done with the first rebuild while one still reports missing data, in Unix seconds.
+    pub lacking_since: Option<u64>,
 }
 
 impl JobsRecord {

@@ -150,7 +150,10 @@ impl<M: Machine> Agent<M> {
             let mut admin = self.executor.driver.admin().and_then(|admin| admin.report());
             if let Some(report) = &mut admin {
                 self.archive.add_status(report);
-                report.rebuild = self.executor.driver.jobs().and_then(|jobs| jobs.rebuild_stage());
+                // The next start may reset the stage, and the pilot must not bring the old one back.
+                if state.phase != DatabasePhase::Stopped {
+                    report.rebuild = self.executor.driver.jobs().and_then(|jobs| jobs.rebuild_stage());
+                }
             }
             return Input::Probe(state, admin.map(Box::new));
         }

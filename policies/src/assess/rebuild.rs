@@ -1,6 +1,7 @@
 //! Whether this datacenter has the data that it replicates.
 
 use crate::world::Observed;
+use protocol::id::PilotName;
 use protocol::maintenance::{RunRecord, RunState};
 use protocol::rebuild::RebuildStage;
 use protocol::record::ClusterRecord;
@@ -14,6 +15,12 @@ pub(crate) fn stage(world: &Observed<'_>, record: &ClusterRecord) -> Option<Rebu
 /// Whether the datacenter has joined a ring, and has yet to get its data.
 pub(crate) fn is_awaited(world: &Observed<'_>, record: &ClusterRecord) -> bool {
     stage(world, record) == Some(RebuildStage::Awaited)
+}
+
+/// The most units of replication that a member has yet to rebuild. `None` if no member reports on that.
+pub(crate) fn most_unbuilt(world: &Observed<'_>, record: &ClusterRecord) -> Option<u32> {
+    let unbuilt = |name: &PilotName| Some(world.admin(name)?.datacenters.as_ref()?.keyspaces.as_ref()?.unbuilt.count);
+    record.members.keys().filter_map(unbuilt).max()
 }
 
 /// The rebuild that is running or paused.

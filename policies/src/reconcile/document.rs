@@ -1,6 +1,8 @@
 //! The cluster document in the Kubernetes API: the size that is asked for there, and what people are told there.
 
+use crate::assess::rebuild::is_awaited;
 use crate::plan::Rule;
+use crate::plan::condition::REBUILD_NEEDED;
 use crate::world::digests::Digests;
 use crate::world::{DocumentFacts, DocumentStatus, Observed, StatusCondition, Truth, World};
 use protocol::database::DatabasePhase;
@@ -42,7 +44,8 @@ fn status(world: &Observed<'_>, document: &DocumentFacts) -> DocumentStatus {
     let operation = intent.map(|intent| format!("{} of {}", intent.kind.word(), intent.kind.subject().name));
 
     let all_serve = members > 0 && serving == members;
-    let ready = all_serve && (!world.traits().takes_admin_calls || world.available() == Some(true));
+    let lacks_data = record.is_some_and(|record| is_awaited(world, record));
+    let ready = all_serve && !lacks_data && (!world.traits().takes_admin_calls || world.available() == Some(true));
     let why = |name: &PilotName| Some((name.clone(), away_for_a_reason(world, name)?));
     let away = record.into_iter().flat_map(|record| record.members.keys()).filter(|name| !serves(name)).find_map(why);
     let why = away.map_or(String::new(), |(name, why)| format!("; {name}: {why}"));
@@ -50,6 +53,7 @@ fn status(world: &Observed<'_>, document: &DocumentFacts) -> DocumentStatus {
     let (reason, message) = match record {
         None => ("NotFounded", "the cluster is not initialized yet".to_owned()),
         Some(_) if ready => ("AllServing", counted),
+        Some(_) if lacks_data => (REBUILD_NEEDED.name, format!("{counted}, but this datacenter is not rebuilt yet")),
         Some(_) if all_serve => ("Unhealthy", format!("{counted}, but {}", world.wording().unhealthy)),
         Some(_) => ("MembersAway", counted),
     };

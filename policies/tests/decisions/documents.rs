@@ -8,6 +8,7 @@ use policies::plan::{Act, Rule, Verdict};
 use policies::world::{Size, World};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;
+use protocol::rebuild::RebuildStage;
 use protocol::record::{Condition, IntentKind};
 use protocol::view::Liveness;
 
@@ -275,6 +276,18 @@ fn a_document_tells_that_a_roll_stops_at_a_member_whose_new_pod_does_not_come_up
     assert_eq!(reason(&world), "RollStops");
     world.pods.get_mut(&name(2)).expect("there").stuck = None;
     assert_eq!(reason(&world), "Operation");
+}
+
+#[test]
+fn new_datacenter_is_ready_only_after_its_rebuild() {
+    let mut world = healthy(&[0, 1, 2], 3);
+    asks(&mut world, 3);
+    for (stage, ready, reason) in
+        [(RebuildStage::Awaited, Truth::False, "RebuildNeeded"), (RebuildStage::Complete, Truth::True, "AllServing")]
+    {
+        record(&mut world).jobs.change_rebuild(|rebuild| rebuild.stage = Some(stage));
+        assert_eq!(told(&world, "Ready"), Some((ready, reason.to_owned())));
+    }
 }
 
 #[test]

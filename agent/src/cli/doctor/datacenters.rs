@@ -8,6 +8,7 @@ use crate::http::summary::phase;
 use crate::http::summary::ring::describe;
 use protocol::database::DatabasePhase;
 use protocol::datacenter::{DatacenterReport, RingDetails, Statement};
+use protocol::id::PilotName;
 
 const REPLICATION: &str = "datacenter-replicas";
 
@@ -29,7 +30,7 @@ pub(super) async fn checks(source: &Source, state: &ClusterState) -> Vec<Check> 
     if let Some(report) = report.filter(|report| !report.others.is_empty()) {
         checks.push(Check::new("datacenters", others(report)));
         checks.push(match details {
-            Ok(details) => replicas(details),
+            Ok(details) => replicas(details, unbuilt_member(state)),
             Err(error) => Check::new(REPLICATION, Outcome::Skipped(error)),
         });
     }
@@ -73,13 +74,21 @@ fn others(report: &DatacenterReport) -> Outcome {
     Outcome::Ok(report.others.iter().map(describe).collect::<Vec<_>>().join("; "))
 }
 
-fn replicas(details: RingDetails) -> Check {
+/// A member that has yet to rebuild something. The details describe only the member that was queried.
+fn unbuilt_member(state: &ClusterState) -> Option<&PilotName> {
+    state.admin.iter().find_map(|(name, report)| {
+        let summary = report.datacenters.as_ref()?.keyspaces.as_ref()?;
+        if summary.unbuilt.count > 0 { Some(name) } else { None }
+    })
+}
+
+fn replicas(details: RingDetails, unbuilt_member: Option<&PilotName>) -> Check {
     let RingDetails { datacenter, keyspaces: replicated, missing, .. } = details;
     let Some(replicated) = replicated else {
         return Check::new(REPLICATION, Outcome::Skipped("the pilot has not read the schema yet".to_owned()));
     };
     let unbuilt: Vec<&str> = replicated.iter().filter(|one| one.unbuilt).map(|one| one.name.as_str()).collect();
-    let rebuild = "run `pilot job start rebuild --from DATACENTER`";
+    let rebuild = "run `pilot job start rebuild --from DATACENTER` (after the first rebuild, with `--only NAME`)";
     let outcome = if !missing.is_empty() {
         let names: Vec<&str> = missing.iter().map(|statement| statement.keyspace.as_str()).collect();
         Outcome::Warning(format!(
@@ -89,6 +98,8 @@ fn replicas(details: RingDetails) -> Check {
         ))
     } else if !unbuilt.is_empty() {
         Outcome::Warning(format!("{datacenter} has yet to copy the data of {}: {rebuild}", first_few(&unbuilt)))
+    } else if let Some(member) = unbuilt_member {
+        Outcome::Warning(format!("{member} has yet to copy the data that its `/ring` marks as `unbuilt`: {rebuild}"))
     } else {
         Outcome::Ok(format!("{datacenter} has replicas of everything that is not excluded"))
     };
@@ -136,7 +147,15 @@ mod tests {
 
     #[test]
     fn unread_schema_is_not_a_pass() {
-        assert!(matches!(replicas(RingDetails::default()).outcome, Outcome::Skipped(_)));
+        assert!(matches!(replicas(RingDetails::default(), None).outcome, Outcome::Skipped(_)));
+    }
+
+    #[test]
+    fn one_rebuilt_member_does_not_speak_for_the_others() {
+        let mut details = RingDetails::default();
+        details.keyspaces = Some(Vec::new());
+        let check = replicas(details, Some(&PilotName::parse("orders-2").expect("a name")));
+        assert!(matches!(check.outcome, Outcome::Warning(text) if text.starts_with("orders-2 has yet to copy")));
     }
 
     #[test]

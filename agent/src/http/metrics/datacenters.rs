@@ -19,7 +19,7 @@ pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, report: &Data
         family.sample("", &[("claimant", "own")], flag(!lock.own.is_empty()));
         family.sample("", &[("claimant", "other")], flag(lock.rival.is_some()));
     }
-    let help = "1 while a rebuild is unfinished.";
+    let help = "1 while a rebuild is running, and 0 while it is paused.";
     let mut family = metrics.family("pilot_datacenter_rebuild_running", Kind::Gauge, "", help);
     family.sample("", &[], flag(is_rebuilding(state)));
     let help = "User data sets by their state in this datacenter.";

@@ -123,9 +123,9 @@ pub(crate) fn is_datacenter_removed(state: &StateDocument) -> bool {
     notices.any(|notice| notice.condition.as_deref() == Some(DATACENTER_REMOVED.name))
 }
 
-/// Whether a rebuild is unfinished.
+/// Whether a rebuild is running. One that is paused may need the user.
 pub(crate) fn is_rebuilding(state: &StateDocument) -> bool {
-    state.jobs.iter().any(|job| is_rebuild(&job.job))
+    state.jobs.iter().any(|job| is_rebuild(&job.job) && job.member.is_some())
 }
 
 /// The progress of the operation or job with this name.

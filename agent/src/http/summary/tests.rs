@@ -71,15 +71,17 @@ fn unknown_condition_needs_the_user_but_a_past_refusal_does_not() {
 
 #[test]
 fn missing_rebuild_needs_the_user_only_until_it_runs() {
-    let with_job = |job: &str| {
+    let with_job = |job: &str, is_paused: bool| {
         summary(|state| {
             state.jobs = crate::http::sample::state().jobs;
             state.jobs[0].job = OperationId::new(job);
+            state.jobs[0].member = if is_paused { None } else { Some(state.me.name.clone()) };
             overview(state).notices.push(Notice { condition: Some("RebuildNeeded".into()), ..Notice::default() });
         })
     };
-    assert_eq!(with_job("cleanup-3").level, Level::Attention);
-    assert_eq!(with_job("rebuild-3").headline, "orders is working: rebuild, 1 of 3 members done");
+    assert_eq!(with_job("cleanup-3", false).level, Level::Attention);
+    assert_eq!(with_job("rebuild-3", true).level, Level::Attention);
+    assert_eq!(with_job("rebuild-3", false).headline, "orders is working: rebuild, 1 of 3 members done");
 }
 
 #[test]

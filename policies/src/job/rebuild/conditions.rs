@@ -1,14 +1,11 @@
 //! The conditions that ask for a rebuild, and for the repair after it.
 
+use super::REPORT_LAG;
 use crate::assess::availability::not_all_serving;
-use crate::assess::rebuild::{active, is_awaited};
+use crate::assess::rebuild::{active, is_awaited, most_unbuilt};
 use crate::plan::Plan;
 use crate::plan::condition::{REBUILD_NEEDED, REPAIR_AFTER_REBUILD};
 use crate::world::{Context, Outranked};
-use protocol::id::PilotName;
-
-/// For this many seconds after a rebuild, a member's report may still be from before it.
-const REPORT_LAG: u64 = 10;
 
 const NOT_REBUILT: &str = "this datacenter has joined without data, so its pods are not ready: run the statements that \
      `pilot doctor` prints, then `pilot job start rebuild --from DATACENTER`";
@@ -38,8 +35,7 @@ fn needed(cx: &Context<'_>) -> Option<String> {
     if record.jobs.rebuild().finished.zip(world.clock).is_some_and(|(at, now)| now.abs_diff(at) < REPORT_LAG) {
         return None;
     }
-    let unbuilt = |name: &PilotName| Some(world.admin(name)?.datacenters.as_ref()?.keyspaces.as_ref()?.unbuilt.count);
-    match record.members.keys().filter_map(unbuilt).max() {
+    match most_unbuilt(world, record) {
         Some(count) if count > 0 => Some(format!(
             "{count} {}(s) were extended to this datacenter, so reads here miss their older rows: `pilot doctor` \
              names them; for each, run `pilot job start rebuild --from DATACENTER --only NAME`",

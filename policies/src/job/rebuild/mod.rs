@@ -11,19 +11,34 @@ pub(crate) use conditions::report;
 pub(super) use request::handle;
 
 use super::{cleanup, run};
+use crate::assess::datacenters;
 use crate::assess::jobs::{count, describe, describe_bytes, status};
-use crate::assess::rebuild::{active, stage};
+use crate::assess::rebuild::{active, is_awaited, most_unbuilt, stage};
 use crate::assess::recovery::repair_after_rebuild;
 use crate::assess::window;
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked, World};
 use protocol::backup::Step;
 use protocol::coverage::is_scheduled;
-use protocol::id::PilotName;
+use protocol::id::{OperationId, PilotName};
 use protocol::job::{JobAssignment, JobKind, JobState};
 use protocol::maintenance::{RunRecord, RunState, Trigger};
-use protocol::rebuild::{RebuildStage, Target};
+use protocol::rebuild::{REBUILD_PREFIX, RebuildStage, Target};
 use protocol::record::ClusterRecord;
+
+/// For this many seconds after a rebuild, a member's report may still be from before it.
+const REPORT_LAG: u64 = 10;
+
+fn new_run(cx: &Context<'_>, trigger: Trigger, scope: Option<String>) -> RunRecord {
+    let run = run::new(cx, JobKind::Unknown, trigger, scope);
+    let unique = run.job.as_str().rsplit('-').next().unwrap_or_default();
+    let job = OperationId::new(format!("{REBUILD_PREFIX}{unique}"));
+    RunRecord { job, ..run }
+}
+
+fn is_whole(run: &RunRecord) -> bool {
+    Target::of_scope(run.scope.as_deref()).is_some_and(|target| target.only.is_none())
+}
 
 /// The unfinished rebuild, running or paused.
 pub(super) fn assignment(cx: &Context<'_>) -> Option<JobAssignment> {
@@ -102,7 +117,13 @@ pub(crate) fn advance(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
         } else {
             "the members report that this datacenter has been rebuilt"
         };
-        let change = |record: &mut ClusterRecord| record.jobs.change_rebuild(|rebuild| rebuild.stage = known);
+        let change = |record: &mut ClusterRecord| {
+            record.jobs.change_rebuild(|rebuild| rebuild.stage = known);
+            // The cluster state was lost, and with it whether the repair has finished.
+            if known == Some(RebuildStage::Complete) && datacenters::has_others(world) {
+                order_repair(world, record);
+            }
+        };
         return cx.write(plan.clone(), change, Rule::AllServing, fact).map(Some);
     }
     if let Some(run) = active(record) {
@@ -124,6 +145,9 @@ fn record_progress(cx: &Context<'_>, plan: &Plan, mut run: RunRecord) -> Result<
     }
     let left: Vec<_> = record.members.iter().filter(|(_, member)| !run.done.contains(&member.identity)).collect();
     if left.is_empty() {
+        if is_whole(&run) && is_awaited(world, record) && most_unbuilt(world, record).is_some_and(|count| count > 0) {
+            return repeat(cx, plan, run);
+        }
         let fact = "rebuild has finished on all members";
         return cx.write(plan.clone(), |record| finish(world, record, run), Rule::JobRequested, fact).map(Some);
     }
@@ -137,20 +161,45 @@ fn record_progress(cx: &Context<'_>, plan: &Plan, mut run: RunRecord) -> Result<
     cx.write(plan.clone(), change, Rule::JobRequested, fact).map(Some)
 }
 
+/// Starts another round for a member whose replication has changed, or whose volume was replaced, after its turn.
+fn repeat(cx: &Context<'_>, plan: &Plan, run: RunRecord) -> Result<Option<Plan>, Outranked> {
+    let Some(now) = cx.world.clock else { return Ok(None) };
+    let mut rebuild = cx.record.jobs.rebuild();
+    let fact = match rebuild.lacking_since {
+        None => {
+            rebuild.lacking_since = Some(now);
+            "waiting until all members report that they have their data"
+        }
+        Some(since) if now.abs_diff(since) < REPORT_LAG => return Ok(None),
+        Some(_) => {
+            rebuild.lacking_since = None;
+            rebuild.run = Some(new_run(cx, run.trigger, run.scope));
+            "a member still lacks data: the rebuild visits all members again, and streams only what is missing"
+        }
+    };
+    let change = |record: &mut ClusterRecord| record.jobs.change_rebuild(|recorded| *recorded = rebuild);
+    cx.write(plan.clone(), change, Rule::JobRequested, fact).map(Some)
+}
+
 /// Only a rebuild of everything makes the pods ready. The repair is ordered in the same write, so it cannot be lost.
 fn finish(world: &World, record: &mut ClusterRecord, run: RunRecord) {
-    let is_whole = Target::of_scope(run.scope.as_deref()).is_some_and(|target| target.only.is_none());
-    let mut rebuild = record.jobs.rebuild();
-    rebuild.run = Some(RunRecord { state: RunState::Finished, ..run });
-    rebuild.finished = world.clock;
-    if is_whole && rebuild.stage.is_some() {
-        rebuild.stage = Some(RebuildStage::Complete);
+    record.jobs.change_rebuild(|rebuild| {
+        if is_whole(&run) && rebuild.stage.is_some() {
+            rebuild.stage = Some(RebuildStage::Complete);
+        }
+        rebuild.run = Some(RunRecord { state: RunState::Finished, ..run });
+        rebuild.finished = world.clock;
+        rebuild.lacking_since = None;
+    });
+    if record.jobs.rebuild().stage != Some(RebuildStage::Awaited) {
+        order_repair(world, record);
     }
-    if rebuild.stage != Some(RebuildStage::Awaited) {
-        repair_after_rebuild(world, record);
-        rebuild.repair_due = record.jobs.recovery().owed.is_some();
-    }
-    record.jobs.change_rebuild(|recorded| *recorded = rebuild);
+}
+
+fn order_repair(world: &World, record: &mut ClusterRecord) {
+    repair_after_rebuild(world, record);
+    let is_owed = record.jobs.recovery().owed.is_some();
+    record.jobs.change_rebuild(|rebuild| rebuild.repair_due = is_owed);
 }
 
 /// Once the owed repair has started, the recorded repair is always later than the rebuild. A scheduled one may leave out tables.

@@ -1,14 +1,13 @@
 //! Starts and cancels a rebuild on request.
 
-use super::source;
-use crate::assess::rebuild::active;
-use crate::job::{request, run};
+use super::{new_run, source};
+use crate::assess::datacenters;
+use crate::assess::rebuild::{active, is_awaited, stage};
+use crate::job::request;
 use crate::plan::Plan;
 use crate::world::{Context, Outranked};
-use protocol::id::OperationId;
-use protocol::job::JobKind;
 use protocol::maintenance::{RunRecord, RunState, Trigger};
-use protocol::rebuild::{REBUILD, REBUILD_PREFIX, RebuildRequest, Target};
+use protocol::rebuild::{REBUILD, RebuildRecord, RebuildRequest, RebuildStage, Target};
 
 /// Acts on a new request.
 pub(crate) fn handle(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
@@ -17,34 +16,51 @@ pub(crate) fn handle(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
         return Ok(Some(plan));
     }
     let mut jobs = cx.record.jobs.clone();
-    let result = RebuildRequest::parse(value).and_then(|request| apply(cx, &request)).map(|(run, fact)| {
-        jobs.change_rebuild(|rebuild| rebuild.run = Some(run));
+    let result = RebuildRequest::parse(value).and_then(|request| apply(cx, &request)).map(|(rebuild, fact)| {
+        jobs.change_rebuild(|recorded| *recorded = rebuild);
         fact
     });
     request::record(cx, plan, REBUILD, value, jobs, result).map(Some)
 }
 
-/// The run after this request, and the message for the log.
-fn apply(cx: &Context<'_>, request: &RebuildRequest) -> Result<(RunRecord, String), String> {
+/// The state of rebuilds after this request, and the message for the log.
+fn apply(cx: &Context<'_>, request: &RebuildRequest) -> Result<(RebuildRecord, String), String> {
+    let mut rebuild = cx.record.jobs.rebuild();
+    rebuild.lacking_since = None;
     let Some(target) = request.target() else {
         let run = active(cx.record).ok_or("no rebuild is unfinished")?;
-        return Ok((RunRecord { state: RunState::Cancelled, ..run }, "cancelling rebuild on request".to_owned()));
+        rebuild.run = Some(RunRecord { state: RunState::Cancelled, ..run });
+        return Ok((rebuild, "cancelling rebuild on request".to_owned()));
     };
+    // The annotation outlasts a cluster state, and would stream all data a second time.
+    if stage(cx.world, cx.record) > rebuild.stage.max(Some(RebuildStage::Awaited)) {
+        return Err("the members are already rebuilt: to rebuild them again, make a new request".to_owned());
+    }
+    if accepts_own_data(cx, &target) {
+        rebuild.stage = Some(RebuildStage::Complete);
+        return Ok((rebuild, "accepting this datacenter's data without a rebuild on request".to_owned()));
+    }
     let trigger = if request.job.now { Trigger::UrgentRequest } else { Trigger::Request };
     let run = match active(cx.record) {
         None => start(cx, &target, trigger)?,
         Some(run) if request.job.now && run.scope == Some(target.scope()) => RunRecord { trigger, ..run },
         Some(run) => return Err(format!("{} is unfinished: wait for it or cancel it", run.job)),
     };
-    Ok((run, format!("starting rebuild from {} on request", target.source)))
+    rebuild.run = Some(run);
+    Ok((rebuild, format!("starting rebuild from {} on request", target.source)))
+}
+
+/// Whether the user names this datacenter as the source of its first rebuild, after all others have left the ring.
+fn accepts_own_data(cx: &Context<'_>, target: &Target) -> bool {
+    let Context { world, record, .. } = *cx;
+    let is_own = datacenters::view(world).is_some_and(|report| report.own == target.source);
+    let is_waiting = is_awaited(world, record) && active(record).is_none();
+    is_own && is_waiting && target.only.is_none() && !datacenters::has_others(world)
 }
 
 fn start(cx: &Context<'_>, target: &Target, trigger: Trigger) -> Result<RunRecord, String> {
     if let Some(why) = source::refusal(cx, target) {
         return Err(why);
     }
-    let run = run::new(cx, JobKind::Unknown, trigger, Some(target.scope()));
-    let unique = run.job.as_str().rsplit('-').next().unwrap_or_default();
-    let job = OperationId::new(format!("{REBUILD_PREFIX}{unique}"));
-    Ok(RunRecord { job, ..run })
+    Ok(new_run(cx, trigger, Some(target.scope())))
 }

@@ -39,6 +39,13 @@ pub(super) fn obstacle(cx: &Context<'_>, target: &Target) -> Option<String> {
 /// What the user must change.
 fn fault(world: &Observed<'_>, report: &DatacenterReport, target: &Target) -> Option<String> {
     let (name, unit) = (&target.source, world.traits().terms.replicated_unit);
+    if !report.has_others() {
+        return Some(format!(
+            "the ring has no other datacenter. If the pods are not ready and you accept their data as it is, cancel \
+             any rebuild and run `pilot job start rebuild --from {}`",
+            report.own
+        ));
+    }
     if *name == report.own {
         return Some(format!("{name} is this datacenter: name the one that has the data"));
     }
@@ -66,7 +73,7 @@ fn fault(world: &Observed<'_>, report: &DatacenterReport, target: &Target) -> Op
     if index.is_some_and(|index| summary.partial_sources & (1 << index) != 0) {
         return Some(format!(
             "{name} has no replicas of a {unit} that needs a rebuild: rebuild that one first, with `--only` and from a \
-             datacenter that has it"
+             datacenter that has it. If it is now replicated only here, first give it its old replicas back"
         ));
     }
     None

@@ -2,10 +2,10 @@
 
 use super::*;
 use policies::database::DatabaseTraits;
-use policies::world::DatabaseFacts;
 use policies::decide::decide_with;
 use policies::job::{assignment_with, outcome};
 use policies::plan::condition::{REBUILD_NEEDED, REPAIR_AFTER_REBUILD};
+use policies::world::DatabaseFacts;
 use protocol::admin::AdminReport;
 use protocol::datacenter::{DatacenterReport, KeyspaceSet, KeyspaceSummary, NodeCounts, OtherDatacenter};
 use protocol::rebuild::{REBUILD, RebuildStage};
@@ -155,4 +155,44 @@ fn keyspace_that_is_extended_later_needs_a_rebuild() {
     joined.settle();
     assert!(condition(&joined.world, REBUILD_NEEDED).is_some_and(|message| message.contains("--only")));
     assert_eq!(joined.recorded_stage(), Some(RebuildStage::Complete));
+}
+
+#[test]
+fn member_that_lacks_data_after_its_turn_gets_another() {
+    let mut joined = Joined::new(RebuildStage::Awaited);
+    assert_eq!(joined.request("1 from=a"), Ok(()));
+    let first = joined.job().job;
+    joined.summary().unbuilt = KeyspaceSet::of(["late"]);
+    joined.finish(3);
+    joined.world.clock = joined.world.clock.map(|now| now + 10);
+    joined.settle();
+    assert_eq!(joined.recorded_stage(), Some(RebuildStage::Awaited));
+    assert_ne!(joined.job().job, first);
+    joined.finish(3);
+    // The last member's report lags behind its job.
+    assert_eq!(joined.recorded_stage(), Some(RebuildStage::Awaited));
+    joined.summary().unbuilt = KeyspaceSet::default();
+    joined.settle();
+    assert_eq!(joined.recorded_stage(), Some(RebuildStage::Complete));
+}
+
+#[test]
+fn own_data_can_be_accepted_once_the_source_has_left() {
+    let mut joined = Joined::new(RebuildStage::Awaited);
+    joined.report.others[0].nodes = NodeCounts::new(0, 3);
+    assert!(joined.request("1 from=b").is_err());
+    joined.report.others[0].nodes = NodeCounts::new(0, 0);
+    assert!(joined.request("2 from=a").is_err_and(|why| why.contains("--from b")));
+    assert_eq!(joined.request("3 from=b"), Ok(()));
+    assert_eq!(joined.recorded_stage(), Some(RebuildStage::Complete));
+}
+
+#[test]
+fn lost_cluster_state_repeats_the_repair_but_not_the_rebuild() {
+    let mut joined = Joined::new(RebuildStage::Awaited);
+    record(&mut joined.world).jobs.change_rebuild(|rebuild| rebuild.stage = None);
+    joined.stage = RebuildStage::Complete;
+    assert!(joined.request("1 from=a").is_err_and(|why| why.contains("already rebuilt")));
+    assert!(condition(&joined.world, REPAIR_AFTER_REBUILD).is_some());
+    assert_eq!(joined.job().kind, JobKind::FullRepair);
 }

@@ -112,7 +112,8 @@ impl Cassandra {
     }
 
     fn unbuilt(&self) -> Vec<Placement> {
-        let Some(view) = self.view() else { return Vec::new() };
+        // Without another datacenter there is nothing left to copy.
+        let Some(view) = self.view().filter(|view| view.has_others()) else { return Vec::new() };
         let ledger = self.rebuilds.ledger();
         placements(&view.keyspaces, &view.own).into_iter().filter(|placement| ledger.is_unbuilt(placement)).collect()
     }
@@ -155,10 +156,9 @@ fn placements(keyspaces: &[Keyspace], own: &str) -> Vec<Placement> {
         if replication::is_system(name) || is_lock_keyspace(name) || name.starts_with(STAGING_PREFIX) {
             continue;
         }
-        if let Replication::PerDatacenter(factors) = Replication::of(keyspace) {
-            let mut elsewhere: BTreeSet<String> = factors.into_keys().collect();
-            let is_here = elsewhere.remove(own);
-            placements.push(Placement { keyspace: name.clone(), is_here, elsewhere });
+        if let Replication::PerDatacenter(mut factors) = Replication::of(keyspace) {
+            let replicas = factors.remove(own).unwrap_or(0);
+            placements.push(Placement { keyspace: name.clone(), replicas, elsewhere: factors.into_keys().collect() });
         }
     }
     placements
@@ -176,7 +176,7 @@ pub(super) fn plan(cassandra: &Cassandra, job: &Job) -> Result<Vec<Piece>, Strin
 fn pieces(placements: &[Placement], target: &Target, ledger: &Ledger) -> Result<Vec<Piece>, String> {
     let source = &target.source;
     let mut pieces = Vec::new();
-    for placement in placements.iter().filter(|placement| placement.is_here) {
+    for placement in placements.iter().filter(|placement| placement.is_here()) {
         let keyspace = &placement.keyspace;
         if target.only.as_ref().is_some_and(|only| only != keyspace) {
             continue;

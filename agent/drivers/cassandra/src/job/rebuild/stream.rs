@@ -71,8 +71,9 @@ struct Before {
 impl Rebuild<'_> {
     async fn complete(&self) -> Result<(), String> {
         let rebuilds = &self.cassandra.rebuilds;
+        let target = target(self.job)?;
         // A member plans its pieces again after a join.
-        if rebuilds.ledger().is_rebuilt_by(self.keyspace, &self.job.id) {
+        if rebuilds.ledger().can_skip(self.keyspace, &self.job.id, &target) {
             return Ok(());
         }
         let mut before = self.wait_until_idle().await?;
@@ -91,11 +92,11 @@ impl Rebuild<'_> {
             self.attempt().ok_or_else(|| self.replication_changed())?;
         }
         self.attempt().ok_or_else(|| self.replication_changed())?;
-        rebuilds.ledger().finish();
+        rebuilds.ledger().finish(self.source);
         rebuilds.save().await
     }
 
-    /// This job's last call for this keyspace. The ledger drops it if the keyspace loses its replicas here.
+    /// This job's last call for this keyspace. The ledger drops it if the keyspace loses its replicas here, or gets more.
     fn attempt(&self) -> Option<Attempt> {
         let attempt = self.cassandra.rebuilds.ledger().attempt.clone();
         attempt.filter(|attempt| attempt.job == self.job.id && attempt.keyspace == self.keyspace)
@@ -146,7 +147,7 @@ impl Rebuild<'_> {
             has_ranges: !ranges.is_empty(),
             can_slice: partitioner.iter().any(|(name,)| name.ends_with("Murmur3Partitioner")),
             is_shared: placement
-                .is_some_and(|placement| placement.is_here && placement.elsewhere.contains(self.source)),
+                .is_some_and(|placement| placement.is_here() && placement.elsewhere.contains(self.source)),
         })
     }
 

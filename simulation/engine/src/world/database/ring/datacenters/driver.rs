@@ -53,14 +53,14 @@ impl View<'_> {
         counts.into_iter().map(|(name, nodes)| OtherDatacenter::new(name, self.site.lists_others, nodes)).collect()
     }
 
-    fn keyspaces(&self, stage: Option<RebuildStage>) -> KeyspaceSummary {
+    fn keyspaces(&self, notes: super::Notes) -> KeyspaceSummary {
         let mut summary = KeyspaceSummary::default();
         if self.schema.user_replicas(&self.site.name) == 0 {
             summary.missing = KeyspaceSet::of([USER_KEYSPACE]);
             return summary;
         }
         summary.dependent = KeyspaceSet::of([USER_KEYSPACE]);
-        if stage == Some(RebuildStage::Awaited) {
+        if notes.rebuild == Some(RebuildStage::Awaited) && !notes.streamed {
             summary.unbuilt = summary.dependent.clone();
         }
         summary
@@ -171,7 +171,7 @@ impl World {
         datacenters.digest = digest(view.peers.iter().filter(|peer| !view.is_local(peer)).map(|peer| peer.host));
         datacenters.schema_agreed = Some(view.peers.iter().all(|peer| view.agrees(peer)));
         datacenters.lock = Some(view.lock(pod.agent?));
-        datacenters.keyspaces = Some(view.keyspaces(notes.rebuild));
+        datacenters.keyspaces = Some(view.keyspaces(notes));
         let mut report = AdminReport::default();
         report.datacenters = Some(datacenters);
         report.rebuild = notes.rebuild;

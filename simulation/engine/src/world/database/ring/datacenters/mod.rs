@@ -82,6 +82,8 @@ pub enum RingAction {
 #[derive(Debug, Clone, Copy, Default)]
 struct Notes {
     rebuild: Option<RebuildStage>,
+    /// Whether a rebuild has streamed the user keyspace.
+    streamed: bool,
     removal: bool,
 }
 

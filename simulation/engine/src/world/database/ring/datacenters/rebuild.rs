@@ -68,6 +68,9 @@ impl World {
         let claim = process.claim.clone();
         let data = self.volumes.get_mut(&claim).and_then(|volume| volume.data.as_mut()).ok_or("it has no data")?;
         data.rows.extend(rows);
+        if let Some(site) = &mut self.states.ring.site {
+            site.notes.entry(claim).or_default().streamed = true;
+        }
         Ok(())
     }
 
