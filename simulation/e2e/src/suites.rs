@@ -246,6 +246,7 @@ pub(crate) const SUITES: &[Suite] = &[
     stories!("datacenters-replace", "a replacement while the other datacenter is unreachable"),
     stories!("datacenters-backup", "backups of one datacenter, restored in the ring and into a new cluster"),
     stories!("datacenters-adopt", "adopting one datacenter of a larger ring"),
+    stories!("datacenters-mistakes", "keyspaces extended wrongly or late, and a cancelled rebuild and removal"),
     stories!("opensearch-backup", "real OpenSearch: snapshots, retention, restores in place and into a new cluster"),
     stories!(
         "elasticsearch-backup",

@@ -8,6 +8,7 @@ use scylla::deserialize::row::DeserializeRow;
 use scylla::routing::partitioner::{Murmur3Partitioner, Partitioner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::time::Duration;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -109,7 +110,7 @@ impl Cql {
         self.alter(&[create_keyspace(keyspace, factors), table]).await?;
         let insert = self.0.prepare(format!("INSERT INTO {keyspace}.blobs (id, value) VALUES (?, ?)")).await?;
         let mut value = vec![0_u8; 1_000_000 / ROWS_PER_MEGABYTE as usize];
-        for id in 0..i64::from(megabytes * ROWS_PER_MEGABYTE) {
+        for id in blob_ids(megabytes) {
             rand::fill(&mut value[..]);
             // Writes time out while a small heap is being flushed.
             retry("a large row", async || Ok(self.0.execute_unpaged(&insert, (id, &value)).await?)).await?;
@@ -119,7 +120,7 @@ impl Cql {
 
     /// Fails unless this datacenter has every row that [`Self::create_blobs`] wrote.
     pub(super) async fn check_blobs(&self, keyspace: &str, megabytes: u32) -> Outcome {
-        let ids: Vec<i64> = (0..i64::from(megabytes * ROWS_PER_MEGABYTE)).collect();
+        let ids: Vec<i64> = blob_ids(megabytes).collect();
         let missing = self.missing_blobs(keyspace, &ids).await?;
         ensure(missing.is_empty(), format!("{keyspace}.blobs lacks {} of {} rows", missing.len(), ids.len()))
     }
@@ -147,6 +148,11 @@ impl Cql {
         }
         Ok(tokens)
     }
+}
+
+/// The keys of the rows that [`Cql::create_blobs`] writes.
+pub(super) fn blob_ids(megabytes: u32) -> Range<i64> {
+    0..i64::from(megabytes * ROWS_PER_MEGABYTE)
 }
 
 fn create_keyspace(keyspace: &str, factors: Factors<'_>) -> String {

@@ -5,6 +5,7 @@
 
 mod cql;
 mod entry_point;
+mod indexes;
 pub mod lines;
 mod members;
 mod piloted;

@@ -1,5 +1,6 @@
 //! Backups of one datacenter, and restores that leave the other one's data alone.
 
+use super::super::indexes::SAI;
 use super::super::members::Installation;
 use super::super::ring::{Ring, VMS};
 use super::super::wait::retry;
@@ -23,7 +24,9 @@ const NEW: &str = "fresh";
 async fn one_datacenter_is_backed_up_and_verified(ring: &mut Ring) -> Outcome {
     joined_by_vms(ring, 1).await?;
     let own = &ring.piloted[0];
-    own.cql().await?.create_blobs("bulk", &[(PILOTED, 1), (VMS, 1)], MEGABYTES).await?;
+    let cql = own.cql().await?;
+    cql.create_blobs("bulk", &[(PILOTED, 1), (VMS, 1)], MEGABYTES).await?;
+    cql.index_blobs("bulk", MEGABYTES, &SAI).await?;
     ring.plain[0].cql().await?.create_blobs(FOREIGN_ONLY, &[(VMS, 1)], 1).await?;
     own.await_output("doctor", &[FOREIGN_ONLY]).await?;
     ring.noted = ring.writers[0].rows.numbers().iter().map(u64::to_string).collect();
@@ -48,6 +51,8 @@ async fn dropped_table_returns_in_both_datacenters(ring: &mut Ring) -> Outcome {
     own.pilot("backup restore cassandra latest --only bulk.blobs").await?;
     local.check_blobs("bulk", MEGABYTES).await?;
     foreign.check_blobs("bulk", MEGABYTES).await?;
+    local.check_index("bulk", MEGABYTES, &SAI).await?;
+    foreign.check_index("bulk", MEGABYTES, &SAI).await?;
     foreign.check_blobs(FOREIGN_ONLY, 1).await?;
     retry("the keyspaces to be as before", async || {
         let now = foreign.replication().await?;
@@ -69,6 +74,7 @@ async fn backup_restores_into_a_new_single_datacenter(ring: &mut Ring) -> Outcom
     cql.check_no_trace_of(VMS).await?;
     cql.check_no_trace_of(PILOTED).await?;
     cql.check_blobs("bulk", MEGABYTES).await?;
+    cql.check_index("bulk", MEGABYTES, &SAI).await?;
     let backed_up = ring.noted.iter().map(|number| number.parse::<u64>()).collect::<Result<BTreeSet<u64>, _>>()?;
     ring.writers[0].check(&backed_up, &new.contacts()).await
 }

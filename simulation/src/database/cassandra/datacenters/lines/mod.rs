@@ -14,6 +14,7 @@ mod adoption;
 mod backup;
 mod cut_off;
 mod migration;
+mod mistakes;
 mod two_meshes;
 
 use super::Outcome;
@@ -57,6 +58,7 @@ pub const LINES: &[Line] = &[
     Line { partitions: true, ..line("datacenters-replace", cut_off::REPLACE, 215) },
     line("datacenters-backup", backup::SCENARIOS, 216),
     line("datacenters-adopt", adoption::SCENARIOS, 218),
+    line("datacenters-mistakes", mistakes::SCENARIOS, 219),
 ];
 
 impl Line {

@@ -30,12 +30,12 @@ pub(super) const REMOVAL: &[Scenario] = scenarios![
     Previous approved_removal_leaves_the_other_datacenter_whole,
 ];
 
-const EAST: &str = "east";
-const WEST: &str = "west";
+pub(super) const EAST: &str = "east";
+pub(super) const WEST: &str = "west";
 const MEGABYTES: u32 = 12;
 
 /// Founds `east` with one member and a client, and lets `west` join it.
-async fn join(ring: &mut Ring, members: u32) -> Outcome {
+pub(super) async fn join(ring: &mut Ring, members: u32) -> Outcome {
     let listed = json!({ "datacenters": [EAST, WEST] });
     ring.install(EAST, Installation { members: 1, ring: listed, ..Installation::default() }).await?;
     let east = &ring.piloted[0];
@@ -132,24 +132,49 @@ async fn second_datacenter_joins_with_passwords_and_rebuilds(ring: &mut Ring) ->
     ring.writers[0].move_to(west.contacts()).await
 }
 
+pub(super) async fn await_repair_before_removal(west: &Piloted) -> Outcome {
+    let is_repaired = |seen: &Snapshot| {
+        let removal = seen.record.as_ref().and_then(|record| record.jobs.removal());
+        removal.is_some_and(|removal| removal.repair == RemovalRepair::Over && !removal.unrepaired)
+    };
+    west.until("the repair before the removal", PATIENCE, is_repaired).await
+}
+
+/// Runs the statements that `pilot datacenter check` prints for these keyspaces, which are all that have replicas in `west`.
+pub(super) async fn remove_replicas(east: &Piloted, west: &Piloted, keyspaces: &[&str]) -> Outcome {
+    let mut statements = alter_statements(&west.refused(&format!("datacenter check {WEST}"), "shop").await?);
+    statements.retain(|statement| !statement.contains("system_"));
+    ensure(
+        statements.len() == keyspaces.len(),
+        format!("expected a statement for each of {keyspaces:?}: {statements:?}"),
+    )?;
+    east.cql().await?.alter(&statements).await
+}
+
+/// Runs the statements in the message of `DatacenterRemoved`, and fails if the schema still names `west`.
+pub(super) async fn run_last_statements(east: &Piloted, message: &str) -> Outcome {
+    east.await_nodes_of(WEST, 0, 0).await?;
+    let cql = east.cql().await?;
+    cql.alter(&alter_statements(message)).await?;
+    for keyspace in cql.replication().await?.keys().filter(|name| protocol::datacenter::is_lock_keyspace(name)) {
+        // The last member cannot release its claim.
+        ensure(message.contains(keyspace), format!("the claim {keyspace} is left, and not named in: {message}"))?;
+        cql.run(&format!("DROP KEYSPACE IF EXISTS {keyspace}")).await?;
+    }
+    cql.check_no_trace_of(WEST).await
+}
+
 async fn removal_waits_while_a_keyspace_depends_on_it(ring: &mut Ring) -> Outcome {
     let (east, west) = (&ring.piloted[0], &ring.piloted[1]);
     east.await_output("datacenter list", &[EAST, WEST]).await?;
     ring.writers[0].move_to(east.contacts()).await?;
     west.pilot("datacenter remove").await?;
-    let is_repaired = |seen: &Snapshot| {
-        let removal = seen.record.as_ref().and_then(|record| record.jobs.removal());
-        removal.is_some_and(|removal| removal.repair == RemovalRepair::Over && !removal.unrepaired)
-    };
-    west.until("the repair before the removal", PATIENCE, is_repaired).await?;
+    await_repair_before_removal(west).await?;
     west.await_output("why", &["pilot datacenter check", WEST]).await?;
     let record = west.record().ok_or("west has no cluster state")?;
     ensure(record.awaited().next().is_none(), "the removal can be approved although shop has replicas there")?;
     ensure(record.members.len() == 2 && record.intent.is_none(), "a member leaves although shop has replicas there")?;
-    let mut statements = alter_statements(&west.refused(&format!("datacenter check {WEST}"), "shop").await?);
-    statements.retain(|statement| !statement.contains("system_"));
-    ensure(statements.len() == 1, format!("expected one statement for shop: {statements:?}"))?;
-    east.cql().await?.alter(&statements).await
+    remove_replicas(east, west, &["shop"]).await
 }
 
 async fn approved_removal_leaves_the_other_datacenter_whole(ring: &mut Ring) -> Outcome {
@@ -160,15 +185,7 @@ async fn approved_removal_leaves_the_other_datacenter_whole(ring: &mut Ring) -> 
     let removal =
         west.find("the condition DatacenterRemoved", 2 * PATIENCE, |_| west.condition(DATACENTER_REMOVED.name));
     let message = with_logins(east.contacts(), login, removal).await?;
-    east.await_nodes_of(WEST, 0, 0).await?;
-    let cql = east.cql().await?;
-    cql.alter(&alter_statements(&message)).await?;
-    for keyspace in cql.replication().await?.keys().filter(|name| protocol::datacenter::is_lock_keyspace(name)) {
-        // The last member cannot release its claim.
-        ensure(message.contains(keyspace), format!("the claim {keyspace} is left, and not named in: {message}"))?;
-        cql.run(&format!("DROP KEYSPACE IF EXISTS {keyspace}")).await?;
-    }
-    cql.check_no_trace_of(WEST).await?;
+    run_last_statements(east, &message).await?;
 
     for pod in west.sandbox().pods() {
         west.sandbox().delete_pod(&pod.name, Some(5))?;
@@ -178,6 +195,7 @@ async fn approved_removal_leaves_the_other_datacenter_whole(ring: &mut Ring) -> 
     let running = west.stage.seen().pids_but("");
     ensure(running.values().all(Option::is_none), format!("the removed datacenter started a database: {running:?}"))?;
     ensure(west.condition(DATACENTER_REMOVED.name).is_some(), "the removal is not final")?;
+    let cql = east.cql().await?;
     ensure(cql.datacenters().await? == BTreeSet::from([EAST.to_owned()]), "the ring still has a node of west")?;
     ring.writers[0].await_progress().await?;
     Ok(east.stage.seen().must_run(&databases, "during the removal of the other datacenter")?)
