@@ -57,6 +57,14 @@ pub(crate) fn admit(cx: &Context<'_>, mut plan: Plan) -> Decision {
     let lock = cx.record.jobs.topology_lock();
     let stage = stage(cx, &lock, kind, next);
     let name = kind.subject().name.clone();
+    let is_isolated = without_lock(cx, kind, next, "").is_ok();
+    if is_isolated
+        && let Some(Act::WriteRecord(_, next)) = &mut plan.act
+        && let Some(intent) = &mut next.intent
+    {
+        // The new member's pilot learns from the operation's name what was approved.
+        intent.operation = approval::isolated(&intent.operation);
+    }
     if !matches!(stage, Stage::Free) {
         plan.act = None;
         plan.reasons.pop();

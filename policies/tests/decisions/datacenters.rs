@@ -182,6 +182,19 @@ fn isolated_approval_still_takes_the_lock_if_the_other_datacenter_is_back() {
 }
 
 #[test]
+fn only_an_isolated_approval_opens_an_isolated_operation() {
+    for approved in ["9-replace-c-2", "9-isolated-replace-c-2"] {
+        let mut ring = Ring::new(with_a_lost_disk());
+        approve(&mut ring.world, approved);
+        ring.claim();
+        ring.lock.held = true;
+        ring.settle();
+        let intent = record(&mut ring.world).intent.clone().expect("opened");
+        assert_eq!(intent.operation.as_str(), approved);
+    }
+}
+
+#[test]
 fn replacement_starts_whatever_an_unreachable_datacenter_was_last_seen_doing() {
     let mut ring = Ring::new(with_a_lost_disk());
     ring.other.nodes.leaving = 1;

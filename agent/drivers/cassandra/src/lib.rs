@@ -440,7 +440,15 @@ impl Driver for Cassandra {
         for option in self.isolation_options() {
             settings.jvm_options.insert(0, option.to_owned());
         }
-        render::program(&settings, &self.base(), context)
+        let mut program = render::program(&settings, &self.base(), context)?;
+        if self.skips_paxos_repair() {
+            program.leave = tools::leave_with_paxos_repair(&settings);
+        }
+        Ok(program)
+    }
+
+    fn note_isolated_approval(&self, approved: bool) {
+        self.set_isolated_approval(approved);
     }
 
     fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {

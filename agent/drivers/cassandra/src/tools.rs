@@ -100,6 +100,26 @@ exit "$rc"
     program(argv)
 }
 
+/// [`leave`] for a process that was started without the Paxos repair of topology changes. It turns that repair on first.
+pub(super) fn leave_with_paxos_repair(settings: &Settings) -> Program {
+    const FIRST: &str = r#"
+paxos_skip() { "$@" -b org.apache.cassandra.db:type=StorageService -f SkipPaxosRepairOnTopologyChange; }
+enable_paxos_repair() {
+  shift
+  paxos_skip "$@" sjk mx -ms -v false >&2
+  # sjk exits with 0 even if the call failed.
+  paxos_skip "$@" sjk mx -mg | grep -qx false
+}
+if ! enable_paxos_repair "$@"; then
+  echo "decommission not started: cannot turn on the Paxos repair, which this member's replacement skipped. Restart its pod" >&2
+  exit 1
+fi
+"#;
+    let mut program = leave(settings);
+    program.argv[2].insert_str(0, FIRST);
+    program
+}
+
 /// Bounds what is sent to others when the ring changes. Cassandra's word for no bound is 0.
 pub(super) fn limit_streaming(settings: &Settings, mebibytes_per_second: Option<u32>) -> Program {
     let rate = mebibytes_per_second.map_or(0, |rate| rate.max(1));
@@ -273,6 +293,18 @@ esac
             let settings = Settings::new(Run::EntryPoint, volume.path().into(), "/r".into());
             assert_eq!(printed(|_| leave(&settings), nodetool), expected);
         }
+    }
+
+    #[test]
+    fn decommission_starts_only_once_the_paxos_repair_is_on_again() {
+        let nodetool = r#"cd "${0%/*}"; case "$3 $5" in
+            "sjk -ms") SET ;;
+            "sjk -mg") if [ -e on ]; then echo false; else echo true; fi ;;
+            netstats*) if [ -e left ]; then echo "Mode: DECOMMISSIONED"; else echo "Mode: LEAVING"; fi ;;
+            decommission*) touch left; echo "$3" ;;
+        esac"#;
+        assert_eq!(printed(leave_with_paxos_repair, &nodetool.replace("SET", "touch on")), "decommission\n");
+        assert_eq!(printed(leave_with_paxos_repair, &nodetool.replace("SET", ":")), "");
     }
 
     #[test]

@@ -148,6 +148,9 @@ pub trait Driver: Send + Sync {
         None
     }
 
+    /// Notes whether the next start is a replacement whose approval accepts doing without an unreachable datacenter.
+    fn note_isolated_approval(&self, _approved: bool) {}
+
     /// Admin calls, and the report of role and lag.
     fn admin(&self) -> Option<&dyn AdminDriver> {
         None

@@ -7,6 +7,7 @@ use crate::driver::{Driver, LocalStep, MovedAside, RenderError, StartContext, St
 use crate::effect::{JoinCleanup, LocalAct, StartAs};
 use crate::launch_client::LauncherClient;
 use crate::machine::Machine;
+use policies::replace::is_isolated;
 use protocol::launcher::{Ask, DatabaseProgram, Reply, StartPermission};
 use protocol::maintenance::StorageMode;
 use protocol::reseed::Reseed;
@@ -46,6 +47,7 @@ pub async fn act(
             if let Some(lost) = replaces {
                 context.replaces = driver.last_address(&lost, &context.seeds).await?;
             }
+            driver.note_isolated_approval(begun_under.as_ref().is_some_and(is_isolated));
             let program = prepare_program(driver.as_ref(), launcher, context, storage_mode).await?;
             let permission = StartPermission { pod: place.pod.clone(), identity, begun_under };
             request(launcher, Ask::Start { program, permission }).await

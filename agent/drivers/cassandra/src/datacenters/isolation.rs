@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 /// With Paxos v2, a bootstrap first repairs Paxos state, which needs a quorum in every datacenter.
+/// `paxos_topology_repair_no_dc_checks` is no substitute: it still needs a majority of all replicas of every keyspace.
 const SKIP_PAXOS_REPAIR: &str = "-Dcassandra.skip_paxos_repair_on_topology_change=true";
 /// Cassandra refuses a bootstrap while gossip shows a node that joins, leaves or moves, even a dead one. The option changes
 /// nothing else for a replacement, which never streams with strict consistency.
@@ -18,13 +19,13 @@ const ALLOW_OTHER_CHANGES: &str = "-Dcassandra.consistent.rangemovement=false";
 /// Long enough to tell a node that is down from its heartbeat.
 const WATCH_FOR: Duration = HEARTBEAT_MAY_REST.saturating_add(Duration::from_secs(1));
 
-fn options(view: &View) -> Vec<&'static str> {
+fn options(view: &View, is_approved: bool) -> Vec<&'static str> {
     let names = view.extents().into_keys().filter(|name| *name != view.own);
     let (unreachable, reachable): (Vec<NodeCounts>, Vec<NodeCounts>) =
         names.map(|name| view.counts(&name)).partition(NodeCounts::is_unreachable);
     let changes = |datacenters: &[NodeCounts]| datacenters.iter().any(|nodes| nodes.changing() > 0);
     let mut options = Vec::new();
-    if !unreachable.is_empty() {
+    if is_approved && !unreachable.is_empty() {
         options.push(SKIP_PAXOS_REPAIR);
     }
     if changes(&unreachable) && !changes(&reachable) {
@@ -39,7 +40,8 @@ impl Cassandra {
         for member in context.seeds.iter().copied().filter(|member| *member != context.address) {
             match timeout(WATCH_FOR + MEMBER_ANSWERS_WITHIN, self.watch_ring(member)).await {
                 Ok(Ok(view)) => {
-                    *locked(&self.datacenters.isolation) = options(&view);
+                    let is_approved = *locked(&self.datacenters.isolated_approval);
+                    *locked(&self.datacenters.isolation) = options(&view, is_approved);
                     return Ok(());
                 }
                 Ok(Err(error)) => tracing::debug!(%member, %error, "cannot watch the ring through this member"),
@@ -52,6 +54,15 @@ impl Cassandra {
     /// The JVM options that follow from it.
     pub(crate) fn isolation_options(&self) -> Vec<&'static str> {
         locked(&self.datacenters.isolation).clone()
+    }
+
+    /// Whether those options turn the Paxos repair off.
+    pub(crate) fn skips_paxos_repair(&self) -> bool {
+        self.isolation_options().contains(&SKIP_PAXOS_REPAIR)
+    }
+
+    pub(crate) fn set_isolated_approval(&self, approved: bool) {
+        *locked(&self.datacenters.isolated_approval) = approved;
     }
 
     async fn watch_ring(&self, member: IpAddr) -> Result<View, CqlError> {
@@ -77,12 +88,21 @@ mod tests {
     fn checks_are_skipped_only_for_an_unreachable_datacenter() {
         let mut view = view(&["b", "b", "a", "c"]);
         view.nodes[1].up = Some(false);
-        assert!(options(&view).is_empty());
+        assert!(options(&view, true).is_empty());
         view.nodes[2].up = Some(false);
-        assert_eq!(options(&view), [SKIP_PAXOS_REPAIR]);
+        assert_eq!(options(&view, true), [SKIP_PAXOS_REPAIR]);
         view.nodes[2].status = RingStatus::Leaving;
-        assert_eq!(options(&view), [SKIP_PAXOS_REPAIR, ALLOW_OTHER_CHANGES]);
+        assert_eq!(options(&view, true), [SKIP_PAXOS_REPAIR, ALLOW_OTHER_CHANGES]);
         view.nodes[3].moving = true;
-        assert_eq!(options(&view), [SKIP_PAXOS_REPAIR]);
+        assert_eq!(options(&view, true), [SKIP_PAXOS_REPAIR]);
+    }
+
+    #[test]
+    fn paxos_repair_is_kept_without_an_isolated_approval() {
+        let mut view = view(&["b", "b", "a"]);
+        view.nodes[2].up = Some(false);
+        assert!(options(&view, false).is_empty());
+        view.nodes[2].status = RingStatus::Leaving;
+        assert_eq!(options(&view, false), [ALLOW_OTHER_CHANGES]);
     }
 }

@@ -34,6 +34,8 @@ pub(crate) struct Datacenters {
     lagging: Mutex<Vec<IpAddr>>,
     /// The JVM options that the next replacement needs because a datacenter is unreachable.
     isolation: Mutex<Vec<&'static str>>,
+    /// Whether the approval of the next replacement accepts that the Paxos repair is skipped.
+    isolated_approval: Mutex<bool>,
     seeds: Mutex<seeds::Watch>,
     pub(crate) last_claim: crate::lock::LastClaim,
 }
