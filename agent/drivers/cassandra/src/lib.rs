@@ -220,9 +220,6 @@ impl Cassandra {
             ProcessState::Held | ProcessState::Backoff { .. } | ProcessState::Stopped => None,
         };
         memory.turn_to(running);
-        if running.is_none() {
-            self.follow_departure();
-        }
         let address = SocketAddr::new(look.address, self.settings.ports.native);
         let (door, rows) = match running {
             // What runs in this pod may still speak plain text until it restarts, and nobody can come between.
@@ -497,6 +494,7 @@ impl Driver for Cassandra {
 
     fn stopped(&self) -> DatabaseState {
         self.set_view(None);
+        self.follow_departure();
         DatabaseState::bare(DatabasePhase::Stopped)
     }
 

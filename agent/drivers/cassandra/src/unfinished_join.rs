@@ -249,6 +249,20 @@ mod tests {
     }
 
     #[test]
+    fn stopped_member_of_a_removed_datacenter_reports_that_it_has_left() {
+        let volume = Volume::with(&["DECOMMISSIONED"]);
+        let driver = crate::Cassandra::new(volume.settings.clone());
+        let has_left = || {
+            driver_core::Driver::stopped(&driver);
+            let report = driver_core::AdminDriver::report(&driver);
+            report.and_then(|report| report.removal).is_some_and(|removal| removal.left)
+        };
+        assert!(!has_left());
+        crate::notes::write(&volume.settings.volume, crate::notes::REMOVAL, crate::removal::BEGUN).expect("written");
+        assert!(has_left());
+    }
+
+    #[test]
     fn data_stays_if_any_part_of_system_local_is_unreadable() {
         for component in ["Data.db", "CompressionInfo.db"] {
             let volume = Volume::with(&["IN_PROGRESS", "other cells"]);
