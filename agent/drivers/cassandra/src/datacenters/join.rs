@@ -77,7 +77,7 @@ impl Cassandra {
         locked(&self.datacenters.isolation).clear();
         let mut wanted = ring.cluster_name.clone().unwrap_or_else(|| context.cluster_name.clone());
         if context.kind == StartKind::Join {
-            match self.survey_members(&context).await {
+            match self.survey_members(&context, &wanted).await {
                 Some(view) => {
                     *locked(&self.datacenters.lagging) = lagging(&view, &view.own);
                     if context.replaces.is_some() && view.has_others() {
@@ -130,15 +130,16 @@ impl Cassandra {
         }
     }
 
-    async fn survey_members(&self, context: &StartContext) -> Option<View> {
-        for member in context.seeds.iter().copied() {
-            if member == context.address {
-                continue;
-            }
+    async fn survey_members(&self, context: &StartContext, wanted: &str) -> Option<View> {
+        let members: Vec<IpAddr> = context.seeds.iter().copied().filter(|seed| *seed != context.address).collect();
+        // An adopted member has a name of its own, and may broadcast another address than its pod's.
+        let is_adopted = self.settings.run == Run::EntryPoint;
+        for member in members.iter().copied() {
             let address = SocketAddr::new(member, self.settings.ports.native);
             let surveyed = async { survey(&mut cql::Node::open(address, access(&self.settings, false)).await?).await };
             match timeout(MEMBER_ANSWERS_WITHIN, surveyed).await {
-                Ok(Ok(view)) => return Some(view),
+                Ok(Ok(view)) if is_adopted || name::is_own_ring(&view, wanted, &members) => return Some(view),
+                Ok(Ok(_)) => tracing::warn!(%member, "ignoring this address, because another cluster answers at it"),
                 Ok(Err(error)) => tracing::debug!(%member, %error, "cannot read the ring from this member"),
                 Err(_) => tracing::debug!(%member, "timed out reading the ring from this member"),
             }

@@ -5,6 +5,7 @@ use crate::{Run, Settings, notes, render, volume};
 use driver_core::VolumeError;
 use protocol::database::VolumeState;
 use protocol::datacenter::{RingProblem, RingProblemKind};
+use std::net::IpAddr;
 use std::path::Path;
 
 /// Records the name on the volume. It is quoted, because a note loses its outer spaces.
@@ -26,6 +27,13 @@ pub(super) fn for_start(volume: &Path, wanted: &str, generated: &str) -> Result<
     };
     let name = serde_json::from_str::<String>(&noted).ok().filter(|name| render::is_cluster_name(name));
     name.ok_or_else(|| unusable("write the cluster name into it, in double quotes".to_owned()))
+}
+
+/// Whether a joiner may take this ring's name. Another cluster's pod may have the address that one of the `members` last had, so a
+/// name other than `wanted` counts only if the ring has most of them.
+pub(super) fn is_own_ring(view: &View, wanted: &str, members: &[IpAddr]) -> bool {
+    let known = members.iter().filter(|member| view.nodes.iter().any(|node| node.address == Some(**member)));
+    view.cluster_name == wanted || known.count() * 2 > members.len()
 }
 
 /// Refuses a joiner whose earlier attempt wrote its data under another name than the members have.
@@ -56,6 +64,15 @@ pub(super) fn conflict(view: &View, ring: &Ring) -> Option<RingProblem> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn joiner_does_not_take_the_name_of_a_cluster_at_a_reused_address() {
+        let view = super::super::fixtures::view(&["dc1", "dc1"]);
+        let members = |last: [u8; 2]| last.map(|byte| IpAddr::from([10, 0, 0, byte]));
+        assert!(!is_own_ring(&view, "orders-0123", &members([0, 8])));
+        assert!(is_own_ring(&view, "orders-0123", &members([0, 1])));
+        assert!(is_own_ring(&view, "Shop", &members([0, 8])));
+    }
 
     #[test]
     fn member_with_data_keeps_its_name() {
