@@ -1,6 +1,6 @@
 //! Reads what maintenance depends on. It has a session of its own, so that a failure here never makes a member look unhealthy.
 
-use super::cql::rows;
+use super::cql::{has_other_datacenters, keyspaces, rows};
 use super::job::needs_repair;
 use super::job::topology::Topology;
 use super::settings::Settings;
@@ -26,7 +26,6 @@ const AUTO_REPAIR: [&str; 2] = [
 ];
 const COMPACTIONS: &str = "SELECT pending_tasks FROM system_views.thread_pools WHERE name = 'CompactionExecutor'";
 const TABLES: &str = "SELECT keyspace_name, table_name, gc_grace_seconds, compaction FROM system_schema.tables";
-const KEYSPACES: &str = "SELECT keyspace_name, replication FROM system_schema.keyspaces";
 
 /// The readings of one database process.
 #[derive(Default)]
@@ -81,12 +80,15 @@ async fn query(settings: &Settings, address: SocketAddr) -> Result<(MaintenanceF
     };
     type Row = (String, String, Option<i32>, Option<BTreeMap<String, String>>);
     // No repair of this datacenter covers these, so they must count neither as repaired nor as overdue.
-    let topology = Topology::read(connection).await?;
-    let mut elsewhere = rows::<(String, BTreeMap<String, String>)>(connection, KEYSPACES).await?;
-    elsewhere.retain(|(_, replication)| topology.is_elsewhere(replication));
+    let mut elsewhere = Vec::new();
+    if has_other_datacenters(connection).await? {
+        let topology = Topology::read(connection).await?;
+        elsewhere = keyspaces(connection).await?;
+        elsewhere.retain(|keyspace| topology.is_elsewhere(&keyspace.replication));
+    }
     let mut tables = BTreeMap::new();
     for (keyspace, table, grace, compaction) in rows::<Row>(connection, TABLES).await? {
-        if needs_repair(&keyspace) && elsewhere.iter().all(|(name, _)| *name != keyspace) {
+        if needs_repair(&keyspace) && elsewhere.iter().all(|other| other.name != keyspace) {
             let class = compaction.as_ref().and_then(|options| options.get("class"));
             let time_window = class.is_some_and(|class| class.ends_with("TimeWindowCompactionStrategy"));
             let facts = TableFacts::new(grace.unwrap_or(0).unsigned_abs(), time_window);

@@ -83,6 +83,11 @@ impl Ledger {
         self.factors = factors;
     }
 
+    /// With no other datacenter left, no rebuild can bring these keyspaces. One that joins later does not have their data.
+    pub(super) fn forget_absent(&mut self) {
+        self.absent.clear();
+    }
+
     /// Whether this member lacks data of the keyspace that another datacenter has, or had until its entry was removed.
     pub(super) fn is_unbuilt(&self, placement: &Placement) -> bool {
         let is_new = self.stage == Some(RebuildStage::Awaited) && !self.rebuilt.contains_key(&placement.keyspace);
@@ -194,5 +199,17 @@ pub(super) mod tests {
         assert!(ledger.is_unbuilt(&placed("shop", true, &["dc1"])));
         ledger.observe(&[]);
         assert_eq!(ledger, Ledger::default());
+    }
+
+    #[test]
+    fn keyspace_of_a_retired_datacenter_needs_no_rebuild_from_a_later_one() {
+        let mut placement = Placement { keyspace: "logs".to_owned(), replicas: 0, elsewhere: BTreeSet::new() };
+        let mut ledger = Ledger::default();
+        ledger.observe(std::slice::from_ref(&placement));
+        placement.replicas = 3;
+        assert!(ledger.is_unbuilt(&placement));
+        ledger.forget_absent();
+        ledger.observe(std::slice::from_ref(&placement));
+        assert!(!ledger.is_unbuilt(&placement));
     }
 }

@@ -99,8 +99,10 @@ impl Cassandra {
 
     /// Brings the ledger up to date after a probe.
     pub(crate) async fn follow_rebuilds(&self) {
-        if let Some(view) = self.view().filter(|view| view.has_others()) {
-            self.rebuilds.ledger().observe(&placements(&view.keyspaces, &view.own));
+        match self.view() {
+            Some(view) if view.has_others() => self.rebuilds.ledger().observe(&placements(&view.keyspaces, &view.own)),
+            Some(_) => self.rebuilds.ledger().forget_absent(),
+            None => {}
         }
         let result = self.rebuilds.save().await;
         let was_failing = self.rebuilds.is_failing.swap(result.is_err(), Ordering::Relaxed);
