@@ -1,7 +1,7 @@
 //! The other datacenters of the ring, as the members report them. A member's view may lag, so the worst one counts.
 
 use crate::world::Observed;
-use protocol::database::DatabasePhase;
+use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::datacenter::{Claim, DatacenterReport, LockObstacle, OtherDatacenter};
 use protocol::id::PilotName;
 
@@ -58,7 +58,25 @@ pub(crate) fn unreachable(world: &Observed<'_>) -> Option<String> {
 
 /// Names the datacenters that are in the ring and not listed, with the remedy.
 pub(crate) fn unlisted(world: &Observed<'_>) -> Option<String> {
-    reports(world).find_map(unlisted_datacenters)
+    reports(world).find_map(unlisted_datacenters).or_else(|| older_pilot(world))
+}
+
+/// A pilot of an earlier release ignores the list, and reports the other datacenters' nodes as unknown members.
+fn older_pilot(world: &Observed<'_>) -> Option<String> {
+    if !has_others(world) {
+        return None;
+    }
+    let record = &world.record.as_ref()?.record;
+    let is_unknown = |line: &RingMember| {
+        line.status != RingStatus::Left && record.members.values().all(|member| member.identity != line.identity)
+    };
+    for name in record.members.keys().filter(|name| !world.database.admin.contains_key(*name)) {
+        let ring = world.live_report(name).and_then(|report| report.ring.as_deref());
+        if ring.is_some_and(|ring| ring.iter().any(is_unknown)) {
+            return Some(format!("the pilot of {name} is too old to know `ring.datacenters`: upgrade it"));
+        }
+    }
+    None
 }
 
 /// Why the topology lock is needed and cannot be claimed.

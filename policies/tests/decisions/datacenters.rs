@@ -10,6 +10,7 @@ use protocol::database::{RingMember, RingStatus, VolumeState};
 use protocol::datacenter::{
     Claim, ClaimId, DatacenterReport, LockObstacle, LockRecord, LockReport, NodeCounts, OtherDatacenter,
 };
+use protocol::id::PilotName;
 use protocol::named_call::NamedCall;
 use protocol::record::IntentKind;
 use std::sync::Arc;
@@ -18,12 +19,15 @@ struct Ring {
     world: World,
     other: OtherDatacenter,
     lock: LockReport,
+    /// The member whose pilot sends no admin report.
+    older: Option<PilotName>,
 }
 
 impl Ring {
     fn new(mut world: World) -> Self {
         world.clock = Some(1_000);
-        Self { world, other: OtherDatacenter::new("a", true, NodeCounts::new(3, 0)), lock: LockReport::default() }
+        let other = OtherDatacenter::new("a", true, NodeCounts::new(3, 0));
+        Self { world, other, lock: LockReport::default(), older: None }
     }
 
     fn scaling_out() -> Self {
@@ -41,6 +45,7 @@ impl Ring {
         admin.datacenters = Some(report);
         let mut database = DatabaseFacts::new(DatabaseTraits::of(self.world.capabilities));
         database.admin = self.world.pilots.keys().map(|name| (name.clone(), Arc::new(admin.clone()))).collect();
+        database.admin.retain(|name, _| Some(name) != self.older.as_ref());
         decide_with(&self.world, &database, LIMITS, self.world.record.as_ref().expect("formed")).expect("coordinates")
     }
 
@@ -264,4 +269,16 @@ fn unlisted_datacenter_is_to_be_listed() {
     let plan = ring.settle();
     assert!(plan.reasons.iter().any(|reason| reason.fact.contains("add a to `ring.datacenters`")), "{plan:?}");
     assert!(ring.condition("DatacenterUnlisted").contains("add a to `ring.datacenters`"));
+}
+
+#[test]
+fn foreign_node_that_an_older_pilot_reports_is_not_to_be_removed() {
+    let mut ring = Ring::scaling_out();
+    ring.older = Some(name(1));
+    let mut lines = crate::world::ring(&[0, 1, 2]);
+    lines.push(RingMember { identity: identity(9), status: RingStatus::Normal, up: Some(false) });
+    pilot(&mut ring.world, 1).ring = Some(lines.into());
+    let plan = ring.settle();
+    assert!(plan.reasons.iter().all(|reason| !reason.fact.contains("removenode")), "{plan:?}");
+    assert!(ring.condition("DatacenterUnlisted").contains("is too old"));
 }
