@@ -439,7 +439,7 @@ impl Driver for Cassandra {
         }
         let mut program = render::program(&settings, &self.base(), context)?;
         if self.skips_paxos_repair() {
-            program.leave = tools::leave_with_paxos_repair(&settings);
+            program.run = tools::noting_skipped_paxos_repair(&settings, program.run);
         }
         Ok(program)
     }

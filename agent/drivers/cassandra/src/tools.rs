@@ -94,15 +94,20 @@ echo "decommission failed: nodetool exited with $rc and Cassandra's mode is ${no
 if [ "$rc" = 0 ]; then exit 1; fi
 exit "$rc"
 "#;
-    let mut argv = vec!["sh".to_owned(), "-c".to_owned(), SCRIPT.to_owned(), "leave".to_owned()];
+    let mut argv = vec!["sh".to_owned(), "-c".to_owned(), format!("{PAXOS_REPAIR_FIRST}{SCRIPT}"), "leave".to_owned()];
+    argv.push(text(&settings.rendered(PAXOS_REPAIR_SKIPPED)));
     argv.push(text(&settings.volume.join(notes::REMOVAL)));
     argv.extend(command(settings));
     program(argv)
 }
 
-/// [`leave`] for a process that was started without the Paxos repair of topology changes. It turns that repair on first.
-pub(super) fn leave_with_paxos_repair(settings: &Settings) -> Program {
-    const FIRST: &str = r#"
+/// Exists in a pod whose database was started without the Paxos repair of topology changes.
+const PAXOS_REPAIR_SKIPPED: &str = "paxos-repair-skipped";
+
+/// The start of [`leave`]: it turns that repair on.
+const PAXOS_REPAIR_FIRST: &str = r#"
+skipped=$1
+shift
 paxos_skip() { "$@" -b org.apache.cassandra.db:type=StorageService -f SkipPaxosRepairOnTopologyChange; }
 enable_paxos_repair() {
   shift
@@ -110,14 +115,19 @@ enable_paxos_repair() {
   # sjk exits with 0 even if the call failed.
   paxos_skip "$@" sjk mx -mg | grep -qx false
 }
-if ! enable_paxos_repair "$@"; then
+if [ -e "$skipped" ] && ! enable_paxos_repair "$@"; then
   echo "decommission not started: cannot turn on the Paxos repair, which this member's replacement skipped. Restart its pod" >&2
   exit 1
 fi
 "#;
-    let mut program = leave(settings);
-    program.argv[2].insert_str(0, FIRST);
-    program
+
+/// Makes a server that skips the Paxos repair leave a file for [`leave`]. The launcher gets new programs while that process runs.
+pub(super) fn noting_skipped_paxos_repair(settings: &Settings, run: Program) -> Program {
+    const SCRIPT: &str = r#"mkdir -p "${1%/*}" && touch "$1"; shift; exec "$@""#;
+    let mut argv = ["sh", "-c", SCRIPT, "cassandra"].map(str::to_owned).to_vec();
+    argv.push(text(&settings.rendered(PAXOS_REPAIR_SKIPPED)));
+    argv.extend(run.argv);
+    Program { argv, env: run.env }
 }
 
 /// Bounds what is sent to others when the ring changes. Cassandra's word for no bound is 0.
@@ -303,8 +313,14 @@ esac
             netstats*) if [ -e left ]; then echo "Mode: DECOMMISSIONED"; else echo "Mode: LEAVING"; fi ;;
             decommission*) touch left; echo "$3" ;;
         esac"#;
-        assert_eq!(printed(leave_with_paxos_repair, &nodetool.replace("SET", "touch on")), "decommission\n");
-        assert_eq!(printed(leave_with_paxos_repair, &nodetool.replace("SET", ":")), "");
+        let config = tempfile::tempdir().expect("folder");
+        let settings = Settings::new(Run::EntryPoint, "/v".into(), config.path().into());
+        let decommission = |set: &str| printed(|_| leave(&settings), &nodetool.replace("SET", set));
+        assert_eq!(decommission(":"), "decommission\n");
+        let server = noting_skipped_paxos_repair(&settings, drain(&settings));
+        assert_eq!(printed(|_| server.clone(), r#"echo "$3""#), "drain\n");
+        assert_eq!(decommission("touch on"), "decommission\n");
+        assert_eq!(decommission(":"), "");
     }
 
     #[test]
