@@ -8,6 +8,7 @@ use bootstrap::database::{ALL, Profile};
 use clap::Parser;
 use policies::database::Quorum;
 use protocol::job::JobKind;
+use std::path::Path;
 use std::sync::Arc;
 
 const README: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md");
@@ -64,6 +65,13 @@ impl Database {
 
     fn runs(&self, job: JobKind) -> bool {
         self.driver.jobs().map(JobDriver::kinds).is_some_and(|kinds| kinds.contains(&job))
+    }
+
+    /// The path of the guide to several datacenters. Only a family that supports them has one.
+    fn datacenters_guide(&self) -> Option<String> {
+        let guide = format!("docs/databases/{}/datacenters.md", self.profile.family);
+        let file = Path::new(README).with_file_name(&guide);
+        if file.exists() { Some(guide) } else { None }
     }
 }
 
@@ -158,7 +166,11 @@ fn topology(database: &Database) -> String {
     }
     let Profile { pool_noun, pools_guide, roles, .. } = database.profile;
     let by_role = if roles.is_empty() { "" } else { ", each with its own roles" };
-    format!("[Several {pool_noun}s]({pools_guide}){by_role}")
+    let pools = format!("[Several {pool_noun}s]({pools_guide}){by_role}");
+    match database.datacenters_guide() {
+        Some(guide) => format!("{pools}, [several datacenters]({guide})"),
+        None => pools,
+    }
 }
 
 fn matrix() -> String {
