@@ -232,7 +232,7 @@ impl ClaimId {
     /// What the name of a claim's keyspace starts with.
     pub const KEYSPACE_PREFIX: &'static str = "pilotmesh_lock_";
 
-    /// The ID of the claim with this number among those of one cluster. `origin` must tell that cluster from all others.
+    /// The ID of the claim with this number among those of one cluster. `origin` must distinguish that cluster from all others.
     pub fn new(origin: &str, number: u64) -> Self {
         Self(format!("{}_{number:x}", &digest([origin])[..15]))
     }

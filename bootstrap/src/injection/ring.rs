@@ -17,7 +17,8 @@ pub(super) const FLAGS: &str = "--ring-*";
 impl Judge<'_> {
     /// The content of [`FILE`], if there are flags. Rejects them if it would not reach the pilots.
     pub(super) fn ring_settings(&mut self, facts: &Facts, options: &Options) -> Option<Map> {
-        let (extras, injection) = (self.extras, self.injection);
+        let extras = self.extras;
+        let injection = self.injection;
         let Some(flags) = &extras.ring else {
             self.check_stored_superuser(options);
             return None;

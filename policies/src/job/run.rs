@@ -167,7 +167,10 @@ fn obstacle(cx: &Context<'_>, kind: JobKind, run: &RunRecord, next: &PilotName) 
         .err()
         .or_else(|| datacenters::unlisted(world))
         .or_else(|| unsteady(world, record))
-        .or_else(|| extent::has_changed(cx, kind, &run.ring).then(|| "token ranges have moved".to_owned()))
+        .or_else(|| {
+            let has_moved = extent::has_changed(cx, kind, &run.ring);
+            if has_moved { Some("token ranges have moved".to_owned()) } else { None }
+        })
         .or_else(|| restore.map(|_| "a restore is running".to_owned()))
         .or_else(|| waits_for_rebuild(cx, run))
         .or_else(|| extent::foreign_obstacle(world, kind))

@@ -173,7 +173,8 @@ mod tests {
     #[test]
     fn racks_of_another_datacenter_do_not_count() {
         let local = Local { data_center: Some("dc1".into()), rack: Some("a".into()), ..Local::default() };
-        let (data_center, rack) = (Some("vms".into()), Some("b".into()));
+        let data_center = Some("vms".into());
+        let rack = Some("b".into());
         let foreign = Peer { address: [10, 0, 0, 7].into(), host_id: None, schema: None, data_center, rack };
         assert_eq!(join(&joiner("a", &[]), &local, &[foreign]), Some(joiner("a", &["a"])));
     }

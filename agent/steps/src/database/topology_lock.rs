@@ -142,7 +142,8 @@ mod tests {
 
     #[test]
     fn nothing_is_held_on_uncertain_readings() {
-        let (claims, mut nodes) = ([claim("a")], nodes("a", "a"));
+        let claims = [claim("a")];
+        let mut nodes = nodes("a", "a");
         let sight = Sight { own: "a", made: Some(&claims[0].id), version: Some("a"), claims: &claims, nodes: &nodes };
         assert!(held(&sight));
         assert!(!held(&Sight { made: None, ..sight }));

@@ -1,4 +1,4 @@
-//! The conditions that ask for a rebuild, and for the repair after it.
+//! The conditions that report the need for a rebuild, and for the repair after it.
 
 use super::REPORT_LAG;
 use crate::assess::availability::not_all_serving;

@@ -38,7 +38,8 @@ pub(super) fn obstacle(cx: &Context<'_>, target: &Target) -> Option<String> {
 
 /// What the user must change.
 fn fault(world: &Observed<'_>, report: &DatacenterReport, target: &Target) -> Option<String> {
-    let (name, unit) = (&target.source, world.traits().terms.replicated_unit);
+    let name = &target.source;
+    let unit = world.traits().terms.replicated_unit;
     if !report.has_others() {
         return Some(format!(
             "the ring has no other datacenter. If the pods are not ready and you accept their data as it is, cancel \

@@ -2,9 +2,9 @@
 
 use super::*;
 use policies::database::DatabaseTraits;
-use policies::world::DatabaseFacts;
 use policies::decide::decide_with;
 use policies::job::assignment_with;
+use policies::world::DatabaseFacts;
 use protocol::admin::AdminReport;
 use protocol::datacenter::{DatacenterReport, NodeCounts, OtherDatacenter};
 

@@ -22,7 +22,8 @@ pub(super) async fn run(selectors: &[(&str, &str)], is_default: bool, summary: &
     for line in LINES {
         let texts: Vec<&str> =
             selectors.iter().filter(|(name, _)| is_named(line, name)).map(|(_, text)| *text).collect();
-        let (all, selected) = (line.count(&[""]), line.count(&texts));
+        let all = line.count(&[""]);
+        let selected = line.count(&texts);
         summary.filtered += all - selected;
         if selected == 0 {
             if is_default {

@@ -70,7 +70,8 @@ pub(super) fn check_snitch(theirs: &str) -> Result<(), String> {
 /// `CASSANDRA_4`, the default, has an older messaging version than the other modes. Neither schema nor SSTables cross that line.
 pub(super) fn check_storage_mode(ours: Option<&str>, theirs: Option<&str>) -> Result<(), String> {
     const OLD: &str = "CASSANDRA_4";
-    let (ours, theirs) = (ours.unwrap_or(OLD), theirs.unwrap_or(OLD));
+    let ours = ours.unwrap_or(OLD);
+    let theirs = theirs.unwrap_or(OLD);
     if ours.eq_ignore_ascii_case(OLD) == theirs.eq_ignore_ascii_case(OLD) {
         return Ok(());
     }

@@ -16,7 +16,7 @@ const SKIP_PAXOS_REPAIR: &str = "-Dcassandra.skip_paxos_repair_on_topology_chang
 /// Cassandra refuses a bootstrap while gossip shows a node that joins, leaves or moves, even a dead one. The option changes
 /// nothing else for a replacement, which never streams with strict consistency.
 const ALLOW_OTHER_CHANGES: &str = "-Dcassandra.consistent.rangemovement=false";
-/// Long enough to tell a node that is down from its heartbeat.
+/// Long enough to detect from a node's heartbeat that it is down.
 const WATCH_FOR: Duration = HEARTBEAT_MAY_REST.saturating_add(Duration::from_secs(1));
 
 fn options(view: &View, is_approved: bool) -> Vec<&'static str> {

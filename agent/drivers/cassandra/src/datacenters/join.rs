@@ -28,7 +28,7 @@ const RETURN_WAITS: Duration = Duration::from_secs(2);
 const FIRST_SEEDS: usize = 3;
 const STORAGE_MODE: &str = "storage_compatibility_mode";
 
-/// The ring as the node at the other end sees it. One reading cannot tell which nodes are up.
+/// The ring as the node at the other end sees it. One reading does not show which nodes are up.
 async fn survey(node: &mut cql::Node) -> Result<View, CqlError> {
     let rows = node.look().await?;
     let mut seen = see(&rows, Duration::ZERO, &mut Heartbeats::default());

@@ -136,7 +136,8 @@ impl Cassandra {
     }
 
     fn note_other_datacenters(&self, view: &View) {
-        let (volume, has_others) = (&self.settings.volume, view.has_others());
+        let volume = &self.settings.volume;
+        let has_others = view.has_others();
         if self.shares_ring() == has_others {
             return;
         }
@@ -218,7 +219,8 @@ mod tests {
         let context = StartContext::example(StartKind::Return, &[]);
         cassandra.resolve_seeds(&ring, context.address).await;
         assert!(cassandra.with_foreign_seeds(&context).seeds.is_empty());
-        let (shared, alone) = (view(&["dc2", "dc1"]), view(&["dc2"]));
+        let shared = view(&["dc2", "dc1"]);
+        let alone = view(&["dc2"]);
         cassandra.note_other_datacenters(&shared);
         assert_eq!(cassandra.with_foreign_seeds(&context).seeds.len(), 1);
         cassandra.note_other_datacenters(&alone);

@@ -79,7 +79,8 @@ impl<'a> Tokens<'a> {
 
     /// A range as one span, or as two if it wraps around the ring.
     fn unwrapped(&self, range: &TokenRange) -> Result<Vec<Span>, DivisionError> {
-        let (start, end) = (self.position(&range.start)?, self.position(&range.end)?);
+        let start = self.position(&range.start)?;
+        let end = self.position(&range.end)?;
         let mut spans = if start < end { vec![(start, end)] } else { vec![(start, self.last), (0, end)] };
         // To Cassandra, an empty range is the whole ring.
         spans.retain(|(start, end)| start < end);
@@ -158,7 +159,8 @@ impl<'a> Tokens<'a> {
     }
 
     fn segment(&self, spans: &[Span]) -> Option<Segment> {
-        let (start, end) = (spans.first()?.0, spans.last()?.1);
+        let start = spans.first()?.0;
+        let end = spans.last()?.1;
         Some(Segment {
             key: format!("{end:039}"),
             start: self.token(start),

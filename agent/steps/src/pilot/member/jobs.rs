@@ -222,7 +222,8 @@ impl Pilot {
                 Job { id: assignment.job.clone(), kind: assignment.kind, lost: Vec::new(), repair }
             }
         };
-        (self.setup.jobs.contains(&job.kind) || is_rebuild(&job.id)).then_some(job)
+        let is_supported = self.setup.jobs.contains(&job.kind) || is_rebuild(&job.id);
+        if is_supported { Some(job) } else { None }
     }
 
     /// The repair that the coordinator requests of this member.

@@ -115,7 +115,7 @@ impl Pilot {
             | IntentKind::Restart { .. }
             | IntentKind::Replace { .. } => false,
         });
-        // The last member of a datacenter has no peers to ask. Its database refuses to start if it has left.
+        // The last member of a datacenter has no peers to query. Its database refuses to start if it has left.
         let is_last = || record.members.len() == 1 && record.jobs.removal().is_some();
         (under_way && !is_last()) || leave.is_some_and(|leave| !record.knows(leave))
     }

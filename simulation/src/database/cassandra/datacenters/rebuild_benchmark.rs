@@ -77,7 +77,8 @@ impl Bench<'_> {
         // The first rebuild warms up the JVMs, and makes the pods ready.
         self.time(Way::Job, "warm_up").await?;
         let load = Load::begin();
-        let (mut plain, mut job) = (Vec::new(), Vec::new());
+        let mut plain = Vec::new();
+        let mut job = Vec::new();
         for round in 0..rounds {
             plain.push(self.time(Way::Nodetool, &format!("nodetool_{round}")).await?);
             job.push(self.time(Way::Job, &format!("job_{round}")).await?);

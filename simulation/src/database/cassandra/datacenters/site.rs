@@ -32,7 +32,7 @@ pub(super) struct Site {
     pub(super) root: PathBuf,
     pub(super) home: CassandraHome,
     /// Whether its processes run in a group of their own, which needs root. All loopback connections come from 127.0.0.1, so
-    /// only the group tells a firewall which datacenter has opened one.
+    /// a firewall can identify the datacenter that opened one only by the group.
     pub(super) has_group: bool,
     /// The ring's superuser, if the ring has passwords.
     pub(super) superuser: Option<Login>,

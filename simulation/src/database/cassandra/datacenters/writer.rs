@@ -75,7 +75,8 @@ impl Writer {
             let contacts = datacenter.borrow().clone();
             let found = client::connect_locally(&contacts, &self.settings, READ_TIMEOUT).await?.read_all().await?;
             let missing: Vec<&u64> = numbers.difference(&found).collect();
-            let (first, last) = (missing.first(), missing.last());
+            let first = missing.first();
+            let last = missing.last();
             let message =
                 format!("{contacts:?} lack {} of {}, from {first:?} to {last:?}", missing.len(), numbers.len());
             ensure(missing.is_empty(), message)

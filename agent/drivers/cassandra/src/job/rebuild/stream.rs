@@ -122,7 +122,8 @@ impl Rebuild<'_> {
 
     /// The pilots' own role may not modify system tables.
     async fn connect(&self) -> Result<Connection, CqlError> {
-        let (settings, superuser) = (self.server.settings, self.cassandra.superuser());
+        let settings = self.server.settings;
+        let superuser = self.cassandra.superuser();
         let own = access(settings, true);
         let address = SocketAddr::new(self.server.context.address, settings.ports.native);
         Connection::open(address, Access { credentials: superuser.as_deref().or(own.credentials), ..own }).await

@@ -45,7 +45,8 @@ async fn replace_is_refused_and_drops_nothing(ring: &mut Ring) -> Outcome {
 
 async fn dropped_table_returns_in_both_datacenters(ring: &mut Ring) -> Outcome {
     let own = &ring.piloted[0];
-    let (local, foreign) = (own.cql().await?, ring.plain[0].cql().await?);
+    let local = own.cql().await?;
+    let foreign = ring.plain[0].cql().await?;
     let replication = local.replication().await?;
     local.run("DROP TABLE bulk.blobs").await?;
     own.pilot("backup restore cassandra latest --only bulk.blobs").await?;

@@ -59,7 +59,8 @@ async fn create_and_alter(ring: &Ring, keyspace: &str, megabytes: u32, factors: 
 
 /// Gives a keyspace of `east` these factors, once `west` has seen it without replicas there.
 async fn alter(ring: &Ring, keyspace: &str, factors: &[(&str, u32)]) -> Outcome {
-    let (cql, west) = (ring.piloted[0].cql().await?, &ring.piloted[1]);
+    let cql = ring.piloted[0].cql().await?;
+    let west = &ring.piloted[1];
     let is_missing = |view: &RingDetails| view.missing.iter().any(|statement| statement.keyspace == keyspace);
     await_view(west, &format!("{keyspace} to lack replicas in west"), is_missing).await?;
     cql.replicate(keyspace, factors).await?;
@@ -89,7 +90,8 @@ async fn keyspace_moved_in_one_statement_blocks_the_rebuild(ring: &mut Ring) -> 
     ring.overrides = SLOW_STREAMS;
     join(ring, 1).await?;
     create_and_alter(ring, "moved", SMALL, &[(WEST, 1)]).await?;
-    let (east, west) = (&ring.piloted[0], &ring.piloted[1]);
+    let east = &ring.piloted[0];
+    let west = &ring.piloted[1];
     let command = format!("job start rebuild --from {EAST}");
     let reason = format!("{EAST} has no replicas of a keyspace that needs a rebuild");
     retry("the refusal of the rebuild", async || west.refused(&command, &reason).await).await?;
@@ -99,7 +101,8 @@ async fn keyspace_moved_in_one_statement_blocks_the_rebuild(ring: &mut Ring) -> 
 }
 
 async fn cancelled_rebuild_leaves_the_pod_unready(ring: &mut Ring) -> Outcome {
-    let (cql, west) = (ring.piloted[0].cql().await?, &ring.piloted[1]);
+    let cql = ring.piloted[0].cql().await?;
+    let west = &ring.piloted[1];
     cql.create_blobs("archive", &[(EAST, 1)], ARCHIVE).await?;
     cql.index_blobs("archive", ARCHIVE, &SAI).await?;
     cql.index_blobs("archive", ARCHIVE, &SECONDARY).await?;
@@ -115,7 +118,8 @@ async fn cancelled_rebuild_leaves_the_pod_unready(ring: &mut Ring) -> Outcome {
 
 async fn restarted_rebuild_includes_a_keyspace_extended_meanwhile(ring: &mut Ring) -> Outcome {
     create_and_alter(ring, "bulk", BULK, BOTH).await?;
-    let (cql, west) = (ring.piloted[0].cql().await?, &ring.piloted[1]);
+    let cql = ring.piloted[0].cql().await?;
+    let west = &ring.piloted[1];
     west.start_rebuild(EAST).await?;
     // The member has planned its work by now, and `meanwhile` is not part of it.
     west.await_streaming("bulk").await?;
@@ -180,7 +184,8 @@ async fn cancelled_removal_leaves_the_datacenter_serving(ring: &mut Ring) -> Out
 }
 
 async fn only_copy_holds_up_the_repair_before_the_removal(ring: &mut Ring) -> Outcome {
-    let (east, west) = (&ring.piloted[0], &ring.piloted[1]);
+    let east = &ring.piloted[0];
+    let west = &ring.piloted[1];
     request_blocked_removal(west).await?;
     let cql = east.cql().await?;
     cql.replicate("drafts", BOTH).await?;
@@ -190,7 +195,8 @@ async fn only_copy_holds_up_the_repair_before_the_removal(ring: &mut Ring) -> Ou
 }
 
 async fn removal_ends_although_the_last_pod_is_recreated(ring: &mut Ring) -> Outcome {
-    let (east, west) = (&ring.piloted[0], &ring.piloted[1]);
+    let east = &ring.piloted[0];
+    let west = &ring.piloted[1];
     remove_replicas(east, west, &["archive", "bulk", "drafts", "later", "meanwhile", "moved", "shop"]).await?;
     west.approve("Its data was repaired").await?;
     west.until("the decommission", PATIENCE, |seen| seen.phase(POD) == Some(DatabasePhase::Leaving)).await?;

@@ -134,7 +134,8 @@ async fn read_back(ring: &mut Ring) -> Outcome {
     for writer in &mut ring.writers {
         writer.stop().await;
         writer.check_all(&writer.datacenter()).await?;
-        let (acknowledged, pauses) = (writer.rows.acknowledged(), writer.rows.gaps(Duration::from_secs(5)).len());
+        let acknowledged = writer.rows.acknowledged();
+        let pauses = writer.rows.gaps(Duration::from_secs(5)).len();
         let seen = format!("{acknowledged} acknowledged, 0 missing; {pauses} pauses of 5 s or more");
         ring.evidence.fact(&format!("{}: {}", writer.keyspace(), writer.rows.what()), seen, true);
     }

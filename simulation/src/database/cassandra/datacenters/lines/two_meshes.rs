@@ -68,7 +68,8 @@ async fn rebuild_survives_a_partition_and_a_killed_pilot(ring: &mut Ring) -> Out
     ring.piloted[1].start_rebuild(EAST).await?;
     let pod = ring.piloted[1].await_streaming("bulk").await?;
     ring.partition()?;
-    let (east, west) = (&ring.piloted[0], &ring.piloted[1]);
+    let east = &ring.piloted[0];
+    let west = &ring.piloted[1];
     west.await_nodes_of(EAST, 0, 1).await?;
     east.await_nodes_of(WEST, 0, 1).await?;
     ensure(west.sandbox().signal(&pod, "pilot", Signal::Kill), format!("{pod} runs no pilot"))?;
@@ -165,7 +166,8 @@ pub(super) async fn run_last_statements(east: &Piloted, message: &str) -> Outcom
 }
 
 async fn removal_waits_while_a_keyspace_depends_on_it(ring: &mut Ring) -> Outcome {
-    let (east, west) = (&ring.piloted[0], &ring.piloted[1]);
+    let east = &ring.piloted[0];
+    let west = &ring.piloted[1];
     east.await_output("datacenter list", &[EAST, WEST]).await?;
     ring.writers[0].move_to(east.contacts()).await?;
     west.pilot("datacenter remove").await?;
@@ -178,7 +180,8 @@ async fn removal_waits_while_a_keyspace_depends_on_it(ring: &mut Ring) -> Outcom
 }
 
 async fn approved_removal_leaves_the_other_datacenter_whole(ring: &mut Ring) -> Outcome {
-    let (east, west) = (&ring.piloted[0], &ring.piloted[1]);
+    let east = &ring.piloted[0];
+    let west = &ring.piloted[1];
     let login = ring.superuser.as_ref().ok_or("the ring has no passwords")?;
     let databases = east.stage.seen().pids_but("");
     west.approve(WEST).await?;
