@@ -35,6 +35,8 @@ struct Node {
 /// Its processes are killed when it is dropped.
 pub(super) struct Plain {
     pub(super) site: Site,
+    /// The last byte of the first node's address, from which its JMX port derives.
+    pub(super) first_host: u8,
     nodes: Vec<Node>,
     contacts: watch::Sender<Vec<SocketAddr>>,
 }
@@ -44,7 +46,7 @@ impl Plain {
     pub(super) fn new(mut site: Site) -> Outcome<Self> {
         site.home.java = site.wrap("java", &[site.home.java.to_string_lossy().into_owned()])?;
         std::fs::create_dir_all(site.root.join("logs"))?;
-        Ok(Self { site, nodes: Vec::new(), contacts: watch::channel(Vec::new()).0 })
+        Ok(Self { site, first_host: 1, nodes: Vec::new(), contacts: watch::channel(Vec::new()).0 })
     }
 
     /// Starts one more node, and waits until it accepts clients.
@@ -58,7 +60,7 @@ impl Plain {
     /// As [`Self::add`], with its data in this directory.
     pub(super) async fn add_on(&mut self, volume: PathBuf, kind: StartKind, seeds: Vec<IpAddr>) -> Outcome {
         let number = u8::try_from(self.nodes.len())?;
-        let address = addresses::spare(self.site.octet, number + 1);
+        let address = addresses::spare(self.site.octet, self.first_host + number);
         std::fs::create_dir_all(&volume)?;
         let mut settings = self.site.settings(address, volume, self.site.root.join(format!("config-{number}")));
         if self.site.superuser.is_some() {

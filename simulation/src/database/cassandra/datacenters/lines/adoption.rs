@@ -29,7 +29,10 @@ async fn two_datacenters_run_without_pilots(ring: &mut Ring) -> Outcome {
     let seeds = ring.plain[0].addresses();
     let mut unpiloted = ring.next_site(PILOTED)?;
     unpiloted.root.set_file_name("before-adoption");
-    ring.plain.push(Plain::new(unpiloted)?);
+    let mut unpiloted = Plain::new(unpiloted)?;
+    // Its JMX ports would otherwise be those of the other plain datacenter.
+    unpiloted.first_host = 101;
+    ring.plain.push(unpiloted);
     ring.install(PILOTED, Installation { adopted_seeds: Some(seeds.clone()), ..Installation::default() }).await?;
     for ordinal in 0..MEMBERS {
         let volume = ring.piloted[0].sandbox().data_directory(&format!("cassandra-{ordinal}"));
