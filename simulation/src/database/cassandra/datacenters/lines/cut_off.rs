@@ -5,11 +5,12 @@ use super::super::ring::{Ring, VMS};
 use super::super::site::NO_HINTS;
 use super::super::wait::{PATIENCE, retry};
 use super::super::{Outcome, ensure};
-use super::{Scenario, joined_by_vms};
+use super::{PILOTED, Scenario, joined_by_vms};
 use crate::scenario::Snapshot;
 use crate::scenario::sandbox::replacement::lose_volume;
 use crate::scenario::steps::{await_rollout, is_retired};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 pub(super) const RESTART: &[Scenario] = scenarios![
     Setup other_datacenter_joins_and_becomes_unreachable,
@@ -92,10 +93,20 @@ async fn other_datacenter_accepts_the_replacement(ring: &mut Ring) -> Outcome {
     let record = own.record().ok_or("there is no cluster state")?;
     let members: BTreeSet<String> = record.members.values().map(|member| member.identity.to_string()).collect();
     let foreign = ring.plain[0].cql().await?;
+    let gossiped = format!("SELECT host_id FROM system_views.gossip_info WHERE dc = '{PILOTED}' ALLOW FILTERING");
     retry("the other datacenter to know exactly the present members", async || {
-        let peers = foreign.texts("SELECT CAST(host_id AS text) FROM system.peers_v2").await?;
-        ensure(peers == members, format!("it knows {peers:?}, and the members are {members:?}"))
+        // Not system.peers_v2: a node that missed the replacement keeps the replaced member's row there.
+        let known = foreign.texts(&gossiped).await?;
+        ensure(known == members, format!("it knows {known:?}, and the members are {members:?}"))
     })
     .await?;
+    // The manual's remedy for that row.
+    let peers = foreign.rows::<(IpAddr, String)>("SELECT peer, CAST(host_id AS text) FROM system.peers_v2").await?;
+    for (address, _) in peers.iter().filter(|(_, identity)| !members.contains(identity)) {
+        foreign.run(&format!("DELETE FROM system.peers_v2 WHERE peer = '{address}'")).await?;
+        foreign.run(&format!("DELETE FROM system.peers WHERE peer = '{address}'")).await?;
+    }
+    let peers = foreign.texts("SELECT CAST(host_id AS text) FROM system.peers_v2").await?;
+    ensure(peers == members, format!("its peers are {peers:?}, and the members are {members:?}"))?;
     repair_and_compare(ring).await
 }
