@@ -129,6 +129,13 @@ pub(crate) const SUITES: &[Suite] = &[
         command: "cargo test --workspace --test scenarios --test gate -- --include-ignored",
     },
     Suite {
+        name: "election",
+        tier: Tier::E2e,
+        about: "the slow searches and random walks of the election's model check",
+        inputs: &[&["Cargo.toml", "Cargo.lock", "agent/election"]],
+        command: "cargo test -p election --lib -- --ignored",
+    },
+    Suite {
         name: "cassandra-driver",
         tier: Tier::E2e,
         about: "the driver on real Cassandra",
