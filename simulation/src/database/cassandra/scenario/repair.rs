@@ -35,7 +35,8 @@ pub async fn interrupted_repair_resumes(stage: &mut Stage) -> Result<(), StoryEr
     replacement::lose_volume(stage, LOST).await?;
     let approval = |seen: &Snapshot| Some(seen.record.as_ref()?.awaited().next()?.1.operation.to_string());
     let seen = stage.until("the request for approval", PATIENCE, |seen| approval(seen).is_some()).await?;
-    replacement::approve(stage, LOST, &approval(&seen).unwrap_or_default())?;
+    let operation = approval(&seen).unwrap_or_default();
+    replacement::approve(stage, LOST, &operation)?;
 
     let midway = |seen: &Snapshot| {
         let is_midway = |own: &JobStatus| {
@@ -55,7 +56,9 @@ pub async fn interrupted_repair_resumes(stage: &mut Stage) -> Result<(), StoryEr
     stage.until("the replacement", REPAIR_WITHIN, |seen| !lost(seen) && seen.is_settled(4)).await?;
 
     let finished: Vec<String> = SURVIVORS.iter().flat_map(|pod| logged(stage, pod, "repair piece finished")).collect();
-    let repaired = finished.iter().filter(|line| line.contains("keyspace behind,")).count();
+    // A repair after the earlier outage may have run too.
+    let repaired =
+        finished.iter().filter(|line| line.contains(&operation) && line.contains("keyspace behind,")).count();
     let found = Table::open(stage, "behind", "comment = ''").await?.count(Consistency::Quorum).await?;
     let seen = format!("{repaired} repairs for {of_lost} of {} ranges; {found} of {ROWS} rows at QUORUM", ranges.len());
     // The killed agent may have finished a piece without saving it.
