@@ -27,6 +27,7 @@ const ACCEPTED: &[(&str, &str)] = &[
         r#"/spec/restoreFrom has the new rule "!has(self.time)"#,
         "the rule restricts only time, which the release does not have",
     ),
+    (r#"/spec has the new rule "!has(self.ring)"#, "the rules restrict only ring, which the release does not have"),
     ("constructible_struct_adds_field: field Pool.zone", "only this repository's own scenarios build a sandbox `Pool`"),
 ];
 
