@@ -196,3 +196,27 @@ fn lost_cluster_state_repeats_the_repair_but_not_the_rebuild() {
     assert!(condition(&joined.world, REPAIR_AFTER_REBUILD).is_some());
     assert_eq!(joined.job().kind, JobKind::FullRepair);
 }
+
+#[test]
+fn scheduled_repair_waits_for_the_first_rebuild() {
+    for (stage, starts) in [(RebuildStage::Awaited, false), (RebuildStage::Complete, true)] {
+        let mut joined = Joined::new(stage);
+        joined.world.policy = Arc::new(policy("repair: { schedule: '0 3 * * *' }").expect("a valid policy"));
+        joined.settle();
+        joined.world.clock = joined.world.clock.map(|now| now + DAY);
+        joined.settle();
+        assert_eq!(record(&mut joined.world).jobs.repair.is_some(), starts, "{stage:?}");
+    }
+}
+
+#[test]
+fn scale_in_waits_for_the_first_rebuild() {
+    let mut joined = Joined::new(RebuildStage::Awaited);
+    joined.world = cluster(4, "");
+    kept_for(&mut joined.world, 3);
+    joined.settle();
+    let facts = joined.world.record.as_ref().expect("formed");
+    let plan = decide_with(&joined.world, &joined.database(), LIMITS, facts).expect("coordinates");
+    assert!(plan.reasons.iter().any(|reason| reason.fact.contains("has no data yet")), "{plan:?}");
+    assert_eq!(record(&mut joined.world).intent, None);
+}
