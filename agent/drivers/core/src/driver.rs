@@ -1,5 +1,6 @@
 //! The [`Driver`] trait, and the types in its signatures.
 
+use crate::mesh::MeshDriver;
 use crate::{AdminDriver, AdminError, BackupDriver, Figure, JobDriver, RingDriver, UpgradeDriver};
 use policies::database::DatabaseTraits;
 use policies::version::VersionRules;
@@ -37,6 +38,7 @@ pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// | [`upgrades`](Self::upgrades) | [`UpgradeDriver`] | restricts which version may open its data |
 /// | [`jobs`](Self::jobs) | [`JobDriver`] | needs long maintenance work |
 /// | [`backups`](Self::backups) | [`BackupDriver`] | has backups |
+/// | [`mesh`](Self::mesh) | [`MeshDriver`] | has its primary elected by the pilots |
 ///
 /// The methods whose description starts with "Calls" forward to a part. The pilot uses them, so overriding one still works, but
 /// a new driver implements the part instead.
@@ -175,6 +177,11 @@ pub trait Driver: Send + Sync {
 
     /// Backups and restores, if a destination is configured.
     fn backups(&self) -> Option<&dyn BackupDriver> {
+        None
+    }
+
+    /// Messages between the drivers of all pods.
+    fn mesh(&self) -> Option<&dyn MeshDriver> {
         None
     }
 

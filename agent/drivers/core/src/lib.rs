@@ -14,6 +14,7 @@ mod job;
 pub mod layout;
 pub mod member;
 pub mod memory;
+pub mod mesh;
 pub mod notes;
 pub mod proxy;
 pub mod requests;
