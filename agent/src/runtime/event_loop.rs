@@ -10,7 +10,7 @@ use super::member::Watched;
 use super::mesh_view::Reports;
 use super::policy_file::PolicyFile;
 use super::watches::Watches;
-use super::{AgentError, log_text};
+use super::{AgentError, driver_mesh, log_text};
 use crate::event::Event;
 use crate::gossip::{ChitchatMembership, Membership, MembershipView};
 use crate::keyring::KeyRingWatch;
@@ -129,6 +129,9 @@ impl<M: Machine> Agent<M> {
             }
             self.follow_role();
             self.update_probe_target();
+            if let Some(mesh) = &self.executor.driver_mesh {
+                mesh.set_claim(self.pilot.confirmed_claim());
+            }
             if !self.is_idle {
                 let pause = REFRESH_INTERVAL_PER_PEER.mul_f64(self.sources.views.borrow().peers.len() as f64);
                 self.refresh_at.get_or_insert(self.refreshed_at + pause.clamp(REFRESH_INTERVAL, IDLE_REFRESH_INTERVAL));
@@ -214,7 +217,13 @@ impl<M: Machine> Agent<M> {
                 changed.map_err(|_| TaskEnded("gossip"))?;
                 Some(self.on_view()?)
             }
-            event = sources.streams.recv() => on_stream(event.ok_or(TaskEnded("the control connection task"))?),
+            event = sources.streams.recv() => {
+                let event = event.ok_or(TaskEnded("the control connection task"))?;
+                driver_mesh::sort(self.executor.driver_mesh.as_ref(), event).and_then(on_stream)
+            }
+            () = driver_mesh::ended(self.executor.driver_mesh.as_ref()) => {
+                return Err(TaskEnded("the driver's election task"));
+            }
             event = sources.launcher.recv() => {
                 Some(self.on_launcher(event.ok_or(TaskEnded("the launcher connection task"))?))
             }

@@ -1,6 +1,7 @@
 //! Performs the state machine's effects. Slow effects run as tasks, which send their result back as an event.
 
 use super::api::Api;
+use super::driver_mesh::DriverMesh;
 use super::member::{self, Place};
 use super::{backups, jobs, log_text};
 use crate::caught::caught;
@@ -41,6 +42,8 @@ pub(super) struct Executor<M> {
     pub(super) api: Api,
     pub(super) launcher: LauncherClient,
     pub(super) driver: Arc<dyn crate::driver::Driver>,
+    /// Present if the driver talks to its peers.
+    pub(super) driver_mesh: Option<DriverMesh>,
     pub(super) place: Place,
     pub(super) driver_runtime: tokio::runtime::Handle,
     pub(super) events: mpsc::Sender<Event>,
@@ -149,11 +152,18 @@ impl<M: Machine> Executor<M> {
         {
             admin.set_peers(Peer::all_in(view));
         }
+        if let Some(mesh) = &self.driver_mesh {
+            mesh.set_peers(view);
+        }
         self.update_connections();
     }
 
     fn update_connections(&self) {
-        let known = self.peers.wanted.iter().filter_map(|n| Some((n.clone(), *self.peers.addresses.get(n)?))).collect();
+        let known = if self.driver_mesh.is_some() {
+            self.peers.addresses.clone()
+        } else {
+            self.peers.wanted.iter().filter_map(|n| Some((n.clone(), *self.peers.addresses.get(n)?))).collect()
+        };
         if let Err(error) = self.streams.keep(known) {
             tracing::debug!(%error, "cannot update the control connections");
         }

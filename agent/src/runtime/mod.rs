@@ -7,6 +7,7 @@ mod backups;
 mod consolidation;
 mod cuts;
 mod discovery;
+mod driver_mesh;
 mod event_loop;
 mod executor;
 mod hand_over;

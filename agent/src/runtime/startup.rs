@@ -5,6 +5,7 @@ use super::api::Api;
 use super::applied::{gossip_settings, rules};
 use super::archive::Archive;
 use super::cuts::CutFile;
+use super::driver_mesh::DriverMesh;
 use super::event_loop::{Agent, Sources};
 use super::executor::{Executor, Peers};
 use super::keeper::{self, Memory};
@@ -97,12 +98,15 @@ pub(super) async fn start<M: Machine>(
     let pilot = pilot.with_rack(&settings.rack);
     let (state_writer, state_writes) = machine.keep(memory.disk);
     let (events, inbox) = mpsc::channel::<Event>(256);
+    let pod = settings.pod_uid.clone();
+    let driver_mesh = DriverMesh::start(&settings.driver, settings.address, pod, &streams, &driver_runtime);
     let executor = Executor {
         machine: machine.clone(),
         streams,
         api,
         launcher,
         driver: settings.driver.clone(),
+        driver_mesh,
         place: cx.place(),
         driver_runtime,
         events,

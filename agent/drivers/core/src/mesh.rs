@@ -25,6 +25,8 @@ pub trait MeshDriver: Send + Sync {
 pub struct Mesh {
     /// The address of this pod.
     pub address: IpAddr,
+    /// The UID of this pod.
+    pub pod: Uid,
     /// What the pilot knows about its own pod and the others.
     pub surroundings: watch::Receiver<Surroundings>,
     /// What arrives from the other pods.
@@ -46,13 +48,13 @@ pub struct Carrier {
 }
 
 impl Mesh {
-    /// Both ends, for the pod at `address`.
-    pub fn new(address: IpAddr) -> (Self, Carrier) {
+    /// Both ends, for the pod with this address and UID.
+    pub fn new(address: IpAddr, pod: Uid) -> (Self, Carrier) {
         let (surroundings_sender, surroundings) = watch::channel(Surroundings::default());
         let (events_sender, events) = mpsc::channel(QUEUE);
         let (outbox, outgoing) = mpsc::channel(QUEUE);
         let carrier = Carrier { surroundings: surroundings_sender, events: events_sender, outgoing };
-        (Self { address, surroundings, events, outbox: Outbox(outbox) }, carrier)
+        (Self { address, pod, surroundings, events, outbox: Outbox(outbox) }, carrier)
     }
 }
 
@@ -62,7 +64,7 @@ impl Mesh {
 pub struct Surroundings {
     /// The other pods, as gossip last showed them.
     pub peers: Vec<Peer>,
-    /// The UID of this pod's PVC. A new pod must read it from the API, whereas a restarted pilot remembers it.
+    /// The UID of this pod's PVC, once this process has read it from the API. A pod never changes its PVC.
     pub claim: Option<Uid>,
 }
 

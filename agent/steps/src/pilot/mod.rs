@@ -303,6 +303,12 @@ impl Pilot {
         self.leadership.as_ref().filter(|l| l.is_valid(now)).map(|l| l.epoch)
     }
 
+    /// The UID of this pod's PVC, once this process has read it from the API. The remembered one may be that of a volume from
+    /// which this one was copied.
+    pub fn confirmed_claim(&self) -> Option<&Uid> {
+        if self.learning.claim_read.is_some() { self.durable.claim.as_ref() } else { None }
+    }
+
     /// What it remembers.
     pub fn durable(&self) -> &Durable {
         &self.durable
