@@ -109,6 +109,11 @@ pub trait LogSource {
         Box::pin(async move { Err(Failure::permanent(format!("the log entry at position {position} has no rest"))) })
     }
 
+    /// The time up to which the last read has seen all commits, for a source that learns of them with a delay.
+    fn known_until(&self) -> Option<u64> {
+        None
+    }
+
     /// Reports that the archive takes none of the member's present log, because it waits for a backup and none is running.
     fn release(&mut self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async {})

@@ -188,7 +188,7 @@ impl<'a> Writer<'a> {
         if new_bytes >= SEGMENT_BYTES as u64 {
             return Ok(Some(Progress::Behind));
         }
-        self.complete_until = Some(started);
+        self.complete_until = Some(self.source.known_until().map_or(started, |known| known.min(started)));
         Ok(Some(Progress::CaughtUp))
     }
 
