@@ -1,0 +1,33 @@
+//! Fetches the WAL between a backup and a time.
+
+use super::rebuild::{Rebuilder, Rebuilt};
+use driver_core::backup::{Backup, Meter, Repository, Result, require_space};
+use driver_core::volume::Volume;
+use std::path::Path;
+use std::time::Instant;
+
+/// Extends the staged `pg_wal` of a backup to the last commit at or before `target`. It can be repeated.
+pub(crate) async fn download(
+    repository: &Repository,
+    backup: &Backup,
+    target: u64,
+    volume: Volume<'_>,
+    directory: &Path,
+    meter: &Meter,
+) -> Result<Rebuilt> {
+    let started = Instant::now();
+    let mut replay = repository.replay(backup, target).await?;
+    let mut rebuilder = Rebuilder::new(volume, directory, replay.reached())?;
+    require_space(directory, replay.bytes())?;
+    let (done, total) = meter.progress();
+    meter.set(done, total.saturating_add(replay.bytes()));
+    while let Some(entries) = replay.next_entries(meter).await? {
+        for entry in &entries {
+            rebuilder.add(entry)?;
+            replay.read_rest(entry, meter, |bytes| Ok(rebuilder.add_rest(bytes)?)).await?;
+        }
+    }
+    let rebuilt = rebuilder.finish()?;
+    tracing::info!(?rebuilt, bytes = replay.bytes(), took = ?started.elapsed(), "rebuilt the WAL from the archive");
+    Ok(rebuilt)
+}
