@@ -7,6 +7,7 @@ use super::partition::{Firewall, PartitionError};
 use super::schedule::{Fault, FaultKind, Step};
 use crate::sandbox::engine::{PodView, SandboxError};
 use crate::sandbox::process::{self, Signal};
+use crate::sandbox::process_tree::{self, Frozen};
 use crate::scenario::sandbox::replacement::{approve, lose_volume};
 use crate::scenario::{ScenarioError, Snapshot, Target};
 use policies::replace::with_repairs_done;
@@ -46,22 +47,6 @@ pub(super) struct Injector<'a> {
     skip_repair: bool,
     members: Cell<usize>,
     injected: RefCell<Vec<Injected>>,
-}
-
-/// A suspended process. It resumes when this is dropped, so also if the run is interrupted.
-struct Frozen(u32);
-
-impl Frozen {
-    fn new(pid: u32) -> Self {
-        process::signal(pid, Signal::Stop);
-        Self(pid)
-    }
-}
-
-impl Drop for Frozen {
-    fn drop(&mut self) {
-        process::signal(self.0, Signal::Continue);
-    }
 }
 
 impl<'a> Injector<'a> {
@@ -124,7 +109,7 @@ impl<'a> Injector<'a> {
     async fn kill_database(&self, member: usize) -> Result<(), FaultError> {
         let (pod, pid) = self.database(member).await?;
         let entry = self.begin(FaultKind::KillDatabase, format!("kill the database of {}", pod.name));
-        process::signal(pid, Signal::Kill);
+        process_tree::kill([pid]);
         self.end(entry);
         Ok(())
     }
@@ -143,9 +128,7 @@ impl<'a> Injector<'a> {
             description.push_str(", with their pilots and launchers");
         }
         let entry = self.begin(fault.kind, description);
-        for pid in pids {
-            process::signal(pid, Signal::Kill);
-        }
+        process_tree::kill(pids);
         self.end(entry);
         Ok(())
     }
@@ -172,7 +155,7 @@ impl<'a> Injector<'a> {
 
     async fn freeze(&self, fault: Fault, victim: &str, pid: u32) {
         let entry = self.begin(fault.kind, format!("freeze {victim} for {} s", fault.lasts.as_secs()));
-        let frozen = Frozen::new(pid);
+        let frozen = Frozen::new([pid]);
         sleep(fault.lasts).await;
         drop(frozen);
         self.end(entry);
@@ -183,7 +166,12 @@ impl<'a> Injector<'a> {
         let (pod, pid) = self.database(fault.member).await?;
         let description = format!("isolate the database of {} for {} s", pod.name, fault.lasts.as_secs());
         let entry = self.begin(fault.kind, description);
-        firewall.isolate(self.cluster.workload.peer_address(&pod.name, pod.address), pid)?;
+        let workload = &self.cluster.workload;
+        let address = workload.peer_address(&pod.name, pod.address);
+        match workload.pod_group(&pod.name) {
+            Some(group) => firewall.isolate_pod_group(address, group)?,
+            None => firewall.isolate(address, pid)?,
+        }
         sleep(fault.lasts).await;
         firewall.heal()?;
         self.end(entry);

@@ -7,6 +7,7 @@
 //! connections are therefore matched by their ports, and no member can open a new one while the partition lasts.
 
 use crate::sandbox::addresses;
+use crate::sandbox::unprivileged::POD_GROUPS;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::net::IpAddr;
@@ -74,6 +75,20 @@ impl Firewall {
         }
         let commands: Vec<String> = rules.iter().map(|rule| format!("add rule {table} input {rule} drop\n")).collect();
         nft(&commands.concat())
+    }
+
+    /// Drops what the pod with this address and group sends to the other pods' port, and what they send to its port.
+    pub(crate) fn isolate_pod_group(&self, address: IpAddr, group: u32) -> Result<(), PartitionError> {
+        let Self { table, octet, port, .. } = self;
+        let pods = format!("{}-{}", POD_GROUPS.start(), POD_GROUPS.end());
+        let rule = format!("add rule {table} output ip daddr 127.{octet}.0.0/16 tcp dport {port}");
+        nft(&format!(
+            "add table {table}\n\
+             add chain {table} output {{ type filter hook output priority 0; }}\n\
+             {rule} meta skgid {group} ip daddr {address} accept\n\
+             {rule} meta skgid {group} drop\n\
+             {rule} meta skgid {pods} ip daddr {address} drop\n"
+        ))
     }
 
     /// Drops what the processes of this group send to the addresses of the sandbox with this octet.

@@ -97,6 +97,12 @@ pub trait Workload: Send + Sync {
         false
     }
 
+    /// The group ID of this pod, if its server runs as `sandbox::unprivileged` describes. A partition then spares the clients and
+    /// the other members' new connections.
+    fn pod_group(&self, _pod: &str) -> Option<u32> {
+        None
+    }
+
     /// Whether the clients also make transfers between accounts, which [`Self::prepare`] then creates.
     fn has_transfers(&self) -> bool {
         false

@@ -61,6 +61,14 @@ pub trait Server: Any + Debug + Send + Sync {
     /// Changes the StatefulSet of a new cluster.
     fn adapt_stateful_set(&self, _set: &mut Value) {}
 
+    /// The command that starts a container of this pod, given the usual one. It can change the user.
+    ///
+    /// # Errors
+    /// If the pod's directories cannot be prepared for it.
+    fn container_command(&self, _pod: &Pod<'_>, command: Vec<String>) -> io::Result<Vec<String>> {
+        Ok(command)
+    }
+
     /// The ConfigMaps that a new cluster needs.
     fn config_maps(&self) -> Vec<Value> {
         Vec::new()

@@ -81,6 +81,11 @@ pub(crate) fn cache_root() -> Result<PathBuf, FetchError> {
         .ok_or(FetchError::NoCache)
 }
 
+/// The cache for servers that refuse to run as root. They then run as `nobody`, who cannot enter root's home directory.
+pub(crate) fn unprivileged_cache_root() -> Result<PathBuf, FetchError> {
+    if super::unprivileged::applies() { Ok(PathBuf::from("/var/cache/pilotmesh")) } else { cache_root() }
+}
+
 pub(crate) fn failed(doing: &'static str, path: &Path, source: io::Error) -> FetchError {
     FetchError::Io { doing, path: path.to_owned(), source }
 }

@@ -15,6 +15,7 @@ pub mod layout;
 pub mod manifests;
 pub mod multicall;
 pub mod process;
+pub(crate) mod process_tree;
 pub(crate) mod python;
 pub mod relay;
 pub mod running;
@@ -23,6 +24,7 @@ pub(crate) mod secrets;
 pub mod show;
 pub mod stop;
 pub mod tour;
+pub(crate) mod unprivileged;
 pub mod up;
 
 pub use crate::database::search::servers as search;

@@ -121,9 +121,8 @@ async fn kill_all_marked(variable: &str, value: &str) {
         if left.is_empty() {
             return;
         }
-        for pid in &left {
-            signal(*pid, Signal::Kill);
-        }
+        // A server's children may have overwritten the mark with their titles.
+        super::process_tree::kill(left.iter().copied());
         while left.iter().copied().any(runs) {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -162,7 +161,7 @@ pub(crate) fn servers(launcher: u32, is_server: impl Fn(&str) -> bool) -> Vec<u3
 }
 
 /// The processes that a process has started.
-fn children(pid: u32) -> Vec<u32> {
+pub(super) fn children(pid: u32) -> Vec<u32> {
     std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"))
         .unwrap_or_default()
         .split_whitespace()

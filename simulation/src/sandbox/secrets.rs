@@ -91,3 +91,13 @@ pub(crate) fn writer_settings(layout: &Layout, has_tls: bool) -> io::Result<Writ
     }
     Ok(settings)
 }
+
+/// The password in this user's Secret.
+pub(crate) fn password(layout: &Layout, user: &str) -> io::Result<String> {
+    fs::read_to_string(secret(layout, user).join("password"))
+}
+
+/// The same settings for the user of another Secret.
+pub(crate) fn log_in(layout: &Layout, user: &str, settings: WriterSettings) -> io::Result<WriterSettings> {
+    Ok(WriterSettings { role: Some((user.to_owned(), password(layout, user)?)), ..settings })
+}

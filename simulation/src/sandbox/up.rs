@@ -133,7 +133,7 @@ async fn obey(stage: &mut Stage, order: Order) -> Result<Answer, String> {
             let Some(pid) = stage.seen().database_pid(&pod) else {
                 return Err(format!("{pod} has no running database, or its pilot is not responding"));
             };
-            process::signal(pid, Signal::Kill);
+            super::process_tree::kill([pid]);
             format!("killed process {pid}, the database of {pod}")
         }
         Order::KillPilot { pod } => {

@@ -1,5 +1,7 @@
 //! MySQL in a sandbox.
 
+pub(super) use crate::sandbox::secrets::{log_in, password};
+
 use super::chaos::MySqlWorkload;
 use super::distribution::{CLIENT, CURRENT, NEXT};
 use super::pymysql::{Connection, PATIENT, quoted};
@@ -167,14 +169,4 @@ impl Server for Servers {
 pub(super) fn servers(sandbox: &Sandbox) -> Result<&Servers, StoryError> {
     let server: &dyn Any = sandbox.database();
     server.downcast_ref().ok_or_else(|| failed("the sandbox does not run MySQL"))
-}
-
-/// The password in this user's Secret.
-pub(super) fn password(layout: &Layout, user: &str) -> io::Result<String> {
-    fs::read_to_string(secret(layout, user).join("password"))
-}
-
-/// The same settings for the user of another Secret.
-pub(super) fn log_in(layout: &Layout, user: &str, settings: WriterSettings) -> io::Result<WriterSettings> {
-    Ok(WriterSettings { role: Some((user.to_owned(), password(layout, user)?)), ..settings })
 }

@@ -4,7 +4,7 @@
 
 use crate::sandbox::distribution::checksums::Checksums;
 use crate::sandbox::distribution::{
-    FetchError, LAST_LINES, Missing, Progress, cache_root, failed, prerequisites, remove,
+    FetchError, LAST_LINES, Missing, Progress, failed, prerequisites, remove, unprivileged_cache_root,
 };
 use agent::driver::search::{Archive, Product};
 use std::fs::{self, OpenOptions, Permissions};
@@ -16,8 +16,6 @@ const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy"
 const ZIPS: &str = include_str!("../../../assets/search/zips.sha256");
 /// The build of conda-forge's packages, which pins their content.
 const CONDA_BUILD: &str = "hd8ed1ab_0";
-/// The cache if the sandbox runs as root. The servers then run as `nobody`, who cannot enter root's home directory.
-const ROOT_CACHE: &str = "/var/cache/pilotmesh";
 
 /// A pinned server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,7 +72,7 @@ pub struct SearchHome {
 /// # Errors
 /// If the machine lacks a program, Maven Central cannot be reached, or a download has the wrong checksum.
 pub fn ensure_search(release: Release, progress: Progress) -> Result<SearchHome, FetchError> {
-    let root = if rustix::process::geteuid().is_root() { PathBuf::from(ROOT_CACHE) } else { cache_root()? };
+    let root = unprivileged_cache_root()?;
     let suffix = release.plugin.map(|plugin| format!("-{plugin}")).unwrap_or_default();
     let name = format!("{}-{}{suffix}", release.product.name(), release.version);
     let home = root.join(&name);

@@ -8,6 +8,9 @@ use std::process::Command;
 /// The scripts in `.ci/` run it too.
 const FETCH: &str = include_str!("../../../assets/conda/fetch.sh");
 
+/// Finds the directory of a cache.
+type Cache = fn() -> Result<PathBuf, FetchError>;
+
 /// Programs that the sandbox can fetch.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Release {
@@ -33,9 +36,14 @@ pub(crate) struct Installation {
 impl Release {
     /// Looks at the release's variable, then in the cache, and then downloads it. Blocks.
     pub(crate) fn find(self, progress: Progress) -> Result<Installation, FetchError> {
+        self.find_in(cache_root, progress)
+    }
+
+    /// As [`Self::find`], with another cache.
+    pub(crate) fn find_in(self, cache: Cache, progress: Progress) -> Result<Installation, FetchError> {
         let bin = match std::env::var_os(self.variable).filter(|value| !value.is_empty()).map(PathBuf::from) {
             Some(given) => std::path::absolute(&given).map_err(|error| failed("resolve", &given, error))?,
-            None => self.cached(progress)?,
+            None => self.cached(cache, progress)?,
         };
         let program = bin.join(self.program);
         let printed = run(Command::new(&program).args(self.version_arguments))
@@ -46,8 +54,8 @@ impl Release {
         Ok(Installation { bin, version: version.to_owned() })
     }
 
-    fn cached(self, progress: Progress) -> Result<PathBuf, FetchError> {
-        let directory = cache_root()?.join(self.name);
+    fn cached(self, cache: Cache, progress: Progress) -> Result<PathBuf, FetchError> {
+        let directory = cache()?.join(self.name);
         if !directory.join("complete").is_file() {
             if progress == Progress::Shown {
                 eprintln!("{}: installing into {}, once", self.name, directory.display());

@@ -214,7 +214,7 @@ fn launch(
         Start {
             pod: run.pod_uid.clone(),
             container: run.container.clone(),
-            argv,
+            argv: database.container_command(&member, argv)?,
             env,
             log: layout.log(name, &run.container),
         },

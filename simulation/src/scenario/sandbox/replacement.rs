@@ -4,7 +4,7 @@ use super::{PATIENCE, Stage, StoryError, audit, must};
 use crate::kubernetes::{PatchKind, Request};
 use crate::sandbox::client::RowWriter;
 use crate::sandbox::manifests::NAMESPACE;
-use crate::sandbox::process::{self, Signal};
+use crate::sandbox::process_tree;
 use policies::replace::{APPROVE, DATA_LOST};
 use protocol::database::DatabasePhase;
 use serde_json::json;
@@ -81,9 +81,7 @@ pub(crate) async fn lose_volume(stage: &Stage, pod: &str) -> Result<PathBuf, Sto
     let view = stage.pod(pod)?;
     let database = stage.seen().database_pid(pod);
     stage.sandbox.hold_pods(&[pod.to_owned()]);
-    for pid in view.processes.values().copied().chain(database) {
-        process::signal(pid, Signal::Kill);
-    }
+    process_tree::kill(view.processes.values().copied().chain(database));
     stage.sandbox.ask(Request::delete("admin", &claim_path(pod), json!(null)))?;
     stage.sandbox.delete_pod(pod, Some(0))?;
     stage

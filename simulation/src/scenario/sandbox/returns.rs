@@ -2,7 +2,8 @@
 
 use super::{PATIENCE, Snapshot, Stage, StoryError, audit, must};
 use crate::sandbox::client::RowWriter;
-use crate::sandbox::process::{self, Signal, runs};
+use crate::sandbox::process::runs;
+use crate::sandbox::process_tree;
 use protocol::database::DatabasePhase;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -18,9 +19,7 @@ pub async fn all_pods_killed(stage: &mut Stage) -> Result<(), StoryError> {
     let row = stage.writer.as_ref().map_or(0, RowWriter::tried);
     let begun = Instant::now();
     for pod in &before.pods {
-        for pid in pod.processes.values() {
-            process::signal(*pid, Signal::Kill);
-        }
+        process_tree::kill(pod.processes.values().copied());
         stage.sandbox.delete_pod(&pod.name, Some(0))?;
     }
     let seen = stage

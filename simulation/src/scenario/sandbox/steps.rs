@@ -2,7 +2,6 @@
 
 use super::{PATIENCE, Stage, StoryError, audit, cleanup, must};
 use crate::kubernetes::ModelTime;
-use crate::sandbox::process::Signal;
 use crate::scenario::{Target, rows, steps as shared};
 use protocol::database::DatabasePhase;
 use std::collections::BTreeMap;
@@ -128,7 +127,7 @@ pub async fn kill_database(stage: &mut Stage, pod: &str) -> Result<(), StoryErro
     let identity = before.identity(pod);
     let begun = Instant::now();
     stage.say(format!("SIGKILL to the database of {pod} (PID {pid}); its launcher restarts it"));
-    crate::sandbox::process::signal(pid, Signal::Kill);
+    crate::sandbox::process_tree::kill([pid]);
     stage.killed += 1;
     let members = before.pods.len();
     let mut restarted: Option<Duration> = None;

@@ -19,8 +19,9 @@ use super::client::{ROWS, create_table};
 use super::pymysql::Connection;
 use super::servers::{APPLICATION, log_in};
 use crate::sandbox::client::WriterSettings;
-use crate::sandbox::process::{Signal, signal};
-use crate::scenario::sandbox::voters::{Inspector, WITHIN, admin, contacts, eventually, items, writer};
+use crate::scenario::sandbox::voters::faults::{kill_servers, server_process};
+use crate::scenario::sandbox::voters::writer::with_pause;
+use crate::scenario::sandbox::voters::{Inspector, WITHIN, admin, contacts, eventually, items};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -118,31 +119,6 @@ async fn executed(server: &Connection) -> Result<String, StoryError> {
 /// Every bootstrap has a name of its own.
 async fn group_name(stage: &Stage) -> Result<String, StoryError> {
     primary(stage)?.text("SELECT @@group_replication_group_name").await
-}
-
-fn server_process(seen: &Snapshot, pod: &str) -> Result<u32, StoryError> {
-    seen.database_pid(pod).ok_or_else(|| failed(format!("{pod} runs no server")))
-}
-
-/// Sends SIGKILL to the servers of all pods in this snapshot at once, and waits until their pilots have noticed.
-async fn kill_servers(stage: &mut Stage, before: &Snapshot) -> Result<(), StoryError> {
-    for pod in &before.pods {
-        signal(server_process(before, &pod.name)?, Signal::Kill);
-        stage.killed += 1;
-    }
-    let have_ended =
-        |seen: &Snapshot| before.pods.iter().all(|pod| seen.database_pid(&pod.name) != before.database_pid(&pod.name));
-    stage.until("the servers' exits", WITHIN, have_ended).await.map(drop)
-}
-
-/// Runs a scenario in which writes may pause, because the group takes seconds to expel a member or is down.
-async fn with_pause(
-    stage: &mut Stage,
-    scenario: impl AsyncFnOnce(&mut Stage) -> Result<(), StoryError>,
-) -> Result<(), StoryError> {
-    let from = writer::clock(stage);
-    scenario(stage).await?;
-    stage.excuse_since(from, WITHIN).await
 }
 
 /// Inserts this many MiB of random bytes, one per transaction.

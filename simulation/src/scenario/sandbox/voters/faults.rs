@@ -3,7 +3,8 @@
 use super::WITHIN;
 use crate::kubernetes::Request;
 use crate::sandbox::manifests::{CLAIM, NAMESPACE};
-use crate::sandbox::process::{Signal, runs, signal};
+use crate::sandbox::process::runs;
+use crate::sandbox::process_tree;
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed};
 use serde_json::Value;
 
@@ -26,9 +27,7 @@ pub(crate) async fn take_down(stage: &Stage, pods: &[String]) -> Result<(), Stor
     old.retain(|pod| pods.contains(&pod.name) && !pod.processes.is_empty());
     let mut pids: Vec<u32> = old.iter().flat_map(|pod| pod.processes.values().copied()).collect();
     pids.extend(pods.iter().filter_map(|pod| before.database_pid(pod)));
-    for pid in &pids {
-        signal(*pid, Signal::Kill);
-    }
+    process_tree::kill(pids.iter().copied());
     for pod in &old {
         stage.sandbox.delete_pod(&pod.name, Some(0))?;
     }
@@ -58,4 +57,20 @@ pub(crate) fn delete_claim(stage: &Stage, pod: &str) -> Result<(), StoryError> {
 
 pub(crate) fn release(stage: &Stage) {
     stage.sandbox.hold_pods(&[]);
+}
+
+/// The launcher's child in this pod.
+pub(crate) fn server_process(seen: &Snapshot, pod: &str) -> Result<u32, StoryError> {
+    seen.database_pid(pod).ok_or_else(|| failed(format!("{pod} runs no server")))
+}
+
+/// Sends SIGKILL to the servers of all pods in this snapshot at once, and waits until their pilots have noticed.
+pub(crate) async fn kill_servers(stage: &mut Stage, before: &Snapshot) -> Result<(), StoryError> {
+    for pod in &before.pods {
+        process_tree::kill([server_process(before, &pod.name)?]);
+        stage.killed += 1;
+    }
+    let have_ended =
+        |seen: &Snapshot| before.pods.iter().all(|pod| seen.database_pid(&pod.name) != before.database_pid(&pod.name));
+    stage.until("the servers' exits", WITHIN, have_ended).await.map(drop)
 }

@@ -1,6 +1,6 @@
 //! The writing client. A scenario that interrupts the cluster's history stops it, and starts another with rows of its own.
 
-use super::{admin, contacts, eventually};
+use super::{WITHIN, admin, contacts, eventually};
 use crate::sandbox::client::RowWriter;
 use crate::scenario::sandbox::{Stage, StoryError, failed, must, rows, steps};
 use std::collections::BTreeSet;
@@ -74,4 +74,14 @@ pub(crate) async fn stop(stage: &mut Stage) -> Result<(), StoryError> {
 /// The time on the client's clock, for `Stage::excuse_since`.
 pub(crate) fn clock(stage: &Stage) -> Duration {
     stage.writer.as_ref().map(RowWriter::elapsed).unwrap_or_default()
+}
+
+/// Runs a scenario in which writes may pause, because an election takes seconds or the cluster is down.
+pub(crate) async fn with_pause(
+    stage: &mut Stage,
+    scenario: impl AsyncFnOnce(&mut Stage) -> Result<(), StoryError>,
+) -> Result<(), StoryError> {
+    let from = clock(stage);
+    scenario(stage).await?;
+    stage.excuse_since(from, WITHIN).await
 }
