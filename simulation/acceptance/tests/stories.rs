@@ -2,7 +2,7 @@
 //!
 //! | variable | meaning |
 //! | --- | --- |
-//! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default: `model`, `model-primary`, `etcd`, `mongodb`, `mysql` and the smoke lines |
+//! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default: `model`, `model-primary`, `etcd`, `mongodb`, `mysql`, `postgresql` and the smoke lines |
 //! | `PILOT_STORIES_BINARY` | another build of `pilot` to run, for example to see a test fail before its fix |
 //! | `PILOT_RESTORE_SEEDS` | the seeds of `cassandra-random-restores`, as `FIRST..END` |
 //! | `PILOT_E2E_ETCD`, `PILOT_E2E_ETCD_BEFORE` | directories with etcd 3.5 and 3.4, instead of Debian's packages |
@@ -10,6 +10,8 @@
 //! | `PILOT_E2E_PYMONGO` | a directory with a `python3` that has pymongo |
 //! | `PILOT_E2E_MYSQL`, `PILOT_E2E_MYSQL_NEXT` | directories with `mysqld` and `mysql` 8.4 and 9, instead of conda-forge's packages |
 //! | `PILOT_E2E_PYMYSQL` | a directory with a `python3` that has PyMySQL and `cryptography` |
+//! | `PILOT_POSTGRESQL` | the major version of the `postgresql` lines: `17`, or by default `18` |
+//! | `PILOT_E2E_POSTGRESQL_18`, `PILOT_E2E_POSTGRESQL_17` | directories with `postgres` and its tools, instead of conda-forge's packages; with `_BEFORE`, the start of a minor upgrade |
 //! | `PILOT_E2E_KUBE_APISERVER` | the `kube-apiserver` of `etcd-apiserver` |
 //! | `PILOT_E2E_KEEP` | keep the logs and data of a line that passed |
 //! | `PILOT_STOCK_TIMING` | use Cassandra's default delays |
@@ -26,6 +28,8 @@ mod etcd;
 mod mongodb;
 #[path = "stories/mysql.rs"]
 mod mysql;
+#[path = "stories/postgresql.rs"]
+mod postgresql;
 #[path = "stories/search.rs"]
 mod search;
 
@@ -112,7 +116,7 @@ const LINES: &[Line] = &[
 ];
 
 /// The lines that run if `PILOT_STORIES` is not set.
-const DEFAULT: &str = "model,model-primary,smoke,opensearch-smoke,elasticsearch-smoke,etcd,mongodb,mysql";
+const DEFAULT: &str = "model,model-primary,smoke,opensearch-smoke,elasticsearch-smoke,etcd,mongodb,mysql,postgresql";
 
 /// The policy of the gate: quick to drain, short pauses, everything else balanced.
 const POLICY: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: gate }\nspec:\n  restart: { timeToDrain: 10s, stopTimeout: 30s }\n  scale: { settle: 1s }\n  rollout: { settle: 2s }\n";
@@ -362,7 +366,9 @@ fn keep_if_wanted(folder: tempfile::TempDir, passed: bool) {
 }
 
 fn all_lines() -> impl Iterator<Item = &'static Line> {
-    LINES.iter().chain(search::LINES).chain(backup::LINES).chain(etcd::LINES).chain(mongodb::LINES).chain(mysql::LINES)
+    [LINES, search::LINES, backup::LINES, etcd::LINES, mongodb::LINES, mysql::LINES, postgresql::LINES]
+        .into_iter()
+        .flatten()
 }
 
 impl Line {

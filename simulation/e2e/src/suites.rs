@@ -316,11 +316,41 @@ pub(crate) const SUITES: &[Suite] = &[
     stories!("mysql-restore", "real MySQL: refused and interrupted restores"),
     stories!("mysql-archive", "real MySQL: only archived binary logs are purged, and a gap is reported"),
     stories!("mysql-pitr", "real MySQL: point-in-time restore across a failover and a storage outage"),
+    stories!("postgresql-17", "real PostgreSQL 17: failovers, a complete outage and a restore"),
+    stories!("postgresql-failover", "real PostgreSQL: a crashed, frozen or cut-off primary, also without the API"),
+    stories!("postgresql-outage", "real PostgreSQL: a lost majority, a diverged primary and complete outages"),
+    stories!("postgresql-operations", "real PostgreSQL: an interrupted formation, switchovers, restarts, API outages"),
+    stories!("postgresql-settings", "real PostgreSQL: reloaded and rolled settings, and ALTER SYSTEM"),
+    stories!("postgresql-scale", "real PostgreSQL: scaling to five members, to one and back"),
+    stories!("postgresql-recovery", "real PostgreSQL: a lost volume of the primary or a standby, and a lost majority"),
+    stories!("postgresql-slots", "real PostgreSQL: logical slots across failovers, and the limit on retained WAL"),
+    stories!("postgresql-security", "real PostgreSQL: passwords, TLS, their renewal, and a restore with them"),
+    stories!("postgresql-backup", "real PostgreSQL: incremental backups, an export, and a restore into a new cluster"),
+    stories!("postgresql-restore", "real PostgreSQL: refused and interrupted restores"),
+    stories!("postgresql-archive", "real PostgreSQL: a failing WAL archive, and a gap in it"),
+    stories!("postgresql-pitr", "real PostgreSQL: point-in-time restore across a failover and a storage outage"),
+    stories!("postgresql-minor-upgrade", "real PostgreSQL: a rolling minor upgrade, and its rollback"),
+    stories!(
+        "postgresql-major-upgrade",
+        "real PostgreSQL from 17 to 18: the backup, the approval, a refused downgrade"
+    ),
+    stories!("postgresql-adopt", "real PostgreSQL: a single server grows to three members, and runs alone again"),
+    Suite {
+        name: "postgresql-all-on-17",
+        tier: Tier::Soak,
+        about: "the lines of real PostgreSQL that run on 18 by default, on 17",
+        inputs: REAL,
+        command: "PILOT_POSTGRESQL=17 PILOT_STORIES=postgresql-failover,postgresql-outage,postgresql-operations,\
+                  postgresql-settings,postgresql-scale,postgresql-recovery,postgresql-slots,postgresql-security,\
+                  postgresql-backup,postgresql-restore,postgresql-archive,postgresql-pitr,postgresql-minor-upgrade,\
+                  postgresql-adopt cargo test --workspace --test stories",
+    },
     chaos!("cassandra", "real Cassandra under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("opensearch", "real OpenSearch under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("etcd", "real etcd under 20 minutes of faults: no lost write, and linearizable reads and compare-and-set"),
     chaos!("mongodb", "real MongoDB under 20 minutes of faults: no lost write, and linearizable reads and updates"),
     chaos!("mysql", "real MySQL under 20 minutes of faults and complete outages: no lost write, and a constant total"),
+    chaos!("postgresql", "real PostgreSQL under 20 minutes of faults and outages: no lost write, and a constant total"),
     Suite {
         name: "chaos-guard",
         tier: Tier::E2e,
@@ -434,7 +464,8 @@ pub(crate) const SUITES: &[Suite] = &[
                   cargo run --release --bin sandbox -- --database elasticsearch && \
                   cargo run --release --bin sandbox -- --database etcd && \
                   cargo run --release --bin sandbox -- --database mongodb && \
-                  cargo run --release --bin sandbox -- --database mysql",
+                  cargo run --release --bin sandbox -- --database mysql && \
+                  cargo run --release --bin sandbox -- --database postgresql",
     },
     Suite {
         name: "pages",

@@ -8,6 +8,7 @@ pub mod etcd;
 pub(crate) mod model;
 pub mod mongodb;
 pub mod mysql;
+pub mod postgresql;
 pub(crate) mod search;
 
 mod client;
@@ -32,6 +33,7 @@ pub static ALL: &[&Entry] = &[
     &etcd::ENTRY,
     &mongodb::ENTRY,
     &mysql::ENTRY,
+    &postgresql::ENTRY,
 ];
 
 /// What `sandbox` runs without `--database`.

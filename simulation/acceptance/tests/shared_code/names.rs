@@ -12,7 +12,7 @@ const NAMES: &[&str] = &[
     "etcd", "hashkv", "bbolt",
     "mongo", "pymongo", "oplog", "wiredtiger", "replset",
     "mysql", "pymysql", "binlog", "innodb", "myisam", "gtid", "group_replication", "server_uuid",
-    "postgres", "psql", "pg_",
+    "postgres", "psql", "pg_", "pgbench", "pgdata", "postmaster",
 ];
 
 /// Client and peer ports. Each matches as a whole number.

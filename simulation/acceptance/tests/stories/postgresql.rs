@@ -1,0 +1,27 @@
+//! The lines for PostgreSQL. Their scenarios run while a client inserts numbered rows through a multi-host connection string.
+
+use super::Line;
+use super::etcd::line;
+use simulation::database::postgresql::{Setup, lines};
+use simulation::sandbox::distribution::Progress;
+
+/// The octets are even, because a line that restores into a new cluster also uses the next one.
+pub(super) const LINES: &[Line] = &[
+    line("postgresql", lines::SMOKE, 200, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-17", lines::SEVENTEEN, 202, || Setup::Seventeen.server(Progress::Shown)),
+    line("postgresql-failover", lines::FAILOVER, 204, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-outage", lines::OUTAGE, 206, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-operations", lines::OPERATIONS, 208, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-settings", lines::SETTINGS, 210, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-scale", lines::SCALE, 212, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-recovery", lines::RECOVERY, 214, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-slots", lines::SLOTS, 216, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-security", lines::SECURITY, 218, || Setup::Secure.server(Progress::Shown)),
+    line("postgresql-backup", lines::BACKUP, 220, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-restore", lines::RESTORE, 222, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-archive", lines::ARCHIVE, 224, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-pitr", lines::POINT_IN_TIME, 226, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-minor-upgrade", lines::MINOR_UPGRADE, 228, || Setup::MinorUpgrade.server(Progress::Shown)),
+    line("postgresql-major-upgrade", lines::MAJOR_UPGRADE, 230, || Setup::MajorUpgrade.server(Progress::Shown)),
+    line("postgresql-adopt", lines::ADOPTION, 232, || Setup::Adoption.server(Progress::Shown)),
+];

@@ -1,0 +1,27 @@
+//! PostgreSQL, whose primary the pilots elect.
+
+mod chaos;
+mod client;
+mod distribution;
+mod plain;
+mod scenario;
+mod servers;
+mod sql;
+mod tour;
+
+pub use scenario::lines;
+pub use servers::Setup;
+
+use super::Entry;
+use crate::sandbox::chapters::Tour;
+
+pub(crate) static ENTRY: Entry = Entry {
+    name: "postgresql",
+    client_port: 5432,
+    help: "PostgreSQL with quorum commit, fetched on first use",
+    acknowledged: "rows committed on a majority",
+    find_server: |progress| Setup::Plain.server(progress),
+    connect: client::connect,
+    tour: Tour { subject: "real PostgreSQL", chapters: tour::CHAPTERS },
+    benchmarks: None,
+};

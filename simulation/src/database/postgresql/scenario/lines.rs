@@ -1,0 +1,198 @@
+//! The lists of scenarios. Each runs on a cluster of its own, with `Setup::Plain` unless it names another setup.
+
+use super::{
+    Postgres, adoption, archive, backup, clients, failover, operations, outage, security, settings, slots, upgrade,
+};
+use crate::scenario::ScenarioError;
+use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
+use crate::scenario::runner::Scenario;
+use crate::scenario::sandbox::voters::archive::gap_is_reported_first;
+use crate::scenario::sandbox::voters::writer::{self, with_pause};
+use crate::scenario::sandbox::voters::{backup as restores, operations as shared, recovery};
+use crate::scenario::sandbox::{Stage, coordinators, deaths, founding, outages, returns, rows, tune};
+
+type Story = Scenario<Stage, Result<(), ScenarioError>>;
+
+const FORM: Story = (Setup, "primary_and_two_standbys_form", |s| Box::pin(operations::form(s)));
+const WRITE: Story = (Setup, "client_inserts_rows_from_here_on", |s| Box::pin(writer::write(s)));
+const READ: Story = (Check, "every_acknowledged_commit_is_found", |s| Box::pin(writer::stop(s)));
+const EPOCHS: Story = (Check, "no_deposed_coordinator_wrote", |s| Box::pin(rows::epochs(s)));
+const FAIL_OVER: Story = (Members(3), "killed_primary_is_succeeded", |s| Box::pin(failover::kill_primary(s)));
+const WITHOUT_API: Story = (Members(3), "failover_needs_no_api", |s| Box::pin(failover::kill_primary_without_api(s)));
+const FREEZE: Story = (Members(3), "thawed_pod_commits_nothing", |s| Box::pin(failover::freeze_pod(s)));
+const DIVERGE: Story = (Members(3), "diverged_primary_rejoins", |s| Box::pin(outage::diverged_primary_rejoins(s)));
+const ALL_SERVERS: Story =
+    (Members(3), "all_servers_are_killed", |s| Box::pin(with_pause(s, outage::servers_are_killed)));
+const LOST_STANDBY: Story =
+    (Members(3), "standby_without_volume_is_replaced", |s| Box::pin(operations::standby_loses_its_volume(s)));
+const RESTORE_FROM: Story =
+    (Members(3), "backup_starts_a_new_cluster", |s| Box::pin(restores::restore_into_new_cluster::<Postgres>(s)));
+
+/// Forming, a failover and a complete outage.
+pub const SMOKE: &[Story] = &[FORM, WRITE, FAIL_OVER, ALL_SERVERS, READ];
+
+/// The main paths, with `Setup::Seventeen`.
+pub const SEVENTEEN: &[Story] = &[FORM, WRITE, WITHOUT_API, FREEZE, DIVERGE, ALL_SERVERS, RESTORE_FROM, READ];
+
+/// The ways in which a primary fails.
+pub const FAILOVER: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "pgbench_loses_no_transaction", |s| Box::pin(clients::pgbench_spans_a_failover(s))),
+    WITHOUT_API,
+    (Members(3), "crashed_postmaster_needs_an_election", |s| Box::pin(failover::kill_postmaster(s))),
+    (Members(3), "thawed_server_commits_nothing", |s| Box::pin(failover::freeze_server(s))),
+    FREEZE,
+    (Members(3), "cut_off_primary_commits_nothing", |s| Box::pin(failover::cut_off_primary(s))),
+    (Members(3), "dead_pilot_causes_no_election", |s| Box::pin(failover::dead_pilot_is_no_reason(s))),
+    EPOCHS,
+    READ,
+];
+
+/// Failures of a majority that keeps its volumes.
+pub const OUTAGE: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "lone_primary_commits_nothing", |s| Box::pin(with_pause(s, outage::replication_stays_synchronous))),
+    DIVERGE,
+    (Members(3), "stale_standby_does_not_win", |s| Box::pin(outage::stale_standby_does_not_win(s))),
+    (Members(3), "all_pods_are_killed", |s| Box::pin(returns::all_pods_killed(s))),
+    (Members(3), "stopped_cluster_starts_again", |s| Box::pin(shared::stop_and_start::<Postgres>(s))),
+    READ,
+];
+
+/// Switchovers, restarts, and failures of the coordinator and the Kubernetes API.
+pub const OPERATIONS: &[Story] = &[
+    (Setup, "interrupted_initdb_is_repeated", |s| Box::pin(operations::form_with_interruption(s))),
+    WRITE,
+    (Members(3), "switchover_restarts_no_standby", |s| Box::pin(operations::switchover(s))),
+    (Members(3), "primary_restarts_last", |s| Box::pin(shared::rolling_restart::<Postgres>(s))),
+    (Members(3), "paused_rollout_waits", |s| Box::pin(shared::pause_holds_a_rollout::<Postgres>(s))),
+    (Members(3), "coordinator_is_killed", |s| Box::pin(coordinators::kill_idle_coordinator(s))),
+    (Members(3), "idle_cluster_needs_no_api", |s| Box::pin(outages::outage_idle(s))),
+    (Members(3), "launcher_alone_restarts_a_server", |s| Box::pin(with_pause(s, deaths::kill_database_alone))),
+    EPOCHS,
+    (Members(3), "cluster_state_is_recreated", |s| Box::pin(founding::record_written_anew(s))),
+    READ,
+];
+
+/// Changes of postgresql.conf and pg_hba.conf.
+pub const SETTINGS: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "reloadable_setting_needs_no_restart", |s| Box::pin(settings::are_reloaded(s))),
+    (Members(3), "wrong_value_is_reported", |s| Box::pin(settings::wrong_value_is_reported(s))),
+    (Members(3), "alter_system_is_refused", |s| Box::pin(settings::alter_system_is_refused(s))),
+    (Members(3), "max_connections_rolls_up_and_down", |s| Box::pin(settings::connection_limit_rolls(s))),
+    READ,
+];
+
+/// Changes of the voters.
+pub const SCALE: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "five_members_need_two_standbys", |s| Box::pin(operations::scale(s, 5))),
+    (Members(5), "primary_of_five_is_killed", |s| Box::pin(failover::kill_primary(s))),
+    (Members(5), "removed_member_leaves_no_slot", |s| Box::pin(operations::scale(s, 4))),
+    (Members(4), "removed_primary_hands_over", |s| Box::pin(shared::remove_the_leader::<Postgres>(s))),
+    (Members(3), "single_member_crashes_and_grows", |s| Box::pin(operations::scale_to_one_and_back(s))),
+    (Members(3), "scale_out_follows_its_plan", |s| Box::pin(tune::plan_predicts_scaling(s, 4))),
+    EPOCHS,
+    READ,
+];
+
+/// Lost volumes.
+pub const RECOVERY: &[Story] = &[
+    FORM,
+    WRITE,
+    LOST_STANDBY,
+    (Members(3), "primary_without_volume_is_replaced", |s| Box::pin(operations::primary_loses_its_volume(s))),
+    (Members(3), "lost_majority_needs_approval", |s| Box::pin(recovery::two_of_three::<Postgres>(s))),
+    FAIL_OVER,
+    EPOCHS,
+    READ,
+];
+
+/// Replication slots.
+pub const SLOTS: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "logical_slot_survives_failovers", |s| Box::pin(slots::logical_slot_survives_failovers(s))),
+    (Members(3), "slot_without_failover_is_reported", |s| Box::pin(slots::unprotected_slot_is_reported(s))),
+    (Members(3), "retained_wal_is_bounded", |s| Box::pin(slots::retained_wal_is_bounded(s))),
+    READ,
+];
+
+/// Passwords and TLS, with `Setup::Secure`.
+pub const SECURITY: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "clients_need_tls_and_a_password", |s| Box::pin(security::access_is_restricted(s))),
+    (Members(3), "renewed_certificate_is_reloaded", |s| Box::pin(security::certificate_is_reloaded(s))),
+    (Members(3), "changed_passwords_are_applied", |s| Box::pin(security::passwords_are_changed(s))),
+    DIVERGE,
+    LOST_STANDBY,
+    RESTORE_FROM,
+    (Previous, "restored_cluster_has_new_passwords", |s| Box::pin(security::access_is_restricted(s))),
+    READ,
+];
+
+/// Base backups.
+pub const BACKUP: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "second_backup_shares_chunks", |s| Box::pin(backup::is_incremental(s))),
+    (Members(3), "plain_server_opens_an_export", |s| Box::pin(backup::export_is_opened_by_a_plain_server(s))),
+    RESTORE_FROM,
+    FAIL_OVER,
+    READ,
+];
+
+/// Restores into the running cluster.
+pub const RESTORE: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "existing_tables_need_replace", |s| Box::pin(restores::restore_needs_replace::<Postgres>(s))),
+    (Members(3), "damaged_backup_is_refused", |s| Box::pin(restores::damaged_backup_is_refused::<Postgres>(s))),
+    (Members(3), "interrupted_restore_resumes", |s| Box::pin(restores::restore_survives_killed_pilots::<Postgres>(s))),
+    FAIL_OVER,
+    READ,
+];
+
+/// The WAL archive.
+pub const ARCHIVE: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "failing_archive_is_reported_early", |s| Box::pin(archive::failing_archive_is_reported_early(s))),
+    (Members(3), "restore_across_a_gap_is_refused", |s| Box::pin(gap_is_reported_first::<Postgres>(s))),
+    READ,
+];
+
+/// Point-in-time restores across a failover.
+pub const POINT_IN_TIME: &[Story] =
+    &[FORM, (Members(3), "restore_to_a_time_spans_a_failover", |s| Box::pin(archive::restore_to_a_time(s))), READ];
+
+/// To the current minor version and back, with `Setup::MinorUpgrade`.
+pub const MINOR_UPGRADE: &[Story] =
+    &[FORM, WRITE, (Members(3), "minor_version_rolls", |s| Box::pin(upgrade::minor_version_rolls(s))), READ];
+
+/// From 17 to 18, with `Setup::MajorUpgrade`.
+pub const MAJOR_UPGRADE: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "major_version_needs_backup_and_approval", |s| Box::pin(upgrade::major_version_needs_approval(s))),
+    (Previous, "upgraded_primary_is_killed", |s| Box::pin(failover::kill_primary(s))),
+    (Previous, "older_major_version_is_refused", |s| Box::pin(upgrade::downgrade_is_refused(s))),
+    (Previous, "upgraded_cluster_is_backed_up", |s| Box::pin(restores::is_verified::<Postgres>(s))),
+    EPOCHS,
+    READ,
+];
+
+/// A single server that ran without a pilot, with `Setup::Adoption`.
+pub const ADOPTION: &[Story] = &[
+    (Setup, "single_server_grows_to_three", |s| Box::pin(adoption::adopt(s))),
+    WRITE,
+    FAIL_OVER,
+    (Members(3), "adopted_volume_runs_without_pilots", |s| Box::pin(adoption::remove_the_pilots(s))),
+    READ,
+];

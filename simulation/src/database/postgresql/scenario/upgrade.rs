@@ -1,0 +1,66 @@
+//! Minor upgrades, which roll, and a major upgrade, which waits for an approval.
+
+use super::clients::use_application_database;
+use super::{Postgres, await_on_all, primary};
+use crate::database::postgresql::servers::servers;
+use crate::scenario::sandbox::backup::backup;
+use crate::scenario::sandbox::roll::roll_by;
+use crate::scenario::sandbox::voters::upgrade::{self, UPGRADE_PAUSED};
+use crate::scenario::sandbox::voters::{HELD_FOR, Inspector, approve, await_approval, await_no_condition, writer};
+use crate::scenario::sandbox::{Stage, StoryError, must};
+use crate::scenario::steps as shared;
+use std::time::Instant;
+
+const VERSION: &str = "SELECT split_part(current_setting('server_version'), ' ', 1)";
+
+/// The versions that the line begins and ends with.
+fn versions(stage: &Stage) -> Result<(String, String), StoryError> {
+    let servers = servers(&stage.sandbox)?;
+    must(servers.first.version != servers.next.version, format!("both builds are {}", servers.next.version))?;
+    Ok((servers.first.version.clone(), servers.next.version.clone()))
+}
+
+/// A minor version needs no approval, and can be rolled back.
+pub(super) async fn minor_version_rolls(stage: &mut Stage) -> Result<(), StoryError> {
+    let (older, newer) = versions(stage)?;
+    await_on_all(stage, VERSION, &older).await?;
+    for version in [newer, older] {
+        roll_by(stage, &format!("roll to {version}"), |sandbox| sandbox.set_database_version(&version)).await?;
+        Postgres::await_clean(stage).await?;
+        await_on_all(stage, VERSION, &version).await?;
+    }
+    Ok(())
+}
+
+/// The pods roll and go on running the old version. After a backup and the approval, all members run the new one.
+pub(super) async fn major_version_needs_approval(stage: &mut Stage) -> Result<(), StoryError> {
+    let (older, newer) = versions(stage)?;
+    let before = Postgres::await_clean(stage).await?;
+    must(backup(stage, "verify").await.is_err(), "there is a backup before the upgrade")?;
+    stage.sandbox.set_database_version(&newer)?;
+    let operation = await_approval(stage, UPGRADE_PAUSED).await?;
+    backup(stage, "verify").await?;
+    tokio::time::sleep(HELD_FOR).await;
+    await_on_all(stage, VERSION, &older).await?;
+    Postgres::mark(stage, "before-the-upgrade").await?;
+
+    let begun = Instant::now();
+    writer::with_pause(stage, async |stage: &mut Stage| {
+        approve(stage, &operation).await?;
+        await_on_all(stage, VERSION, &newer).await?;
+        await_no_condition(stage, UPGRADE_PAUSED).await?;
+        shared::check_same_members(&before, &Postgres::await_clean(stage).await?)
+    })
+    .await?;
+    let took = begun.elapsed();
+    must(Postgres::is_marked(stage, "before-the-upgrade").await?, "the upgrade lost a commit")?;
+    primary(stage)?.must_return("SHOW data_checksums", "on").await?;
+    use_application_database(stage).await?;
+    stage.evidence.step(&format!("upgrade from {older} to {newer}"), took, None, format!("after {operation}"));
+    Ok(())
+}
+
+pub(super) async fn downgrade_is_refused(stage: &mut Stage) -> Result<(), StoryError> {
+    let (older, newer) = versions(stage)?;
+    upgrade::downgrade_is_refused::<Postgres>(stage, &older, &newer).await
+}
