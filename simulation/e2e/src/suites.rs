@@ -325,7 +325,7 @@ pub(crate) const SUITES: &[Suite] = &[
     stories!("postgresql-recovery", "real PostgreSQL: a lost volume of the primary or a standby, and a lost majority"),
     stories!("postgresql-slots", "real PostgreSQL: logical slots across failovers, and the limit on retained WAL"),
     stories!("postgresql-security", "real PostgreSQL: passwords, TLS, their renewal, and a restore with them"),
-    stories!("postgresql-backup", "real PostgreSQL: incremental backups, an export, and a restore into a new cluster"),
+    stories!("postgresql-backup", "real PostgreSQL: incremental backups, an export, partial restores, a new cluster"),
     stories!("postgresql-restore", "real PostgreSQL: refused and interrupted restores"),
     stories!("postgresql-archive", "real PostgreSQL: a failing WAL archive, and a gap in it"),
     stories!("postgresql-pitr", "real PostgreSQL: point-in-time restore across a failover and a storage outage"),

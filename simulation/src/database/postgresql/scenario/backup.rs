@@ -1,11 +1,14 @@
 //! Base backups: their size, and an export.
 
-use super::{Postgres, primary};
+use super::clients::{application, use_application_database};
+use super::{Postgres, Starts, primary};
 use crate::database::postgresql::plain::PlainServer;
+use crate::database::postgresql::servers::APPLICATION_DATABASE;
 use crate::sandbox::unprivileged;
-use crate::scenario::sandbox::voters::backup::{Saved, export, second_stores_less};
+use crate::scenario::sandbox::backup::backup;
+use crate::scenario::sandbox::voters::backup::{Saved, export, refusal, restore_with_approval, second_stores_less};
 use crate::scenario::sandbox::voters::{files, writer};
-use crate::scenario::sandbox::{Stage, StoryError, failed};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use std::time::Instant;
 
 /// About 40 MB that do not compress.
@@ -39,5 +42,29 @@ pub(super) async fn export_is_opened_by_a_plain_server(stage: &mut Stage) -> Res
     saved.written.check_on(stage, &[server.contact()]).await?;
     server.stop().await?;
     stage.evidence.step("export", begun.elapsed(), None, "a plain postgres has all rows, and is writable");
+    writer::write(stage).await
+}
+
+/// The application's database returns under another name, and then in place. No member restarts, and the other databases stay.
+pub(super) async fn database_is_restored_alone(stage: &mut Stage) -> Result<(), StoryError> {
+    const ORDERS: &str = "SELECT string_agg(id::text, ',' ORDER BY id) FROM orders";
+    use_application_database(stage).await?;
+    let saved = Saved::take::<Postgres>(stage).await?;
+    application(stage)?.client().execute("INSERT INTO orders VALUES (43)").await?;
+    let before = stage.seen();
+    let starts = Starts::read(stage).await?;
+    let message = refusal(stage, &format!("restore latest --only {APPLICATION_DATABASE}.orders")).await?;
+    must(message.contains("--as"), format!("the refusal of a table names no other way: {message}"))?;
+
+    let begun = Instant::now();
+    backup(stage, &format!("restore latest --only {APPLICATION_DATABASE} --as earlier")).await?;
+    application(stage)?.in_database("earlier").client().must_return(ORDERS, "42").await?;
+    application(stage)?.client().must_return(ORDERS, "42,43").await?;
+    restore_with_approval(stage, &format!("restore latest --only {APPLICATION_DATABASE} --replace")).await?;
+    backup(stage, "wait").await?;
+    application(stage)?.client().must_return(ORDERS, "42").await?;
+    saved.check_untouched::<Postgres>(stage, &before).await?;
+    starts.check_unchanged(stage, "the restore of one database").await?;
+    stage.evidence.step("restore one database twice", begun.elapsed(), None, "under another name, and in place");
     writer::write(stage).await
 }

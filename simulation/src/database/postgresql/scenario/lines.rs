@@ -143,6 +143,7 @@ pub const BACKUP: &[Story] = &[
     WRITE,
     (Members(3), "second_backup_shares_chunks", |s| Box::pin(backup::is_incremental(s))),
     (Members(3), "plain_server_opens_an_export", |s| Box::pin(backup::export_is_opened_by_a_plain_server(s))),
+    (Members(3), "one_database_is_restored_alone", |s| Box::pin(backup::database_is_restored_alone(s))),
     RESTORE_FROM,
     FAIL_OVER,
     READ,
