@@ -1,12 +1,13 @@
 //! Elects a PostgreSQL primary without losing an acknowledged commit.
 //!
 //! Each member runs two state machines. The [`pilot::Pilot`] votes and talks to its peers. The [`gate::Gate`] runs in the
-//! launcher, and is the only one that acts on the server. Neither does IO or reads a clock.
+//! server's supervisor, and is the only one that acts on the server. Neither does IO or reads a clock.
 //!
 //! Both return effects, which the caller performs **in order**. A `Persist` must be durable before the next effect or
 //! event. If it fails, the caller drops the machine with its remaining effects, and builds a new one from the disk.
 //!
-//! No database uses this crate yet, so its items are hidden and may change.
+//! The crate serves the PostgreSQL driver only, so its items are hidden and may change. The serialized forms of memories,
+//! commands and messages are stable.
 
 #[doc(hidden)]
 pub mod command;

@@ -13,7 +13,7 @@ pub(super) struct Campaign {
     pub(super) voters: Voters,
     pub(super) reports: BTreeMap<VoterId, Position>,
     /// The target of a switchover. Its report is awaited until a timeout, and it wins a tie.
-    successor: Option<VoterId>,
+    pub(super) successor: Option<VoterId>,
     pub(super) winner: Option<VoterId>,
 }
 

@@ -129,6 +129,31 @@ impl Pilot {
         if self.is_settled() { Some(&self.memory.voters) } else { None }
     }
 
+    /// The primary of the promised term and its history, if that is another member. The term may not be open yet.
+    pub fn source(&self) -> Option<&Source> {
+        self.current.source.as_ref()
+    }
+
+    /// Whether it has timed out in the promised term, and has not withdrawn that.
+    pub fn is_canvassing(&self) -> bool {
+        self.current.canvass.is_some()
+    }
+
+    /// Whether it has proposed the promised term, and has not heard another member lead it.
+    pub fn is_campaigning(&self) -> bool {
+        self.current.campaign.is_some()
+    }
+
+    /// Whether it is the primary, and is stopping for a switchover.
+    pub fn is_resigning(&self) -> bool {
+        self.current.leadership.successor.is_some()
+    }
+
+    /// Whether the next [`Event::Timeout`] only ends the wait for the target of a switchover.
+    pub fn awaits_successor(&self) -> bool {
+        self.current.campaign.as_ref().is_some_and(|campaign| campaign.successor.is_some())
+    }
+
     /// What the server is in the promised term.
     fn role(&self) -> &Role {
         if self.status.term == self.memory.promised { &self.status.role } else { &Role::Unavailable }
