@@ -9,7 +9,9 @@ mod even_size;
 pub(crate) mod implied;
 pub mod mongodb;
 pub mod mysql;
+pub mod postgresql;
 pub(crate) mod search;
+mod size_limit;
 
 pub use crate::world::traits::{BackupBy, DatabaseTraits, Predicted, Quorum, Replacement, Terms};
 pub(crate) use implied::implied_by;

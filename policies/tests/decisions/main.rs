@@ -18,6 +18,7 @@ mod mongodb;
 mod mysql_upgrade;
 mod peers;
 mod pilots;
+mod postgresql;
 mod primary;
 mod racks;
 mod regroups;

@@ -2,7 +2,7 @@
 
 pub use super::even_size::EVEN_SIZE;
 
-use super::even_size;
+use super::{even_size, size_limit};
 use crate::rule::Rule;
 use crate::world::rules::{ConditionCheck, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
@@ -69,14 +69,8 @@ impl DatabaseRules for MysqlRules {
         &WORDING
     }
 
-    /// A decommission is not held up, because no more members are wanted then.
     fn membership_objection(&self, world: &World, record: &ClusterRecord) -> Option<Objection> {
-        let members = record.members.len();
-        let wanted = world.requested_size().unwrap_or_else(|| world.wanted());
-        if members < MOST_MEMBERS || usize::try_from(wanted).is_ok_and(|wanted| wanted <= members) {
-            return None;
-        }
-        Some((Rule::Bounds, format!("a group has at most {MOST_MEMBERS} members: scale back to that")))
+        size_limit::objection(world, record, "group", MOST_MEMBERS)
     }
 
     fn disruption_objection(&self, world: &World, _: &ClusterRecord, name: &PilotName) -> Option<Objection> {
