@@ -5,5 +5,6 @@ pub(crate) mod embedded;
 pub mod etcd;
 pub mod mongodb;
 pub mod mysql;
+pub mod postgresql;
 pub mod search;
 pub mod topology_lock;

@@ -1,0 +1,166 @@
+//! What a supervisor tells its pilot about the server. Either may be the older build, so every field has a default.
+
+use election::gate::Action;
+use election::{Lsn, Position, VoterId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// One look at the server. It decides when an election is tried and what is reported, and never whether a commit is safe.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[non_exhaustive]
+pub struct Observation {
+    /// The version of the binaries that run on this data, such as `18.6`.
+    pub version: Option<String>,
+    /// The system identifier of the data.
+    pub system_identifier: Option<u64>,
+    /// The action that is running.
+    pub activity: Option<Activity>,
+    /// Why the last action or start failed. Cleared once the server follows or leads.
+    pub failure: Option<String>,
+    /// How often in a row the server has failed to start, or has exited soon after a start.
+    pub crashes: u32,
+    /// Whether the supervisor is shutting the server down in order to exit.
+    pub stopping: bool,
+    /// Whether the server has answered a query in the last few seconds.
+    pub answers: bool,
+    /// Whether `pg_hba.conf` admits clients.
+    pub admitted: bool,
+    /// On a standby, the end of the WAL that it has received and flushed.
+    pub received: Option<Lsn>,
+    /// On a standby, the end of the WAL that it has replayed.
+    pub replayed: Option<Lsn>,
+    /// On a standby, the state of its WAL receiver.
+    pub receiver: Receiver,
+    /// On a primary, the end of the WAL that it has flushed.
+    pub flushed: Option<Lsn>,
+    /// On a primary, the end of the last heartbeat that was acknowledged without a warning since its promotion.
+    pub acknowledged: Option<Position>,
+    /// On a primary, its WAL senders to members.
+    pub senders: Vec<Sender>,
+    /// The size of all databases, in bytes.
+    pub size: Option<u64>,
+    /// The conditions that the supervisor raises, by type.
+    pub conditions: BTreeMap<String, String>,
+    /// Checks for `pilot doctor`, by name. Each has a warning with its remedy, or nothing if it has passed.
+    pub checks: BTreeMap<String, Option<String>>,
+}
+
+/// An action of the gate that is running.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Activity {
+    /// What it does.
+    pub work: Work,
+    /// Any number that changes while the action progresses, such as bytes copied or the replayed LSN.
+    #[serde(default)]
+    pub done: u64,
+    /// The bytes to copy, for a clone or rewind that knows them. `done` is then in bytes too.
+    #[serde(default)]
+    pub total: Option<u64>,
+}
+
+impl Activity {
+    /// Work that has just begun.
+    pub fn new(work: Work) -> Self {
+        Self { work, done: 0, total: None }
+    }
+}
+
+/// The kinds of actions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Work {
+    /// Starting or disconnecting a standby, and replaying its WAL.
+    Seal,
+    /// Becoming the primary.
+    Promote,
+    /// Changing the settings of a running server.
+    Configure,
+    /// Running `pg_rewind`.
+    Rewind,
+    /// Replaying WAL after a rewind.
+    CatchUp,
+    /// Copying or installing a base backup.
+    Clone,
+    /// Shutting down for a switchover.
+    Stop,
+    /// Running `pg_upgrade`.
+    Upgrade,
+    /// Work that this build does not know.
+    #[serde(other)]
+    Unknown,
+}
+
+impl From<&Action> for Work {
+    fn from(action: &Action) -> Self {
+        match action {
+            Action::Restart | Action::Disconnect => Self::Seal,
+            Action::Promote { .. } => Self::Promote,
+            Action::Narrow(_) | Action::Reconfigure(_) | Action::Connect(_) | Action::Admit => Self::Configure,
+            Action::Rewind(_) => Self::Rewind,
+            Action::CatchUp(_) => Self::CatchUp,
+            Action::Clone { .. } | Action::Install => Self::Clone,
+            Action::Stop => Self::Stop,
+            _ => Self::Unknown,
+        }
+    }
+}
+
+impl fmt::Display for Work {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Seal => "replaying WAL",
+            Self::Promote => "promoting",
+            Self::Configure => "reloading settings",
+            Self::Rewind => "rewinding",
+            Self::CatchUp => "catching up after a rewind",
+            Self::Clone => "cloning the primary",
+            Self::Stop => "stopping for a switchover",
+            Self::Upgrade => "running pg_upgrade",
+            Self::Unknown => "working",
+        })
+    }
+}
+
+/// The state of a standby's connection to its primary.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Receiver {
+    /// It is streaming.
+    Streaming,
+    /// It is not streaming, and the primary's address refuses TCP connections or its server is shutting down.
+    Refused,
+    /// It is not streaming, or its state is unknown.
+    #[default]
+    #[serde(other)]
+    Idle,
+}
+
+/// A WAL sender of the primary.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Sender {
+    /// The member that it streams to.
+    pub standby: VoterId,
+    /// The end of the WAL that the member has flushed.
+    #[serde(default)]
+    pub flushed: Option<Lsn>,
+    /// The end of the WAL that it has replayed.
+    #[serde(default)]
+    pub replayed: Option<Lsn>,
+    /// `replay_lag` of `pg_stat_replication`, in milliseconds.
+    #[serde(default)]
+    pub replay_lag_millis: Option<u64>,
+}
+
+impl Sender {
+    /// A sender whose standby has reported nothing yet.
+    pub fn new(standby: VoterId) -> Self {
+        Self { standby, flushed: None, replayed: None, replay_lag_millis: None }
+    }
+}

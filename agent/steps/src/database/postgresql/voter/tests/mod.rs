@@ -1,0 +1,245 @@
+//! Whole clusters in simulated time.
+
+mod cluster;
+
+use super::{Input, Refusal, Request};
+use crate::database::postgresql::Lineage;
+use crate::database::postgresql::identity::identity;
+use crate::database::postgresql::members::Roster;
+use cluster::{Cluster, id};
+use election::pilot::Memory;
+use election::{Term, gate};
+use protocol::admin::{Goal, HealthLevel, MemberRole};
+use protocol::database::DatabasePhase;
+use std::collections::BTreeSet;
+
+/// The primary, and its standbys.
+fn roles(cluster: &Cluster) -> (usize, Vec<usize>) {
+    let primary = cluster.primary().expect("a primary");
+    (primary, (0..cluster.nodes.len()).filter(|index| *index != primary).collect())
+}
+
+fn phase(cluster: &Cluster, index: usize) -> DatabasePhase {
+    cluster.nodes[index].voter.state().phase
+}
+
+fn lists(cluster: &Cluster, observer: usize, member: usize) -> bool {
+    let ring = cluster.nodes[observer].voter.state().ring.expect("a ring");
+    ring.iter().any(|line| line.identity == identity(id(member)))
+}
+
+#[test]
+fn idle_cluster_keeps_its_term_and_its_reports() {
+    let mut cluster = Cluster::of(3);
+    let reports = |cluster: &Cluster| cluster.nodes.iter().map(|node| node.voter.report()).collect::<Vec<_>>();
+    let before = reports(&cluster);
+    cluster.run(20_000);
+    assert_eq!(reports(&cluster), before);
+    assert_eq!(before.iter().filter(|report| report.role == Some(MemberRole::Primary)).count(), 1);
+    assert!(before.iter().all(|report| report.health.as_ref().unwrap().level == HealthLevel::Healthy));
+}
+
+#[test]
+fn joiner_has_no_vote_until_it_is_admitted() {
+    let mut cluster = Cluster::of(1);
+    cluster.add_joiner();
+    cluster.run(10_000);
+    assert_eq!(cluster.nodes[1].voter.lineage(), Some(Lineage(7)));
+    assert_eq!(phase(&cluster, 1), DatabasePhase::Joining);
+    assert_eq!(cluster.nodes[1].voter.report().due, [Goal::Admit]);
+    assert!(!lists(&cluster, 0, 1));
+}
+
+#[test]
+fn killed_primary_is_replaced_on_evidence_and_rejoins() {
+    let mut cluster = Cluster::of(3);
+    let (primary, standbys) = roles(&cluster);
+    let term = cluster.term();
+    cluster.kill(primary);
+    cluster.until(800, |cluster| {
+        assert!(standbys.iter().all(|standby| phase(cluster, *standby) == DatabasePhase::Serving));
+        cluster.primary().is_some()
+    });
+    cluster.start(primary);
+    cluster.until(3_000, Cluster::is_healthy);
+    assert_eq!(cluster.term(), term + 1);
+}
+
+#[test]
+fn frozen_primary_is_replaced_after_the_timeout() {
+    let mut cluster = Cluster::of(3);
+    let (primary, _) = roles(&cluster);
+    let term = cluster.term();
+    cluster.nodes[primary].is_frozen = true;
+    let waited = cluster.until(4_500, |cluster| cluster.primary().is_some());
+    assert!(waited >= 3_000, "{waited} ms");
+    cluster.nodes[primary].is_frozen = false;
+    cluster.until(3_000, Cluster::is_healthy);
+    assert_eq!(cluster.term(), term + 1);
+}
+
+#[test]
+fn dead_or_restarted_pilots_cause_no_election() {
+    let mut cluster = Cluster::of(3);
+    let (primary, standbys) = roles(&cluster);
+    let term = cluster.term();
+    cluster.nodes[primary].pilot_runs = false;
+    cluster.run(15_000);
+    assert_eq!(cluster.nodes[standbys[0]].voter.report().available, Some(true));
+    for index in 0..3 {
+        cluster.restart_pilot(index);
+    }
+    cluster.run(15_000);
+    assert!(cluster.is_healthy());
+    assert_eq!((cluster.term(), cluster.primary()), (term, Some(primary)));
+}
+
+#[test]
+fn members_that_all_restart_do_not_wait_for_the_timeout() {
+    for size in [1, 2, 3, 5] {
+        let mut cluster = Cluster::of(size);
+        for index in 0..size {
+            cluster.kill(index);
+            cluster.start(index);
+        }
+        cluster.until(2_000, Cluster::is_healthy);
+    }
+}
+
+#[test]
+fn standbys_that_restart_without_their_primary_elect_one() {
+    let mut cluster = Cluster::of(3);
+    let (primary, standbys) = roles(&cluster);
+    cluster.kill(primary);
+    for standby in standbys {
+        cluster.kill(standby);
+        cluster.start(standby);
+    }
+    cluster.until(2_500, |cluster| cluster.primary().is_some());
+}
+
+#[test]
+fn long_replay_that_the_majority_needs_is_not_interrupted() {
+    let mut cluster = Cluster::of(3);
+    let (primary, standbys) = roles(&cluster);
+    let term = cluster.term();
+    cluster.nodes[standbys[0]].replays_until = cluster.now + 30_000;
+    cluster.kill(primary);
+    cluster.until(31_000, |cluster| cluster.primary().is_some());
+    assert_eq!(cluster.term(), term + 1);
+}
+
+#[test]
+fn long_replay_of_a_spare_member_does_not_delay_a_failover() {
+    let mut cluster = Cluster::of(5);
+    let (primary, standbys) = roles(&cluster);
+    cluster.nodes[standbys[0]].replays_until = u64::MAX;
+    cluster.kill(standbys[0]);
+    cluster.start(standbys[0]);
+    cluster.kill(primary);
+    cluster.until(800, |cluster| cluster.primary().is_some());
+}
+
+#[test]
+fn switchover_makes_its_target_the_primary() {
+    let mut cluster = Cluster::of(3);
+    for target in [2, 1, 0] {
+        let (primary, _) = roles(&cluster);
+        cluster.request(primary, Request::HandOver(id(target)));
+        cluster.until(500, |cluster| cluster.nodes[primary].voter.is_done(&Request::HandOver(id(target))));
+        cluster.run(2_000);
+        assert!(cluster.is_healthy());
+        assert_eq!(cluster.primary(), Some(target));
+    }
+}
+
+#[test]
+fn requests_that_would_stop_commits_are_refused() {
+    let mut cluster = Cluster::of(3);
+    let (primary, standbys) = roles(&cluster);
+    let (dead, alive) = (id(standbys[0]), id(standbys[1]));
+    cluster.kill(standbys[0]);
+    cluster.run(2_000);
+    let voter = &cluster.nodes[primary].voter;
+    assert_eq!(voter.check(&Request::HandOver(dead)), Err(Refusal::UnfitSuccessor(dead)));
+    assert_eq!(voter.check(&Request::Remove(alive)), Err(Refusal::NoMajority { up: 1, remaining: 2 }));
+    assert_eq!(voter.check(&Request::Remove(id(primary))), Err(Refusal::RemovesPrimary));
+    assert_eq!(cluster.nodes[standbys[1]].voter.check(&Request::Remove(dead)), Err(Refusal::NotPrimary));
+    assert_eq!(Cluster::of(1).nodes[0].voter.check(&Request::Leave), Err(Refusal::OnlyVoter));
+}
+
+#[test]
+fn lost_member_is_removed_from_every_list() {
+    let mut cluster = Cluster::of(3);
+    let (primary, standbys) = roles(&cluster);
+    let removal = Request::Remove(id(standbys[0]));
+    cluster.kill(standbys[0]);
+    cluster.request(primary, removal);
+    cluster.until(2_000, |cluster| cluster.nodes[primary].voter.is_done(&removal));
+    assert!(!lists(&cluster, primary, standbys[0]) && !lists(&cluster, standbys[1], standbys[0]));
+}
+
+#[test]
+fn standbys_leave_until_the_primary_is_alone() {
+    let mut cluster = Cluster::of(3);
+    let (primary, standbys) = roles(&cluster);
+    for leaver in standbys {
+        cluster.request(leaver, Request::Leave);
+        assert_eq!(phase(&cluster, leaver), DatabasePhase::Leaving);
+        cluster.until(2_000, |cluster| phase(cluster, leaver) == DatabasePhase::Left);
+        assert!(!lists(&cluster, primary, leaver));
+        cluster.kill(leaver);
+    }
+    cluster.run(10_000);
+    assert_eq!(cluster.nodes[primary].voter.report().available, Some(true));
+}
+
+#[test]
+fn survivor_of_a_lost_majority_reports_its_position_and_the_outage() {
+    for keeps_primary in [true, false] {
+        let mut cluster = Cluster::of(3);
+        let (primary, standbys) = roles(&cluster);
+        let survivor = if keeps_primary { primary } else { standbys[0] };
+        let term = cluster.term();
+        assert_eq!(cluster.nodes[survivor].voter.report().position, None);
+        for lost in (0..3).filter(|index| *index != survivor) {
+            cluster.kill(lost);
+        }
+        cluster.run(20_000);
+        let report = cluster.nodes[survivor].voter.report();
+        assert_eq!(report.available, None);
+        assert_eq!(report.position.map(|position| position >> 48), Some(u64::from(term)));
+        assert_eq!(report.health.map(|health| health.level), Some(HealthLevel::Unavailable));
+        assert_eq!(cluster.term(), term);
+    }
+}
+
+#[test]
+fn member_of_another_lineage_is_ignored() {
+    let mut cluster = Cluster::of(1);
+    cluster.add(Memory::founder(id(1), Term(40)), gate::Memory::founder(Term(40)), Some(Lineage(8)));
+    cluster.run(5_000);
+    let terms: Vec<Term> = cluster.nodes.iter().map(|node| node.voter.memory().promised).collect();
+    assert_eq!(terms, [Term(2), Term(41)]);
+    assert_eq!(cluster.nodes[0].voter.address_of(id(1)), None);
+}
+
+#[test]
+fn roster_takes_and_returns_the_votes_while_all_members_look_ordinary() {
+    let mut cluster = Cluster::of(3);
+    let (primary, _) = roles(&cluster);
+    let members: BTreeSet<_> = (0..3).map(id).collect();
+    for (roster, voters) in [(Roster::alone(members.clone()), 1), (Roster::restored(members), 3)] {
+        cluster.tell(primary, Input::Roster(Some(roster)));
+        cluster.until(5_000, |cluster| {
+            for index in 0..3 {
+                assert_eq!(phase(cluster, index), DatabasePhase::Serving);
+                assert!((0..3).all(|member| lists(cluster, index, member)));
+            }
+            cluster.nodes[primary].voter.has_reached_roster()
+        });
+        cluster.run(5_000);
+        assert_eq!(cluster.nodes[primary].voter.members().len(), voters);
+        assert!(cluster.is_healthy());
+    }
+}

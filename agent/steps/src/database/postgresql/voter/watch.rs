@@ -1,0 +1,197 @@
+//! Whether the promised term works, makes progress, or should be given up.
+
+use super::Voter;
+use super::timer::Evidence;
+use crate::database::postgresql::observation::{Receiver, Work};
+use crate::database::postgresql::peer::{PeerStatus, Standing};
+use election::command::Role;
+use election::pilot::Event;
+use election::{Lsn, VoterId};
+use protocol::time::Timestamp;
+use std::time::Duration;
+
+/// How much longer each voter waits than the one before it in the list.
+const STAGGER: Duration = Duration::from_millis(20);
+/// A standby that is further behind its primary is catching up, and commits may be waiting for it.
+const BACKLOG: u64 = 1 << 20;
+/// How long after its last sign of work a primary is reported to commit.
+const RECENT: Duration = Duration::from_secs(4);
+
+impl Voter {
+    /// Gives the election a timeout when one is due, and withdraws it when it no longer is.
+    pub(super) fn watch(&mut self) {
+        self.note_work();
+        if self.must_wait() {
+            self.timer.restart(self.now);
+        } else {
+            let evidence = self.evidence();
+            self.timer.weigh(self.now, evidence);
+        }
+        let is_due = self.now >= self.deadline();
+        let term = self.term().0;
+        if is_due && self.pilot.awaits_successor() {
+            self.log.push(format!("term {term} no longer waits for the target of the switchover"));
+            self.timer.restart(self.now);
+            self.feed(Event::Timeout);
+        } else if is_due && !self.pilot.is_canvassing() {
+            let reason = self.timer.expire(self.now);
+            self.log.push(format!("term {term} has timed out: {reason}"));
+            self.feed(Event::Timeout);
+        } else if is_due && self.has_retired() && self.pilot.memory().won {
+            // It timed out while it was still the primary, and now needs no agreement.
+            self.feed(Event::Timeout);
+        } else if !is_due && self.pilot.is_canvassing() {
+            self.log.push(format!("the timeout of term {term} is withdrawn"));
+            self.feed(Event::PrimaryWorks);
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Timestamp {
+        let deadline = self.timer.deadline();
+        if self.has_retired() {
+            return deadline;
+        }
+        let rank = self.members().range(..self.id()).count();
+        deadline.plus(STAGGER.saturating_mul(u32::try_from(rank).unwrap_or(u32::MAX)))
+    }
+
+    /// The status of the promised term's primary, if that is another member and its pilot is up.
+    pub(super) fn leader(&self) -> Option<&PeerStatus> {
+        let mut statuses = self.heard.live(self.now).map(|(_, status)| status);
+        statuses.find(|status| status.term == self.term() && status.standing == Standing::Primary)
+    }
+
+    /// Whether the term's primary has committed a moment ago. Without its pilot, only its WAL can show that.
+    pub(super) fn commits(&self) -> bool {
+        let is_recent = |at: Option<Timestamp>| at.is_some_and(|at| self.now.since(at) <= RECENT);
+        is_recent(self.timer.last_acknowledged()) || (self.leader().is_none() && is_recent(self.timer.last_received()))
+    }
+
+    /// The LSN below which this standby is catching up with its primary.
+    pub(super) fn far_ahead(&self) -> Option<Lsn> {
+        Some(Lsn(self.leader()?.flushed?.0.saturating_sub(BACKLOG)))
+    }
+
+    /// The end of this primary's last acknowledged heartbeat.
+    pub(super) fn own_heartbeat(&self) -> Option<Lsn> {
+        let heartbeat = self.observation()?.acknowledged?;
+        if heartbeat.timeline == self.term() { Some(heartbeat.lsn) } else { None }
+    }
+
+    /// Whether this pilot has proposed or won the term, and may still get it a primary.
+    pub(super) fn claims(&self) -> bool {
+        (self.memory().won || self.pilot.is_campaigning()) && !self.has_retired()
+    }
+
+    pub(super) fn standing(&self) -> Standing {
+        let work = self.server.work();
+        if !self.server.is_present(self.now) {
+            Standing::Absent
+        } else if self.leads() {
+            Standing::Primary
+        } else if self.follows() {
+            Standing::Following
+        } else if matches!(self.role(), Role::Sealed(_)) && work != Some(Work::Clone) {
+            Standing::Sealed
+        } else if work == Some(Work::Seal) {
+            Standing::Sealing
+        } else {
+            Standing::Unavailable
+        }
+    }
+
+    pub(super) fn count_own_progress(&mut self, advanced: bool) {
+        if advanced && self.is_awaited(self.id(), self.claims(), self.standing()) {
+            self.timer.postpone(self.now);
+        }
+    }
+
+    pub(super) fn count_progress_of(&mut self, peer: VoterId) {
+        let Some(status) = self.heard.last(peer) else { return };
+        if status.term == self.term() && self.is_awaited(peer, status.claims, status.standing) {
+            self.timer.postpone(self.now);
+        }
+    }
+
+    /// Whether the term may depend on this member's work. Others must not delay a failover.
+    fn is_awaited(&self, member: VoterId, claims: bool, standing: Standing) -> bool {
+        let is_catching_up = standing == Standing::Following && (self.leads() || self.leader().is_some());
+        claims || (self.members().contains(&member) && (is_catching_up || !self.majority_is_ready()))
+    }
+
+    fn note_work(&mut self) {
+        let now = self.now;
+        // A primary admits clients only after a probe has committed, which stands in for its first heartbeat.
+        let acknowledged = if self.leads() && self.serves() {
+            Some(self.own_heartbeat().unwrap_or(Lsn(0)))
+        } else {
+            let serving = self.leader().filter(|leader| leader.serves).and_then(|leader| leader.primary.as_ref());
+            serving.map(|primary| primary.acknowledged.unwrap_or(Lsn(0)))
+        };
+        if let Some(lsn) = acknowledged {
+            self.timer.acknowledge(now, lsn);
+        }
+        if self.follows()
+            && self.serves()
+            && self.server.is_streaming()
+            && let Some(lsn) = self.observation().and_then(|seen| seen.received)
+        {
+            self.timer.receive(now, lsn);
+        }
+    }
+
+    /// Whether a new term could only make things worse.
+    fn must_wait(&self) -> bool {
+        let is_ending = self.observation().is_some_and(|seen| seen.stopping);
+        if self.lineage.is_none() || !self.server.is_present(self.now) || is_ending {
+            return true;
+        }
+        if self.server.work() == Some(Work::Upgrade) || (self.is_alone() && self.leads()) {
+            return true;
+        }
+        // A new term would make a crash recovery start over, which may take longer than any timeout.
+        let is_sealing = self.members().iter().any(|voter| self.standing_of(*voter) == Standing::Sealing);
+        is_sealing && !self.majority_is_ready()
+    }
+
+    fn evidence(&self) -> Option<Evidence> {
+        if self.has_retired() && self.memory().won {
+            return Some(Evidence::Retired);
+        }
+        let can_vote = self.follows() || self.has_retired() || matches!(self.role(), Role::Sealed(_));
+        if !can_vote || self.claims() || (self.follows() && self.server.is_streaming()) {
+            return None;
+        }
+        if self.is_alone() {
+            return Some(Evidence::Alone);
+        }
+        let live = self.heard.live(self.now).map(|(_, status)| status);
+        let claimants: Vec<&PeerStatus> = live.filter(|status| status.claims && status.term >= self.term()).collect();
+        let is_handed_over = claimants.iter().any(|status| status.resigns || status.term > self.term());
+        if self.follows() && self.server.receiver() == Receiver::Refused && !is_handed_over {
+            return Some(Evidence::Refused);
+        }
+        let is_heard = |voter: &VoterId| *voter == self.id() || self.heard.fresh(self.now, *voter).is_some();
+        let knows_all = self.heard.has_listened(self.now) || self.members().iter().all(is_heard);
+        if claimants.is_empty() && knows_all { Some(Evidence::Unclaimed) } else { None }
+    }
+
+    fn has_retired(&self) -> bool {
+        *self.role() == Role::Retired
+    }
+
+    fn is_alone(&self) -> bool {
+        self.members().len() == 1 && self.members().contains(&self.id())
+    }
+
+    fn standing_of(&self, member: VoterId) -> Standing {
+        if member == self.id() {
+            return self.standing();
+        }
+        self.heard.fresh(self.now, member).map_or(Standing::Absent, |status| status.standing)
+    }
+
+    fn majority_is_ready(&self) -> bool {
+        self.memory().voters.majority(|voter| self.standing_of(voter).is_ready())
+    }
+}
