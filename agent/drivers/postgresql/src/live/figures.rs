@@ -1,0 +1,148 @@
+//! The server's metrics.
+
+use crate::sql::{Connection, SqlError};
+use driver_core::FigureKind::{Counter, Gauge};
+use driver_core::{Figure, FigureKind};
+use protocol::admin::AdminReport;
+use steps::database::postgresql::voter::Voter;
+
+/// A figure that an SQL expression over `pg_stat_database` gives.
+struct Queried {
+    name: &'static str,
+    kind: FigureKind,
+    unit: &'static str,
+    help: &'static str,
+    expression: &'static str,
+}
+
+const QUERIED: [Queried; 12] = [
+    Queried {
+        name: "postgresql_connections",
+        kind: Gauge,
+        unit: "",
+        help: "Open connections of clients and pilots.",
+        expression: "(SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend')",
+    },
+    Queried {
+        name: "postgresql_max_connections",
+        kind: Gauge,
+        unit: "",
+        help: "The limit of open connections.",
+        expression: "current_setting('max_connections')",
+    },
+    Queried {
+        name: "postgresql_commits",
+        kind: Counter,
+        unit: "",
+        help: "Committed transactions, including those that only read.",
+        expression: "sum(xact_commit)",
+    },
+    Queried {
+        name: "postgresql_rollbacks",
+        kind: Counter,
+        unit: "",
+        help: "Transactions that were rolled back.",
+        expression: "sum(xact_rollback)",
+    },
+    Queried {
+        name: "postgresql_deadlocks",
+        kind: Counter,
+        unit: "",
+        help: "Deadlocks that the server has detected.",
+        expression: "sum(deadlocks)",
+    },
+    Queried {
+        name: "postgresql_buffer_hits",
+        kind: Counter,
+        unit: "",
+        help: "Blocks that were found in the shared buffers.",
+        expression: "sum(blks_hit)",
+    },
+    Queried {
+        name: "postgresql_buffer_reads",
+        kind: Counter,
+        unit: "",
+        help: "Blocks that were read into the shared buffers.",
+        expression: "sum(blks_read)",
+    },
+    Queried {
+        name: "postgresql_temporary_bytes",
+        kind: Counter,
+        unit: "bytes",
+        help: "Data that queries have written to temporary files.",
+        expression: "sum(temp_bytes)",
+    },
+    Queried {
+        name: "postgresql_longest_transaction_seconds",
+        kind: Gauge,
+        unit: "seconds",
+        help: "The age of the oldest open transaction of a client.",
+        expression: "(SELECT coalesce(max(extract(epoch FROM now() - xact_start)), 0) FROM pg_stat_activity \
+            WHERE backend_type = 'client backend' AND application_name <> 'pilotmesh')",
+    },
+    Queried {
+        name: "postgresql_transaction_id_age",
+        kind: Gauge,
+        unit: "",
+        help: "The age of the oldest unfrozen transaction ID. Writes stop at about 2.1 billion.",
+        expression: "(SELECT max(age(datfrozenxid)) FROM pg_database)",
+    },
+    Queried {
+        name: "postgresql_wal_bytes",
+        kind: Gauge,
+        unit: "bytes",
+        help: "The size of the WAL on the volume.",
+        expression: "(SELECT sum(size) FROM pg_ls_waldir())",
+    },
+    Queried {
+        name: "postgresql_slot_retained_bytes",
+        kind: Gauge,
+        unit: "bytes",
+        help: "The WAL that the oldest replication slot keeps.",
+        expression: "(SELECT greatest(max(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
+            ELSE pg_current_wal_flush_lsn() END - restart_lsn), 0) FROM pg_replication_slots)",
+    },
+];
+
+/// The figures that only the server knows.
+pub(super) async fn read(connection: &Connection) -> Result<Vec<Figure>, SqlError> {
+    let expressions: Vec<&str> = QUERIED.iter().map(|queried| queried.expression).collect();
+    let row = connection.row(&format!("SELECT {} FROM pg_stat_database", expressions.join(", "))).await?;
+    let mut figures = Vec::new();
+    for (column, queried) in QUERIED.iter().enumerate() {
+        if let Some(value) = row.number::<f64>(column) {
+            figures.push(Figure { kind: queried.kind, ..gauge(queried.name, queried.unit, queried.help, value) });
+        }
+    }
+    Ok(figures)
+}
+
+/// The figures of the election and of replication.
+pub(super) fn of_voter(voter: &Voter, report: &AdminReport) -> Vec<Figure> {
+    let memory = voter.memory();
+    let term = f64::from(memory.promised.0);
+    let voters = memory.voters.members.len() as f64;
+    let mut figures = vec![
+        gauge("postgresql_term", "", "The election term that the member has promised.", term),
+        gauge("postgresql_voters", "", "The members of its voter list.", voters),
+    ];
+    if voter.opened_term().is_some()
+        && let Some(observation) = voter.observation()
+    {
+        let help = "The members that stream from this primary.";
+        figures.push(gauge("postgresql_streaming_standbys", "", help, observation.senders.len() as f64));
+    }
+    if let Some(lag) = report.lag {
+        let help = "The primary's WAL that this standby has not replayed.";
+        figures.push(gauge("postgresql_replication_lag_bytes", "bytes", help, lag.behind as f64));
+        if let Some(millis) = lag.millis {
+            let help = "The time from a write on the primary to its replay on this standby.";
+            figures.push(gauge("postgresql_replication_lag_seconds", "seconds", help, millis as f64 / 1000.0));
+        }
+    }
+    figures
+}
+
+fn gauge(name: &'static str, unit: &'static str, help: &'static str, value: f64) -> Figure {
+    Figure { name, unit, kind: Gauge, help, label: "", parts: vec![("", value)] }
+}

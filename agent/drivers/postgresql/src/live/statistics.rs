@@ -1,0 +1,79 @@
+//! Reads what is only displayed, apart from the probes, so that a slow query or volume delays no report of a new primary.
+
+use super::{checks, figures};
+use crate::Postgresql;
+use crate::sql::{Connection, SqlError};
+use driver_core::Figure;
+use protocol::database::Disk;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const READ_EVERY: Duration = Duration::from_secs(2);
+const CHECK_EVERY: Duration = Duration::from_secs(15);
+
+/// The last results.
+#[derive(Debug, Default)]
+pub(super) struct Statistics {
+    pub(super) disk: Option<Disk>,
+    pub(super) figures: Vec<Figure>,
+    /// Empty unless this member is the primary.
+    pub(super) checks: BTreeMap<String, Option<String>>,
+}
+
+/// A connection to the local server.
+struct Session {
+    connection: Connection,
+    checked: Option<Instant>,
+}
+
+/// Never returns.
+pub(super) async fn collect(driver: &Postgresql) {
+    let mut session = None;
+    let mut last_error = None;
+    loop {
+        let disk = driver.on_volume(|files| Ok(files.disk())).await.ok().flatten();
+        driver.live.shared().statistics.disk = disk;
+
+        let answers = driver.live.read(|voter| Some(voter.observation()?.answers)) == Some(true);
+        if answers {
+            match read(driver, session.take()).await {
+                Ok(kept) => {
+                    session = Some(kept);
+                    last_error = None;
+                }
+                Err(error) => {
+                    let error = error.to_string();
+                    if last_error.as_ref() != Some(&error) {
+                        tracing::info!(%error, "cannot read the server's statistics");
+                    }
+                    last_error = Some(error);
+                }
+            }
+        } else {
+            session = None;
+        }
+        if session.is_none() {
+            driver.live.shared().statistics = Statistics { disk, ..Statistics::default() };
+        }
+        sleep(READ_EVERY).await;
+    }
+}
+
+async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, SqlError> {
+    let mut session = match session {
+        Some(session) if !session.connection.is_closed() => session,
+        Some(_) | None => Session { connection: driver.access.local().await?, checked: None },
+    };
+    let figures = figures::read(&session.connection).await?;
+    driver.live.shared().statistics.figures = figures;
+    if driver.live.opened_term().is_none() {
+        driver.live.shared().statistics.checks.clear();
+        session.checked = None;
+    } else if session.checked.is_none_or(|at| at.elapsed() >= CHECK_EVERY) {
+        let checks = checks::read(&session.connection).await?;
+        driver.live.shared().statistics.checks = checks;
+        session.checked = Some(Instant::now());
+    }
+    Ok(session)
+}
