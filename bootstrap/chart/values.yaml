@@ -1,6 +1,7 @@
 # These values are the `spec` of a CassandraCluster, or with `database` that of an OpenSearchCluster,
-# ElasticsearchCluster, EtcdCluster, MongoDBCluster or MySQLCluster. The comments here describe Cassandra. The pages in
-# docs/reference list every field of each resource with its limits and default. Unknown fields are rejected.
+# ElasticsearchCluster, EtcdCluster, MongoDBCluster, MySQLCluster or PostgreSQLCluster. The comments here describe
+# Cassandra. The pages in docs/reference list every field of each resource with its limits and default. Unknown fields are
+# rejected.
 #
 # Three values are required: pilot.image, storage.size and resources.limits.memory.
 
@@ -155,7 +156,8 @@ resources: {}
 # For the `condition` of a parent chart. This chart ignores it.
 # enabled: true
 
-# The database (cassandra, opensearch, elasticsearch, etcd, mongodb or mysql). It cannot be changed after the installation.
+# The database (cassandra, opensearch, elasticsearch, etcd, mongodb, mysql or postgresql). It cannot be changed after the
+# installation.
 # database: cassandra
 
 # The StatefulSet's name, and the prefix of all other names. Default: the release name. Do not change it, because a

@@ -86,7 +86,11 @@ impl<'a> Setup<'a> {
                 entries.with("uri", Some(&uri)).with("endpoints", Some(urls.join(",")))
             }
             _ if self.profile.rendering.binding_has_uri => {
-                entries.with("uri", Some(format!("{kind}://{host}:{}", port.number)))
+                let addresses: Vec<String> = hosts.map(|host| format!("{host}:{}", port.number)).collect();
+                let of_members = |query: &str| format!("{kind}://{}/?{query}", addresses.join(","));
+                entries
+                    .with("uri", Some(format!("{kind}://{host}:{}", port.number)))
+                    .with("members-uri", self.profile.rendering.members_uri.map(of_members))
             }
             ("http", None) => entries.with("uri", Some(&uri)).with("uris", Some(&uri)),
             _ => entries.with("contact-points", Some(&host)),

@@ -32,6 +32,8 @@ mod mongodb;
 mod mysql;
 #[path = "chart/pools.rs"]
 mod pools;
+#[path = "chart/postgresql.rs"]
+mod postgresql;
 #[path = "chart/requests.rs"]
 mod requests;
 #[path = "chart/ring.rs"]
@@ -164,8 +166,9 @@ fn named(objects: impl IntoIterator<Item = Value>) -> BTreeMap<String, Value> {
             for text in object["data"].as_object_mut().unwrap().values_mut() {
                 *text = serde_saphyr::from_str(text.as_str().unwrap()).unwrap();
                 for key in ["overrides", "cluster_settings"] {
-                    // MySQL's option file is compared as text.
-                    let is_yaml = |settings: &&mut Value| !settings.as_str().unwrap().starts_with("[mysqld]");
+                    // The files of MySQL and PostgreSQL are compared as text.
+                    let is_text = |file: &str| file.starts_with("[mysqld]") || file.split(' ').nth(1) == Some("=");
+                    let is_yaml = |settings: &&mut Value| !is_text(settings.as_str().unwrap());
                     if let Some(settings) = text.get_mut(key).filter(is_yaml) {
                         *settings = serde_saphyr::from_str(settings.as_str().unwrap()).unwrap();
                     }

@@ -14,6 +14,8 @@ mod etcd;
 mod mongodb;
 #[path = "inject/mysql.rs"]
 mod mysql;
+#[path = "inject/postgresql.rs"]
+mod postgresql;
 #[path = "inject/ring.rs"]
 mod ring;
 mod support;

@@ -30,7 +30,8 @@ fn chart_profiles_are_generated_from_the_profiles() {
 #[test]
 fn kind_selects_the_profile_and_the_stateful_set_records_it() {
     for &profile in ALL {
-        let accounts = if profile.name == "mysql" { ", authentication: {secret: a, superuser: b}" } else { "" };
+        let has_accounts = ["mysql", "postgresql"].contains(&profile.name);
+        let accounts = if has_accounts { ", authentication: {secret: a, superuser: b}" } else { "" };
         let text = format!(
             "{{apiVersion: pilotmesh.io/v1alpha1, kind: {}, metadata: {{name: orders, namespace: shop}}, spec: {{members: 3, \
              pilot: {{image: p}}, storage: {{size: 1Gi}}, resources: {{limits: {{memory: 1Gi}}}}{accounts}}}}}",

@@ -206,7 +206,11 @@ fn image_name_or_flag_selects_the_database() {
         .replace(SECURITY_OFF, "{ name: xpack.security.enabled, value: \"false\" }");
     assert!(injected(&elasticsearch).unwrap().contains("- --database=elasticsearch\n"));
     let own = UNINJECTED.replace("opensearchproject/opensearch:2.19.6", "registry.example/search:7");
-    assert!(injected(&own).unwrap_err().contains("(cassandra, opensearch, elasticsearch, etcd, mongodb, mysql)"));
+    assert!(
+        injected(&own)
+            .unwrap_err()
+            .contains("(cassandra, opensearch, elasticsearch, etcd, mongodb, mysql, postgresql)")
+    );
     let named = inject_file_for(Some(&OPENSEARCH), &own, "orders.yaml", &Options { known_layout: true, ..options() });
     assert!(named.unwrap().after.contains("- --database=opensearch\n"));
 }

@@ -28,7 +28,10 @@
 {{/* The pod template that all pools start from: the base below, with the patches of optional values. */}}
 {{- define "pilotmesh.sharedPodTemplate" -}}
 {{- $base := include "pilotmesh.basePod" . -}}
-{{- with list (include "pilotmesh.backupPatch" . | fromYaml) (include "pilotmesh.podPatch" . | fromJson) (.Values.podTemplate | default dict | deepCopy) | compact -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- $own := dict -}}
+{{- if ($db.rendering).hasOwnPodParts }}{{ $own = include (printf "pilotmesh.%s.podParts" $db.family) . | fromYaml }}{{ end -}}
+{{- with list (include "pilotmesh.backupPatch" . | fromYaml) $own (include "pilotmesh.podPatch" . | fromJson) (.Values.podTemplate | default dict | deepCopy) | compact -}}
 {{- $template := fromYaml $base -}}
 {{- range . }}{{ include "pilotmesh.merge" (dict "into" $template "patch" .) }}{{ end -}}
 {{- toYaml $template -}}

@@ -21,11 +21,11 @@ stringData:
   host: {{ $host }}
   port: {{ $db.clientPort.number | quote }}
   ssl: {{ empty $tls | not | quote }}
-  {{- if ($db.rendering).clusterParameter }}
   {{- $addresses := list }}
   {{- range until (int .Values.members) }}
   {{- $addresses = append $addresses (printf "%s-%d.%[1]s-members.%[3]s.svc:%[4]v" (include "pilotmesh.name" $) . $.Release.Namespace $db.clientPort.number) }}
   {{- end }}
+  {{- if ($db.rendering).clusterParameter }}
   {{- $cluster := .Values.clusterName | default (include "pilotmesh.name" .) }}
   uri: {{ printf "%s://%s/?%s=%s%s" $db.name (join "," $addresses) $db.rendering.clusterParameter $cluster (empty $tls | ternary "" "&tls=true") | quote }}
   {{- else if ($db.rendering).bindingListsMembers }}
@@ -38,6 +38,9 @@ stringData:
   endpoints: {{ join "," $urls }}
   {{- else if ($db.rendering).bindingHasUri }}
   uri: {{ $db.name }}://{{ $host }}:{{ $db.clientPort.number }}
+  {{- with $db.rendering.membersUri }}
+  members-uri: {{ printf "%s://%s/?%s" $db.name (join "," $addresses) . | quote }}
+  {{- end }}
   {{- else if eq $db.clientPort.name "http" }}
   uri: http{{ if $tls }}s{{ end }}://{{ $host }}:{{ $db.clientPort.number }}
   uris: http{{ if $tls }}s{{ end }}://{{ $host }}:{{ $db.clientPort.number }}

@@ -7,6 +7,7 @@ pub mod etcd;
 pub(crate) mod input;
 pub mod mongodb;
 pub mod mysql;
+pub mod postgresql;
 pub mod search;
 
 pub use crate::profile::{Port, Profile, Protection, Versions};
@@ -35,6 +36,7 @@ register![
     etcd::DATABASE,
     mongodb::DATABASE,
     mysql::DATABASE,
+    postgresql::DATABASE,
 ];
 
 /// A database's profile and the code that goes with it.

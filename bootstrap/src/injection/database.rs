@@ -237,7 +237,8 @@ impl Judge<'_> {
             None => group.cloned(),
         };
         let at = in_container(container, &["securityContext", "runAsUser"]);
-        let remedy = format!("set it to the image's user, which is {} in the official image", self.profile.user);
+        let image_ids = self.injection.image_ids(self, container);
+        let remedy = format!("set it to the image's user, which is {} in the official image", image_ids.0);
         let stays_root = options.adopt && self.injection.runs_as_root(self, container);
         match user.map(Value::whole) {
             Some(Some(0)) if !stays_root => {
@@ -262,7 +263,7 @@ impl Judge<'_> {
                 None
             }
             None => {
-                let (user, image_group) = if stays_root { (0, 0) } else { (self.profile.user, self.profile.group) };
+                let (user, image_group) = if stays_root { (0, 0) } else { image_ids };
                 let (user, image_group) = (Value::from(user), Value::from(image_group));
                 let volumes = for_volumes(Some(group.unwrap_or(&user)));
                 let group = group.unwrap_or(&image_group);

@@ -54,6 +54,8 @@ pub(crate) struct Judge<'a> {
     pub(crate) had_pilots: bool,
     /// The containers and volumes that they brought.
     pub(crate) earlier: &'a [String],
+    /// The `driver.yaml` that they derived from the container.
+    pub(crate) earlier_driver: Option<&'a Value>,
     pub(crate) faults: Vec<Fault>,
     pub(crate) notes: Vec<String>,
 }

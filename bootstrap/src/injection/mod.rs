@@ -11,6 +11,7 @@ pub(crate) mod database;
 pub mod edit;
 mod environment;
 pub(crate) mod facts;
+pub(crate) mod mounted;
 pub(crate) mod pools;
 mod requests;
 mod ring;
@@ -138,6 +139,7 @@ pub(crate) fn inject_with(
 ) -> Result<(Injected, Vec<Map>), Vec<Fault>> {
     let (had_pilots, adopted) = (annotation(object).is_some(), was_adopted(object));
     let earlier = earlier(object);
+    let earlier_driver = translation::stored(object);
     // Who was adopted keeps its own configuration for good: without it the database would not start on its data.
     let options = &Options { adopt: options.adopt || adopted, ..options.clone() };
     let dropped = backup::dropped(object, extras);
@@ -157,6 +159,7 @@ pub(crate) fn inject_with(
         faults: Vec::new(),
         had_pilots,
         earlier: &brought,
+        earlier_driver: earlier_driver.as_ref(),
     };
     if options.adopt && had_pilots && !adopted {
         judge.founded();

@@ -9,6 +9,12 @@ use std::collections::BTreeMap;
 /// Stands for the pod's name in a value.
 pub(crate) const POD: &str = "{pod}";
 
+/// Why the input does not show the server's options.
+pub(crate) struct Obstacle {
+    pub(crate) found: String,
+    pub(crate) remedy: &'static str,
+}
+
 /// Whether the input shows this value.
 pub(crate) fn is_known(value: &str) -> bool {
     !value.contains('$')
@@ -103,4 +109,46 @@ pub(crate) fn secret_entry<'a>(judge: &Judge<'a>, mounts: &[Value], file: &str) 
         return None;
     }
     Some((secret.text_at(&["secretName"])?, key.to_owned()))
+}
+
+/// How a container may start a server.
+pub(crate) struct Server {
+    pub(crate) program: &'static str,
+    /// A pattern for the words that lead to the server without changing its options.
+    pub(crate) starters: &'static str,
+    /// What to do about any other start.
+    pub(crate) remedy: &'static str,
+}
+
+impl Server {
+    /// The words after the server's name. A script must do nothing else, because it is no longer run.
+    pub(crate) fn arguments(&self, judge: &Judge<'_>, container: &str) -> Result<Vec<String>, Obstacle> {
+        let text = |word: &Value| word.text().map_or_else(|| serde_json::json!(word).to_string(), str::to_owned);
+        let command = judge.in_database(container, "command");
+        let mut words: Vec<String> = command.iter().chain(judge.in_database(container, "args")).map(text).collect();
+        let mut needs_program = !command.is_empty();
+        if let Some(script) = script(judge, container, &words) {
+            let mut lines = shell::commands(&script);
+            lines.retain(|line| line.first().is_some_and(|first| !matches("set|echo", first)) || writes_file(line));
+            let [line] = lines.as_slice() else {
+                return Err(Obstacle {
+                    found: format!("running a script that does more than start {}", self.program),
+                    remedy: self.remedy,
+                });
+            };
+            words.clone_from(line);
+            needs_program = true;
+        }
+        let starters = words.iter().take_while(|word| !word.starts_with('-') && matches(self.starters, word)).count();
+        let rest = words.split_off(starters);
+        if (needs_program && starters == 0) || rest.first().is_some_and(|word| !word.starts_with(['-', '$'])) {
+            let found = format!("running a program or script whose call of {} is not in the input", self.program);
+            return Err(Obstacle { found, remedy: self.remedy });
+        }
+        Ok(rest)
+    }
+}
+
+fn writes_file(line: &[String]) -> bool {
+    line.iter().any(|word| word.contains('>'))
 }

@@ -106,6 +106,11 @@ pub(crate) trait Injection: Sync {
         self.adopts_as_root()
     }
 
+    /// The user and the group that own the data in this container's image.
+    fn image_ids(&self, judge: &Judge<'_>, _container: &str) -> (u32, u32) {
+        (judge.profile.user, judge.profile.group)
+    }
+
     /// Whether a translation may add the key file's volume. Otherwise a user's volume can have that name.
     fn may_mount_key_file(&self) -> bool {
         false

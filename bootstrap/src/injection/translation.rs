@@ -13,6 +13,12 @@ use policies::fault::quiet;
 /// The annotation with the content of `driver.yaml`.
 const DRIVER: &str = "pilotmesh.io/driver";
 
+/// The `driver.yaml` that an injection stored in this StatefulSet.
+pub(super) fn stored(set: &Map) -> Option<Value> {
+    let text = set.get("spec")?.text_at(&["template", "metadata", "annotations", DRIVER])?;
+    policies::file::read_object(text).ok().map(|node| Value::from(&node))
+}
+
 /// What the database container's own configuration becomes.
 pub(crate) struct Translation {
     /// What `driver.yaml` has besides [`super::Injection::driver_settings`].

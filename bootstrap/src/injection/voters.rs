@@ -1,9 +1,14 @@
 //! What a StatefulSet needs if its members know each other by DNS name, and serve only as a majority.
 
-use super::companions::can_discover;
+use super::Options;
+use super::companions::{can_discover, identity, selects};
 use super::edit::keys;
-use super::facts::{Judge, orphan_command};
+use super::facts::{Judge, in_container, orphan_command};
+use crate::manifest::{Map, Value};
+use crate::resource::voters::even_size_warning;
+use crate::{names, pod};
 use policies::fault::quiet;
+use protocol::primary::ROLE_LABEL;
 
 /// The headless Service that gives the members their names.
 pub(crate) fn member_service<'a>(judge: &mut Judge<'a>) -> Option<&'a str> {
@@ -56,4 +61,103 @@ pub(crate) fn check_pod_order(judge: &mut Judge<'_>) {
                 .to_owned(),
         );
     }
+}
+
+fn replicas(judge: &Judge<'_>) -> Option<u32> {
+    u32::try_from(judge.set.at(&["spec", "replicas"])?.whole()?).ok()
+}
+
+/// Checks the size of a database of which only a single server is adopted. `limit` says what `most` is.
+pub(crate) fn check_size(judge: &mut Judge<'_>, options: &Options, most: u32, limit: &str) {
+    let Some(replicas) = replicas(judge) else { return };
+    let at = keys(&["spec", "replicas"]);
+    if options.adopt && !judge.had_pilots && replicas > 1 {
+        let rule = "be 1, because only a single server is adopted, and these pods may hold different data";
+        let remedy = "if pod 0 has all data and takes all writes, scale to 1 and adopt it. Delete the other PVCs only after a \
+                      backup, and then scale out. Otherwise load a dump into a new cluster";
+        judge.conflict(&at, &replicas.to_string(), rule, remedy);
+    } else if replicas > most {
+        let rule = format!("be at most {most}, {limit}");
+        judge.conflict(&at, &replicas.to_string(), &rule, "use 3, 5, 7 or 9");
+    }
+}
+
+/// The warning for an even `spec.replicas`.
+pub(crate) fn size_warning(judge: &Judge<'_>) -> Option<String> {
+    even_size_warning("spec.replicas", replicas(judge)?)
+}
+
+/// Which Services lead to the primary, and which of the user's do not.
+pub(crate) fn service_notes(judge: &Judge<'_>) -> Vec<String> {
+    let mut notes = Vec::new();
+    let set = judge.own_name();
+    notes.push(format!(
+        "only the primary accepts writes. With --all, Service {} leads to it, and {} to the secondaries",
+        quiet(&names::write_service(set)),
+        quiet(&names::read_service(set))
+    ));
+    for service in judge.others.iter().copied().filter(|object| reaches_all_members(judge, object)) {
+        let (_, name) = identity(service);
+        let remedy = if judge.set.text_at(&["spec", "serviceName"]) == Some(name) {
+            "move its clients to a Service for the primary".to_owned()
+        } else {
+            format!("once the pods have pilots, add `{ROLE_LABEL}: primary` to its selector")
+        };
+        notes
+            .push(format!("warning: Service {} also leads to secondaries, which reject writes: {remedy}", quiet(name)));
+    }
+    notes
+}
+
+fn reaches_all_members(judge: &Judge<'_>, object: &Map) -> bool {
+    let (kind, name) = identity(object);
+    let selector = object.get("spec").and_then(|spec| spec.at(&["selector"])).and_then(Value::map);
+    kind == "Service"
+        && name != names::discovery(judge.own_name())
+        && selector.is_some_and(|labels| !labels.is_empty() && selects(labels, judge.set))
+}
+
+/// The volume with the certificate, if the cluster has one. A `request` for TLS is met or refused.
+pub(crate) fn certificate(
+    judge: &mut Judge<'_>,
+    container: &str,
+    request: Option<String>,
+    options: &Options,
+) -> Option<Map> {
+    let had_certificate = judge.earlier.iter().any(|name| name == pod::CLIENT_TLS);
+    let flag = keys(&["--tls-secret"]);
+    let Some(secret) = &options.tls else {
+        if had_certificate {
+            judge.missing(&flag, "be repeated, or the cluster would lose TLS", "give it as in the earlier injection");
+        } else if let Some(name) = request {
+            let found = format!("a request for TLS ({name})");
+            let rule = "come with a Secret for the pilot, or clients could connect without your certificate";
+            let remedy = "pass --tls-secret with a Secret that has tls.crt, tls.key and ca.crt";
+            judge.conflict(&in_container(container, &[]), &found, rule, remedy);
+        }
+        return None;
+    };
+    // Shared code makes this check for a cluster that was not adopted.
+    if options.adopt && judge.had_pilots && !had_certificate {
+        let rule = "be omitted as in the earlier injection, because members with it reject the others' certificates";
+        judge.conflict(&flag, "new", rule, "to add TLS, restore a backup into a new cluster");
+    }
+    judge.notes.push(format!(
+        "all clients must use TLS. The certificate in Secret {} must be valid for each POD.SERVICE.NAMESPACE.svc, for server \
+         and client authentication",
+        quiet(secret)
+    ));
+    Some(pod::secret_volume(pod::CLIENT_TLS, secret))
+}
+
+/// The first of these settings, or of the container's variables, that requests TLS.
+pub(crate) fn request_for_tls(
+    judge: &Judge<'_>,
+    container: &str,
+    mut given: Vec<(String, Option<String>)>,
+) -> Option<String> {
+    given.extend(judge.environment(container).variables);
+    let (name, _) =
+        given.iter().find(|(name, value)| !judge.profile.unmet_requests(name, value.as_deref(), &[]).is_empty())?;
+    Some(quiet(name))
 }

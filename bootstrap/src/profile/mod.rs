@@ -109,6 +109,12 @@ pub(crate) struct Rendering {
     /// Whether the Service Binding Secret has a `uri` of the client Service, with the database's name as its scheme.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) binding_has_uri: bool,
+    /// The query of a URI with all members, by which clients find the primary. The binding has that URI as `members-uri`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) members_uri: Option<&'static str>,
+    /// Whether the database adds to the pod template. The chart then merges the family's `podParts` into it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_own_pod_parts: bool,
     /// Whether the configuration file is not YAML. The chart then reads it with the family's `readSettings`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_own_file_format: bool,
@@ -126,6 +132,8 @@ impl Rendering {
         cluster_parameter: None,
         archives_log: false,
         binding_has_uri: false,
+        members_uri: None,
+        has_own_pod_parts: false,
         has_own_file_format: false,
         socket_dir: None,
     };

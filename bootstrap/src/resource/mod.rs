@@ -1,5 +1,6 @@
 //! Reads, validates and renders the fields that the cluster resources of all databases share.
 
+pub(crate) mod accounts;
 pub(crate) mod check;
 mod customize;
 mod desired;

@@ -3,6 +3,7 @@
 use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, SharedSpec, Storage, customize};
 use crate::backup::{self, Backup};
 use crate::labels::Labels;
+use crate::manifest::merge::merge;
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::tree::{Map, Value, list, map};
 use crate::permissions::{self, Subject};
@@ -328,6 +329,7 @@ impl Render<'_> {
         let told = Some(digests).filter(|digests| !digests.is_empty());
         let metadata = map! { "labels": self.labels.object() }.with("annotations", told);
         let mut template = map! { "metadata": metadata, "spec": self.pod(&parts) };
+        merge(&mut template, &self.cluster.database.pod_parts(&parts));
         customize::pod_template(&mut template, spec);
         let shared_placement = self.cluster.database.first_pool_pod().apply(&mut template);
         set.set("template", template);

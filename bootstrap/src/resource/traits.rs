@@ -68,6 +68,11 @@ pub(crate) trait DatabaseSpec: fmt::Debug + Send + Sync {
         None
     }
 
+    /// A patch of the pod template with the database's own containers and volumes. The user's additions follow it.
+    fn pod_parts(&self, _parts: &PilotParts) -> Map {
+        Map::default()
+    }
+
     /// What the first pool adds to the pod template.
     fn first_pool_pod(&self) -> PoolPod {
         PoolPod::default()

@@ -102,9 +102,21 @@ impl Validation {
         source: &str,
         read_own: impl FnOnce(&mut Reader, &Section<'_>) -> Option<T>,
     ) -> Result<(Metadata, SharedSpec, T), Faults> {
+        self.parse_with(&[], profile, root, source, read_own)
+    }
+
+    /// The same for a spec with further fields, which `read_own` reads too.
+    pub(crate) fn parse_with<T>(
+        &self,
+        own_fields: &[&str],
+        profile: &'static Profile,
+        root: &Node,
+        source: &str,
+        read_own: impl FnOnce(&mut Reader, &Section<'_>) -> Option<T>,
+    ) -> Result<(Metadata, SharedSpec, T), Faults> {
         let (metadata, (shared, own)) = read::parse(profile, root, source, |reader, found, _| {
             require_namespace(reader, root, self.namespace_rule);
-            let section = reader.section(found, &[FIELDS, features::FIELDS].concat())?;
+            let section = reader.section(found, &[FIELDS, own_fields, features::FIELDS].concat())?;
             let shared = self.read_shared(reader, &section);
             let own = read_own(reader, &section);
             Some((shared?, own?))
@@ -194,6 +206,12 @@ pub(crate) fn even_size_warning(field: &str, members: u32) -> Option<String> {
         return None;
     }
     Some(format!("{field} is {members}, which tolerates no more failures than {}: use an odd number", members - 1))
+}
+
+/// Warns of an even `members`.
+pub(crate) fn warn_of_even_size(spec: &Found<'_>, warnings: &mut Vec<String>) {
+    let members = spec.node.scalar_at("members").and_then(|members| members.parse().ok());
+    warnings.extend(members.and_then(|members| even_size_warning("spec.members", members)));
 }
 
 /// Reads the name of the administrator's Secret in `authentication`.

@@ -1,6 +1,6 @@
 //! `MySQLCluster` in `pilot render`, and the chart with `database: mysql`.
 
-use super::spec::{accepted, item, refused, resource};
+use super::spec::{accepted, driver, find, item, refused, resource};
 use super::{helm, same, template, values};
 use crate::support::pinned;
 use bootstrap::cluster::{Cluster, schema};
@@ -12,16 +12,6 @@ const EXAMPLE: &str = include_str!("../../../docs/examples/mysql.yaml");
 const ACCOUNTS: &str = "authentication: {secret: pilot, superuser: admin, application: app}";
 const FILE: &str = "[client]\nport=1\n[mysqld]\nport = 3306\nskip-name-resolve\nsql-mode=\"\" # none\n\
                     init_connect='SET @a=\"#\"'\nplugin-load-add=a.so\nplugin_load_add=b.so\n";
-
-fn find<'a>(objects: &'a [Value], kind: &str, name: &str) -> &'a Value {
-    let is_named = |object: &Value| object["metadata"]["name"].as_str().unwrap().starts_with(name);
-    objects.iter().find(|object| object["kind"] == kind && is_named(object)).unwrap()
-}
-
-fn driver(objects: &[Value]) -> Value {
-    serde_saphyr::from_str(find(objects, "ConfigMap", "orders-settings")["data"]["driver.yaml"].as_str().unwrap())
-        .unwrap()
-}
 
 #[test]
 fn schema_and_examples_are_current() {

@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 pub(super) fn resource(profile: &Profile, fields: &str) -> String {
     let mut least =
         vec!["members: 3", "pilot: {image: p}", "storage: {size: 1Gi}", "resources: {limits: {memory: 4Gi}}"];
-    if profile.name == "mysql" {
+    if ["mysql", "postgresql"].contains(&profile.name) {
         least.push("authentication: {secret: pilot, superuser: admin}");
     }
     let is_kept = |line: &&str| fields.lines().all(|own| own.split(':').next() != line.split(':').next());
     let spec: Vec<&str> = least.into_iter().filter(is_kept).chain(fields.lines()).collect();
-    let needs_namespace = ["etcd", "mongodb", "mysql"].contains(&profile.name);
+    let needs_namespace = ["etcd", "mongodb", "mysql", "postgresql"].contains(&profile.name);
     let metadata = if needs_namespace { "{name: orders, namespace: shop}" } else { "{name: orders}" };
     let head = format!("apiVersion: pilotmesh.io/v1alpha1\nkind: {}\nmetadata: {metadata}", profile.kind);
     format!("{head}\nspec:\n  {}\n", spec.join("\n  "))
@@ -51,4 +51,16 @@ pub(super) fn refused(profile: &Profile, fields: &str, expected: &str) -> String
 /// The item of a list that has this name, or null.
 pub(super) fn item<'a>(list: &'a Value, name: &str) -> &'a Value {
     list.as_array().into_iter().flatten().find(|item| item["name"] == name).unwrap_or(&Value::Null)
+}
+
+/// The first object of this kind whose name starts with `name`.
+pub(super) fn find<'a>(objects: &'a [Value], kind: &str, name: &str) -> &'a Value {
+    let is_named = |object: &Value| object["metadata"]["name"].as_str().unwrap().starts_with(name);
+    objects.iter().find(|object| object["kind"] == kind && is_named(object)).unwrap()
+}
+
+/// The content of `driver.yaml`.
+pub(super) fn driver(objects: &[Value]) -> Value {
+    serde_saphyr::from_str(find(objects, "ConfigMap", "orders-settings")["data"]["driver.yaml"].as_str().unwrap())
+        .unwrap()
 }

@@ -1,10 +1,8 @@
 //! A well-formed spec that MySQL would not run as written. The chart's `_mysql.tpl` makes the same checks.
 
-use crate::manifest::node::NodeExt;
 use crate::profile::rules::matches;
 use crate::resource::check::given::{self, Given};
 use crate::resource::reader::{Found, Reader};
-use crate::resource::voters::even_size_warning;
 use policies::fault::{FaultKind, quiet};
 
 /// Where images look for option files.
@@ -12,25 +10,6 @@ pub(super) const OPTION_PATHS: &str = r"/etc/(my\.cnf.*|mysql(/|/my\.cnf|/(mysql
 
 /// The entry point's variables for the password of root.
 const ROOT_VARIABLES: &str = "MYSQL_(ROOT_PASSWORD(_FILE)?|RANDOM_ROOT_PASSWORD|ALLOW_EMPTY_PASSWORD)";
-
-pub(super) fn size(spec: &Found<'_>, warnings: &mut Vec<String>) {
-    let members = spec.node.scalar_at("members").and_then(|members| members.parse().ok());
-    warnings.extend(members.and_then(|members| even_size_warning("spec.members", members)));
-}
-
-/// One Secret for two accounts would make them one account, with the privileges of both.
-pub(super) fn secrets(reader: &mut Reader, spec: &Found<'_>) {
-    let mut seen = Vec::new();
-    for field in ["secret", "superuser", "application"] {
-        let Some(found) = spec.find(&format!("authentication.{field}")) else { continue };
-        let Some(name) = found.node.scalar() else { continue };
-        if seen.contains(&name) {
-            let rule = "name a Secret of its own, because each account has other privileges";
-            reader.beyond(&found, rule, "create one with another username");
-        }
-        seen.push(name);
-    }
-}
 
 pub(super) fn option_files(reader: &mut Reader, spec: &Found<'_>) {
     for Given { found, name, .. } in given::mounts(spec) {

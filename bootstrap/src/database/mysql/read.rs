@@ -3,7 +3,7 @@
 use super::option_file::{OptionFileError, numbered_settings};
 use super::render::Driver;
 use super::settings::is_name;
-use super::spec::{Authentication, MySqlCluster, Spec, Tls};
+use super::spec::{MySqlCluster, Spec, Tls};
 use super::{MOST_MEMBERS, MySql, PROFILE, check, is_owned};
 use crate::manifest::Map;
 use crate::manifest::node::NodeExt;
@@ -11,8 +11,8 @@ use crate::manifest::read::syntax;
 use crate::profile::Profile;
 use crate::resource::read::all;
 use crate::resource::reader::{Found, Reader, Section};
-use crate::resource::voters::{self, Validation, read_one_certificate, read_superuser};
-use crate::resource::{Cluster, Resource};
+use crate::resource::voters::{self, Validation, read_one_certificate};
+use crate::resource::{Cluster, Resource, accounts};
 use policies::fault::{Fault, FaultKind, Faults, Position, quiet};
 use policies::file::{Entry, Node, Written};
 use schemars::generate::SchemaSettings;
@@ -51,8 +51,8 @@ impl Resource for MySql {
     }
 
     fn check(&self, reader: &mut Reader, spec: &Found<'_>, _: &str, warnings: &mut Vec<String>) {
-        check::size(spec, warnings);
-        check::secrets(reader, spec);
+        voters::warn_of_even_size(spec, warnings);
+        accounts::check(reader, spec);
         check::option_files(reader, spec);
         check::variables(spec, warnings);
     }
@@ -97,9 +97,7 @@ fn mapping_of(text: &str) -> Result<Node, OptionFileError> {
 /// Reads everything but the domain, which depends on the metadata.
 fn read_driver(reader: &mut Reader, spec: &Section<'_>) -> Option<Driver> {
     let settings = spec.get("settings").map(|found| read_settings(reader, &found));
-    let remedy = "passwords are always on: add the line \"authentication: { secret: orders-pilot, superuser: orders-admin }\", \
-                  and create these Secrets with `username` and `password`";
-    let accounts = reader.needed(spec, "authentication", remedy).and_then(|found| read_accounts(reader, &found));
+    let accounts = accounts::read(reader, spec);
     let certificate = spec.get("tls").map(|found| read_one_certificate(reader, &found));
     Some(Driver {
         domain: String::new(),
@@ -133,13 +131,4 @@ fn read_settings(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {
 fn is_value(node: &Node) -> bool {
     let is_line = |node: &Node| node.scalar().is_some_and(|text| !text.contains(char::is_control));
     is_line(node) || (matches!(node.value, Written::List(_)) && node.items().iter().all(is_line))
-}
-
-fn read_accounts(reader: &mut Reader, found: &Found<'_>) -> Option<Authentication> {
-    let s = reader.section(found, &["secret", "superuser", "application"])?;
-    let secret = reader.needed(&s, "secret", "name the Secret with the pilots' username and password");
-    let secret = secret.and_then(|found| reader.name_of_secret(&found));
-    let superuser = read_superuser(reader, &s);
-    let application = s.get("application").map(|found| reader.name_of_secret(&found));
-    Some(Authentication { secret: secret?, superuser: superuser?, application: all(application)? })
 }

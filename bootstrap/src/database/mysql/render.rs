@@ -1,13 +1,13 @@
 //! What a `MySQLCluster` adds to the rendered objects: `driver.yaml` and the Secrets.
 
-use super::spec::{Authentication, Tls};
+use super::spec::Tls;
 use super::{PROFILE, Setting, option_file};
 use crate::manifest::print::PrintError;
 use crate::manifest::{Map, Value};
 use crate::pod::{self, PilotParts};
 use crate::profile::rules::matches;
 use crate::resource::DatabaseSpec;
-use crate::resource::voters::{directories, one_certificate};
+use crate::resource::accounts::{self, Authentication};
 
 /// The options that are turned on by their name alone. Some of them reject a value.
 const SWITCHES: &str = "(loose_)?(skip_.*|ansi)";
@@ -24,7 +24,7 @@ pub(super) struct Driver {
 
 impl DatabaseSpec for Driver {
     fn driver_settings(&self) -> Result<Map, PrintError> {
-        Ok(mounts(PROFILE.data_dir, true, self.tls.is_some())
+        Ok(accounts::mounts(&PROFILE, PROFILE.data_dir, true, self.tls.is_some())
             .with("application", self.application().map(|_| pod::APPLICATION_AT))
             .with("domain", Some(&self.domain))
             .with("overrides", self.settings.as_ref().map(overrides)))
@@ -39,22 +39,13 @@ impl DatabaseSpec for Driver {
     }
 
     fn configure(&self, parts: &mut PilotParts) {
-        parts.credentials = Some(self.authentication.secret.clone());
-        parts.superuser = Some(self.authentication.superuser.clone());
+        self.authentication.configure(parts);
         parts.client_tls = self.tls.as_ref().map(|tls| tls.client.secret.clone());
     }
 
     fn application(&self) -> Option<&str> {
         self.authentication.application.as_deref()
     }
-}
-
-/// The part of `driver.yaml` that says where the data volume and the Secrets are mounted.
-pub(super) fn mounts(volume: &str, has_superuser: bool, has_tls: bool) -> Map {
-    directories(volume)
-        .with("credentials", Some(pod::CREDENTIALS_AT))
-        .with("superuser", has_superuser.then_some(pod::SUPERUSER_AT))
-        .with("tls", has_tls.then(|| one_certificate(&PROFILE)))
 }
 
 /// The option file for `settings`, sorted by name as in the chart.

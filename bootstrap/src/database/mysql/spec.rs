@@ -1,6 +1,7 @@
 //! The `MySQLCluster` resource. The comments here are the reference that people read.
 
 use crate::manifest::Map;
+use crate::resource::accounts::Authentication;
 use crate::resource::voters::{Certificate, Common};
 use crate::resource::{Metadata, Resources, Seconds};
 use schemars::JsonSchema;
@@ -48,20 +49,6 @@ pub(super) struct Spec {
     /// The fields that all databases of voters have.
     #[schemars(flatten)]
     common: Common,
-}
-
-/// The accounts that the pilots create.
-#[derive(Debug, JsonSchema)]
-pub(super) struct Authentication {
-    /// The Secret with the `username` and `password` of the pilots' own account. You create this Secret.
-    pub(super) secret: String,
-    /// The Secret with the `username` and `password` of your administrator, who gets all privileges. You create this
-    /// Secret.
-    pub(super) superuser: String,
-    /// The Secret with your application's `username`, `password` and `database`. The pilots create the database, and an
-    /// account with all privileges on it. If `binding.credentialsSecret` names the same Secret, the binding also has the
-    /// `database`. You create this Secret.
-    pub(super) application: Option<String>,
 }
 
 /// TLS settings.

@@ -1,17 +1,12 @@
 //! The arguments with which a container calls `mysqld`.
 
-use super::Obstacle;
 use crate::database::mysql::Setting;
 use crate::database::mysql::settings::is_name;
 use crate::injection::facts::Judge;
 use crate::injection::shell;
-use crate::injection::start::{self, POD, is_known};
-use crate::manifest::Value;
+use crate::injection::start::{self, Obstacle, POD, Server, is_known};
 use crate::profile::rules::matches;
 use policies::fault::{quiet, quoted};
-
-/// The words that lead to the server without changing its options.
-const STARTERS: &str = r"exec|(.*/)?(docker-)?entrypoint\.sh|(.*/)?mysqld";
 
 /// The short options that take a value, with their names.
 const SHORT: [(&str, &str); 6] = [
@@ -29,11 +24,14 @@ const PER_POD: &str = "server_id|report_host|log_bin|relay_log";
 const USE_ARGS: &str = "remove `command`, and pass the options in `args` or in a ConfigMap at /etc/mysql/conf.d. The pilots set \
                         server_id and replication. Move other steps to an init container or /docker-entrypoint-initdb.d";
 
+const SERVER: Server =
+    Server { program: "mysqld", starters: r"exec|(.*/)?(docker-)?entrypoint\.sh|(.*/)?mysqld", remedy: USE_ARGS };
+
 /// The options on the server's command line.
 pub(super) fn arguments(judge: &Judge<'_>, container: &str) -> Result<Vec<Setting>, Obstacle> {
     let variables = start::variables(judge, container);
     let mut settings: Vec<Setting> = Vec::new();
-    for word in call(judge, container)? {
+    for word in SERVER.arguments(judge, container)? {
         let word = shell::expand(&word, &variables);
         if let Some(setting) = option(&word) {
             settings.push(setting);
@@ -64,35 +62,4 @@ fn option(word: &str) -> Option<Setting> {
         return None;
     }
     Some(Setting::new(name, value))
-}
-
-/// The words after the server's name. A script must do nothing else, because it is no longer run.
-fn call(judge: &Judge<'_>, container: &str) -> Result<Vec<String>, Obstacle> {
-    let text = |word: &Value| word.text().map_or_else(|| serde_json::json!(word).to_string(), str::to_owned);
-    let command = judge.in_database(container, "command");
-    let mut words: Vec<String> = command.iter().chain(judge.in_database(container, "args")).map(text).collect();
-    let mut needs_program = !command.is_empty();
-    if let Some(script) = start::script(judge, container, &words) {
-        let mut lines = shell::commands(&script);
-        lines.retain(|line| line.first().is_some_and(|first| !matches("set|echo", first)) || writes_file(line));
-        let [line] = lines.as_slice() else {
-            return Err(Obstacle {
-                found: "running a script that does more than start mysqld".into(),
-                remedy: USE_ARGS,
-            });
-        };
-        words.clone_from(line);
-        needs_program = true;
-    }
-    let starters = words.iter().take_while(|word| !word.starts_with('-') && matches(STARTERS, word)).count();
-    let rest = words.split_off(starters);
-    if (needs_program && starters == 0) || rest.first().is_some_and(|word| !word.starts_with(['-', '$'])) {
-        let found = "running a program or script whose call of mysqld is not in the input".to_owned();
-        return Err(Obstacle { found, remedy: USE_ARGS });
-    }
-    Ok(rest)
-}
-
-fn writes_file(line: &[String]) -> bool {
-    line.iter().any(|word| word.contains('>'))
 }

@@ -1,41 +1,19 @@
 //! How many members there are, where each keeps its data, and how clients reach the primary.
 
 use super::files;
-use crate::database::mysql::{MOST_MEMBERS, PROFILE, Setting};
-use crate::injection::Options;
-use crate::injection::companions::{identity, selects};
-use crate::injection::edit::{find, keys};
+use crate::database::mysql::{PROFILE, Setting};
+use crate::injection::edit::find;
 use crate::injection::facts::{Judge, in_container};
-use crate::manifest::{Map, Value};
-use crate::names;
+use crate::injection::{Options, voters};
+use crate::manifest::Value;
 use crate::profile::rules::matches;
 use crate::resource::Quantity;
-use crate::resource::voters::even_size_warning;
-use policies::fault::{quiet, quoted};
-use protocol::primary::ROLE_LABEL;
+use policies::fault::quoted;
 
 /// The names in the volume that the pilot uses.
 const TAKEN: &str = r"\..*|before-upgrade|launcher|pilot|retired|staged";
 /// The memory of a member and a private server, in bytes.
 const LEAST_MEMORY: u128 = 1280 << 20;
-
-fn replicas(judge: &Judge<'_>) -> Option<u32> {
-    u32::try_from(judge.set.at(&["spec", "replicas"])?.whole()?).ok()
-}
-
-pub(super) fn check_size(judge: &mut Judge<'_>, options: &Options) {
-    let Some(replicas) = replicas(judge) else { return };
-    let at = keys(&["spec", "replicas"]);
-    if options.adopt && !judge.had_pilots && replicas > 1 {
-        let rule = "be 1, because only a single server is adopted, and these pods may hold different data";
-        let remedy = "if pod 0 has all data and takes all writes, scale to 1 and adopt it. Delete the other PVCs only after a \
-                      backup, and then scale out. Otherwise load a dump into a new cluster";
-        judge.conflict(&at, &replicas.to_string(), rule, remedy);
-    } else if replicas > MOST_MEMBERS {
-        let rule = format!("be at most {MOST_MEMBERS}, the largest size of a group");
-        judge.conflict(&at, &replicas.to_string(), &rule, "use 3, 5, 7 or 9");
-    }
-}
 
 /// The path of the data directory within the volume, unless the driver's default applies.
 pub(super) fn data_directory(
@@ -75,7 +53,7 @@ pub(super) fn data_directory(
 
 /// What the user should know about the size, the memory, unread files and the Services.
 pub(super) fn notes(judge: &Judge<'_>, container: &str) -> Vec<String> {
-    let mut notes = Vec::from_iter(replicas(judge).and_then(|count| even_size_warning("spec.replicas", count)));
+    let mut notes = Vec::from_iter(voters::size_warning(judge));
     match find(judge.set, &in_container(container, &["resources", "limits", "memory"])) {
         None => {
             notes.push(format!("set a memory limit for container {container}: the pilot sizes the buffer pool from it"))
@@ -95,22 +73,7 @@ pub(super) fn notes(judge: &Judge<'_>, container: &str) -> Vec<String> {
             quoted(path)
         ));
     }
-    let set = judge.own_name();
-    notes.push(format!(
-        "only the primary accepts writes. With --all, Service {} leads to it, and {} to the secondaries",
-        quiet(&names::write_service(set)),
-        quiet(&names::read_service(set))
-    ));
-    for service in judge.others.iter().copied().filter(|object| reaches_all_members(judge, object)) {
-        let (_, name) = identity(service);
-        let remedy = if judge.set.text_at(&["spec", "serviceName"]) == Some(name) {
-            "move its clients to a Service for the primary".to_owned()
-        } else {
-            format!("once the pods have pilots, add `{ROLE_LABEL}: primary` to its selector")
-        };
-        notes
-            .push(format!("warning: Service {} also leads to secondaries, which reject writes: {remedy}", quiet(name)));
-    }
+    notes.extend(voters::service_notes(judge));
     notes
 }
 
@@ -123,12 +86,4 @@ fn bytes(quantity: &Value) -> Option<u128> {
 
 fn is_x_protocol(port: &Value) -> bool {
     port.at(&["containerPort"]).and_then(Value::whole) == Some(33060)
-}
-
-fn reaches_all_members(judge: &Judge<'_>, object: &Map) -> bool {
-    let (kind, name) = identity(object);
-    let selector = object.get("spec").and_then(|spec| spec.at(&["selector"])).and_then(Value::map);
-    kind == "Service"
-        && name != names::discovery(judge.own_name())
-        && selector.is_some_and(|labels| !labels.is_empty() && selects(labels, judge.set))
 }

@@ -9,20 +9,16 @@ mod layout;
 mod overrides;
 mod security;
 
-use super::{MySql, Setting, option_file, render};
+use super::{MOST_MEMBERS, MySql, PROFILE, Setting, option_file};
 use crate::injection::facts::{Judge, in_container};
+use crate::injection::start::Obstacle;
 use crate::injection::translation::Translation;
 use crate::injection::{Injection, Options, voters};
 use crate::manifest::Map;
 use crate::names;
 use crate::pod::PilotParts;
 use crate::profile::image::Image;
-
-/// Why the input does not show the server's options.
-struct Obstacle {
-    found: String,
-    remedy: &'static str,
-}
+use crate::resource::accounts;
 
 impl Injection for MySql {
     /// The forks are recognized so that their refusal gives the right reason.
@@ -37,7 +33,7 @@ impl Injection for MySql {
     fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, options: &Options) {
         judge.check_no_driver_file(options);
         security::check_accounts(judge, container, options);
-        layout::check_size(judge, options);
+        voters::check_size(judge, options, MOST_MEMBERS, "the largest size of a group");
     }
 
     fn translates_configuration(&self) -> bool {
@@ -86,7 +82,7 @@ impl Injection for MySql {
     }
 
     fn driver_settings(&self, parts: &PilotParts) -> Map {
-        render::mounts(&parts.data, parts.superuser.is_some(), parts.client_tls.is_some())
+        accounts::mounts(&PROFILE, &parts.data, parts.superuser.is_some(), parts.client_tls.is_some())
     }
 
     fn instead_of_command(&self) -> &'static str {

@@ -1,9 +1,9 @@
 //! The accounts and the certificate of an injected cluster.
 
-use crate::database::mysql::{PROFILE, Setting};
-use crate::injection::Options;
+use crate::database::mysql::Setting;
 use crate::injection::edit::keys;
-use crate::injection::facts::{Judge, in_container, in_env};
+use crate::injection::facts::{Judge, in_env};
+use crate::injection::{Options, voters};
 use crate::manifest::Map;
 use crate::pod;
 use policies::fault::quiet;
@@ -58,38 +58,7 @@ pub(super) fn check_accounts(judge: &mut Judge<'_>, container: &str, options: &O
 
 /// The volume with the certificate, if the cluster has one. A request for TLS is met or refused.
 pub(super) fn tls(judge: &mut Judge<'_>, container: &str, settings: &[Setting], options: &Options) -> Option<Map> {
-    let had_certificate = judge.earlier.iter().any(|name| name == pod::CLIENT_TLS);
-    let flag = keys(&["--tls-secret"]);
-    let Some(secret) = &options.tls else {
-        if had_certificate {
-            judge.missing(&flag, "be repeated, or the cluster would lose TLS", "give it as in the earlier injection");
-        } else if let Some(name) = request(judge, container, settings) {
-            let found = format!("a request for TLS ({name})");
-            let rule = "come with a Secret for the pilot, or clients could connect without your certificate";
-            let remedy = "pass --tls-secret with a Secret that has tls.crt, tls.key and ca.crt";
-            judge.conflict(&in_container(container, &[]), &found, rule, remedy);
-        }
-        return None;
-    };
-    // Shared code makes this check for a cluster that was not adopted.
-    if options.adopt && judge.had_pilots && !had_certificate {
-        let rule = "be omitted as in the earlier injection, because members with it reject the others' certificates";
-        judge.conflict(&flag, "new", rule, "to add TLS, restore a backup into a new cluster");
-    }
-    judge.notes.push(format!(
-        "all clients must use TLS. The certificate in Secret {} must be valid for each POD.SERVICE.NAMESPACE.svc, for server \
-         and client authentication",
-        quiet(secret)
-    ));
-    Some(pod::secret_volume(pod::CLIENT_TLS, secret))
-}
-
-/// The first option or variable that requests TLS.
-fn request(judge: &Judge<'_>, container: &str, settings: &[Setting]) -> Option<String> {
-    let mut given: Vec<(String, Option<String>)> = Vec::new();
-    given.extend(settings.iter().map(|setting| (setting.name.clone(), Some(setting.text().to_owned()))));
-    given.extend(judge.environment(container).variables);
-    let (name, _) =
-        given.iter().find(|(name, value)| !PROFILE.unmet_requests(name, value.as_deref(), &[]).is_empty())?;
-    Some(quiet(name))
+    let given = settings.iter().map(|setting| (setting.name.clone(), Some(setting.text().to_owned())));
+    let request = voters::request_for_tls(judge, container, given.collect());
+    voters::certificate(judge, container, request, options)
 }

@@ -1,0 +1,16 @@
+# Helm values for a PostgreSQL cluster with an application database, TLS and backups. You create the five Secrets.
+database: postgresql
+members: 3
+pilot:
+  image: registry.example/pilot:0.2.0
+storage: { size: 50Gi }
+resources:
+  requests: { cpu: "1", memory: 4Gi }
+  limits: { memory: 4Gi }
+authentication: { secret: orders-pilot-user, superuser: orders-admin, application: orders-application }
+tls:
+  client: { secret: orders-tls }
+backup:
+  destination: s3://backups/shop
+  credentialsSecret: orders-s3
+binding: { credentialsSecret: orders-application }
