@@ -242,6 +242,48 @@ groups:
         annotations:
           summary: A member of cluster {{ $labels.job }} cannot purge binary logs that take over a fifth of its volume.
           runbook_url: docs/troubleshooting/alerts/PilotmeshMysqlBinaryLogsKept.md
+      - alert: PilotmeshPostgresqlReplicationLag
+        expr: postgresql_replication_lag_seconds{job="pilotmesh"} > 60
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Standby {{ $labels.instance }} is more than a minute behind in replaying WAL.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshPostgresqlReplicationLag.md
+      - alert: PilotmeshPostgresqlConnectionsHigh
+        expr: postgresql_connections{job="pilotmesh"} / (postgresql_max_connections{job="pilotmesh"} > 0) > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Member {{ $labels.instance }} uses over 90% of max_connections.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshPostgresqlConnectionsHigh.md
+      - alert: PilotmeshPostgresqlWraparound
+        expr: max by (job) (postgresql_transaction_id_age{job="pilotmesh"}) > 1e9
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has used half of its transaction IDs since the oldest unfrozen one.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshPostgresqlWraparound.md
+      - alert: PilotmeshPostgresqlWalArchiveBehind
+        expr: max by (job) (pilot_condition{job="pilotmesh", condition="WalArchiveBehind"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Unarchived WAL of cluster {{ $labels.job }} is growing towards its limit.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshPostgresqlWalArchiveBehind.md
+      - alert: PilotmeshPostgresqlSlotAtRisk
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition=~"SlotRetainsWal|SlotInvalidated|LogicalSlotUnprotected"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has the condition {{ $labels.condition }}.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshPostgresqlSlotAtRisk.md
+      - alert: PilotmeshPostgresqlMemberFailing
+        expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition=~"ServerFailing|SettingsRejected"}) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has the condition {{ $labels.condition }}.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshPostgresqlMemberFailing.md
       - alert: PilotmeshNeedsAttention
         expr: max by (job) (pilot_cluster_status{job="pilotmesh", status="attention"}) == 1
         for: 30m

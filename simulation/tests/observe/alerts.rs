@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// A healthy pilot's series, without their job and instance.
-const HEALTHY: [(&str, &str); 31] = [
+const HEALTHY: [(&str, &str); 35] = [
     ("up", "1"),
     ("pilot_coordinator_known", "1"),
     ("pilot_coordinator_degraded", "0"),
@@ -40,10 +40,14 @@ const HEALTHY: [(&str, &str); 31] = [
     ("mysql_connections", "89"),
     ("mysql_max_connections", "100"),
     ("mysql_unsupported_tables", "0"),
+    ("postgresql_replication_lag_seconds", "59"),
+    ("postgresql_connections", "89"),
+    ("postgresql_max_connections", "100"),
+    ("postgresql_transaction_id_age", "999999999"),
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 43] = [
+const CASES: [(&str, &str, &[&str]); 52] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -86,6 +90,15 @@ const CASES: [(&str, &str, &[&str]); 43] = [
     ("mysql_connections", "91", &["MysqlConnectionsHigh"]),
     ("mysql_unsupported_tables", "1", &["MysqlUnsupportedTables"]),
     ("pilot_condition condition='BinaryLogsKept'", "1", &["MysqlBinaryLogsKept"]),
+    ("postgresql_replication_lag_seconds", "61", &["PostgresqlReplicationLag"]),
+    ("postgresql_connections", "91", &["PostgresqlConnectionsHigh"]),
+    ("postgresql_transaction_id_age", "1000000001", &["PostgresqlWraparound"]),
+    ("pilot_condition condition='WalArchiveBehind'", "1", &["PostgresqlWalArchiveBehind"]),
+    ("pilot_condition condition='SlotRetainsWal'", "1", &["PostgresqlSlotAtRisk"]),
+    ("pilot_condition condition='SlotInvalidated'", "1", &["PostgresqlSlotAtRisk"]),
+    ("pilot_condition condition='LogicalSlotUnprotected'", "1", &["PostgresqlSlotAtRisk"]),
+    ("pilot_condition condition='ServerFailing'", "1", &["PostgresqlMemberFailing"]),
+    ("pilot_condition condition='SettingsRejected'", "1", &["PostgresqlMemberFailing"]),
     ("pilot_cluster_status status='attention'", "1", &["NeedsAttention"]),
 ];
 

@@ -70,7 +70,8 @@ fn general_panels_have_data() {
         sandbox.command("scale 2");
         sandbox
     };
-    let specific = ["cassandra_", "search_", "mongodb_", "mysql_", "pilot_log_archive_", "pilot_datacenter_"];
+    let specific =
+        ["cassandra_", "search_", "mongodb_", "mysql_", "postgresql_", "pilot_log_archive_", "pilot_datacenter_"];
     let is_general = |query: &str| !specific.iter().any(|prefix| query.contains(prefix)) && !is_of_etcd(query);
     check(start, "cassandra-0", is_general);
 }
@@ -121,4 +122,11 @@ fn mongodb_panels_have_data_on_real_servers() {
 fn mysql_panels_have_data_on_real_servers() {
     let start = || Sandbox::start(Path::new(SANDBOX), "--database mysql --replicas 3");
     check(start, "mysql-0", |query| query.contains("mysql_"));
+}
+
+#[test]
+#[ignore = "needs Prometheus and PostgreSQL: `cargo e2e --shard observe`"]
+fn postgresql_panels_have_data_on_real_servers() {
+    let start = || Sandbox::start(Path::new(SANDBOX), "--database postgresql --replicas 3");
+    check(start, "postgresql-0", |query| query.contains("postgresql_"));
 }
