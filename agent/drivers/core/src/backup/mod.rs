@@ -8,8 +8,10 @@ pub(crate) mod driver;
 pub mod format;
 mod http;
 mod keys;
+pub mod live;
 pub mod log;
 mod meter;
+pub mod notes;
 pub mod offline;
 mod prune;
 mod remedy;
@@ -48,7 +50,7 @@ pub fn disk_space(path: &Path) -> Result<(u64, u64)> {
 }
 
 /// Fails unless this many bytes fit into a directory.
-fn require_space(path: &Path, needed: u64) -> Result<()> {
+pub fn require_space(path: &Path, needed: u64) -> Result<()> {
     let (free, _) = disk_space(path)?;
     if free >= needed {
         return Ok(());

@@ -4,13 +4,15 @@
 //! it is safe beside an upload, even on a member that was frozen or cut off.
 
 use super::format::{Chunk, File, Manifest};
-use super::keys::OVERHEAD;
+use super::keys::{Cipher, OVERHEAD};
 use super::meter::REQUESTS;
 use super::{Backup, Meter, Repository, Result, io_failure};
 use crate::volume::Volume;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use protocol::backup::Failure;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::fs::Metadata;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
@@ -26,6 +28,35 @@ pub struct Target<'a> {
     pub name: &'a str,
     /// The member's host ID.
     pub host: &'a str,
+}
+
+/// The chunks in the destination that an upload may refer to.
+pub(super) struct Reusable<'a> {
+    cipher: Cipher<'a>,
+    /// The generation of the chunks that the upload adds.
+    pub(super) generation: u32,
+    sizes: RefCell<BTreeMap<Chunk, u64>>,
+}
+
+impl Reusable<'_> {
+    fn find(&self, hash: [u8; 32], length: usize) -> Option<Chunk> {
+        let sizes = self.sizes.borrow();
+        let mut copies = sizes.range(Chunk { hash, generation: 0 }..=Chunk { hash, generation: self.generation });
+        copies.find(|(_, size)| **size == self.cipher.stored_size(length)).map(|(chunk, _)| *chunk)
+    }
+
+    /// The chunks of a file that need not be read, because it is as the previous backup found it.
+    pub(super) fn unchanged(&self, old: &File, file: &File) -> Option<Vec<Chunk>> {
+        if old.size < TRUSTED_FROM || old.size != file.size || old.stamp != file.stamp {
+            return None;
+        }
+        old.parts().map(|(chunk, _, length)| self.find(chunk.hash, length)).collect()
+    }
+
+    /// Adds a chunk that has been stored.
+    pub(super) fn add(&self, chunk: Chunk, length: usize) {
+        self.sizes.borrow_mut().insert(chunk, self.cipher.stored_size(length));
+    }
 }
 
 impl Repository {
@@ -47,34 +78,17 @@ impl Repository {
     pub async fn upload_from(
         &self,
         volume: Option<Volume<'_>>,
-        Target { home, name, host }: Target<'_>,
+        target: Target<'_>,
         mut manifest: Manifest,
         sources: &BTreeMap<String, PathBuf>,
         meter: &Meter,
     ) -> Result<()> {
-        let cipher = self.keys.current();
-        let newest = self.list(home).await?.pop();
-        let generation = newest.as_ref().map_or(0, |backup| backup.marker.generation).saturating_add(1);
-        let mut previous = self.previous_files(newest, host).await?;
-        let mut reusable = self.stored_chunks(home, host).await?;
-        let mut referenced: Vec<Chunk> = previous.values().flat_map(|file| file.chunks.iter().copied()).collect();
-        referenced.sort_unstable();
-        reusable.retain(|chunk, _| chunk.generation == generation || referenced.binary_search(chunk).is_ok());
-        drop(referenced);
-        let find = |hash: [u8; 32], length: usize| {
-            let mut copies = reusable.range(Chunk { hash, generation: 0 }..=Chunk { hash, generation });
-            copies.find(|(_, size)| **size == cipher.stored_size(length)).map(|(chunk, _)| *chunk)
-        };
+        let (reusable, mut previous) = self.reusable(target).await?;
 
         let (mut unchanged, mut changed) = (0, Vec::new());
         for (index, (path, source)) in sources.iter().enumerate() {
             let mut file = describe(volume, path, source)?;
-            let old = previous
-                .remove(path)
-                .filter(|old| old.size >= TRUSTED_FROM && old.size == file.size && old.stamp == file.stamp);
-            if let Some(chunks) =
-                old.and_then(|old| old.parts().map(|(chunk, _, length)| find(chunk.hash, length)).collect())
-            {
+            if let Some(chunks) = previous.remove(path).and_then(|old| reusable.unchanged(&old, &file)) {
                 file.chunks = chunks;
                 unchanged += file.size;
             } else {
@@ -90,23 +104,48 @@ impl Repository {
             let _memory = meter.reserve(length).await?;
             // Hashing what is already uploaded would otherwise never let progress reports or an abort through.
             tokio::task::yield_now().await;
-            let content = read(volume, source, offset, length)?;
-            let hash = cipher.hash(&content);
-            let known = find(hash, length);
-            let chunk = known.unwrap_or(Chunk { hash, generation });
-            if known.is_none() {
-                meter.throttle(length).await;
-                self.store.put_chunk(&format!("{home}/chunks/{host}/{chunk}"), cipher.encrypt(&hash, content)?).await?;
-            }
-            meter.advance(length as u64);
+            let chunk = self.store_chunk(target, &reusable, read(volume, source, offset, length)?, meter).await?;
             Result::Ok((index, part, chunk))
         };
         let mut uploads = stream::iter(changed.into_iter().flatten()).map(upload_part).buffer_unordered(REQUESTS);
         while let Some((index, part, chunk)) = uploads.try_next().await? {
             manifest.files[index].chunks[part] = chunk;
         }
-        manifest.generation = generation;
-        self.write_manifest(home, name, host, &manifest).await
+        manifest.generation = reusable.generation;
+        self.write_manifest(target.home, target.name, target.host, &manifest).await
+    }
+
+    /// The chunks that an upload may reuse, and this member's files in the newest backup.
+    pub(super) async fn reusable(&self, target: Target<'_>) -> Result<(Reusable<'_>, BTreeMap<String, File>)> {
+        let newest = self.list(target.home).await?.pop();
+        let generation = newest.as_ref().map_or(0, |backup| backup.marker.generation).saturating_add(1);
+        let previous = self.previous_files(newest, target.host).await?;
+        let mut sizes = self.stored_chunks(target.home, target.host).await?;
+        let mut referenced: Vec<Chunk> = previous.values().flat_map(|file| file.chunks.iter().copied()).collect();
+        referenced.sort_unstable();
+        sizes.retain(|chunk, _| chunk.generation == generation || referenced.binary_search(chunk).is_ok());
+        Ok((Reusable { cipher: self.keys.current(), generation, sizes: RefCell::new(sizes) }, previous))
+    }
+
+    /// The chunk with this content, which is uploaded unless it can be reused.
+    pub(super) async fn store_chunk(
+        &self,
+        Target { home, host, .. }: Target<'_>,
+        reusable: &Reusable<'_>,
+        content: Vec<u8>,
+        meter: &Meter,
+    ) -> Result<Chunk> {
+        let length = content.len();
+        let hash = reusable.cipher.hash(&content);
+        let known = reusable.find(hash, length);
+        let chunk = known.unwrap_or(Chunk { hash, generation: reusable.generation });
+        if known.is_none() {
+            meter.throttle(length).await;
+            let stored = reusable.cipher.encrypt(&hash, content)?;
+            self.store.put_chunk(&format!("{home}/chunks/{host}/{chunk}"), stored).await?;
+        }
+        meter.advance(length as u64);
+        Ok(chunk)
     }
 
     /// This member's files in the newest backup, if their chunks can be reused.
@@ -137,8 +176,12 @@ fn describe(volume: Option<Volume<'_>>, path: &str, source: &Path) -> Result<Fil
             source.display()
         ))
     })?;
-    let stamp = format!("{}:{}.{}", metadata.ino(), metadata.mtime(), metadata.mtime_nsec());
-    Ok(File { path: path.to_owned(), size: metadata.len(), stamp, chunks: Vec::new() })
+    Ok(File { path: path.to_owned(), size: metadata.len(), stamp: stamp(&metadata), chunks: Vec::new() })
+}
+
+/// The [`File::stamp`] of a file.
+pub(super) fn stamp(metadata: &Metadata) -> String {
+    format!("{}:{}.{}", metadata.ino(), metadata.mtime(), metadata.mtime_nsec())
 }
 
 fn read(volume: Option<Volume<'_>>, source: &Path, offset: u64, length: usize) -> Result<Vec<u8>> {

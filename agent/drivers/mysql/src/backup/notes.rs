@@ -2,38 +2,8 @@
 
 use super::catalog::{Catalog, ENABLED, Item, Kind};
 use super::selection::Selected;
-use std::fmt::Display;
 
-/// A list ends with the first name that takes it beyond this many bytes.
-const LIST_BYTES: usize = 40;
-
-/// The first few names, and the number of the others.
-pub(crate) fn listed(names: impl IntoIterator<Item = impl Display>) -> String {
-    let mut text = String::new();
-    let mut more = 0_usize;
-    for name in names {
-        if text.len() > LIST_BYTES {
-            more += 1;
-        } else if text.is_empty() {
-            text = name.to_string();
-        } else {
-            text = format!("{text}, {name}");
-        }
-    }
-    match more {
-        0 => text,
-        more => format!("{text} and {more} more"),
-    }
-}
-
-/// A note that ends with these names, if there are any.
-pub(crate) fn about(start: &str, names: impl IntoIterator<Item = impl Display>) -> Option<String> {
-    let names = listed(names);
-    if names.is_empty() {
-        return None;
-    }
-    Some(format!("{start} {names}"))
-}
+pub(crate) use driver_core::backup::notes::{about, listed};
 
 /// Names the tables whose rows a clone leaves out.
 pub(crate) fn other_engines(catalog: &Catalog) -> Option<String> {
@@ -70,13 +40,6 @@ pub(crate) fn of_part(selected: &Selected, surplus: &[Item]) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::backup::catalog::Name;
-
-    #[test]
-    fn long_list_is_cut_and_counted() {
-        assert_eq!(listed(["a", "b"]), "a, b");
-        assert_eq!(listed(vec!["x".repeat(30); 5]), format!("{0}, {0} and 3 more", "x".repeat(30)));
-        assert_eq!(about("drops", Vec::<String>::new()), None);
-    }
 
     #[test]
     fn table_of_another_engine_is_named_once() {
