@@ -1,0 +1,170 @@
+//! Which files of a data directory belong in a copy of it. The rules are those of `pg_basebackup`.
+
+use driver_core::volume::{Entry, Volume};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+/// The control file, which each kind of copy reads at a moment of its own.
+pub(crate) const CONTROL: &str = "global/pg_control";
+/// Says where the recovery of a backup starts.
+pub(crate) const LABEL: &str = "backup_label";
+/// The directory of the WAL.
+pub(crate) const WAL: &str = "pg_wal";
+/// Room beside a copy, for the live server's WAL and that of a private server.
+pub(crate) const RESERVE: u64 = 256 << 20;
+
+const TABLESPACES: &str = "pg_tblspc";
+const CONTROL_BYTES: u64 = 8192;
+/// Directories that a copy has, but without their contents.
+const EMPTIED: [&str; 8] =
+    ["pg_dynshmem", "pg_notify", "pg_replslot", "pg_serial", "pg_snapshots", "pg_stat_tmp", "pg_subtrans", WAL];
+/// Paths that describe the running server, or an earlier copy.
+const LEFT_OUT: [&str; 12] = [
+    CONTROL,
+    LABEL,
+    "backup_label.old",
+    "backup_manifest",
+    "current_logfiles",
+    "lost+found",
+    "postgresql.auto.conf.tmp",
+    "postmaster.opts",
+    "postmaster.pid",
+    "recovery.signal",
+    "standby.signal",
+    "tablespace_map",
+];
+
+/// Why a data directory cannot be copied.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ListError {
+    #[error("cannot list the data directory: {0}")]
+    Io(#[from] io::Error),
+    #[error(
+        "the server has a tablespace outside its data directory, which the pilots cannot copy: find it with `\\db` in psql, \
+         move its contents with `ALTER TABLE ALL IN TABLESPACE name SET TABLESPACE pg_default` (and the same for INDEX, \
+         MATERIALIZED VIEW and DATABASE), and drop it"
+    )]
+    Tablespace,
+}
+
+/// The contents of a copy, by relative paths. It lacks the control file and the WAL.
+#[derive(Debug, Default)]
+pub(crate) struct Contents {
+    pub(crate) files: BTreeMap<String, PathBuf>,
+    pub(crate) directories: Vec<String>,
+}
+
+/// Lists a data directory, which its server may be changing.
+pub(crate) fn list(volume: Volume<'_>, data: &Path) -> Result<Contents, ListError> {
+    require_no_tablespace(volume, data)?;
+    let mut contents = Contents::default();
+    visit(volume, data, "", &mut contents)?;
+    contents.directories.sort();
+    Ok(contents)
+}
+
+/// Fails if the data directory links to a tablespace.
+pub(crate) fn require_no_tablespace(volume: Volume<'_>, data: &Path) -> Result<(), ListError> {
+    if volume.entries(&data.join(TABLESPACES))?.iter().any(|entry| entry.kind.is_symlink()) {
+        return Err(ListError::Tablespace);
+    }
+    Ok(())
+}
+
+/// The control file. The server rewrites it in place, so a single read may be torn.
+pub(crate) fn read_control(volume: Volume<'_>, data: &Path) -> io::Result<Vec<u8>> {
+    let path = data.join(CONTROL);
+    let mut previous = volume.read(&path, CONTROL_BYTES)?;
+    for _ in 0..100 {
+        let content = volume.read(&path, CONTROL_BYTES)?;
+        if content == previous {
+            return Ok(content);
+        }
+        previous = content;
+    }
+    Err(io::Error::other("the control file keeps changing"))
+}
+
+/// Creates a copy's directories in `data`.
+pub(crate) fn create_directories(volume: Volume<'_>, data: &Path, directories: &[String]) -> io::Result<()> {
+    volume.create_directories(&data.join(WAL).join("archive_status"))?;
+    directories.iter().try_for_each(|directory| volume.create_directories(&data.join(directory)))
+}
+
+fn visit(volume: Volume<'_>, directory: &Path, prefix: &str, contents: &mut Contents) -> io::Result<()> {
+    let entries = volume.entries(directory)?;
+    let has_relations = prefix.starts_with("base/") || prefix.starts_with(TABLESPACES);
+    let unlogged: BTreeSet<&str> = entries.iter().filter_map(|entry| entry.name().strip_suffix("_init")).collect();
+    for entry in &entries {
+        let name = utf8_name(entry)?;
+        let path = format!("{prefix}{name}");
+        if LEFT_OUT.contains(&path.as_str()) || name.starts_with("pgsql_tmp") || name.starts_with("pg_internal.init") {
+            continue;
+        }
+        if EMPTIED.contains(&path.as_str()) {
+            contents.directories.push(path);
+        } else if entry.kind.is_dir() {
+            visit(volume, &entry.path, &format!("{path}/"), contents)?;
+            contents.directories.push(path);
+        } else if entry.kind.is_file() && !(has_relations && is_reset_by_recovery(name, &unlogged)) {
+            contents.files.insert(path, entry.path.clone());
+        }
+    }
+    Ok(())
+}
+
+fn utf8_name(entry: &Entry) -> io::Result<&str> {
+    match entry.name() {
+        "" => Err(io::Error::new(ErrorKind::InvalidData, "a name is not UTF-8")),
+        name => Ok(name),
+    }
+}
+
+/// Whether a file belongs to a temporary relation (`t3_16400`), or holds the rows of an unlogged one (`16400_fsm.1`).
+fn is_reset_by_recovery(name: &str, unlogged: &BTreeSet<&str>) -> bool {
+    let first = name.split(['_', '.']).next().unwrap_or(name);
+    let is_temporary = first.strip_prefix('t').is_some_and(|backend| backend.parse::<u32>().is_ok());
+    is_temporary || (unlogged.contains(first) && !name.contains("_init"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use driver_core::testing::Pod;
+    use std::fs;
+
+    #[test]
+    fn copy_lacks_what_recovery_resets_or_the_running_server_owns() {
+        let pod = Pod::new();
+        let kept = ["PG_VERSION", "base/5/1640", "base/5/164001.1", "base/5/16400_init", "global/1262", "pg_xact/0000"];
+        let left_out = [
+            "base/5/16400",
+            "base/5/16400.1",
+            "base/5/16400_vm",
+            "base/5/t3_16500",
+            "base/5/pg_internal.init",
+            "base/pgsql_tmp/pgsql_tmp7.0",
+            "global/pg_control",
+            "pg_replslot/orders/state",
+            "pg_wal/000000010000000000000001",
+            "postmaster.pid",
+            "standby.signal",
+        ];
+        for name in kept.iter().chain(&left_out) {
+            fs::write(pod.at(name), "").unwrap();
+        }
+        fs::create_dir(pod.at("pg_twophase")).unwrap();
+        let contents = list(Volume::new(&pod.volume), &pod.volume).unwrap();
+        assert_eq!(contents.files.into_keys().collect::<Vec<_>>(), kept);
+        let directories = ["base", "base/5", "global", "pg_replslot", "pg_twophase", "pg_wal", "pg_xact"];
+        assert_eq!(contents.directories, directories);
+    }
+
+    #[test]
+    fn linked_tablespace_is_refused() {
+        let pod = Pod::new();
+        pod.link("pg_tblspc/16400", "private");
+        assert!(matches!(list(Volume::new(&pod.volume), &pod.volume), Err(ListError::Tablespace)));
+    }
+}

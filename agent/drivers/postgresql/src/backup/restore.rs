@@ -1,0 +1,217 @@
+//! The member's steps of a restore. The switch to a whole backup is the coordinator's reseed.
+
+use super::Task;
+use super::description::Description;
+use super::files::{self, CONTROL, RESERVE, WAL};
+use super::handover::{LOADING, NOTE, ORDER, Order, staging};
+use super::part::Part;
+use crate::Postgresql;
+use crate::archive::{self, Rebuilt};
+use driver_core::JobContext;
+use driver_core::backup::download::Reader;
+use driver_core::backup::single::{self, only_member};
+use driver_core::backup::staging::Staging;
+use driver_core::backup::{BackupSettings, Result, Workspace, io_failure};
+use election::{Lsn, VoterId};
+use policies::job::backup::time;
+use protocol::archive::target_time;
+use protocol::backup::{Action, Failure, Summary};
+use protocol::reseed::Reseed;
+use protocol::restore::{RestoreStep, with_notes};
+use serde::{Deserialize, Serialize};
+use std::time::Instant;
+
+/// The workspace entry with the [`Downloaded`].
+const DOWNLOADED: &str = "downloaded";
+/// The workspace entry with the identity of the staged data.
+const STAGED: &str = "staged";
+/// Replayed WAL is on the volume as segments, and as the data that they write.
+const COPIES_OF_WAL: u64 = 2;
+
+/// What the restored cluster is compared with.
+#[derive(Serialize, Deserialize)]
+struct Downloaded {
+    major: u32,
+    system_identifier: u64,
+    wal: Rebuilt,
+}
+
+pub(super) async fn step(task: &Task<'_>, step: RestoreStep) -> Result<Summary> {
+    let started = Instant::now();
+    let part = Part::of(&task.run.task.work);
+    let notes = match (step, &part) {
+        (RestoreStep::Pin, _) => return task.pin().await,
+        (RestoreStep::Plan, _) => plan(task, part.as_ref()).await?,
+        (RestoreStep::Fetch, _) => stage(task, part.as_ref()).await?,
+        (RestoreStep::Recheck, None) => recheck(task).await.map(|()| Vec::new())?,
+        (RestoreStep::Confirm, None) => confirm(task).await.map(|()| Vec::new())?,
+        (RestoreStep::Recheck, Some(_)) => in_container(task.driver, task.context, &["check-part"]).await?,
+        (RestoreStep::Load, Some(_)) => in_container(task.driver, task.context, &["switch-part"]).await?,
+        (RestoreStep::Confirm, Some(_)) => in_container(task.driver, task.context, &["confirm-part"]).await?,
+        _ => return Ok(Summary::default()),
+    };
+    tracing::info!(%step, took = ?started.elapsed(), "finished a step of the restore");
+    Ok(with_notes(Summary::default(), notes))
+}
+
+/// Removes what a restore has staged, on the volume and in the live cluster.
+pub(super) async fn clean_up(driver: &Postgresql, settings: &BackupSettings, context: JobContext<'_>) -> Result<()> {
+    let staging = staging(&driver.files, Reseed::Restore);
+    let path = staging.directory();
+    let failed = &io_failure("clean up", &path);
+    if driver.files.volume().exists(&path).map_err(failed)? {
+        // A task that is still staging ends when its data is gone, and then gives up its turn.
+        driver.files.volume().remove_all(&staging.data()).map_err(failed)?;
+        staging.take_turn().await.map(drop).map_err(failed)?;
+        if staging.has(LOADING).map_err(failed)? {
+            in_container(driver, context, &["unstage-part"]).await?;
+        }
+        driver.files.clear_staging(staging.kind()).map_err(failed)?;
+    }
+    Workspace(&settings.workspace).remove()
+}
+
+/// Runs a task of `pilot postgresql` in the database's container, and returns its notes.
+pub(super) async fn in_container(
+    driver: &Postgresql,
+    context: JobContext<'_>,
+    arguments: &[&str],
+) -> Result<Vec<String>> {
+    let program = driver.command(arguments, &driver.launch(context.address)).map_err(Failure::permanent)?;
+    let printed = single::in_container(context, &program).await?;
+    Ok(printed.lines().filter_map(|line| line.strip_prefix(NOTE).map(String::from)).collect())
+}
+
+fn live_major(driver: &Postgresql) -> Result<u32> {
+    let major = driver.files.major().map_err(io_failure("read the version in", &driver.files.data_dir))?;
+    major.ok_or_else(|| Failure::transient("the member has no data"))
+}
+
+/// Checks that the restore can succeed, and says what it will do.
+async fn plan(task: &Task<'_>, part: Option<&Part>) -> Result<Vec<String>> {
+    let repository = task.repository()?;
+    let backup = task.backup(&repository).await?;
+    let (saved, _) = Description::read(&repository, &backup).await?;
+    saved.require_major(live_major(task.driver)?)?;
+    let target = target_time(&task.run.task.work)?;
+    let wal_bytes = match target {
+        Some(target) => repository.replay(&backup, target).await?.bytes().saturating_mul(COPIES_OF_WAL),
+        None => 0,
+    };
+    task.workspace().require_space(backup.marker.summary().bytes.saturating_add(wal_bytes).saturating_add(RESERVE))?;
+
+    let mut notes = match part {
+        None => check_whole(task).await?,
+        Some(_) if task.driver.settings.superuser.is_none() => {
+            return Err(Failure::permanent(
+                "a restore of a database loads it as the superuser, but driver.yaml names no `superuser` Secret: add it, or \
+                 restore into a new cluster and copy the database with pg_dump",
+            ));
+        }
+        Some(_) if target.is_some() => {
+            vec!["which databases existed at that time is known only after the replay".to_owned()]
+        }
+        Some(part) => {
+            let moves = part.select(&saved.databases).map_err(Failure::permanent)?;
+            let request = serde_json::to_string(&(part, moves)).map_err(Failure::permanent)?;
+            in_container(task.driver, task.context, &["plan-part", &request]).await?
+        }
+    };
+    if target.is_none() {
+        notes.push("writes after the backup are not replayed: to get them, restore to a time".to_owned());
+    }
+    Ok(notes)
+}
+
+/// Refuses to replace the user's data without `--replace`. Only a superuser can look into every database.
+async fn check_whole(task: &Task<'_>) -> Result<Vec<String>> {
+    let mut arguments = vec!["check-whole"];
+    if task.run.task.work.action == Action::Replace {
+        arguments.push("--replace");
+    }
+    in_container(task.driver, task.context, &arguments).await
+}
+
+/// Downloads the backup, and has the database's container prove it. Returns the notes of that task.
+async fn stage(task: &Task<'_>, part: Option<&Part>) -> Result<Vec<String>> {
+    let files = &task.driver.files;
+    let staging = staging(files, Reseed::Restore);
+    let path = staging.directory();
+    if let Some(_turn) = staging.begin_download(task.workspace()).await? {
+        let downloaded = download(task, &staging).await?;
+        task.workspace().save(DOWNLOADED, &downloaded)?;
+        let order = Order { wal: downloaded.wal, part: part.cloned() };
+        staging.save(ORDER, &order).map_err(io_failure("write to", &path))?;
+    }
+    let notes = in_container(task.driver, task.context, &["stage-restore"]).await?;
+    if part.is_none() {
+        let staged = files.staged(staging.kind()).map_err(io_failure("read", &path))?;
+        task.workspace().save(STAGED, &staged.id)?;
+    }
+    Ok(notes)
+}
+
+async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Downloaded> {
+    let started = Instant::now();
+    let repository = task.repository()?;
+    let backup = task.backup(&repository).await?;
+    let (saved, listed) = Description::read(&repository, &backup).await?;
+    let (host, summary) = only_member(&backup.marker)?;
+    let volume = task.driver.files.volume();
+    let data = staging.data();
+    files::create_directories(volume, &data, &saved.directories).map_err(io_failure("write to", &data))?;
+    task.meter.set(0, summary.bytes);
+    Reader { repository: &repository, backup: &backup, host, meter: task.meter }
+        .download_to(volume, &listed, &data)
+        .await?;
+
+    let directory = data.join(WAL);
+    let wal = match target_time(&task.run.task.work)? {
+        Some(target) => archive::download(&repository, &backup, target, volume, &directory, task.meter).await?,
+        None => archive::cut(volume, &directory, saved.end)?,
+    };
+    // Its replay would write to the tablespace's own path, which the live server may be using.
+    if let Some(before) = wal.tablespace_after {
+        return Err(Failure::permanent(format!(
+            "the WAL to replay creates a tablespace, which the pilots cannot restore: choose {} or an earlier time, or a \
+             backup from after the tablespace was dropped",
+            time::format(before)
+        )));
+    }
+    tracing::info!(bytes = task.meter.progress().0, took = ?started.elapsed(), "downloaded the backup");
+    Ok(Downloaded { major: saved.major, system_identifier: saved.system_identifier, wal })
+}
+
+async fn recheck(task: &Task<'_>) -> Result<()> {
+    let files = &task.driver.files;
+    let staging = staging(files, Reseed::Restore);
+    let id: VoterId = task.workspace().require(STAGED)?;
+    let is_described = files.staged(staging.kind()).is_ok_and(|staged| staged.id == id);
+    if !is_described || !files.volume().exists(&staging.data().join(CONTROL)).unwrap_or(false) {
+        return Err(Failure::permanent("the staged data is gone: start the restore again"));
+    }
+    let downloaded: Downloaded = task.workspace().require(DOWNLOADED)?;
+    if downloaded.major != live_major(task.driver)? {
+        return Err(Failure::permanent("the cluster was upgraded since the staging: start the restore again"));
+    }
+    check_whole(task).await.map(drop)
+}
+
+/// Rows cannot be compared, because clients may be changing them already.
+async fn confirm(task: &Task<'_>) -> Result<()> {
+    const SERVED: &str = "SELECT system_identifier, CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
+                          ELSE pg_current_wal_flush_lsn() END FROM pg_control_system()";
+    let files = &task.driver.files;
+    let id: VoterId = task.workspace().require(STAGED)?;
+    let downloaded: Downloaded = task.workspace().require(DOWNLOADED)?;
+    let member = files.member().map_err(io_failure("read the identity in", &files.root))?;
+    let local = task.driver.access.local().await.map_err(Failure::transient)?;
+    let served = local.row(SERVED).await.map_err(Failure::transient)?;
+    let is_staged_data = member.is_some_and(|member| member.id == id)
+        && served.number::<i64>(0).map(i64::cast_unsigned) == Some(downloaded.system_identifier)
+        && served.lsn(1) >= Some(Lsn(downloaded.wal.end));
+    if !is_staged_data {
+        return Err(Failure::permanent("the member does not serve the staged data: restore again"));
+    }
+    Ok(())
+}

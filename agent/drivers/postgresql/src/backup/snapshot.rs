@@ -1,0 +1,211 @@
+//! Takes a backup. The member keeps replicating and serving, and needs no room for a copy.
+
+use super::Task;
+use super::description::Description;
+use super::files::{self, CONTROL, LABEL, ListError, WAL};
+use super::part::is_leftover;
+use super::primary::Primary;
+use crate::Postgresql;
+use crate::archive::{self, Wal};
+use crate::sql::{Connection, SqlError, literal, parse_lsn};
+use driver_core::backup::format::Member;
+use driver_core::backup::live::LiveUpload;
+use driver_core::backup::log::{Base, Point};
+use driver_core::backup::{Repository, Result, io_failure};
+use election::{Lsn, Position, Term};
+use protocol::backup::Failure;
+use std::time::{Duration, Instant};
+
+/// `pg_backup_start` waits for a checkpoint or restartpoint.
+const STATEMENT_WITHIN: Duration = Duration::from_secs(900);
+/// How long the member may replay nothing while it is behind.
+const REPLAY_STALLS_AFTER: Duration = Duration::from_secs(120);
+const POLL_EVERY: Duration = Duration::from_millis(20);
+
+const REACHED: &str =
+    "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END";
+const DATABASES: &str = "SELECT datname FROM pg_database WHERE datname NOT IN ('template0', 'template1') ORDER BY 1";
+
+impl From<ListError> for Failure {
+    fn from(error: ListError) -> Self {
+        match error {
+            ListError::Io(_) => Self::transient(error),
+            ListError::Tablespace => Self::permanent(error),
+        }
+    }
+}
+
+/// Fails if this member's data cannot be backed up.
+pub(super) fn check(driver: &Postgresql) -> Result<()> {
+    Ok(files::require_no_tablespace(driver.files.volume(), &driver.files.data_dir)?)
+}
+
+/// Copies the member into the destination. Another attempt starts over, but uploads only what has changed.
+pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<()> {
+    let started = Instant::now();
+    let driver = task.driver;
+    let volume = driver.files.volume();
+    let data = &driver.files.data_dir;
+    let home = task.home();
+    let mut upload = repository.begin_live_upload(volume, task.target(&home), task.meter).await?;
+    let session = Session::begin(driver).await?;
+    tracing::info!(took = ?started.elapsed(), "began a base backup");
+
+    let contents = files::list(volume, data)?;
+    upload.add_changing(&contents.files).await?;
+    // For a standby's backup, the control file says how much WAL the other files need. So it is read last.
+    let control = files::read_control(volume, data).map_err(io_failure("read the control file in", data))?;
+    upload.add_content(CONTROL, &control).await?;
+    let (start, end) = session.finish(&mut upload).await?;
+    check(driver)?;
+
+    let (version, databases) = session.describe().await.map_err(lost_session)?;
+    let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse().ok());
+    let major = major.ok_or_else(|| Failure::permanent("the server reports no version: use the official image"))?;
+    let system_identifier = archive::system_identifier(volume, data)?;
+    let lineage = driver.live.lineage().ok_or_else(|| Failure::transient("the member has not joined the cluster"))?;
+    let base = Base::new(archive::history(lineage, system_identifier), end);
+    repository.record_base(&home, &task.run.task.work.backup, &base).await?;
+
+    let member =
+        Member { pod: driver.name.clone(), cluster_name: task.settings.cluster.clone(), version, ..Member::default() };
+    let directories = contents.directories;
+    let description = Description { major, system_identifier, start, end, databases, directories };
+    upload.finish(description.to_manifest(member)?).await?;
+    tracing::info!(?start, ?end, bytes = task.meter.progress().1, took = ?started.elapsed(), "stored a base backup");
+    Ok(())
+}
+
+/// The local session of a backup. While it lasts, the server has not restarted, and keeps the backup's WAL.
+struct Session<'a> {
+    driver: &'a Postgresql,
+    local: Connection,
+    /// The primary's timeline at the start.
+    timeline: Term,
+}
+
+impl<'a> Session<'a> {
+    async fn begin(driver: &'a Postgresql) -> Result<Self> {
+        require_open_term(driver)?;
+        let mut local = driver.access.local().await.map_err(Failure::transient)?;
+        local.set_deadline(STATEMENT_WITHIN);
+        let mut primary = Primary::connect(&driver.access, &local).await.map_err(Failure::transient)?;
+        match primary.checkpoint().await {
+            Ok(()) => {}
+            Err(error @ SqlError::Failed { .. }) => tracing::warn!(%error, "the backup starts at an older checkpoint"),
+            Err(error) => return Err(Failure::transient(error)),
+        }
+        let now = primary.commit().await.map_err(Failure::transient)?;
+        let session = Self { driver, local, timeline: now.timeline };
+        session.wait_for(now.lsn).await?;
+        let slot = literal(&format!("backup_{:08x}", rand::random::<u32>()));
+        let reserve = format!("SELECT pg_create_physical_replication_slot({slot}, true, true)");
+        session.local.execute(&reserve).await.map_err(Failure::transient)?;
+        session.local.execute("SELECT pg_backup_start('pilotmesh', true)").await.map_err(Failure::transient)?;
+        Ok(session)
+    }
+
+    /// Ends the backup, and adds its label and WAL. Returns where its recovery starts, and its last commit.
+    async fn finish(&self, upload: &mut LiveUpload<'_>) -> Result<(Lsn, Point)> {
+        let stopped = self.local.row("SELECT lsn, labelfile FROM pg_backup_stop(false)").await.map_err(lost_session)?;
+        let label = stopped.text(1);
+        let (Some(stop), Some(start)) = (stopped.lsn(0), start_of(label)) else {
+            return Err(Failure::permanent("pg_backup_stop returned a label that this pilot cannot read: upgrade it"));
+        };
+        let (last, committed) = self.commit_twice().await?;
+        self.wait_for(committed).await?;
+
+        let volume = self.driver.files.volume();
+        let wal = Wal::open(volume, &self.driver.files.data_dir.join(WAL), self.timeline)?;
+        if !wal.contains(start) {
+            return Err(failed_over());
+        }
+        let Some(end) = wal.first_commit(start.lsn, last.max(stop), committed)? else { return Err(failed_over()) };
+        for file in wal.files(start.lsn, end)? {
+            let size = volume.metadata(&file.path).map_err(io_failure("inspect", &file.path))?.len();
+            upload.add_start(&format!("{WAL}/{}", file.name), &file.path, size).await?;
+        }
+        upload.add_content(LABEL, label.as_bytes()).await?;
+        Ok((start.lsn, end))
+    }
+
+    /// An LSN inside a new transaction, and one after its commit up to which the WAL is committed.
+    async fn commit_twice(&self) -> Result<(Lsn, Lsn)> {
+        let mut primary = Primary::connect(&self.driver.access, &self.local).await.map_err(Failure::transient)?;
+        let first = primary.commit().await.map_err(Failure::transient)?;
+        let second = primary.commit().await.map_err(Failure::transient)?;
+        if second.timeline != self.timeline {
+            return Err(failed_over());
+        }
+        require_open_term(self.driver)?;
+        Ok((first.lsn, second.lsn))
+    }
+
+    /// Waits until this member has replayed the WAL up to `wanted`.
+    async fn wait_for(&self, wanted: Lsn) -> Result<()> {
+        let mut previous = None;
+        let mut advanced = Instant::now();
+        loop {
+            let reached = self.local.row(REACHED).await.map_err(lost_session)?.lsn(0);
+            if reached >= Some(wanted) {
+                return Ok(());
+            }
+            if reached != previous {
+                previous = reached;
+                advanced = Instant::now();
+            } else if advanced.elapsed() > REPLAY_STALLS_AFTER {
+                return Err(Failure::transient("the member has replayed no WAL for two minutes: see `pilot status`"));
+            }
+            tokio::time::sleep(POLL_EVERY).await;
+        }
+    }
+
+    /// The server's version and databases. An answer also proves that the slot has held until now, because the server ends
+    /// the session of a slot that it invalidates.
+    async fn describe(&self) -> std::result::Result<(String, Vec<String>), SqlError> {
+        let version = self.local.row("SELECT split_part(current_setting('server_version'), ' ', 1)").await?;
+        let mut databases: Vec<String> =
+            self.local.rows(DATABASES).await?.iter().map(|row| row.text(0).to_owned()).collect();
+        databases.retain(|name| !is_leftover(name));
+        Ok((version.text(0).to_owned(), databases))
+    }
+}
+
+/// A member admits clients only while it follows or leads an opened term. Before that, a commit may still be erased.
+fn require_open_term(driver: &Postgresql) -> Result<()> {
+    if driver.live.observation().is_some_and(|observation| observation.admitted) {
+        return Ok(());
+    }
+    Err(Failure::transient("the member does not serve: see `pilot status`"))
+}
+
+fn failed_over() -> Failure {
+    Failure::transient("the primary changed during the backup")
+}
+
+fn lost_session(error: SqlError) -> Failure {
+    Failure::transient(format!(
+        "the backup's session failed ({error}). That happens if the member restarts or is promoted, or if more WAL than \
+         max_slot_wal_keep_size is written during a backup"
+    ))
+}
+
+/// Where the recovery of the backup with this `backup_label` starts.
+fn start_of(label: &str) -> Option<Position> {
+    let value = |name: &str| label.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next();
+    let timeline = Term(value("START TIMELINE:")?.parse().ok()?);
+    Some(Position { timeline, lsn: parse_lsn(value("START WAL LOCATION:")?)? })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn start_is_read_from_the_label() {
+        let label = "START WAL LOCATION: 1/2000028 (file 0000000C0000000100000002)\nCHECKPOINT LOCATION: 1/2000080\n\
+                     BACKUP METHOD: streamed\nBACKUP FROM: standby\nLABEL: pilotmesh\nSTART TIMELINE: 12\n";
+        assert_eq!(start_of(label), Some(Position { timeline: Term(12), lsn: Lsn(0x1_0200_0028) }));
+        assert_eq!(start_of("LABEL: pilotmesh\n"), None);
+    }
+}
