@@ -1,0 +1,169 @@
+//! Copies databases from the private server into the live cluster, under names that no client uses.
+
+use super::live::{self, Primary};
+use super::{explained, refused, switch, whole};
+use crate::access::DATABASE;
+use crate::backup::files::RESERVE;
+use crate::backup::handover::{LOADING, Loaded, Proof};
+use crate::backup::part::{Move, Part, STAGED};
+use crate::container::private::PrivateServer;
+use crate::container::{TaskError, failed};
+use crate::launch::Launch;
+use crate::sql::{Connection, SqlError, identifier, literal};
+use driver_core::backup::notes::about;
+use driver_core::backup::require_space;
+use driver_core::backup::staging::Staging;
+use std::path::Path;
+use std::process::{Output, Stdio};
+use std::time::Instant;
+
+const DATABASES: &str =
+    "SELECT datname FROM pg_database WHERE datname <> 'template0' AND datconnlimit <> -2 ORDER BY 1";
+/// The tables whose rows `pg_dump` copies in full. With `pg_catalog` alone in the search path, their names are qualified.
+const TABLES: &str = "SELECT c.oid::regclass FROM pg_class c WHERE relkind = 'r' AND relpersistence <> 't' AND c.oid >= 16384 \
+                      AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')";
+/// A loaded database is on the volume as its files, and for a while as the WAL that has written them.
+const COPIES: u64 = 2;
+const LONGEST_ERROR: usize = 250;
+
+/// Loads the databases that `part` names, and compares them with the backup's.
+pub(super) async fn part(
+    launch: &Launch,
+    staging: &Staging<'_>,
+    server: &PrivateServer,
+    part: &Part,
+) -> Result<Proof, TaskError> {
+    let saved: Vec<String> = server.client.rows(DATABASES).await?.iter().map(|row| row.text(0).to_owned()).collect();
+    let moves = part.select(&saved).map_err(refused)?;
+    let primary = Primary::find(launch).await?;
+    let session = primary.connect().await?;
+    let mut notes = switch::describe(&session, part, &moves).await?;
+    let names: Vec<String> = moves.iter().map(|one| literal(&one.from)).collect();
+    let chosen = format!("FROM pg_database WHERE datname IN ({})", names.join(", "));
+    let size = server.client.row(&format!("SELECT sum(pg_database_size(oid)) {chosen}")).await?.number::<u64>(0);
+    let needed = size.unwrap_or_default().saturating_mul(COPIES).saturating_add(RESERVE);
+    require_space(&launch.files.root, needed).map_err(refused)?;
+    let subscriptions = format!("SELECT subname FROM pg_subscription WHERE subdbid IN (SELECT oid {chosen})");
+    let subscriptions = server.client.rows(&subscriptions).await?;
+    notes.extend(about("leaves out the subscriptions", subscriptions.iter().map(|row| row.text(0).escape_debug())));
+    notes.extend(whole::roll_back_prepared(server).await?);
+
+    staging.save(LOADING, &true).map_err(failed("write to", &staging.directory()))?;
+    switch::drop_leftovers(&session).await?;
+    let mut loaded = Vec::new();
+    for (number, names) in moves.into_iter().enumerate() {
+        let oid = load(server, &primary, &session, &names, &format!("{STAGED}{number}")).await?;
+        loaded.push(Loaded { names, oid });
+    }
+    Ok(Proof { loaded, notes })
+}
+
+/// Loads one database under the name `staged`, and returns its OID.
+async fn load(
+    server: &PrivateServer,
+    primary: &Primary<'_>,
+    session: &Connection,
+    names: &Move,
+    staged: &str,
+) -> Result<u32, TaskError> {
+    let started = Instant::now();
+    let from = &names.from;
+    let renamed = rename(&server.client, from, staged).await;
+    renamed.map_err(|error| explained(error, &format!("cannot open {from:?} in the backup"), "restore all of it"))?;
+    if let Some(error) = pipe(server, primary, staged).await? {
+        // After a failover, another attempt may succeed.
+        session.execute("SELECT 1").await?;
+        return Err(refused(format!(
+            "cannot load the database {from:?} ({error}): create the role or install the extension that it lacks, or \
+             restore the whole backup into a new cluster"
+        )));
+    }
+    compare(&server.connect(staged).await?, &primary.connect_to(staged).await?, from).await?;
+    tracing::info!(from, staged, took = ?started.elapsed(), "loaded a database");
+    let databases = live::databases(session).await?;
+    let found = databases.iter().find(|database| database.name == staged);
+    found.map(|database| database.oid).ok_or_else(|| refused(format!("{staged} was dropped: start the restore again")))
+}
+
+/// Renames a database of the private server, so that its dump creates it with its owner, locale, privileges and settings.
+async fn rename(saved: &Connection, from: &str, to: &str) -> Result<(), SqlError> {
+    let to = identifier(to);
+    saved.execute(&format!("DROP DATABASE IF EXISTS {to}")).await?;
+    if from == DATABASE {
+        // A session cannot rename its own database.
+        let owner = saved.row("SELECT datdba::regrole FROM pg_database WHERE datname = current_database()").await?;
+        saved.execute(&format!("CREATE DATABASE {to} TEMPLATE {DATABASE} OWNER {}", owner.text(0))).await?;
+    } else {
+        saved.execute(&format!("ALTER DATABASE {} RENAME TO {to}", identifier(from))).await?;
+    }
+    saved.execute(&format!("ALTER DATABASE {to} ALLOW_CONNECTIONS true IS_TEMPLATE false")).await
+}
+
+/// Runs `pg_dump | pg_restore`, and returns the error of the one that has failed first.
+async fn pipe(server: &PrivateServer, primary: &Primary<'_>, database: &str) -> Result<Option<String>, TaskError> {
+    let cannot_run = |name: &str| failed("run", Path::new(name));
+    let mut dump = server.tool("pg_dump");
+    dump.args(["--format=custom", "--compress=0", "--create", "--no-subscriptions", "--dbname", database]);
+    let mut dump = dump.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(cannot_run("pg_dump"))?;
+    let archive: Stdio = match dump.stdout.take() {
+        Some(output) => output.try_into().map_err(cannot_run("pg_dump"))?,
+        None => return Err(refused("pg_dump has no output")),
+    };
+    let mut command = primary.restore_command(&server.binaries)?;
+    let restore = command.stdin(archive).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
+    // It holds the pipe open, so pg_dump would wait forever after a failure of pg_restore.
+    drop(command);
+    let restore = restore.map_err(cannot_run("pg_restore"))?;
+    let (dumped, restored) = tokio::join!(dump.wait_with_output(), restore.wait_with_output());
+    let dumped = dumped.map_err(cannot_run("pg_dump"))?;
+    let restored = restored.map_err(cannot_run("pg_restore"))?;
+    // A broken pipe is only the consequence of the other's failure.
+    let is_cause = dumped.status.code().is_some() && !String::from_utf8_lossy(&dumped.stderr).contains("Broken pipe");
+    match (dumped.status.success(), restored.status.success()) {
+        (true, true) => Ok(None),
+        (false, true) => Ok(Some(first_error(&dumped))),
+        (false, false) if is_cause => Ok(Some(first_error(&dumped))),
+        (_, false) => Ok(Some(first_error(&restored))),
+    }
+}
+
+/// Later lines may quote a row.
+fn first_error(output: &Output) -> String {
+    match String::from_utf8_lossy(&output.stderr).lines().find(|line| line.contains(": error: ")) {
+        Some(line) => line[..line.floor_char_boundary(LONGEST_ERROR)].to_owned(),
+        None => output.status.to_string(),
+    }
+}
+
+/// Checks that every table has as many rows as in the backup.
+async fn compare(saved: &Connection, loaded: &Connection, database: &str) -> Result<(), TaskError> {
+    for table in saved.rows(TABLES).await? {
+        let table = table.text(0);
+        let count = format!("SELECT count(*) FROM ONLY {table}");
+        let (expected, found) = tokio::try_join!(saved.row(&count), loaded.row(&count))?;
+        if found != expected {
+            return Err(refused(format!(
+                "{table} in {database:?} has {} rows in the backup, but {} were loaded: restore the whole backup into a \
+                 new cluster",
+                expected.text(0),
+                found.text(0)
+            )));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::process::ExitStatusExt;
+    use std::process::ExitStatus;
+
+    #[test]
+    fn error_of_a_tool_is_reported_without_its_row() {
+        let error = "pg_restore: error: COPY failed for table \"cards\": ERROR:  violates check constraint";
+        let stderr = format!("pg_restore: warning: slow\n{error}\nDETAIL:  Failing row contains (4111).\n");
+        let output = Output { status: ExitStatus::from_raw(256), stdout: Vec::new(), stderr: stderr.into_bytes() };
+        assert_eq!(first_error(&output), error);
+    }
+}

@@ -1,0 +1,160 @@
+//! The tasks of a restore and of a recovery. Each works on staged data in a private server, or on the live cluster.
+
+mod live;
+mod load;
+mod replay;
+mod survivor;
+mod switch;
+mod whole;
+
+use super::{TaskError, failed};
+use crate::backup::handover::{NOTE, ORDER, Order, Proof, staging};
+use crate::launch::Launch;
+use crate::sql::SqlError;
+use driver_core::backup::single::REFUSED;
+use driver_core::backup::staging::{OPENED, PROOF, Staging};
+use election::{Lsn, Position, Term};
+use policies::job::backup::time;
+use protocol::reseed::Reseed;
+
+/// The SQLSTATEs of a read-only server, a conflict with recovery, a deadlock, too many connections, a database in use, a held
+/// lock and a cancelled statement.
+const PASSING: [&str; 7] = ["25006", "40001", "40P01", "53300", "55006", "55P03", "57014"];
+
+/// A task of `pilot postgresql` for a restore or a recovery.
+#[derive(Debug, Clone, clap::Subcommand)]
+pub(crate) enum BackupTask {
+    /// Check that the cluster's data may be replaced by a backup's.
+    CheckWhole {
+        /// Allow it even if the cluster has data.
+        #[arg(long)]
+        replace: bool,
+    },
+    /// Check that these databases can be restored into the cluster.
+    PlanPart {
+        /// The selection and its databases, as JSON.
+        request: String,
+    },
+    /// Recover and prove the downloaded backup.
+    StageRestore,
+    /// Check that the staged databases can take their names.
+    CheckPart,
+    /// Give the staged databases their names.
+    SwitchPart,
+    /// Check that the restored databases have their names.
+    ConfirmPart,
+    /// Drop the staged and replaced databases that are left.
+    UnstagePart,
+    /// Copy and prove this member's data, for the recovery of a lost majority.
+    StageRecovery {
+        /// The timeline on which its WAL ends.
+        timeline: u32,
+        /// The LSN at which it ends.
+        lsn: u64,
+        /// The LSN up to which it is known to have whole records.
+        required: u64,
+    },
+}
+
+impl BackupTask {
+    /// Runs the task. It fails if another attempt may succeed, and prints a refusal if none will.
+    pub(super) async fn run(self, launch: &Launch) -> Result<(), TaskError> {
+        match self.notes(launch).await {
+            Ok(notes) => {
+                for note in notes {
+                    println!("{NOTE}{}", note.replace('\n', " "));
+                }
+            }
+            Err(error) if may_pass(&error) => return Err(error),
+            Err(error) => println!("{REFUSED}{}", error.to_string().replace('\n', " ")),
+        }
+        Ok(())
+    }
+
+    async fn notes(self, launch: &Launch) -> Result<Vec<String>, TaskError> {
+        let reseed = if matches!(self, Self::StageRecovery { .. }) { Reseed::Recover } else { Reseed::Restore };
+        let staging = staging(&launch.files, reseed);
+        let _turn = staging.take_turn().await.map_err(failed("lock", &staging.directory()))?;
+        match self {
+            Self::CheckWhole { replace } => whole::check_replaceable(launch, replace).await,
+            Self::PlanPart { request } => switch::plan(launch, &request).await,
+            Self::StageRestore => stage(launch, &staging).await,
+            Self::CheckPart => switch::check(launch, &staging).await.map(|()| Vec::new()),
+            Self::SwitchPart => switch::switch(launch, &staging).await.map(|()| Vec::new()),
+            Self::ConfirmPart => switch::confirm(launch, &staging).await.map(|()| Vec::new()),
+            Self::UnstagePart => switch::unstage(launch).await.map(|()| Vec::new()),
+            Self::StageRecovery { timeline, lsn, required } => {
+                let end = Position { timeline: Term(timeline), lsn: Lsn(lsn) };
+                survivor::stage(launch, end, Lsn(required)).await.map(|()| Vec::new())
+            }
+        }
+    }
+}
+
+/// A login is also denied during a failover, while no member admits clients.
+fn may_pass(error: &TaskError) -> bool {
+    let TaskError::Sql(error) = error else { return false };
+    error.code().is_none_or(|code| PASSING.contains(&code))
+}
+
+fn refused(error: impl ToString) -> TaskError {
+    TaskError::Refused(error.to_string())
+}
+
+/// Says what a statement was for, and what to do if the server refuses it.
+fn explained(error: SqlError, problem: &str, remedy: &str) -> TaskError {
+    if error.code().is_none_or(|code| PASSING.contains(&code)) {
+        return error.into();
+    }
+    refused(format!("{problem} ({error}): {remedy}"))
+}
+
+async fn stage(launch: &Launch, staging: &Staging<'_>) -> Result<Vec<String>, TaskError> {
+    let path = staging.directory();
+    if staging.has(PROOF).map_err(failed("inspect", &path))? {
+        return Ok(staging.load::<Proof>(PROOF).map_err(failed("read the proof in", &path))?.notes);
+    }
+    let order: Order = staging.load(ORDER).map_err(failed("read the order in", &path))?;
+    staging.save(OPENED, &true).map_err(failed("write to", &path))?;
+    let mut proof = tokio::select! {
+        () = staging.cancelled() => return Err(refused("the restore was cancelled")),
+        proof = prove(launch, staging, &order) => proof?,
+    };
+    proof.notes.insert(0, format!("the last restored commit is of {}", time::format(order.wal.until)));
+    staging.save(PROOF, &proof).map_err(failed("write to", &path))?;
+    if order.part.is_some() {
+        launch.files.volume().remove_all(&staging.data()).map_err(failed("remove the data in", &path))?;
+    }
+    Ok(proof.notes)
+}
+
+async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<Proof, TaskError> {
+    let end = Position { timeline: Term(order.wal.timeline), lsn: Lsn(order.wal.end) };
+    let mut server = replay::recover(launch, staging.kind(), end).await?;
+    let Some(part) = &order.part else {
+        let notes = whole::prepare(launch, &server).await;
+        let notes = server.checked(notes).await?;
+        replay::seal(launch, staging.kind(), server).await?;
+        return Ok(Proof { notes, ..Proof::default() });
+    };
+    let proof = load::part(launch, staging, &server, part).await;
+    let proof = server.checked(proof).await;
+    server.kill().await;
+    proof
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn database_in_use_delays_a_restore_and_a_missing_role_ends_it() {
+        let answer = |code: &str| {
+            explained(SqlError::Failed { code: code.to_owned(), message: "no".to_owned() }, "cannot load", "fix it")
+        };
+        assert!(may_pass(&answer("55006")));
+        assert!(may_pass(&explained(SqlError::TimedOut, "cannot load", "fix it")));
+        assert!(!may_pass(&answer("42704")));
+        assert_eq!(answer("42704").to_string(), "cannot load (no (SQLSTATE 42704)): fix it");
+    }
+}

@@ -1,0 +1,90 @@
+//! Brings staged files to the end of their WAL, and makes them the start of a new lineage.
+
+use super::refused;
+use crate::access::PRIVATE;
+use crate::container::binaries::Binaries;
+use crate::container::private::PrivateServer;
+use crate::container::{TaskError, failed};
+use crate::launch::Launch;
+use crate::sql::lsn_text;
+use crate::volume::Staged;
+use driver_core::volume::{ORDINARY, if_found};
+use election::Position;
+use std::io;
+use std::path::Path;
+use std::time::Instant;
+
+const AUTO: &str = "postgresql.auto.conf";
+/// The settings and access rules in a data directory. They belong to the cluster, so a backup does not bring back its own.
+const CONFIGURATION: [&str; 5] = ["postgresql.conf", AUTO, "postgresql.altered.conf", "pg_hba.conf", "pg_ident.conf"];
+const LARGEST_CONFIGURATION: u64 = 16 << 20;
+/// The label of `max_prepared_transactions` in `pg_controldata`.
+const MAX_PREPARED: &str = "max_prepared_xacts setting";
+
+/// Starts a private server that has replayed the staged WAL along the timeline of `end`, at least up to there.
+pub(super) async fn recover(launch: &Launch, kind: &str, end: Position) -> Result<PrivateServer, TaskError> {
+    let started = Instant::now();
+    let data = launch.files.staged_data(kind);
+    prepare(launch, &data).map_err(failed("prepare", &data))?;
+    let timeline = end.timeline.0.to_string();
+    let max_prepared = max_prepared(launch, &data).await?.to_string();
+    let settings = [
+        ("hot_standby", "off"),
+        // The server then reads `pg_wal` alone.
+        ("restore_command", "false"),
+        ("recovery_target_timeline", timeline.as_str()),
+        ("max_prepared_transactions", max_prepared.as_str()),
+    ];
+    let server = PrivateServer::start(launch, kind, &settings).await?;
+    // A recovery takes a damaged record for the end of the WAL.
+    let replayed = server.client.row("SELECT pg_last_wal_replay_lsn()").await?.lsn(0);
+    if replayed < Some(end.lsn) {
+        server.kill().await;
+        return Err(refused(format!(
+            "the server replayed the WAL only up to {}, and not up to {}: restore another backup, or to an earlier time",
+            replayed.map_or_else(|| "its start".to_owned(), lsn_text),
+            lsn_text(end.lsn)
+        )));
+    }
+    tracing::info!(kind, ?end, took = ?started.elapsed(), "replayed the staged WAL");
+    Ok(server)
+}
+
+/// Shuts the server down, and marks its data as ready, with a new identity.
+pub(super) async fn seal(launch: &Launch, kind: &str, server: PrivateServer) -> Result<(), TaskError> {
+    let binaries = server.binaries.clone();
+    server.stop().await?;
+    let data = launch.files.staged_data(kind);
+    let Some(timeline) = binaries.control(&data).await?.timeline() else {
+        return Err(refused("pg_controldata shows no timeline for the staged data: use the official image"));
+    };
+    copy_configuration(launch, &data).map_err(failed("copy the configuration to", &data))?;
+    let staged = Staged::new(timeline, binaries.version.to_string());
+    launch.files.mark_staged(kind, &staged).map_err(failed("mark as ready", &data))
+}
+
+fn prepare(launch: &Launch, data: &Path) -> io::Result<()> {
+    let volume = launch.files.volume();
+    // Every server reads this file, and the private one must not take the user's settings.
+    volume.remove_file(&data.join(AUTO))?;
+    volume.create(&data.join("recovery.signal"), ORDINARY).map(drop)
+}
+
+fn copy_configuration(launch: &Launch, data: &Path) -> io::Result<()> {
+    let volume = launch.files.volume();
+    for name in CONFIGURATION {
+        match if_found(volume.read(&launch.files.data_dir.join(name), LARGEST_CONFIGURATION))? {
+            Some(content) => volume.replace(&data.join(name), &content, PRIVATE)?,
+            None => volume.remove_file(&data.join(name))?,
+        }
+    }
+    Ok(())
+}
+
+/// The WAL may have more prepared transactions than were allowed when the files were copied.
+async fn max_prepared(launch: &Launch, staged: &Path) -> Result<u32, TaskError> {
+    let binaries = Binaries::for_data(launch, staged).await?;
+    let saved = binaries.control(staged).await?.number::<u32>(MAX_PREPARED);
+    let live = binaries.control(&launch.files.data_dir).await?.number::<u32>(MAX_PREPARED);
+    Ok(saved.max(live).unwrap_or_default())
+}

@@ -1,0 +1,105 @@
+//! A restore of everything: what it would replace, and what the recovered data needs before a cluster runs on it.
+
+use super::{explained, refused, switch};
+use crate::container::private::PrivateServer;
+use crate::container::{TaskError, accounts};
+use crate::launch::Launch;
+use crate::sql::{Connection, Row, UNLIMITED, literal};
+use driver_core::backup::notes::{about, listed};
+
+/// Each database, and whether it takes connections. A limit of -2 marks one whose `DROP DATABASE` was interrupted.
+const DATABASES: &str =
+    "SELECT datname, datallowconn FROM pg_database WHERE datname <> 'template0' AND datconnlimit <> -2 ORDER BY 1";
+/// The relations, functions and large objects that belong neither to the server nor to an extension.
+const HAS_OBJECTS: &str = "SELECT EXISTS (SELECT FROM pg_largeobject_metadata) OR EXISTS (\
+    SELECT FROM (SELECT tableoid, oid FROM pg_class WHERE relkind IN ('r', 'p', 'v', 'm', 'S', 'f') AND relpersistence <> 't' \
+                 UNION ALL SELECT tableoid, oid FROM pg_proc) o \
+    WHERE o.oid >= 16384 \
+    AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = o.tableoid AND d.objid = o.oid AND d.deptype IN ('e', 'i')))";
+/// Reading a table's size opens its files.
+const TABLES: &str = "SELECT count(*), count(*) FILTER (WHERE relpersistence = 'u'), sum(pg_relation_size(oid)) \
+                      FROM pg_class WHERE relkind = 'r' AND relpersistence <> 't' AND oid >= 16384";
+/// `ALTER SUBSCRIPTION` does the same, but only from a database that takes connections.
+const DISABLE_SUBSCRIPTIONS: &str = "UPDATE pg_subscription SET subenabled = false WHERE subenabled RETURNING subname";
+const OTHER_COLLATION: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datcollversion <> pg_database_collation_actual_version(oid)";
+
+fn names(rows: &[Row]) -> impl Iterator<Item = String> {
+    rows.iter().map(|row| row.text(0).escape_debug().to_string())
+}
+
+/// Refuses a cluster with data unless the user `replaces` it. Returns what the restore will do.
+pub(super) async fn check_replaceable(launch: &Launch, replaces: bool) -> Result<Vec<String>, TaskError> {
+    let local = launch.access.supervisor().await?;
+    let mut used = Vec::new();
+    for database in local.rows(DATABASES).await? {
+        if !database.flag(1) || has_objects(launch, database.text(0)).await? {
+            used.push(database);
+        }
+    }
+    if !used.is_empty() && !replaces {
+        return Err(refused(format!(
+            "the cluster has data in {}, which a restore would replace: add `--replace`, name a database with `--only`, or \
+             restore into a new cluster",
+            listed(names(&used))
+        )));
+    }
+    let slots = local.rows("SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical'").await?;
+    let notes = [
+        Some("all databases and roles are replaced; the old files are kept on each volume".to_owned()),
+        about("these live databases have data:", names(&used)),
+        about("these logical slots are lost:", names(&slots)),
+        Some("the superuser, the pilots and the application keep the passwords of this cluster's Secrets".to_owned()),
+    ];
+    Ok(notes.into_iter().flatten().collect())
+}
+
+async fn has_objects(launch: &Launch, database: &str) -> Result<bool, TaskError> {
+    let mut session = launch.access.supervisor_in(database).await?;
+    session.set_deadline(UNLIMITED);
+    Ok(session.row(HAS_OBJECTS).await?.flag(0))
+}
+
+/// Opens every database, detaches the data from its original, and gives it this cluster's accounts. Returns the notes.
+pub(super) async fn prepare(launch: &Launch, server: &PrivateServer) -> Result<Vec<String>, TaskError> {
+    let client = &server.client;
+    let undecided = roll_back_prepared(server).await?;
+    // Two subscribers that share a slot each get only some of the publisher's changes.
+    let subscriptions = client.rows(DISABLE_SUBSCRIPTIONS).await?;
+    // The backup may have been taken while a failed restore's databases were left.
+    switch::drop_leftovers(client).await?;
+    let mut tables = 0;
+    let mut with_unlogged = Vec::new();
+    for database in client.rows(DATABASES).await?.into_iter().filter(|database| database.flag(1)) {
+        let name = database.text(0);
+        let problem = format!("cannot read the database {name:?} of the backup");
+        let counted = server.connect(name).await?.row(TABLES).await;
+        let counted = counted.map_err(|error| explained(error, &problem, "use another backup"))?;
+        tables += counted.number::<u64>(0).unwrap_or_default();
+        if counted.number::<u64>(1) > Some(0) {
+            with_unlogged.push(database);
+        }
+    }
+    let mut notes = Vec::new();
+    notes.extend(about("these subscriptions are disabled until you enable them:", names(&subscriptions)));
+    notes.extend(other_collations(client).await?);
+    notes.extend(about("unlogged tables are empty in", names(&with_unlogged)));
+    notes.extend(undecided);
+    notes.push(format!("{tables} tables are staged"));
+    accounts::apply(client, launch).await?;
+    Ok(notes)
+}
+
+async fn other_collations(client: &Connection) -> Result<Option<String>, TaskError> {
+    let databases = client.rows(OTHER_COLLATION).await?;
+    Ok(about("this image has another collation version than the backup's, so REINDEX", names(&databases)))
+}
+
+/// No transaction manager will finish these, and they would hold their locks forever. Returns a note if there were any.
+pub(super) async fn roll_back_prepared(server: &PrivateServer) -> Result<Option<String>, TaskError> {
+    let prepared = server.client.rows("SELECT gid, database FROM pg_prepared_xacts").await?;
+    for transaction in &prepared {
+        let session = server.connect(transaction.text(1)).await?;
+        session.execute(&format!("ROLLBACK PREPARED {}", literal(transaction.text(0)))).await?;
+    }
+    Ok(about("these prepared transactions are rolled back:", names(&prepared)))
+}
