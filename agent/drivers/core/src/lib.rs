@@ -19,6 +19,7 @@ pub mod notes;
 pub mod proxy;
 pub mod requests;
 mod ring;
+pub mod socket;
 pub mod staging;
 pub mod task;
 #[cfg(any(test, feature = "testing"))]

@@ -80,7 +80,8 @@ pub async fn lacks_tls(address: SocketAddr, within: Duration) -> bool {
     matches!(timeout(within, handshake).await, Ok(Err(error)) if is_plain(&error))
 }
 
-fn config(secret: &Mounted) -> Result<ClientConfig, TlsError> {
+/// The settings of [`connect`], for a protocol that negotiates TLS by itself.
+pub fn config(secret: &Mounted) -> Result<ClientConfig, TlsError> {
     let provider = provider();
     let verifier = OfOurs {
         roots: secret.roots()?,

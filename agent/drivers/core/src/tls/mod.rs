@@ -3,3 +3,4 @@
 pub mod connect;
 pub mod key;
 pub mod mounted;
+pub mod name;

@@ -8,8 +8,9 @@ use super::config::{self, INIT_FILE, OPTION_FILE, Options};
 use super::{TaskError, failed, program, write_private};
 use crate::access::{SOCKET, generated_password};
 use crate::launch::Launch;
-use crate::sql::{Connection, Endpoint, Security, SocketPath, SqlError, UNLIMITED};
+use crate::sql::{Connection, Endpoint, Security, SqlError, UNLIMITED};
 use driver_core::credentials::Credentials;
+use driver_core::socket::SocketPath;
 use driver_core::volume::if_found;
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, DirBuilder, OpenOptions};
@@ -85,7 +86,7 @@ impl PrivateServer {
 
     /// The server's option file, and its socket as the programs that this process runs must name it.
     pub(super) fn paths(&self) -> (PathBuf, &str) {
-        (self.home.path.join(OPTION_FILE), &self.home.socket.text)
+        (self.home.path.join(OPTION_FILE), self.home.socket.text())
     }
 
     /// Reports the server's exit instead of the lost connection that it has caused.
@@ -127,7 +128,7 @@ impl Home {
     }
 
     fn options(&self, launch: &Launch) -> Options {
-        config::private(launch, &self.data, &self.path, &self.socket.text, &self.log)
+        config::private(launch, &self.data, &self.path, self.socket.text(), &self.log)
     }
 
     fn spawn(&self, launch: &Launch, options: &Options, arguments: &[String]) -> Result<Child, TaskError> {

@@ -4,13 +4,13 @@ use super::config::{self, INIT_FILE, OPTION_FILE};
 use super::{TaskError, accounts, clone, failed, form, persisted, program, write_private};
 use crate::access::SOCKET;
 use crate::launch::{Launch, MAY_CLONE, MAY_FORM, Progress};
-use crate::sql::SocketPath;
 use crate::volume::{FORM, JOIN, TLS};
 use bootstrap::database::Protection;
 use bootstrap::database::mysql::PROFILE;
 use driver_core::credentials::Credentials;
 use driver_core::memory::memory_limit;
 use driver_core::requests;
+use driver_core::socket::SocketPath;
 use driver_core::volume::{Volume, if_found};
 use std::os::unix::fs::symlink;
 use std::os::unix::process::CommandExt;
@@ -30,7 +30,7 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     prepare_directory(launch).map_err(failed("write to", &launch.config))?;
     let socket = SocketPath::inherited(&launch.config.join(SOCKET)).map_err(failed("open", &launch.config))?;
     // Adopted data without auto.cnf gets its `server_uuid` from the server.
-    let options = config::live(launch, member.as_deref().unwrap_or(&launch.host), &socket.text, memory_limit());
+    let options = config::live(launch, member.as_deref().unwrap_or(&launch.host), socket.text(), memory_limit());
     let option_file = write_private(&launch.config, OPTION_FILE, &options.text())?;
     Err(failed("run", Path::new("mysqld"))(program(launch, &option_file).exec()))
 }

@@ -13,4 +13,3 @@ pub use row::Row;
 pub use transport::{Endpoint, Security};
 
 pub(crate) use quote::SESSION;
-pub(crate) use transport::SocketPath;
