@@ -12,6 +12,7 @@ pub(crate) static ALL: &[&dyn DriverEntry] = &[
     driver_etcd::ETCD,
     driver_mongodb::MONGODB,
     driver_mysql::MYSQL,
+    driver_postgresql::POSTGRESQL,
     // For tests. The help text describes the last two entries as such.
     driver_model::ENTRY,
     driver_model::primary::ENTRY,

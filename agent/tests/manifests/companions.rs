@@ -14,7 +14,7 @@ fn service(namespace: &str, lists_unready: bool) -> Value {
 #[test]
 fn discovery_service_is_added_unless_the_users_own_will_do() {
     // Voters need the StatefulSet's own Service for their names.
-    for profile in ALL.iter().filter(|profile| !["etcd", "mongodb", "mysql"].contains(&profile.name)) {
+    for profile in ALL.iter().filter(|profile| !["etcd", "mongodb", "mysql", "postgresql"].contains(&profile.name)) {
         for (own, is_added) in
             [(service("shop", false), true), (service("other", true), true), (service("shop", true), false)]
         {

@@ -72,7 +72,7 @@ fn inject(objects: &[Value], flags: &str) -> Result<Output, String> {
 
 /// The flags without which this database cannot be injected.
 fn required_flags(profile: &Profile) -> &'static str {
-    if profile.name == "mysql" { "--credentials-secret pilot" } else { "" }
+    if ["mysql", "postgresql"].contains(&profile.name) { "--credentials-secret pilot" } else { "" }
 }
 
 /// A plain StatefulSet, with these YAML mappings laid over its pod spec and its database container.
@@ -91,6 +91,7 @@ fn stateful_set(profile: &Profile, pod: &str, container: &str) -> Value {
         "opensearch" => ("DISABLE_SECURITY_PLUGIN", "true"),
         "elasticsearch" => ("xpack.security.enabled", "false"),
         "mysql" => ("MYSQL_ROOT_PASSWORD", "secret"),
+        "postgresql" => ("POSTGRES_PASSWORD", "secret"),
         _ => ("MAX_HEAP_SIZE", "1G"),
     };
     let database = json!({

@@ -25,7 +25,7 @@ fn names_from_references_are_resolved_in_the_pilot_container() {
 #[test]
 fn env_from_is_inherited_and_named_if_it_cannot_be_checked() {
     // A translation refuses variables that it cannot check.
-    for profile in ALL.iter().filter(|profile| !["etcd", "mongodb", "mysql"].contains(&profile.name)) {
+    for profile in ALL.iter().filter(|profile| !["etcd", "mongodb", "mysql", "postgresql"].contains(&profile.name)) {
         let output =
             inject(&[stateful_set(profile, "", "envFrom: [{prefix: A_, secretRef: {name: env}}]")], "").unwrap();
         assert_eq!(

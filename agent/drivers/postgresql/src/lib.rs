@@ -1,1 +1,184 @@
-//! The PostgreSQL driver.
+//! PostgreSQL with quorum commit, and a primary that the pilots elect.
+//!
+//! The launcher runs `pilot postgresql run`, which provides the data and then supervises the server. The driver votes in the
+//! [`election`], and sends its commands to that supervisor over a Unix socket.
+
+mod access;
+mod archive;
+mod backup;
+mod container;
+mod entry;
+mod launch;
+mod leave;
+mod link;
+mod live;
+mod prepare;
+mod reload;
+mod settings;
+mod sql;
+mod supervisor;
+mod upgrade;
+mod volume;
+
+pub use driver_core::member::Certificate;
+pub use entry::POSTGRESQL;
+pub use settings::{Settings, Tls};
+
+use access::Access;
+use driver_core::mesh::MeshDriver;
+use driver_core::{
+    AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
+    UpgradeDriver, VolumeError, member, task,
+};
+use policies::database::DatabaseTraits;
+use policies::database::postgresql::{CAPABILITIES, TRAITS};
+use policies::version::Version;
+use policies::world::Capabilities;
+use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
+use protocol::id::DatabaseIdentity;
+use protocol::launcher::DatabaseProgram;
+use settings::Reloadable;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use volume::Files;
+
+const NAME: &str = "postgresql";
+
+/// The driver of one member. Clones share its state.
+#[derive(Clone)]
+struct Postgresql {
+    /// The pod's name.
+    name: String,
+    adopted: bool,
+    /// As they were when the pilot started.
+    settings: Settings,
+    access: Access,
+    files: Files,
+    backups: Option<Arc<backup::Backups>>,
+    live: Arc<live::Live>,
+    reload: Arc<reload::Reload>,
+    starts: Arc<Mutex<Starts>>,
+}
+
+/// What one start leaves for the next.
+#[derive(Default)]
+struct Starts {
+    /// The version in the image.
+    installed: Option<Version>,
+    /// The version in `previous_bin`.
+    previous: Option<Version>,
+    /// The identity that was last drawn for an empty volume.
+    joins_as: Option<election::VoterId>,
+}
+
+impl Postgresql {
+    fn new(args: &DriverArgs, settings: Settings, reloadable: Reloadable) -> Self {
+        let tls = settings.tls.client.as_ref().map(|certificate| certificate.secret.clone());
+        Self {
+            name: args.pod.clone(),
+            adopted: args.adopt,
+            access: Access { config: settings.config.clone(), tls, credentials: settings.credentials.clone() },
+            files: Files::new(&settings.volume, &settings.data),
+            backups: None,
+            live: Arc::default(),
+            reload: Arc::new(reload::Reload::new(args, &settings.config, reloadable)),
+            starts: Arc::default(),
+            settings,
+        }
+    }
+
+    fn starts(&self) -> MutexGuard<'_, Starts> {
+        self.starts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The version in the image, once it is known.
+    fn installed(&self) -> Option<Version> {
+        self.starts().installed.clone()
+    }
+
+    /// Reads or writes the volume on a thread that may block.
+    async fn on_volume<T, W>(&self, work: W) -> io::Result<T>
+    where
+        T: Send + 'static,
+        W: FnOnce(&Files) -> io::Result<T> + Send + 'static,
+    {
+        member::unblocked(self.files.clone(), work).await
+    }
+}
+
+impl Driver for Postgresql {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        CAPABILITIES
+    }
+
+    fn traits(&self) -> &'static DatabaseTraits {
+        &TRAITS
+    }
+
+    /// There is no drain: on SIGTERM the supervisor shuts the server down.
+    fn program(&self, context: &StartContext) -> Result<DatabaseProgram, RenderError> {
+        let launch = self.launch(context.address);
+        let run = self.command(&["run"], &launch)?;
+        Ok(task::without_drain(run, self.command(&["leave"], &launch)?))
+    }
+
+    fn prepare(&self, context: StartContext) -> BoxFuture<'_, Result<StartContext, String>> {
+        Box::pin(async move {
+            self.get_ready(context.kind).await.map_err(|error| error.to_string())?;
+            Ok(context)
+        })
+    }
+
+    fn volume(&self, known: Option<&DatabaseIdentity>) -> VolumeState {
+        member::as_reported(self.files.state(known), self.adopted, known)
+    }
+
+    fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError> {
+        self.files.move_aside(label)
+    }
+
+    fn probe<'a>(&'a self, look: Look<'a>) -> BoxFuture<'a, DatabaseState> {
+        Box::pin(async move {
+            self.reload.begin_if_due();
+            self.look(look).await
+        })
+    }
+
+    fn fastest_probe_interval(&self) -> Option<Duration> {
+        Some(member::OPERATION_PROBE_EVERY)
+    }
+
+    fn probe_due(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.next_probe())
+    }
+
+    fn figures(&self) -> Vec<Figure> {
+        self.last_figures()
+    }
+
+    fn stopped(&self) -> DatabaseState {
+        self.process_has_ended();
+        DatabaseState::bare(DatabasePhase::Stopped)
+    }
+
+    fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
+    fn mesh(&self) -> Option<&dyn MeshDriver> {
+        Some(self)
+    }
+
+    fn upgrades(&self) -> Option<&dyn UpgradeDriver> {
+        Some(self)
+    }
+
+    fn backups(&self) -> Option<&dyn BackupDriver> {
+        Some(self.backups.as_deref()?)
+    }
+}

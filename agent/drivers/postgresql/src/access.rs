@@ -1,0 +1,82 @@
+//! How the pilot and the supervisor log in.
+
+use crate::sql::{Connection, Endpoint, Login, SqlError};
+use bootstrap::database::postgresql::PORT;
+use driver_core::credentials::Credentials;
+use serde::{Deserialize, Serialize};
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+/// The supervisor's role: a superuser without a password, which is admitted only on the Unix socket.
+pub(crate) const SUPERVISOR: &str = "pilotmesh_supervisor";
+/// The database that the pilots' sessions use.
+pub(crate) const DATABASE: &str = "postgres";
+/// The permissions of a file that holds a password or a key.
+pub(crate) const PRIVATE: u32 = 0o600;
+
+/// The paths of the mounted Secrets. They are read for each connection.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Access {
+    /// The configuration directory.
+    pub(crate) config: PathBuf,
+    pub(crate) tls: Option<PathBuf>,
+    pub(crate) credentials: Option<PathBuf>,
+}
+
+impl Access {
+    /// The pilots' role, as in its Secret.
+    pub(crate) fn pilot(&self) -> Result<Credentials, SqlError> {
+        let Some(secret) = &self.credentials else {
+            return Err(SqlError::Denied("driver.yaml names no Secret in `credentials`".to_owned()));
+        };
+        Credentials::read(secret).map_err(|error| SqlError::Denied(error.to_string()))
+    }
+
+    /// The directory with the server's socket and its secrets. Only the pod's user can enter it.
+    pub(crate) fn private_directory(&self) -> PathBuf {
+        self.config.join("server")
+    }
+
+    /// The local server's socket.
+    pub(crate) fn socket(&self) -> PathBuf {
+        socket_in(&self.private_directory())
+    }
+
+    /// Connects to the member in this pod as a superuser.
+    pub(crate) async fn supervisor(&self) -> Result<Connection, SqlError> {
+        self.supervisor_in(DATABASE).await
+    }
+
+    /// [`Self::supervisor`] in another database.
+    pub(crate) async fn supervisor_in(&self, database: &str) -> Result<Connection, SqlError> {
+        as_supervisor(&self.socket(), database).await
+    }
+
+    /// Connects to the member in this pod as the pilot. Neither a changed password nor an expired certificate prevents it.
+    pub(crate) async fn local(&self) -> Result<Connection, SqlError> {
+        self.as_pilot(Endpoint::Unix(&self.socket())).await
+    }
+
+    /// Connects to another member as the pilot.
+    pub(crate) async fn member(&self, address: IpAddr) -> Result<Connection, SqlError> {
+        self.as_pilot(Endpoint::Tcp { address: SocketAddr::new(address, PORT), tls: self.tls.as_deref() }).await
+    }
+
+    async fn as_pilot(&self, endpoint: Endpoint<'_>) -> Result<Connection, SqlError> {
+        let pilot = self.pilot()?;
+        let password = Some(pilot.password.as_str());
+        Connection::open(endpoint, Login { user: &pilot.username, password, database: DATABASE, is_superuser: false })
+            .await
+    }
+}
+
+/// The socket that a server creates in this directory.
+pub(crate) fn socket_in(directory: &Path) -> PathBuf {
+    directory.join(format!(".s.PGSQL.{PORT}"))
+}
+
+/// Connects to the server at this socket as [`SUPERVISOR`].
+pub(crate) async fn as_supervisor(socket: &Path, database: &str) -> Result<Connection, SqlError> {
+    let login = Login { user: SUPERVISOR, password: None, database, is_superuser: true };
+    Connection::open(Endpoint::Unix(socket), login).await
+}

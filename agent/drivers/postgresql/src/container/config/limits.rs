@@ -1,0 +1,88 @@
+//! The settings that a standby must have at least as high as its primary.
+//!
+//! The control file records the primary's values. Every member starts as a standby, so it takes the higher of the two.
+
+use crate::container::control::Control;
+
+/// The name of each setting, and its label in the control file.
+const LIMITS: [(&str, &str); 5] = [
+    (CONNECTIONS, "max_connections setting"),
+    ("max_worker_processes", "max_worker_processes setting"),
+    ("max_wal_senders", "max_wal_senders setting"),
+    ("max_prepared_transactions", "max_prepared_xacts setting"),
+    ("max_locks_per_transaction", "max_locks_per_xact setting"),
+];
+const CONNECTIONS: &str = "max_connections";
+const RESERVED: &str = "reserved_connections";
+
+/// The values of a server, by the names of their settings.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Limits(Vec<(&'static str, u32)>);
+
+impl Limits {
+    /// Reads each value that the settings ask for.
+    pub(super) fn read<E>(mut value_of: impl FnMut(&str) -> Result<u32, E>) -> Result<Self, E> {
+        let mut values = Vec::new();
+        for name in LIMITS.map(|(name, _)| name).into_iter().chain([RESERVED]) {
+            values.push((name, value_of(name)?));
+        }
+        Ok(Self(values))
+    }
+
+    /// The values to start with. Connections beyond the wanted number are reserved, so that clients get no more.
+    pub(super) fn raised_to(&self, control: &Control) -> Self {
+        let mut values = self.0.clone();
+        let mut surplus = 0;
+        for (name, value) in &mut values {
+            let lacking = recorded(control, name).saturating_sub(*value);
+            *value += lacking;
+            if *name == CONNECTIONS {
+                surplus = lacking;
+            }
+            if *name == RESERVED {
+                *value += surplus;
+            }
+        }
+        Self(values)
+    }
+
+    /// Lines of `postgresql.conf` for the values that differ from the wanted ones.
+    pub(super) fn lines(&self, wanted: &Self) -> String {
+        let raised = self.0.iter().filter(|limit| !wanted.0.contains(limit));
+        raised.map(|(name, value)| format!("{name} = {value}\n")).collect::<Vec<_>>().concat()
+    }
+
+    /// Whether the primary has a higher value.
+    pub(super) fn is_below(&self, control: &Control) -> bool {
+        self.0.iter().any(|(name, value)| recorded(control, name) > *value)
+    }
+}
+
+fn recorded(control: &Control, name: &str) -> u32 {
+    let label = LIMITS.iter().find(|(setting, _)| *setting == name);
+    label.and_then(|(_, label)| control.number(label)).unwrap_or_default()
+}
+
+/// The arguments with which a server leaves the recorded values as they are.
+pub(crate) fn as_recorded(control: &Control) -> Vec<String> {
+    let mut arguments = Vec::new();
+    for (name, label) in LIMITS.into_iter().chain([("track_commit_timestamp", "track_commit_timestamp setting")]) {
+        arguments.extend(control.text(label).map(|value| format!("--{name}={value}")));
+    }
+    arguments
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lowered_limit_is_kept_up_and_its_connections_are_reserved() {
+        let wanted = Limits::read(|name| Ok::<u32, ()>(if name == CONNECTIONS { 50 } else { 4 })).unwrap();
+        let control = Control("max_connections setting: 80\nmax_wal_senders setting: 2\n".to_owned());
+        assert!(wanted.is_below(&control));
+        let raised = wanted.raised_to(&control);
+        assert!(!raised.is_below(&control));
+        assert_eq!(raised.lines(&wanted), "max_connections = 80\nreserved_connections = 34\n");
+    }
+}

@@ -1,0 +1,151 @@
+//! The text of `postgresql.conf`. A later line wins: the defaults, the data directory's files, the user's settings, the pilot's.
+
+use super::Wanted;
+use super::altered::ALTERED;
+use bootstrap::database::postgresql::{PORT, Setting};
+use std::path::Path;
+
+const MEBIBYTE: u64 = 1 << 20;
+/// Below two segments, a slot would be lost at almost every checkpoint.
+const LEAST_WAL: u64 = 32 * MEBIBYTE;
+/// The name of no standby and of no slot.
+pub(super) const UNMATCHED: &str = "pilotmesh_sealed";
+
+const DEFAULTS: &[(&str, &str)] = &[
+    ("max_wal_senders", "24"),
+    ("max_replication_slots", "32"),
+    // The supervisor's sessions, and the pilots'.
+    ("superuser_reserved_connections", "6"),
+    ("reserved_connections", "4"),
+    ("wal_receiver_timeout", "15s"),
+    ("wal_receiver_status_interval", "1s"),
+];
+
+/// Adopted files may set any of these, so each is written even if it has the server's default.
+const OWNED: &[(&str, &str)] = &[
+    ("allow_alter_system", "off"),
+    ("archive_cleanup_command", ""),
+    ("archive_mode", "off"),
+    ("archive_timeout", "0"),
+    ("data_sync_retry", "off"),
+    ("fsync", "on"),
+    ("full_page_writes", "on"),
+    ("hot_standby", "on"),
+    ("hot_standby_feedback", "on"),
+    ("logging_collector", "off"),
+    ("recovery_end_command", ""),
+    ("recovery_min_apply_delay", "0"),
+    ("recovery_target", ""),
+    ("recovery_target_lsn", ""),
+    ("recovery_target_name", ""),
+    ("recovery_target_time", ""),
+    ("recovery_target_timeline", "latest"),
+    ("recovery_target_xid", ""),
+    ("restart_after_crash", "off"),
+    ("restore_command", ""),
+    ("unix_socket_group", ""),
+    ("unix_socket_permissions", "0700"),
+    ("wal_level", "logical"),
+    ("wal_log_hints", "on"),
+    ("wal_receiver_create_temp_slot", "off"),
+    ("wal_retrieve_retry_interval", "100ms"),
+];
+
+/// How much WAL a slot may keep by default on a volume of this size, in bytes.
+pub(crate) fn slot_cap(volume: u64) -> u64 {
+    (volume / 4).max(LEAST_WAL)
+}
+
+/// The file's lines.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Lines(pub(super) String);
+
+impl Lines {
+    pub(super) fn set(&mut self, name: &str, value: &str) {
+        self.0.push_str(&format!("{}\n", Setting::new(name, value)));
+    }
+
+    pub(super) fn set_path(&mut self, name: &str, path: &Path) {
+        self.set(name, &path.to_string_lossy());
+    }
+
+    fn set_size(&mut self, name: &str, bytes: u64) {
+        // The server takes at most this number.
+        self.set(name, &format!("{}MB", (bytes / MEBIBYTE).min(u64::from(i32::MAX.unsigned_abs()))));
+    }
+
+    /// The defaults for this memory limit and this volume, in bytes.
+    pub(super) fn defaults(memory: Option<u64>, volume: Option<u64>) -> Self {
+        let mut lines = Self::default();
+        for (name, value) in DEFAULTS {
+            lines.set(name, value);
+        }
+        if let Some(memory) = memory {
+            lines.set_size("shared_buffers", (memory / 4).max(16 * MEBIBYTE));
+            lines.set_size("effective_cache_size", (memory / 4 * 3).max(MEBIBYTE));
+            lines.set_size("maintenance_work_mem", (memory / 16).clamp(8 * MEBIBYTE, 1024 * MEBIBYTE));
+        }
+        if let Some(volume) = volume {
+            // Some file systems report a size that changes with every write.
+            let volume = volume - volume % (256 * MEBIBYTE);
+            lines.set_size("max_slot_wal_keep_size", slot_cap(volume));
+            lines.set_size("max_wal_size", (volume / 8).clamp(3 * LEAST_WAL, 4096 * MEBIBYTE));
+            // A rewind reads back to the last checkpoint before the fork.
+            lines.set_size("wal_keep_size", (volume / 16).clamp(LEAST_WAL, 512 * MEBIBYTE));
+        }
+        lines
+    }
+
+    pub(super) fn add_users(&mut self, data: &Path, settings: &[(String, String)]) {
+        self.set_path("include_if_exists", &data.join("postgresql.conf"));
+        if data.join(ALTERED).exists() {
+            self.set_path("include_if_exists", &data.join(ALTERED));
+        }
+        for (name, value) in settings {
+            self.set(name, value);
+        }
+    }
+
+    pub(super) fn add_owned(&mut self, major: u32) {
+        for (name, value) in OWNED {
+            self.set(name, value);
+        }
+        self.set("port", &PORT.to_string());
+        if major >= 18 {
+            self.set("idle_replication_slot_timeout", "0");
+        }
+    }
+
+    /// `conninfo` leads to the upstream, if there is one.
+    pub(super) fn add_wanted(&mut self, wanted: &Wanted, conninfo: &str) {
+        self.set("primary_conninfo", conninfo);
+        self.set("primary_slot_name", wanted.upstream.as_ref().map_or("", |stream| stream.slot.as_str()));
+        self.set("synchronous_standby_names", &wanted.synchronous_standby_names);
+        self.set("synchronized_standby_slots", wanted.synchronized_standby_slots.as_deref().unwrap_or(UNMATCHED));
+        self.set("sync_replication_slots", if wanted.syncs_slots && wanted.upstream.is_some() { "on" } else { "off" });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use bootstrap::database::postgresql::{is_owned, parse_settings};
+
+    #[test]
+    fn sizes_follow_the_container_and_the_volume() {
+        let text = Lines::defaults(Some(2 << 30), Some(10 << 30)).0;
+        assert!(text.contains("shared_buffers = '512MB'\n"), "{text}");
+        assert!(text.contains("max_slot_wal_keep_size = '2560MB'\n"), "{text}");
+        assert!(parse_settings(&text).unwrap().iter().all(|setting| !is_owned(&setting.name)));
+    }
+
+    #[test]
+    fn every_setting_that_outranks_the_users_is_refused_in_a_spec() {
+        let mut lines = Lines::default();
+        lines.add_owned(18);
+        lines.add_wanted(&Wanted::sealed(), "");
+        for setting in parse_settings(&lines.0).unwrap() {
+            assert!(is_owned(&setting.name), "{}", setting.name);
+        }
+    }
+}

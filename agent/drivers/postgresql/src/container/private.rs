@@ -1,0 +1,222 @@
+//! A server that only this process can reach, on data that no member is running.
+//!
+//! It listens on one Unix socket in a closed directory, and reads none of the user's configuration. So no subscription,
+//! preloaded library or event trigger runs in it.
+
+use super::binaries::Binaries;
+use super::config::{limits, make_private};
+use super::{TaskError, failed};
+use crate::access::{DATABASE, SUPERVISOR, as_supervisor, socket_in};
+use crate::launch::Launch;
+use crate::sql::{Connection, SqlError, UNLIMITED};
+use bootstrap::database::postgresql::PORT;
+use driver_core::socket::SocketPath;
+use driver_core::volume::if_found;
+use rustix::process::{Pid, Signal, kill_process};
+use std::fs::{self, File};
+use std::io::{Read, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
+use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
+use tokio::process::{Child, Command};
+use tokio::time::timeout;
+
+const POLL_EVERY: Duration = Duration::from_millis(25);
+/// How long after its connections a dying server may end.
+const EXIT_WITHIN: Duration = Duration::from_secs(2);
+/// So many bytes at the end of the log are searched for the cause of a failure.
+const LOG_TAIL: u64 = 16 << 10;
+
+const SETTINGS: &[(&str, &str)] = &[
+    ("listen_addresses", ""),
+    ("shared_buffers", "32MB"),
+    ("shared_preload_libraries", ""),
+    ("session_preload_libraries", ""),
+    ("max_logical_replication_workers", "0"),
+    ("autovacuum", "off"),
+    ("event_triggers", "off"),
+    ("archive_mode", "off"),
+    ("primary_conninfo", ""),
+    ("synchronous_standby_names", ""),
+    ("restart_after_crash", "off"),
+    ("wal_level", "logical"),
+    ("wal_log_hints", "on"),
+    // A server does not start with more slots on disk than this.
+    ("max_replication_slots", "1000"),
+];
+
+/// The running server. Dropping it shuts it down immediately.
+pub(crate) struct PrivateServer {
+    /// A superuser's session without a deadline.
+    pub(crate) client: Connection,
+    pub(crate) binaries: Binaries,
+    process: Process,
+    home: PathBuf,
+    socket: SocketPath,
+}
+
+struct Process {
+    child: Child,
+    /// It is beside the staging directory, which is removed after a failure.
+    log: PathBuf,
+}
+
+impl PrivateServer {
+    /// Starts a server on the staged data of this kind, and waits until it answers. A recovery may take any time.
+    pub(crate) async fn start(launch: &Launch, kind: &str, settings: &[(&str, &str)]) -> Result<Self, TaskError> {
+        Self::start_on(launch, kind, &launch.files.staged_data(kind), settings).await
+    }
+
+    /// [`Self::start`] on any data directory of the volume.
+    pub(crate) async fn start_on(
+        launch: &Launch,
+        kind: &str,
+        data: &Path,
+        settings: &[(&str, &str)],
+    ) -> Result<Self, TaskError> {
+        let binaries = Binaries::for_data(launch, data).await?;
+        let home = launch.config.join(format!("private-{kind}"));
+        if_found(fs::remove_dir_all(&home)).map_err(failed("remove", &home))?;
+        make_private(&home)?;
+        make_private(data)?;
+        let socket = SocketPath::inherited(&socket_in(&home)).map_err(failed("open", &home))?;
+
+        let mut command = binaries.server();
+        command.arg("-D").arg(data).arg("-p").arg(PORT.to_string());
+        command.arg("-k").arg(format!("\"{}\"", socket.directory()));
+        let rules = format!("local all {SUPERVISOR} trust\n");
+        for (setting, name, text) in
+            [("config_file", "postgresql.conf", ""), ("hba_file", "pg_hba.conf", rules.as_str())]
+        {
+            let path = home.join(name);
+            fs::write(&path, text).map_err(failed("write", &path))?;
+            command.arg(format!("--{setting}={}", path.display()));
+        }
+        command.args(limits::as_recorded(&binaries.control(data).await?));
+        if binaries.major >= 18 {
+            command.arg("--max_active_replication_origins=1000");
+        }
+        command.args(SETTINGS.iter().chain(settings).map(|(name, value)| format!("--{name}={value}")));
+
+        let mut process = Process::spawn(launch, kind, command)?;
+        loop {
+            match connect(&home, DATABASE).await {
+                Ok(client) => return Ok(Self { client, binaries, process, home, socket }),
+                Err(SqlError::Unreachable(_) | SqlError::NotAccepting(_) | SqlError::TimedOut) => {}
+                Err(error) => return Err(TaskError::Refused(format!("{error}: see {}", process.log.display()))),
+            }
+            if let Ok(status) = timeout(POLL_EVERY, process.wait()).await {
+                return Err(process.ended(status?));
+            }
+        }
+    }
+
+    /// Another session like [`Self::client`].
+    pub(crate) async fn connect(&self, database: &str) -> Result<Connection, SqlError> {
+        connect(&self.home, database).await
+    }
+
+    /// A client such as `pg_dump`, which connects to this server by default.
+    pub(crate) fn tool(&self, name: &str) -> Command {
+        let mut command = self.binaries.command(name);
+        command.env("PGHOST", self.socket.directory()).env("PGPORT", PORT.to_string()).env("PGUSER", SUPERVISOR);
+        command
+    }
+
+    /// Reports the server's exit instead of the lost connection that it has caused.
+    pub(crate) async fn checked<T>(&mut self, result: Result<T, TaskError>) -> Result<T, TaskError> {
+        if !matches!(result, Err(TaskError::Sql(SqlError::Unreachable(_)))) {
+            return result;
+        }
+        match timeout(EXIT_WITHIN, self.process.wait()).await {
+            Ok(status) => Err(self.process.ended(status?)),
+            Err(_) => result,
+        }
+    }
+
+    /// Shuts the server down, and fails unless it has written everything.
+    pub(crate) async fn stop(self) -> Result<(), TaskError> {
+        let Self { client, mut process, socket: _socket, .. } = self;
+        drop(client);
+        process.signal(Signal::INT);
+        let status = process.wait().await?;
+        if status.success() { Ok(()) } else { Err(process.ended(status)) }
+    }
+
+    /// Ends a server whose data is of no more use, and waits until its files are closed.
+    pub(crate) async fn kill(mut self) {
+        self.process.signal(Signal::QUIT);
+        if let Err(error) = self.process.wait().await {
+            tracing::warn!(%error, "the private server may still be running");
+        }
+    }
+}
+
+async fn connect(home: &Path, database: &str) -> Result<Connection, SqlError> {
+    let mut client = as_supervisor(&socket_in(home), database).await?;
+    client.set_deadline(UNLIMITED);
+    Ok(client)
+}
+
+impl Process {
+    fn spawn(launch: &Launch, kind: &str, mut command: Command) -> Result<Self, TaskError> {
+        let log = launch.files.staging_dir(kind).with_added_extension("log");
+        let volume = launch.files.volume();
+        volume.create_directories(log.parent().unwrap_or(&log)).map_err(failed("create", &log))?;
+        let errors = volume.create(&log, crate::access::PRIVATE).map_err(failed("write", &log))?;
+        command.stdout(Stdio::null()).stderr(errors);
+        Ok(Self { child: command.spawn().map_err(failed("run", Path::new("postgres")))?, log })
+    }
+
+    fn signal(&self, signal: Signal) {
+        let Some(pid) = self.child.id().and_then(|id| Pid::from_raw(id.cast_signed())) else { return };
+        if let Err(error) = kill_process(pid, signal) {
+            tracing::warn!(%error, "cannot signal the private server");
+        }
+    }
+
+    async fn wait(&mut self) -> Result<ExitStatus, TaskError> {
+        self.child.wait().await.map_err(failed("wait for", Path::new("postgres")))
+    }
+
+    fn ended(&self, status: ExitStatus) -> TaskError {
+        let tail = self.log_tail().unwrap_or_default();
+        let cause = cause(&String::from_utf8_lossy(&tail)).unwrap_or_else(|| status.to_string());
+        let log = self.log.display();
+        TaskError::Refused(format!("PostgreSQL has stopped on the data that is being prepared ({cause}): see {log}"))
+    }
+
+    fn log_tail(&self) -> std::io::Result<Vec<u8>> {
+        let mut file = File::open(&self.log)?;
+        let start = file.metadata()?.len().saturating_sub(LOG_TAIL);
+        file.seek(SeekFrom::Start(start))?;
+        let mut tail = Vec::new();
+        file.read_to_end(&mut tail)?;
+        Ok(tail)
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.signal(Signal::QUIT);
+    }
+}
+
+/// The last fatal error in a log, other than the refusal of a connection that came too early.
+fn cause(log: &str) -> Option<String> {
+    let errors = log.lines().filter_map(|line| line.split_once("FATAL:").or_else(|| line.split_once("PANIC:")));
+    let mut messages = errors.map(|(_, message)| message.trim());
+    messages.rfind(|message| !message.starts_with("the database system is")).map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn early_connections_are_not_the_cause_of_a_failure() {
+        let log = "[7] FATAL:  WAL ends before end of online backup\n[9] FATAL:  the database system is starting up\n";
+        assert_eq!(cause(log).unwrap(), "WAL ends before end of online backup");
+        assert_eq!(cause("[7] LOG:  shutting down\n"), None);
+    }
+}

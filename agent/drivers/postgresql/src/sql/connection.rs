@@ -1,0 +1,186 @@
+//! One session.
+
+use super::{Row, SqlError, within};
+use driver_core::socket::SocketPath;
+use driver_core::tls::connect;
+use driver_core::tls::mounted::Mounted;
+use std::future::poll_fn;
+use std::io;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::UnixStream;
+use tokio::task::JoinHandle;
+use tokio_postgres::config::SslMode;
+use tokio_postgres::{AsyncMessage, Client, Config, NoTls, SimpleQueryMessage};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+/// The deadline of work that takes as long as the data is large.
+pub(crate) const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3600);
+const DEFAULT_DEADLINE: Duration = Duration::from_secs(5);
+/// So many warnings are kept until they are taken.
+const MOST_WARNINGS: usize = 16;
+
+/// These outrank whatever users have set for the server, a database or a role.
+const SESSION: [&str; 11] = [
+    "synchronous_commit=on",
+    "client_min_messages=warning",
+    "search_path=pg_catalog",
+    "statement_timeout=0",
+    "lock_timeout=0",
+    "transaction_timeout=0",
+    "idle_session_timeout=0",
+    "idle_in_transaction_session_timeout=0",
+    "default_transaction_read_only=off",
+    "default_transaction_isolation=read\\ committed",
+    "DateStyle=ISO",
+];
+/// No user's trigger runs as a superuser, and neither heartbeats nor password hashes are logged.
+const SUPERUSER_SESSION: [&str; 5] = [
+    "event_triggers=off",
+    "log_statement=none",
+    "log_duration=off",
+    "log_min_duration_statement=-1",
+    "log_min_error_statement=panic",
+];
+
+/// Where a server listens.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Endpoint<'a> {
+    /// A socket file.
+    Unix(&'a Path),
+    /// An address. With a mounted Secret, the server must have a certificate of its authority.
+    Tcp { address: SocketAddr, tls: Option<&'a Path> },
+}
+
+/// As whom, and to which database.
+#[derive(Clone, Copy)]
+pub(crate) struct Login<'a> {
+    pub(crate) user: &'a str,
+    pub(crate) password: Option<&'a str>,
+    pub(crate) database: &'a str,
+    pub(crate) is_superuser: bool,
+}
+
+/// A session that uses the simple protocol. Dropping it closes it.
+pub(crate) struct Connection {
+    client: Client,
+    transport: JoinHandle<()>,
+    warnings: Arc<Mutex<Vec<String>>>,
+    deadline: Duration,
+}
+
+impl Login<'_> {
+    fn config(self) -> Config {
+        let privileged: &[&str] = if self.is_superuser { &SUPERUSER_SESSION } else { &[] };
+        let options: Vec<String> = SESSION.iter().chain(privileged).map(|setting| format!("-c {setting}")).collect();
+        let mut config = Config::new();
+        config.user(self.user).dbname(self.database).application_name("pilotmesh");
+        config.options(options.join(" ")).ssl_mode(SslMode::Disable);
+        if let Some(password) = self.password {
+            config.password(password);
+        }
+        config
+    }
+}
+
+impl Connection {
+    pub(crate) async fn open(endpoint: Endpoint<'_>, login: Login<'_>) -> Result<Self, SqlError> {
+        let config = login.config();
+        match endpoint {
+            Endpoint::Unix(path) => within(DEFAULT_DEADLINE, Self::over_socket(config, path)).await,
+            Endpoint::Tcp { address, tls } => within(DEFAULT_DEADLINE, Self::over_tcp(config, address, tls)).await,
+        }
+    }
+
+    async fn over_socket(config: Config, path: &Path) -> Result<Self, SqlError> {
+        let unreachable = |error: io::Error| SqlError::Unreachable(error.to_string());
+        let socket = SocketPath::new(path).map_err(unreachable)?;
+        let stream = UnixStream::connect(socket.text()).await.map_err(unreachable)?;
+        let (client, transport) = config.connect_raw(stream, NoTls).await?;
+        Ok(Self::new(client, transport))
+    }
+
+    async fn over_tcp(mut config: Config, address: SocketAddr, tls: Option<&Path>) -> Result<Self, SqlError> {
+        config.host(address.ip().to_string()).hostaddr(address.ip()).port(address.port());
+        let Some(secret) = tls else {
+            let (client, transport) = config.connect(NoTls).await?;
+            return Ok(Self::new(client, transport));
+        };
+        let settings = Mounted::read(secret).and_then(|mounted| connect::config(&mounted));
+        let settings = settings.map_err(|error| SqlError::Denied(error.to_string()))?;
+        config.ssl_mode(SslMode::Require);
+        let (client, transport) = config.connect(MakeRustlsConnect::new(settings)).await?;
+        Ok(Self::new(client, transport))
+    }
+
+    fn new<S, T>(client: Client, mut transport: tokio_postgres::Connection<S, T>) -> Self
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let warnings = Arc::new(Mutex::new(Vec::new()));
+        let kept = Arc::clone(&warnings);
+        // A notice is yielded before the answer that follows it is passed on.
+        let transport = tokio::spawn(async move {
+            while let Some(Ok(message)) = poll_fn(|context| transport.poll_message(context)).await {
+                let AsyncMessage::Notice(notice) = message else { continue };
+                let mut list = kept.lock().unwrap_or_else(PoisonError::into_inner);
+                if list.len() < MOST_WARNINGS {
+                    list.push(notice.message().to_owned());
+                }
+            }
+        });
+        Self { client, transport, warnings, deadline: DEFAULT_DEADLINE }
+    }
+
+    /// How long each later call may take.
+    pub(crate) fn set_deadline(&mut self, deadline: Duration) {
+        self.deadline = deadline;
+    }
+
+    /// Runs statements. Several in one text are one transaction.
+    pub(crate) async fn execute(&self, sql: &str) -> Result<(), SqlError> {
+        self.rows(sql).await.map(drop)
+    }
+
+    pub(crate) async fn rows(&self, sql: &str) -> Result<Vec<Row>, SqlError> {
+        let messages = within(self.deadline, async { self.client.simple_query(sql).await.map_err(SqlError::from) });
+        let mut rows = Vec::new();
+        for message in messages.await? {
+            if let SimpleQueryMessage::Row(row) = message {
+                rows.push(Row::new(&row));
+            }
+        }
+        Ok(rows)
+    }
+
+    /// The first row, which must exist.
+    pub(crate) async fn row(&self, sql: &str) -> Result<Row, SqlError> {
+        let first = self.rows(sql).await?.into_iter().next();
+        first.ok_or_else(|| SqlError::Unexpected("a query returned no row".to_owned()))
+    }
+
+    /// The warnings since the last call. A cancelled wait for standbys is only a warning.
+    pub(crate) fn take_warnings(&self) -> Vec<String> {
+        std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.client.is_closed()
+    }
+
+    /// The library's client, which has no deadline.
+    pub(crate) fn client(&self) -> &Client {
+        &self.client
+    }
+}
+
+impl Drop for Connection {
+    /// The task would wait for the answer of a server that hangs.
+    fn drop(&mut self) {
+        self.transport.abort();
+    }
+}

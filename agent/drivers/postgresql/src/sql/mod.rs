@@ -1,0 +1,11 @@
+//! Connections to a server, with a deadline for every statement.
+
+mod connection;
+mod error;
+mod row;
+mod text;
+
+pub(crate) use connection::{Connection, Endpoint, Login, UNLIMITED};
+pub(crate) use error::{SqlError, within};
+pub(crate) use row::Row;
+pub(crate) use text::{identifier, literal, lsn_text, parse_lsn};

@@ -1,0 +1,134 @@
+//! The versions of the server and of its data.
+
+use crate::Postgresql;
+use crate::container::binaries::{major_of, parse_version, program_path};
+use crate::volume::{Files, VERSION};
+use driver_core::{BoxFuture, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError, notes};
+use policies::database::postgresql::VERSION_RULES;
+use policies::version::{Version, VersionRules};
+use protocol::database::Versions;
+use protocol::launcher::Program;
+use protocol::maintenance::StorageMode;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The first major version with failover slots and `allow_alter_system`.
+const OLDEST: u32 = 17;
+const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+
+impl UpgradeDriver for Postgresql {
+    fn rules(&self) -> VersionRules {
+        VERSION_RULES
+    }
+
+    /// The image's version, also while the data still needs the binaries in `previous_bin`.
+    fn installed_version<'a>(
+        &'a self,
+        tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<Option<String>, ToolError>> {
+        Box::pin(async move {
+            let installed = version_in(self.settings.bin.as_deref(), tools.as_ref()).await?;
+            let previous = match &self.settings.previous_bin {
+                Some(bin) => version_in(Some(bin.as_path()), tools.as_ref()).await?,
+                None => None,
+            };
+            let mut starts = self.starts();
+            starts.previous = previous;
+            starts.installed = installed;
+            Ok(starts.installed.as_ref().map(Version::to_string))
+        })
+    }
+
+    fn volume_versions(&self) -> Versions {
+        versions(&self.files)
+    }
+
+    fn record_version(&self, version: &str) -> Result<(), VolumeError> {
+        let Ok(Some(data)) = self.files.major() else { return Ok(()) };
+        let mut available = Version::parse(version).into_iter().chain(self.starts().previous.clone());
+        match available.find(|version| major_of(version) == data) {
+            Some(running) => notes::write(&self.files.root, VERSION, &running.to_string()),
+            None => Ok(()),
+        }
+    }
+
+    fn before_start<'a>(
+        &'a self,
+        _mode: Option<StorageMode>,
+        _tools: &'a Arc<dyn ToolRunner>,
+    ) -> BoxFuture<'a, Result<(), UpgradeError>> {
+        Box::pin(async move {
+            let Some(installed) = self.installed() else { return Ok(()) };
+            let previous = self.starts().previous.as_ref().map(major_of);
+            let data = self.on_volume(Files::major).await.unwrap_or_default();
+            check(major_of(&installed), previous, data).map_err(UpgradeError::NotPrepared)
+        })
+    }
+}
+
+async fn version_in(bin: Option<&Path>, tools: &dyn ToolRunner) -> Result<Option<Version>, ToolError> {
+    let argv = vec![program_path(bin, "postgres").to_string_lossy().into_owned(), "--version".to_owned()];
+    let outcome = tools.run(&Program { argv, env: BTreeMap::new() }, ANSWER_WITHIN).await?;
+    Ok(parse_version(&outcome.stdout))
+}
+
+/// The note lags behind a major upgrade or a clone, so `PG_VERSION` decides.
+fn versions(files: &Files) -> Versions {
+    let Ok(Some(major)) = files.major() else { return Versions::default() };
+    let noted = notes::version(&files.root, VERSION);
+    let last = noted.filter(|text| Version::parse(text).is_some_and(|version| major_of(&version) == major));
+    Versions { program: None, last: last.or_else(|| Some(major.to_string())), readable_from: Some(major.to_string()) }
+}
+
+/// Whether an image of the major version `installed` can run this data, by itself or with the binaries of `previous`.
+pub(crate) fn check(installed: u32, previous: Option<u32>, data: Option<u32>) -> Result<(), String> {
+    let oldest = data.unwrap_or(installed).min(installed);
+    if oldest < OLDEST {
+        return Err(format!(
+            "the image or the data is of PostgreSQL {oldest}, but the pilot needs {OLDEST} or later: upgrade the server \
+             without a pilot first"
+        ));
+    }
+    match data {
+        Some(data) if data > installed => Err(format!(
+            "the image has PostgreSQL {installed}, which cannot open data of {data}: set the image to a release of {data}"
+        )),
+        Some(data) if data < installed && previous != Some(data) => Err(format!(
+            "the image has PostgreSQL {installed}, and the data is of {data}: set the image back, or upgrade the data by \
+             setting `upgradeFrom` to the image of {data}"
+        )),
+        Some(_) | None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use driver_core::testing::Pod;
+    use std::fs;
+
+    #[test]
+    fn data_starts_only_with_binaries_of_its_major_version() {
+        assert_eq!(check(18, None, None), Ok(()));
+        assert_eq!(check(18, Some(17), Some(17)), Ok(()));
+        assert_eq!(check(18, Some(17), Some(18)), Ok(()));
+        assert!(check(18, None, Some(17)).unwrap_err().contains("`upgradeFrom`"));
+        assert!(check(17, Some(18), Some(18)).unwrap_err().contains("cannot open"));
+        assert!(check(18, Some(16), Some(16)).unwrap_err().contains("17 or later"));
+    }
+
+    #[test]
+    fn note_of_another_major_version_is_ignored() {
+        let pod = Pod::new();
+        let files = Files::new(&pod.volume, "data");
+        files.write_note(VERSION, "17.10").unwrap();
+        assert_eq!(versions(&files).last, None);
+        for (major, last) in [("17", "17.10"), ("18", "18")] {
+            fs::write(pod.at("data/PG_VERSION"), major).unwrap();
+            assert_eq!(versions(&files).last.unwrap(), last);
+            assert_eq!(versions(&files).readable_from.unwrap(), major);
+        }
+    }
+}
