@@ -21,7 +21,7 @@ impl Postgresql {
     ) -> Result<(), AdminError> {
         const CALL: &str = "stage the recovery";
         let started = Instant::now();
-        let (Some(end), Some(seen)) = (self.live.read(Voter::position), self.live.observation()) else {
+        let (Some(end), Some(seen)) = (self.live.read(Voter::end_of_wal), self.live.observation()) else {
             return Err(failed(CALL, "the member's server is not running, or is still replaying its WAL".to_owned()));
         };
         // Unless the server is sealed, its WAL may end inside a record.

@@ -215,7 +215,7 @@ impl Voter {
     }
 
     /// The end of this member's durable WAL, if its server is sealed, follows or leads.
-    fn end_of_wal(&self) -> Option<Position> {
+    pub fn end_of_wal(&self) -> Option<Position> {
         if let Role::Sealed(position) = self.role() {
             return Some(*position);
         }
