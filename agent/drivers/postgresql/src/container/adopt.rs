@@ -19,7 +19,11 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let found = if is_at_root { &files.root } else { &files.data_dir };
     check(found)?;
     let binaries = Binaries::for_data(launch, found).await?;
-    form::check_own_settings(launch, &binaries, found).await?;
+    // A move that has begun has passed this check, and may have separated files that include each other.
+    let is_moving = is_at_root && files.data_dir.exists();
+    if !is_moving {
+        form::check_own_settings(launch, &binaries, found).await?;
+    }
     tracing::info!("adopting the data in {}", found.display());
     files.volume().remove_file(&found.join(LOCK_FILE)).map_err(failed("unlock", found))?;
     if is_at_root {
