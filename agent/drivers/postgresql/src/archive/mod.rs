@@ -8,6 +8,7 @@ mod batch;
 mod download;
 mod entry;
 mod error;
+mod extent;
 mod feed;
 mod rebuild;
 mod records;

@@ -1,0 +1,63 @@
+//! How far the valid WAL in a directory goes. The supervisor needs this where no server can tell.
+
+use super::error::WalError;
+use super::records::{Record, Records};
+use super::wal::Wal;
+use election::Lsn;
+
+const NO_LIMIT: u64 = 1 << 63;
+
+impl Wal<'_> {
+    /// Whether a whole record begins at `start`, and ends by `limit` if there is one.
+    ///
+    /// Without a limit, it may find a stale record in a recycled segment.
+    pub(crate) fn has_record(&self, start: Lsn, limit: Option<Lsn>) -> Result<bool, WalError> {
+        let mut records = Records::new(self, start.0, limit.map_or(NO_LIMIT, |limit| limit.0));
+        Ok(next_valid(&mut records)?.is_some())
+    }
+
+    /// Where recovery would stop if it began with the record at `start`. Nothing may be writing WAL.
+    pub(crate) fn end_from(&self, start: Lsn) -> Result<Lsn, WalError> {
+        let mut records = Records::new(self, start.0, NO_LIMIT);
+        let mut end = start;
+        while let Some(record) = next_valid(&mut records)? {
+            end = Lsn(record.next);
+        }
+        Ok(end)
+    }
+}
+
+/// A file that cannot be read is an error, and never the end.
+fn next_valid(records: &mut Records<'_>) -> Result<Option<Record>, WalError> {
+    let result = records.read();
+    if matches!(result, Err(WalError::Invalid { .. } | WalError::Missing(_))) { Ok(None) } else { result }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::archive::testing::{START, Server};
+    use election::Lsn;
+
+    #[test]
+    fn end_is_after_the_last_record_of_the_newest_timeline() {
+        let mut server = Server::new();
+        server.commit(1);
+        let fork = server.end();
+        server.promote(3);
+        assert!(!server.wal().has_record(fork, None).unwrap());
+        server.write(20_000);
+        server.commit(2);
+        assert!(server.wal().has_record(fork, None).unwrap());
+        assert_eq!(server.wal().end_from(Lsn(START)).unwrap(), server.end());
+    }
+
+    #[test]
+    fn record_that_is_not_fully_received_does_not_count() {
+        let mut server = Server::new();
+        server.commit(1);
+        let replayed = server.end();
+        server.commit(2);
+        assert!(server.wal().has_record(replayed, Some(server.end())).unwrap());
+        assert!(!server.wal().has_record(replayed, Some(Lsn(server.end().0 - 8))).unwrap());
+    }
+}
