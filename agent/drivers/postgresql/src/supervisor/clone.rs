@@ -1,0 +1,66 @@
+//! Copies the primary beside the data directory, and installs the copy.
+
+use super::server::Server;
+use super::start::Label;
+use super::upstream::Source;
+use super::waiting::Interrupt;
+use super::{refused, tool};
+use crate::archive;
+use crate::container::binaries::Binaries;
+use crate::container::{TaskError, failed};
+use crate::volume::{CLONE, Files};
+use election::Term;
+use election::gate::{Outcome, Upstream};
+use std::path::PathBuf;
+
+/// The WAL is streamed through a temporary slot, because the position of the member's own counts for logical replication.
+const OPTIONS: [&str; 6] =
+    ["--wal-method=stream", "--checkpoint=fast", "--progress", "--no-sync", "--no-manifest", "--no-password"];
+
+/// See [`election::gate::Action::Clone`].
+pub(super) async fn stage(
+    server: &Server,
+    upstream: Upstream,
+    discard: bool,
+    interrupt: &Interrupt,
+) -> Result<Outcome, TaskError> {
+    let binaries = Binaries::installed(&server.launch).await?;
+    let source = Source::find(server, upstream).await?;
+    if discard {
+        server.fence().await;
+    }
+    let target = server.on_volume(move |files| make_room(files, discard)).await?;
+    let conninfo = server.primary_conninfo(source.address).await;
+    let mut command = binaries.command("pg_basebackup");
+    command.args(OPTIONS).arg("--pgdata").arg(&target).arg("--dbname").arg(conninfo);
+    tool::run(server, "pg_basebackup", command, interrupt, |_| {}).await?;
+    let system_identifier = source.system_identifier;
+    Ok(Outcome::Copied(server.on_volume(move |files| complete(files, system_identifier)).await?))
+}
+
+/// See [`election::gate::Action::Install`].
+pub(super) async fn install(server: &Server) -> Result<(), TaskError> {
+    server.fence().await;
+    // The next start deletes the old data.
+    server.on_volume(|files| files.exchange_data(CLONE).map_err(failed("install the clone as", &files.data_dir))).await
+}
+
+fn make_room(files: &Files, discard: bool) -> Result<PathBuf, TaskError> {
+    if discard {
+        files.discard_data().map_err(failed("delete", &files.data_dir))?;
+    }
+    files.begin_staging(CLONE).map_err(failed("create", &files.staging_dir(CLONE)))
+}
+
+/// Makes the copy durable, and returns the timeline of the primary that it was taken from.
+fn complete(files: &Files, system_identifier: u64) -> Result<Term, TaskError> {
+    let copy = files.staged_data(CLONE);
+    files.volume().sync_file_system(&copy).map_err(failed("sync", &copy))?;
+    let copied_system = archive::system_identifier(files.volume(), &copy).map_err(refused)?;
+    match Label::read(files, &copy)? {
+        Some(Label { timeline: Some(timeline), is_from_primary: true, .. }) if copied_system == system_identifier => {
+            Ok(timeline)
+        }
+        Some(_) | None => Err(refused("the copy was not taken from this cluster's primary")),
+    }
+}

@@ -1,0 +1,153 @@
+//! What the supervisor keeps doing while the server has one role.
+
+use super::server::Server;
+use super::session::Session;
+use super::slots::{self, Alarms, Member, Synchronized};
+use super::{heartbeat, observe, upstream};
+use crate::container::accounts;
+use crate::sql::SqlError;
+use election::Term;
+use election::command::{Role, Status};
+use policies::database::postgresql::SETTINGS_REJECTED;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::time::timeout;
+
+const EVERY: Duration = Duration::from_secs(1);
+/// The name of the check that the Secrets' accounts are applied.
+const ACCOUNTS: &str = "accounts";
+
+/// Work that ends only by being dropped.
+pub(super) type Duties = Pin<Box<dyn Future<Output = Infallible> + Send>>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Duty {
+    /// The server is stopped, sealed or changing its role.
+    Wait,
+    Follow(Term),
+    Lead(Term),
+}
+
+impl Duty {
+    pub(super) fn of(status: &Status) -> Self {
+        if matches!(status.role, Role::Primary { .. }) {
+            Self::Lead(status.term)
+        } else if status.role == Role::Following {
+            Self::Follow(status.term)
+        } else {
+            Self::Wait
+        }
+    }
+
+    pub(super) fn begin(self, server: &Arc<Server>) -> Duties {
+        let server = Arc::clone(server);
+        match self {
+            Self::Wait => Box::pin(wait(server)),
+            Self::Follow(_) => Box::pin(follow(server)),
+            Self::Lead(term) => Box::pin(lead(server, term)),
+        }
+    }
+}
+
+async fn wait(server: Arc<Server>) -> Infallible {
+    tokio::select! {
+        never = keep_settings(&server) => never,
+        never = observe::waiting(&server) => never,
+    }
+}
+
+async fn follow(server: Arc<Server>) -> Infallible {
+    tokio::select! {
+        never = keep_settings(&server) => never,
+        never = keep_slots(&server) => never,
+        never = observe::standby(&server) => never,
+        never = observe::size(&server) => never,
+        never = upstream::watch_replay(&server) => never,
+    }
+}
+
+async fn lead(server: Arc<Server>, term: Term) -> Infallible {
+    tokio::select! {
+        never = keep_settings(&server) => never,
+        never = keep_slots(&server) => never,
+        never = keep_accounts(Arc::clone(&server)) => never,
+        never = observe::primary(&server, term) => never,
+        never = observe::size(&server) => never,
+        never = heartbeat::beat(&server, term) => never,
+        never = heartbeat::guard_clients(&server) => never,
+    }
+}
+
+/// Applies the user's changed settings and Secrets, and a changed address of the primary.
+async fn keep_settings(server: &Server) -> Infallible {
+    let mut peers = server.peers.subscribe();
+    loop {
+        let problem = match server.configure(|_| {}).await {
+            Ok(()) => server.settings_problem().await,
+            Err(error) => Some(error.to_string()),
+        };
+        server.observe(|seen| {
+            let problem = problem.or_else(|| seen.checks.get(ACCOUNTS).cloned().flatten());
+            seen.conditions.remove(SETTINGS_REJECTED);
+            seen.conditions.extend(problem.map(|problem| (SETTINGS_REJECTED.to_owned(), problem)));
+        });
+        let _ = timeout(EVERY, peers.changed()).await;
+    }
+}
+
+async fn keep_accounts(server: Arc<Server>) -> Infallible {
+    let launch = server.launch.clone();
+    let report = move |problem: Option<String>| {
+        server.observe(|seen| {
+            seen.checks.insert(ACCOUNTS.to_owned(), problem);
+        });
+    };
+    accounts::keep(launch, report).await;
+    std::future::pending().await
+}
+
+async fn keep_slots(server: &Server) -> Infallible {
+    let mut peers = server.peers.subscribe();
+    let mut session = Session::new(&server.launch.access);
+    let mut alarms = Alarms::default();
+    let mut synchronized = Synchronized::default();
+    loop {
+        // Before the pilot has named the peers, their slots would look like leftovers.
+        let knows_peers = peers.borrow_and_update().is_some();
+        if knows_peers {
+            match slot_conditions(server, &mut session, &mut alarms).await {
+                Ok(conditions) => server.observe(|seen| {
+                    seen.conditions.retain(|kind, _| kind == SETTINGS_REJECTED);
+                    seen.conditions.extend(conditions);
+                }),
+                Err(error) => {
+                    tracing::debug!(%error, "cannot keep the replication slots");
+                    session.close();
+                }
+            }
+        }
+        if let Some(voters) = server.voters() {
+            let setting = synchronized.setting(server.me, &voters, &server.seen().senders);
+            if let Err(error) = server.configure(|intent| intent.synchronized_standby_slots = Some(setting)).await {
+                tracing::warn!(%error, "cannot set synchronized_standby_slots");
+            }
+        }
+        let _ = timeout(EVERY, peers.changed()).await;
+    }
+}
+
+async fn slot_conditions(
+    server: &Server,
+    session: &mut Session<'_>,
+    alarms: &mut Alarms,
+) -> Result<BTreeMap<String, String>, SqlError> {
+    let peers = server.standbys(server.voters().as_ref());
+    let retention = server.retention();
+    let is_admitted = server.seen().admitted;
+    let member = Member { me: server.me, peers: &peers, retention: retention.as_ref(), is_admitted };
+    let survey = slots::upkeep(session.connection().await?, &member).await?;
+    Ok(alarms.conditions(&survey, Instant::now()))
+}

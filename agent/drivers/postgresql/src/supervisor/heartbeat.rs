@@ -1,0 +1,169 @@
+//! The primary's regular commit, which also answers the pilot's probes.
+
+use super::refused;
+use super::server::Server;
+use super::session::Session;
+use crate::container::TaskError;
+use crate::sql::UNLIMITED;
+use election::{Lsn, Position, Term};
+use std::convert::Infallible;
+use std::time::Duration;
+use steps::database::postgresql::observation::Observation;
+use tokio::time::{sleep, timeout};
+
+const EVERY: Duration = Duration::from_secs(1);
+/// A commit without WAL would wait for no standby.
+const COMMIT: &str = "SELECT pg_logical_emit_message(true, 'pilotmesh', '')";
+/// Every transaction gets this warning near a wraparound. It says nothing about replication.
+const WRAPAROUND_WARNING: &str = "must be vacuumed within";
+
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Ten seconds. Looks are counted, so that a supervisor that was frozen does not blame the server.
+const STALLED_AFTER_LOOKS: u32 = 40;
+const END_CLIENTS: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
+    WHERE backend_type = 'client backend' AND application_name <> 'pilotmesh'";
+
+/// Commits once a second, and at once for a probe.
+pub(super) async fn beat(server: &Server, term: Term) -> Infallible {
+    // A commit that waits for standbys is never abandoned, because its backend would stay.
+    let mut session = Session::with_deadline(&server.launch.access, UNLIMITED);
+    let mut was_failing = false;
+    loop {
+        let probe = server.take_probe();
+        let current = server.voters().map(|voters| voters.stamp);
+        let result = commit(&mut session).await;
+        match &result {
+            Ok(lsn) => {
+                server.observe(|seen| seen.acknowledged = Some(Position { timeline: term, lsn: *lsn }));
+                if probe.is_some() && probe == current {
+                    tracing::info!(?probe, "a probe has committed");
+                    server.probed.send_replace(probe);
+                }
+            }
+            Err(error) => {
+                session.close();
+                if !was_failing {
+                    tracing::warn!(%error, "the heartbeat did not commit");
+                }
+            }
+        }
+        was_failing = result.is_err();
+        let _ = timeout(EVERY, server.probe_requested.notified()).await;
+    }
+}
+
+/// Returns the end of the heartbeat's message, which a majority has flushed.
+async fn commit(session: &mut Session<'_>) -> Result<Lsn, TaskError> {
+    let connection = session.connection().await?;
+    // Those of the login, such as a changed collation.
+    connection.take_warnings();
+    let row = connection.row(COMMIT).await?;
+    if let Some(warning) = connection.take_warnings().into_iter().find(|text| !text.contains(WRAPAROUND_WARNING)) {
+        return Err(refused(warning));
+    }
+    row.lsn(0).ok_or_else(|| refused("the heartbeat has no LSN"))
+}
+
+/// Refuses clients while neither commits nor replication advance. This limits stale reads on a primary that is cut off.
+pub(super) async fn guard_clients(server: &Server) -> Infallible {
+    let mut stall = Stall::default();
+    let mut is_closed = false;
+    loop {
+        sleep(LOOK_EVERY).await;
+        let has_standbys = server.voters().is_some_and(|voters| voters.standbys_needed() > 0);
+        let is_stalled = stall.look(&server.seen(), has_standbys);
+        if is_stalled == is_closed {
+            continue;
+        }
+        match set_stalled(server, is_stalled).await {
+            Ok(()) if is_stalled => tracing::warn!("refusing clients, because no majority acknowledges commits"),
+            Ok(()) => tracing::info!("admitting clients again"),
+            Err(error) => {
+                tracing::warn!(%error, is_stalled, "cannot change the admission of clients");
+                continue;
+            }
+        }
+        is_closed = is_stalled;
+    }
+}
+
+async fn set_stalled(server: &Server, is_stalled: bool) -> Result<(), TaskError> {
+    server.configure(|intent| intent.stalled = is_stalled).await?;
+    if is_stalled && let Err(error) = Session::new(&server.launch.access).rows(END_CLIENTS).await {
+        tracing::warn!(%error, "cannot disconnect the clients");
+    }
+    Ok(())
+}
+
+#[derive(Debug, Default)]
+struct Stall {
+    acknowledged: Option<Position>,
+    flushed: Option<Lsn>,
+    quiet_looks: u32,
+    /// The heartbeats that must be acknowledged before clients return.
+    heartbeats_due: u32,
+}
+
+impl Stall {
+    /// Returns whether clients must be refused.
+    fn look(&mut self, seen: &Observation, has_standbys: bool) -> bool {
+        let has_committed = seen.acknowledged != self.acknowledged;
+        let flushed = seen.senders.iter().filter_map(|sender| sender.flushed).max();
+        let has_replicated = flushed > self.flushed;
+        self.acknowledged = seen.acknowledged;
+        self.flushed = self.flushed.max(flushed);
+        if has_committed {
+            self.heartbeats_due = self.heartbeats_due.saturating_sub(1);
+        }
+        let is_quiet = has_standbys && seen.admitted && !has_committed && !has_replicated;
+        self.quiet_looks = if is_quiet { self.quiet_looks + 1 } else { 0 };
+        if self.quiet_looks >= STALLED_AFTER_LOOKS {
+            // Disconnecting a waiting client makes its rows visible. Only the second heartbeat began after they were written.
+            self.heartbeats_due = 2;
+        }
+        self.heartbeats_due > 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use election::VoterId;
+    use steps::database::postgresql::observation::Sender;
+
+    fn admitted() -> Observation {
+        let mut seen = Observation::default();
+        seen.admitted = true;
+        seen
+    }
+
+    #[test]
+    fn clients_return_after_a_heartbeat_that_began_later() {
+        let mut seen = admitted();
+        let mut stall = Stall::default();
+        assert!((1..STALLED_AFTER_LOOKS).all(|_| !stall.look(&seen, true)));
+        assert!(stall.look(&seen, true));
+        seen.admitted = false;
+        seen.acknowledged = Some(Position { timeline: Term(2), lsn: Lsn(8) });
+        assert!(stall.look(&seen, true));
+        seen.acknowledged = Some(Position { timeline: Term(2), lsn: Lsn(16) });
+        assert!(!stall.look(&seen, true));
+    }
+
+    #[test]
+    fn standby_that_catches_up_is_no_stall() {
+        let mut seen = admitted();
+        seen.senders.push(Sender::new(VoterId(1)));
+        let mut stall = Stall::default();
+        for step in 0..100 {
+            seen.senders[0].flushed = Some(Lsn(step));
+            assert!(!stall.look(&seen, true));
+        }
+    }
+
+    #[test]
+    fn single_voter_never_refuses_clients() {
+        let mut stall = Stall::default();
+        assert!((0..100).all(|_| !stall.look(&admitted(), false)));
+    }
+}

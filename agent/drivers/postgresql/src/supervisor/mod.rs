@@ -1,0 +1,258 @@
+//! `pilot postgresql run`: the parent of the postmaster, and the only process that acts on the server.
+//!
+//! It feeds the [`Gate`] with the pilot's commands and performs its effects. It decides nothing that a commit depends on.
+
+mod action;
+mod clone;
+mod duties;
+mod failures;
+mod heartbeat;
+mod identify;
+mod listener;
+mod observe;
+mod postmaster;
+mod primary;
+mod processes;
+mod rewind;
+mod seal;
+mod server;
+mod session;
+mod slots;
+mod start;
+mod timelines;
+mod tool;
+mod upstream;
+mod waiting;
+
+use crate::container::{TaskError, failed};
+use crate::launch::Launch;
+use crate::link::Request;
+use action::Running;
+use duties::{Duties, Duty};
+use election::Term;
+use election::command::Status;
+use election::gate::{Action, Effect, Event, Gate, Memory, Outcome};
+use failures::Failures;
+use server::Server;
+use std::fmt::Display;
+use std::sync::Arc;
+use std::time::Duration;
+use steps::database::postgresql::observation::Receiver;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep_until};
+
+const RETRY_EVERY: Duration = Duration::from_secs(1);
+/// A shutdown that takes longer becomes an immediate one.
+const SHUTDOWN_WITHIN: Duration = Duration::from_secs(120);
+
+/// What wakes the loop.
+#[derive(Debug)]
+enum Input {
+    Request(Request),
+    /// A postmaster has exited.
+    Exited,
+    /// The primary of this term cannot send the WAL that comes next.
+    WalMissing(Term),
+    Finished(Result<Outcome, TaskError>),
+    Retry,
+}
+
+struct Supervisor {
+    server: Arc<Server>,
+    gate: Gate,
+    running: Option<Running>,
+    duty: Duty,
+    duties: Duties,
+    failures: Failures,
+    retry_at: Instant,
+}
+
+/// Supervises the server until SIGTERM or SIGINT. It fails if the gate's state cannot be stored, or the server keeps crashing.
+pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
+    let terminate = signal(SignalKind::terminate()).map_err(refused)?;
+    let interrupt = signal(SignalKind::interrupt()).map_err(refused)?;
+    let files = &launch.files;
+    let Some(member) = files.member().map_err(failed("read the identity in", &files.root))? else {
+        return Err(refused("the volume has lost its identity: replace this member"));
+    };
+    let memory = files.gate_memory().map_err(failed("read the gate's state in", &files.root))?;
+    tracing::info!(voter = %format!("{:016x}", member.id.0), ?memory, "supervising the server");
+
+    let (sender, inputs) = mpsc::unbounded_channel();
+    let gate = Gate::new(memory);
+    let server = Arc::new(Server::new(launch, member.id, gate.status(), sender)?);
+    server.fence().await;
+    server.end_tools().await;
+    let link = tokio::spawn(listener::serve(listener::bind(&launch.config)?, Arc::clone(&server)));
+    let mut supervisor = Supervisor {
+        duty: Duty::Wait,
+        duties: Duty::Wait.begin(&server),
+        server,
+        gate,
+        running: None,
+        failures: Failures::default(),
+        retry_at: Instant::now(),
+    };
+    let result = match supervisor.serve(inputs, terminate, interrupt).await {
+        Ok(()) => supervisor.shut_down().await,
+        Err(error) => Err(error),
+    };
+    supervisor.running = None;
+    supervisor.server.fence().await;
+    supervisor.server.end_tools().await;
+    link.abort();
+    result
+}
+
+impl Supervisor {
+    async fn serve(
+        &mut self,
+        mut inputs: mpsc::UnboundedReceiver<Input>,
+        mut terminate: Signal,
+        mut interrupt: Signal,
+    ) -> Result<(), TaskError> {
+        loop {
+            let input = tokio::select! {
+                _ = terminate.recv() => return Ok(()),
+                _ = interrupt.recv() => return Ok(()),
+                Some(input) = inputs.recv() => input,
+                result = action::finished(&mut self.running) => Input::Finished(result),
+                () = sleep_until(self.retry_at) => Input::Retry,
+                never = &mut self.duties => match never {},
+            };
+            self.take(input).await?;
+            self.notice_exit().await?;
+        }
+    }
+
+    async fn take(&mut self, input: Input) -> Result<(), TaskError> {
+        match input {
+            Input::Request(Request::Command(command)) => return self.handle(Event::Command(command)).await,
+            Input::Request(Request::Peers(peers)) => self.server.set_peers(&peers),
+            Input::Request(Request::Probe(stamp)) => self.server.request_probe(stamp),
+            Input::Request(Request::Retention(retention)) => self.server.set_retention(retention),
+            Input::WalMissing(term) if term == self.gate.status().term => return self.handle(Event::WalMissing).await,
+            Input::WalMissing(_) | Input::Exited => {}
+            Input::Finished(result) => return self.finish(result).await,
+            Input::Retry => {
+                self.retry_at = Instant::now() + RETRY_EVERY;
+                if let Some(postmaster) = self.server.postmaster() {
+                    self.failures.note_uptime(postmaster.uptime(), self.duty != Duty::Wait);
+                    self.server.observe(|seen| seen.crashes = self.failures.crashes());
+                }
+                return self.handle(Event::Retry).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// A running action watches the server by itself, and may have stopped it on purpose.
+    async fn notice_exit(&mut self) -> Result<(), TaskError> {
+        if self.running.is_some() {
+            return Ok(());
+        }
+        let Some((postmaster, error)) = self.server.take_exited() else { return Ok(()) };
+        self.fail(error.to_string(), failures::is_crash(postmaster.uptime()))?;
+        self.handle(Event::Exited).await
+    }
+
+    async fn finish(&mut self, result: Result<Outcome, TaskError>) -> Result<(), TaskError> {
+        let Some(running) = self.running.take() else { return Ok(()) };
+        self.server.observe(|seen| seen.activity = None);
+        let outcome = match result {
+            Ok(outcome) => outcome,
+            Err(_) if running.is_interrupted() => Outcome::Failed,
+            Err(error) => {
+                let is_start = matches!(running.action, Action::Restart | Action::Disconnect);
+                self.fail(format!("{} failed: {error}", running.work()), is_start)?;
+                Outcome::Failed
+            }
+        };
+        self.handle(Event::Finished(outcome)).await
+    }
+
+    /// Reports a failure and delays the next attempt. Repeated crashes end the supervisor, which the launcher reports.
+    fn fail(&mut self, message: String, is_crash: bool) -> Result<(), TaskError> {
+        let delay = self.failures.add(is_crash);
+        tracing::warn!(retry_in = ?delay, "{message}");
+        self.retry_at = Instant::now() + delay;
+        self.server.observe(|seen| {
+            seen.failure = Some(message.clone());
+            seen.crashes = self.failures.crashes();
+        });
+        if self.failures.is_crash_loop() { Err(TaskError::Refused(message)) } else { Ok(()) }
+    }
+
+    async fn handle(&mut self, event: Event) -> Result<(), TaskError> {
+        for effect in self.gate.handle(event) {
+            #[allow(clippy::wildcard_enum_match_arm, reason = "`Effect` is not exhaustive")]
+            match effect {
+                Effect::Persist(memory) => persist(&self.server, memory).await?,
+                Effect::Run(action) => self.running = Some(Running::begin(&self.server, action)),
+                Effect::Interrupt => self.running.iter().for_each(Running::interrupt),
+                Effect::Report(status) => self.report(status),
+                unknown => return Err(refused(format!("the supervisor cannot perform {unknown:?}"))),
+            }
+        }
+        Ok(())
+    }
+
+    fn report(&mut self, status: Status) {
+        let duty = Duty::of(&status);
+        if duty != self.duty {
+            // The old duties are dropped here, so nothing that they saw is reported with the new status.
+            self.duty = duty;
+            self.duties = duty.begin(&self.server);
+            self.server.observe(|seen| {
+                seen.received = None;
+                seen.replayed = None;
+                seen.receiver = Receiver::Idle;
+                seen.flushed = None;
+                seen.acknowledged = None;
+                seen.senders.clear();
+                seen.checks.clear();
+                if duty != Duty::Wait {
+                    seen.failure = None;
+                }
+            });
+        }
+        if self.server.status.send_replace(status.clone()) != status {
+            tracing::info!(term = status.term.0, role = ?status.role, "the gate's status has changed");
+        }
+    }
+
+    async fn shut_down(&mut self) -> Result<(), TaskError> {
+        tracing::info!("shutting down");
+        self.duties = Box::pin(std::future::pending());
+        self.server.observe(|seen| seen.stopping = true);
+        if let Some(running) = &self.running {
+            running.interrupt();
+            let outcome = action::finished(&mut self.running).await.unwrap_or(Outcome::Failed);
+            self.running = None;
+            // The outcome may show that the data is intact. The gate's next action is not begun, so it must not be stored.
+            if let Some(memory) = self.memory_after(outcome) {
+                persist(&self.server, memory).await?;
+            }
+        }
+        self.server.stop(SHUTDOWN_WITHIN).await;
+        Ok(())
+    }
+
+    /// What the gate stores when its action ends and no other may begin.
+    fn memory_after(&mut self, outcome: Outcome) -> Option<Memory> {
+        let mut effects = self.gate.handle(Event::Exited);
+        effects.extend(self.gate.handle(Event::Finished(outcome)));
+        effects.into_iter().find_map(|effect| if let Effect::Persist(memory) = effect { Some(memory) } else { None })
+    }
+}
+
+async fn persist(server: &Server, memory: Memory) -> Result<(), TaskError> {
+    let files = server.launch.files.clone();
+    let write = move || files.write_gate_memory(&memory).map_err(failed("store the gate's state in", &files.root));
+    tokio::task::spawn_blocking(write).await.map_err(refused)?
+}
+
+fn refused(problem: impl Display) -> TaskError {
+    TaskError::Refused(problem.to_string())
+}

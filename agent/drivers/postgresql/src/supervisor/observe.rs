@@ -1,0 +1,133 @@
+//! Reads the server's state into the observation.
+
+use super::processes;
+use super::server::Server;
+use super::session::Session;
+use crate::sql::Row;
+use bootstrap::database::postgresql::PORT;
+use election::{Term, VoterId};
+use std::convert::Infallible;
+use std::io::ErrorKind;
+use std::time::{Duration, Instant};
+use steps::database::postgresql::observation::{Receiver, Sender};
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+const EVERY: Duration = Duration::from_millis(200);
+const WITHOUT_STREAM_EVERY: Duration = Duration::from_millis(100);
+/// The exit of the WAL receiver is the first sign of a primary's death.
+const RECEIVER_EVERY: Duration = Duration::from_millis(25);
+const SIZE_EVERY: Duration = Duration::from_secs(30);
+
+const STANDBY: &str = "SELECT pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), \
+    (SELECT pid FROM pg_stat_wal_receiver WHERE status = 'streaming')";
+/// It has a row even without a sender.
+const PRIMARY: &str = "SELECT pg_current_wal_flush_lsn(), application_name, flush_lsn, replay_lsn, \
+    (extract(epoch FROM replay_lag) * 1000)::bigint FROM (SELECT) AS one LEFT JOIN pg_stat_replication ON true";
+const SIZE: &str = "SELECT sum(pg_database_size(oid)) FROM pg_database";
+
+/// A server that neither leads nor follows.
+pub(super) async fn waiting(server: &Server) -> Infallible {
+    let mut session = Session::new(&server.launch.access);
+    loop {
+        let row = if server.postmaster().is_some() { session.row(STANDBY).await.ok() } else { None };
+        server.observe(|seen| {
+            seen.answers = row.is_some();
+            seen.replayed = row.and_then(|row| row.lsn(1));
+        });
+        sleep(EVERY).await;
+    }
+}
+
+pub(super) async fn standby(server: &Server) -> Infallible {
+    let mut session = Session::new(&server.launch.access);
+    loop {
+        let answer = session.row(STANDBY).await;
+        let answers = answer.is_ok();
+        let row = answer.unwrap_or_default();
+        let receiver_pid: Option<u32> = row.number(2);
+        let receiver = if receiver_pid.is_some() { Receiver::Streaming } else { knock(server).await };
+        server.observe(|seen| {
+            seen.answers = answers;
+            seen.received = row.lsn(0);
+            seen.replayed = row.lsn(1);
+            seen.receiver = receiver;
+        });
+        let Some(pid) = receiver_pid else {
+            sleep(WITHOUT_STREAM_EVERY).await;
+            continue;
+        };
+        let looked = Instant::now();
+        loop {
+            sleep(RECEIVER_EVERY).await;
+            if looked.elapsed() >= EVERY || !processes::exists(pid) {
+                break;
+            }
+        }
+    }
+}
+
+pub(super) async fn primary(server: &Server, term: Term) -> Infallible {
+    let mut session = Session::new(&server.launch.access);
+    loop {
+        let rows = session.rows(PRIMARY).await.unwrap_or_default();
+        let mut senders: Vec<Sender> = rows.iter().filter_map(|row| sender(row, term)).collect();
+        senders.sort_by_key(|sender| sender.standby);
+        server.observe(|seen| {
+            seen.answers = !rows.is_empty();
+            seen.flushed = rows.first().and_then(|row| row.lsn(0));
+            seen.senders = senders;
+        });
+        sleep(EVERY).await;
+    }
+}
+
+/// It reads the size of every file, so it has its own session.
+pub(super) async fn size(server: &Server) -> Infallible {
+    loop {
+        // Not during the election that has just ended.
+        sleep(Duration::from_secs(1)).await;
+        let row = Session::with_deadline(&server.launch.access, SIZE_EVERY).row(SIZE).await;
+        if let Ok(row) = row {
+            server.observe(|seen| seen.size = row.number(0));
+        }
+        sleep(SIZE_EVERY).await;
+    }
+}
+
+/// The state of a standby that is not streaming.
+async fn knock(server: &Server) -> Receiver {
+    let upstream = server.upstream().await;
+    let Some(address) = upstream.and_then(|upstream| server.address(upstream.primary)) else { return Receiver::Idle };
+    match timeout(EVERY, TcpStream::connect((address, PORT))).await {
+        Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Receiver::Refused,
+        Ok(_) | Err(_) => Receiver::Idle,
+    }
+}
+
+fn sender(row: &Row, term: Term) -> Option<Sender> {
+    let mut sender = Sender::new(standby_named(row.text(1), term)?);
+    sender.flushed = row.lsn(2);
+    sender.replayed = row.lsn(3);
+    sender.replay_lag_millis = row.number(4);
+    Some(sender)
+}
+
+/// The member that streams under this name in `term`.
+fn standby_named(name: &str, term: Term) -> Option<VoterId> {
+    let id = VoterId(u64::from_str_radix(name.get(1..17)?, 16).ok()?);
+    if id.standby_name(term) == name { Some(id) } else { None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_standbys_of_the_term_are_senders() {
+        let id = VoterId(0xab);
+        assert_eq!(standby_named(&id.standby_name(Term(4)), Term(4)), Some(id));
+        assert_eq!(standby_named(&id.standby_name(Term(3)), Term(4)), None);
+        assert_eq!(standby_named("pg_basebackup", Term(4)), None);
+    }
+}

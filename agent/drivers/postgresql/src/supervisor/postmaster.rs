@@ -1,0 +1,84 @@
+//! One run of the server.
+
+use super::processes::{self, Startup};
+use super::{Input, refused};
+use crate::container::binaries::Binaries;
+use crate::container::control::Control;
+use crate::container::{TaskError, failed};
+use rustix::process::Signal;
+use std::time::{Duration, Instant};
+use tokio::process::Command;
+use tokio::sync::{mpsc, watch};
+
+/// A postmaster that runs, or has exited.
+#[derive(Clone)]
+pub(super) struct Postmaster {
+    pub(super) pid: u32,
+    pub(super) binaries: Binaries,
+    pub(super) system_identifier: u64,
+    /// `wal_segment_size`, in bytes.
+    pub(super) segment_size: u64,
+    started: Instant,
+    /// How it ended.
+    exit: watch::Receiver<Option<String>>,
+}
+
+impl Postmaster {
+    /// Its exit is sent to `inputs`.
+    pub(super) fn spawn(
+        mut command: Command,
+        binaries: Binaries,
+        control: &Control,
+        inputs: mpsc::UnboundedSender<Input>,
+    ) -> Result<Self, TaskError> {
+        let system_identifier = control.number("Database system identifier").ok_or_else(unreadable_control)?;
+        let segment_size = control.number("Bytes per WAL segment").ok_or_else(unreadable_control)?;
+        let mut child = command.spawn().map_err(failed("run", &binaries.path("postgres")))?;
+        let pid = child.id().ok_or_else(|| refused("the server has no process ID"))?;
+        tracing::info!(pid, version = %binaries.version, "started the server");
+        let (exited, exit) = watch::channel(None);
+        tokio::spawn(async move {
+            let how = child.wait().await.map_or_else(|error| error.to_string(), |status| status.to_string());
+            tracing::info!(pid, %how, "the server has exited");
+            exited.send_replace(Some(how));
+            // This fails only while the supervisor exits.
+            let _ = inputs.send(Input::Exited);
+        });
+        Ok(Self { pid, binaries, system_identifier, segment_size, started: Instant::now(), exit })
+    }
+
+    pub(super) fn uptime(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    /// Fails once it has exited.
+    pub(super) fn check(&self) -> Result<(), TaskError> {
+        let exit = self.exit.borrow().clone();
+        match exit {
+            Some(how) => Err(refused(format!("the server exited ({how}): see the log of the database container"))),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) fn signal(&self, signal: Signal) {
+        if self.check().is_ok() {
+            processes::signal(self.pid, signal);
+        }
+    }
+
+    /// Returns whether it has exited in this time.
+    pub(super) async fn exits_within(&self, limit: Duration) -> bool {
+        let mut exit = self.exit.clone();
+        let exited = async { while self.check().is_ok() && exit.changed().await.is_ok() {} };
+        tokio::time::timeout(limit, exited).await.is_ok()
+    }
+
+    pub(super) fn startup(&self) -> Startup {
+        Startup::find(self.pid)
+    }
+}
+
+/// The error for a field that is missing in a control file.
+pub(super) fn unreadable_control() -> TaskError {
+    refused("pg_controldata does not print what PostgreSQL 17 and 18 do: use the official image of either")
+}

@@ -1,0 +1,145 @@
+//! The actions of a primary: promotion, a change of its voters, and the stop for a switchover.
+
+use super::postmaster::Postmaster;
+use super::seal::confirm;
+use super::server::Server;
+use super::session::{Session, is_temporary};
+use super::waiting::{Pace, Unchanged};
+use super::{refused, slots, timelines};
+use crate::access::PRIVATE;
+use crate::container::{TaskError, failed};
+use crate::volume::Files;
+use election::gate::Outcome;
+use election::{Term, VoterId, Voters};
+use rustix::process::Signal;
+use std::time::Duration;
+
+const STANDBY_NAMES: &str = "synchronous_standby_names";
+const SENDERS_EXIT_WITHIN: Duration = Duration::from_secs(30);
+/// Clients keep working during the checkpoint, which only makes the shutdown shorter.
+const CHECKPOINT_WITHIN: Duration = Duration::from_secs(120);
+const STOP_WITHIN: Duration = Duration::from_secs(30);
+
+const WRITTEN_SEGMENT: &str = "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_walfile_name(pg_current_wal_lsn()) END";
+/// The senders that any list may count.
+const STANDBY_SENDERS: &str = "SELECT pid FROM pg_stat_replication WHERE application_name ~* '^v[0-9a-f]{16}_t[0-9]+$'";
+/// A shutdown would wait until each consumer has confirmed all changes.
+const END_LOGICAL_SENDERS: &str =
+    "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_type = 'logical' AND active";
+
+/// See [`election::gate::Action::Promote`].
+///
+/// A standby that refuses connections gets its slots afterwards. If it has not reloaded the names by then, it has the
+/// unmatched one, and acknowledges nothing.
+pub(super) async fn promote(server: &Server, term: Term, voters: &Voters) -> Result<Outcome, TaskError> {
+    let postmaster = server.running()?;
+    let names = voters.synchronous_standby_names(server.me, term);
+    let standbys = server.standbys(Some(voters));
+    server.configure(|intent| intent.standby_names = Some(names.clone())).await?;
+    let mut session = Session::new(&server.launch.access);
+    let has_sql = session.connection().await.is_ok();
+    if has_sql {
+        create_slots(server, &mut session, &standbys).await;
+        confirm(server, STANDBY_NAMES, &names).await?;
+    }
+
+    server.on_volume(move |files| request_promotion(files, term)).await?;
+    postmaster.signal(Signal::USR1);
+    let timeline = await_promotion(server, &postmaster, &mut session).await?;
+    if timeline != term {
+        return Err(refused(format!("the server took timeline {} in term {}", timeline.0, term.0)));
+    }
+    if !has_sql {
+        create_slots(server, &mut session, &standbys).await;
+        confirm(server, STANDBY_NAMES, &names).await?;
+    }
+    Ok(Outcome::Promoted(server.on_volume(move |files| timelines::history(files, term)).await?))
+}
+
+/// See [`election::gate::Action::Reconfigure`].
+pub(super) async fn reconfigure(server: &Server, names: String) -> Result<(), TaskError> {
+    server.configure(|intent| intent.standby_names = Some(names.clone())).await?;
+    confirm(server, STANDBY_NAMES, &names).await?;
+    // A sender that is not listed yet reloads before its first command.
+    let mut session = Session::new(&server.launch.access);
+    let senders = session.rows(STANDBY_SENDERS).await?;
+    let pids: Vec<&str> = senders.iter().map(|row| row.text(0)).collect();
+    let pids = pids.join(",");
+    let end =
+        format!("SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE pid = ANY ('{{{pids}}}'::int[])");
+    let pace = Pace::new();
+    while !session.rows(&end).await?.is_empty() {
+        if pace.elapsed() > SENDERS_EXIT_WITHIN {
+            return Err(refused("a WAL sender with the old list of standbys does not exit"));
+        }
+        pace.pause().await;
+    }
+    Ok(())
+}
+
+/// See [`election::gate::Action::Stop`].
+pub(super) async fn resign(server: &Server) {
+    let mut session = Session::with_deadline(&server.launch.access, CHECKPOINT_WITHIN);
+    let prepare = async {
+        for statement in ["CHECKPOINT", END_LOGICAL_SENDERS] {
+            if let Err(error) = session.rows(statement).await {
+                tracing::warn!(%error, statement, "cannot prepare the shutdown");
+            }
+        }
+    };
+    let show_progress = async {
+        for step in 1..u64::MAX {
+            tokio::time::sleep(Duration::from_millis(250)).await;
+            server.progress(step, None);
+        }
+    };
+    tokio::select! {
+        () = prepare => {}
+        () = show_progress => {}
+    }
+    server.stop(STOP_WITHIN).await;
+}
+
+/// The upkeep tries again, and no commit is acknowledged until enough standbys have their slots.
+async fn create_slots(server: &Server, session: &mut Session<'_>, standbys: &[VoterId]) {
+    let result = match session.connection().await {
+        Ok(connection) => slots::ensure(connection, server.me, standbys).await,
+        Err(error) => Err(error),
+    };
+    if let Err(error) = result {
+        tracing::warn!(%error, "cannot create the standbys' slots");
+        session.close();
+    }
+}
+
+fn request_promotion(files: &Files, term: Term) -> Result<(), TaskError> {
+    timelines::fill_below(files, term)?;
+    let signal = files.data_dir.join("promote");
+    files.volume().create(&signal, PRIVATE).map(drop).map_err(failed("create", &signal))
+}
+
+/// Returns the timeline that the server writes.
+async fn await_promotion(
+    server: &Server,
+    postmaster: &Postmaster,
+    session: &mut Session<'_>,
+) -> Result<Term, TaskError> {
+    let pace = Pace::new();
+    let mut progress = Unchanged::new();
+    loop {
+        pace.pause().await;
+        postmaster.check()?;
+        match session.row(WRITTEN_SEGMENT).await {
+            Ok(row) => {
+                if let Some(timeline) = timelines::timeline_of(row.text(0)) {
+                    return Ok(timeline);
+                }
+            }
+            Err(error) if is_temporary(&error) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let startup = postmaster.startup();
+        server.progress(startup.progress(), None);
+        progress.require_progress(startup)?;
+    }
+}

@@ -1,0 +1,144 @@
+//! What `/proc` shows of the server's processes. Backends have their own process groups, and may outlive the postmaster.
+
+use super::timelines::Segment;
+use rustix::process::{Pid, Signal, kill_process};
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+const POLL: Duration = Duration::from_millis(10);
+const WARN_EVERY: Duration = Duration::from_secs(10);
+
+/// The process that replays WAL.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Startup {
+    /// The segment that it last opened. `None` while it syncs the data directory.
+    pub(super) segment: Option<Segment>,
+    /// The bytes that it has read from and written to storage.
+    traffic: u64,
+}
+
+impl Startup {
+    /// Reads the title of the postmaster's startup process, which needs no connection.
+    pub(super) fn find(postmaster: u32) -> Self {
+        for pid in children(postmaster) {
+            let title = read(pid, "cmdline");
+            let Some(segment) = replayed_segment(&title) else { continue };
+            let io = read(pid, "io");
+            let counter = |name: &str| io.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok());
+            let traffic = counter("read_bytes:").unwrap_or(0).wrapping_add(counter("write_bytes:").unwrap_or(0));
+            return Self { segment: Some(segment), traffic };
+        }
+        Self::default()
+    }
+
+    /// A number that changes while it works.
+    pub(super) fn progress(self) -> u64 {
+        self.segment.map_or(0, |segment| segment.0).wrapping_add(self.traffic)
+    }
+}
+
+/// The segment in a title such as `postgres: NAME: startup recovering 000000010000000000000003`.
+fn replayed_segment(title: &str) -> Option<Segment> {
+    let (_, name) = title.rsplit_once(": startup recovering ")?;
+    Segment::parse(name.trim_end_matches(['\0', ' ']))
+}
+
+pub(super) fn children(parent: u32) -> Vec<u32> {
+    // Not every kernel has this file.
+    if let Ok(listed) = fs::read_to_string(format!("/proc/{parent}/task/{parent}/children")) {
+        return listed.split_whitespace().filter_map(|pid| pid.parse().ok()).collect();
+    }
+    all().into_iter().filter(|pid| parent_in(&read(*pid, "stat")) == Some(parent)).collect()
+}
+
+/// The fields after the name, which may hold any character, are the state and the parent.
+fn parent_in(stat: &str) -> Option<u32> {
+    stat.rsplit_once(')')?.1.split_whitespace().nth(1)?.parse().ok()
+}
+
+pub(super) fn exists(pid: u32) -> bool {
+    Path::new(&format!("/proc/{pid}")).exists()
+}
+
+/// A process that has already exited is no failure.
+pub(super) fn signal(pid: u32, signal: Signal) {
+    let Some(target) = i32::try_from(pid).ok().and_then(Pid::from_raw) else { return };
+    if let Err(error) = kill_process(target, signal) {
+        tracing::debug!(pid, ?signal, %error, "cannot signal a process");
+    }
+}
+
+/// Kills these programs where they work in `directory`, and returns once none is left.
+pub(super) async fn end(programs: &[&str], directory: &Path) {
+    let mut warned = Instant::now();
+    loop {
+        let left = working_in(programs, directory);
+        if left.is_empty() {
+            return;
+        }
+        if warned.elapsed() > WARN_EVERY {
+            tracing::warn!(?left, "killed processes have not exited: check whether the volume hangs");
+            warned = Instant::now();
+        }
+        for pid in left {
+            signal(pid, Signal::KILL);
+        }
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+fn working_in(programs: &[&str], directory: &Path) -> Vec<u32> {
+    let identify = |path: &Path| fs::metadata(path).ok().map(|found| (found.dev(), found.ino()));
+    let Some(wanted) = identify(directory) else { return Vec::new() };
+    let mut found = all();
+    found.retain(|pid| programs.contains(&read(*pid, "comm").trim_end()));
+    found.retain(|pid| identify(Path::new(&format!("/proc/{pid}/cwd"))) == Some(wanted));
+    found
+}
+
+fn all() -> Vec<u32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
+}
+
+/// Empty if the process has exited.
+fn read(pid: u32, file: &str) -> String {
+    String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default()).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::process::Command;
+
+    #[test]
+    fn segment_is_read_from_the_startup_title() {
+        let title = "postgres: orders: startup recovering 0000000300000001000000A2\0\0\0";
+        assert_eq!(replayed_segment(title), Some(Segment(0x1_0000_00A2)));
+        assert_eq!(replayed_segment("postgres: startup \0"), None);
+        assert_eq!(replayed_segment("postgres: walreceiver streaming 0/3000000"), None);
+    }
+
+    #[test]
+    fn parent_is_found_after_any_name() {
+        assert_eq!(parent_in("17 (a) 1 (b) S 42 17 17"), Some(42));
+    }
+
+    #[tokio::test]
+    async fn only_the_program_in_the_directory_is_killed() {
+        let (ours, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let sleep = |path: &Path| Command::new("sleep").arg("60").current_dir(path).kill_on_drop(true).spawn().unwrap();
+        let mut leftover = sleep(ours.path());
+        let mut bystander = sleep(other.path());
+        while working_in(&["sleep"], ours.path()).is_empty() {
+            tokio::time::sleep(POLL).await;
+        }
+        end(&["postgres"], ours.path()).await;
+        assert!(leftover.try_wait().unwrap().is_none());
+        end(&["sleep"], ours.path()).await;
+        assert!(!leftover.wait().await.unwrap().success());
+        assert!(bystander.try_wait().unwrap().is_none());
+    }
+}

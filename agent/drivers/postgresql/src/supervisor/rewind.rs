@@ -1,0 +1,102 @@
+//! Rewinds a diverged standby, and streams until it is consistent again.
+
+use super::postmaster::unreadable_control;
+use super::server::Server;
+use super::session::is_temporary;
+use super::start::{CONSISTENT_ON, Prepared};
+use super::tool;
+use super::upstream::{self, Source};
+use super::waiting::{Interrupt, Pace, Unchanged};
+use crate::container::TaskError;
+use crate::container::binaries::Binaries;
+use election::Term;
+use election::gate::{Outcome, Upstream};
+use std::time::Duration;
+
+/// `pg_rewind` needs a clean shutdown, which writes all dirty buffers.
+const STOP_WITHIN: Duration = Duration::from_secs(600);
+
+/// See [`election::gate::Action::Rewind`].
+pub(super) async fn run(server: &Server, upstream: Upstream, interrupt: &Interrupt) -> Result<Outcome, TaskError> {
+    let mut has_written = false;
+    let result = rewind(server, upstream, interrupt, &mut has_written).await;
+    match result {
+        Ok(binaries) if has_written => {
+            let control = binaries.control(&server.launch.files.data_dir).await?;
+            Ok(Outcome::Copied(control.number(CONSISTENT_ON).map(Term).ok_or_else(unreadable_control)?))
+        }
+        Ok(_) => Ok(Outcome::Untouched),
+        Err(error) if has_written => Err(error),
+        Err(error) => {
+            tracing::warn!(%error, "the rewind ended before it changed any file");
+            server.end_tools().await;
+            Ok(Outcome::Untouched)
+        }
+    }
+}
+
+/// See [`election::gate::Action::CatchUp`].
+pub(super) async fn catch_up(server: &Server, upstream: Upstream) -> Result<(), TaskError> {
+    let postmaster = Prepared::new(server).await?.start(server, Some(upstream)).await?;
+    let consistent = async {
+        let pace = Pace::new();
+        let mut progress = Unchanged::new();
+        loop {
+            postmaster.check()?;
+            match server.launch.access.supervisor().await {
+                Ok(_) => return Ok::<(), TaskError>(()),
+                Err(error) if is_temporary(&error) => {}
+                Err(error) => return Err(error.into()),
+            }
+            let startup = postmaster.startup();
+            server.progress(startup.progress(), None);
+            progress.require_progress(startup)?;
+            pace.pause().await;
+        }
+    };
+    tokio::select! {
+        result = consistent => result,
+        never = upstream::watch_replay(server) => match never {},
+    }
+}
+
+async fn rewind(
+    server: &Server,
+    upstream: Upstream,
+    interrupt: &Interrupt,
+    has_written: &mut bool,
+) -> Result<Binaries, TaskError> {
+    let data = &server.launch.files.data_dir;
+    let binaries = Binaries::for_data(&server.launch, data).await?;
+    let stop = async {
+        let source = Source::find(server, upstream).await?;
+        server.stop(STOP_WITHIN).await;
+        Ok::<Source, TaskError>(source)
+    };
+    let source = interrupt.unless(stop).await?;
+    let conninfo = server.primary_conninfo(source.address).await;
+    let mut command = binaries.command("pg_rewind");
+    // Its own crash recovery would write WAL on the old timeline.
+    command.args(["--progress", "--no-ensure-shutdown", "--target-pgdata"]).arg(data);
+    command.arg("--source-server").arg(conninfo);
+    tool::run(server, "pg_rewind", command, interrupt, |line| *has_written |= precedes_writes(line)).await?;
+    Ok(binaries)
+}
+
+/// With `--progress`, `pg_rewind` prints these lines before it changes the first file.
+fn precedes_writes(line: &str) -> bool {
+    line.contains("need to copy") || tool::copied(line).is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_plan_to_copy_announces_writes() {
+        assert!(precedes_writes("pg_rewind: need to copy 50 MB (total source directory size is 70 MB)"));
+        assert!(precedes_writes("    0/52114 kB (0%) copied"));
+        assert!(!precedes_writes("pg_rewind: rewinding from last common checkpoint at 0/3022570 on timeline 3"));
+        assert!(!precedes_writes("pg_rewind: no rewind required"));
+    }
+}

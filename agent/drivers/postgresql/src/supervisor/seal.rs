@@ -1,0 +1,213 @@
+//! Makes the server a disconnected standby that has replayed all its WAL, and finds where that ends.
+
+use super::postmaster::{Postmaster, unreadable_control};
+use super::server::{CLUSTER_STATE, Intent, Server};
+use super::session::{Session, is_temporary};
+use super::start::{self, BACKUP_START, CONSISTENT_AT, Prepared, REDO};
+use super::timelines::{self, Segment};
+use super::waiting::{Pace, Unchanged};
+use super::{identify, processes, refused};
+use crate::container::TaskError;
+use crate::sql::{Row, literal};
+use election::gate::Outcome;
+use election::{Lsn, Position, Term};
+use rustix::process::Signal;
+use std::time::Duration;
+
+/// Replay may pause for each limit that the primary has raised.
+const MOST_STARTS: usize = 5;
+const RELOAD_WITHIN: Duration = Duration::from_secs(5);
+/// A server that refuses connections, and has been at one segment for this long, is sealed without SQL.
+const REFUSING_FOR: Duration = Duration::from_secs(1);
+
+/// The startup process waits with this event only when it has no WAL receiver, and has found no more WAL.
+const REPLAY: &str = "SELECT wait_event = 'RecoveryRetrieveRetryInterval' \
+    AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver), pg_is_wal_replay_paused(), pg_last_wal_replay_lsn() \
+    FROM pg_stat_activity WHERE backend_type = 'startup'";
+const POSITIONS: &str = "SELECT pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()";
+/// Lists every process. A promotion would wait for a slot synchronization that hangs on the old primary.
+const END_SESSIONS: &str = "SELECT pid, CASE WHEN backend_type IN ('client backend', 'walsender', 'slotsync worker') \
+    AND usename IS DISTINCT FROM current_user THEN pg_terminate_backend(pid) END FROM pg_stat_activity";
+
+/// What a standby's startup process does.
+pub(super) struct Replay {
+    pub(super) lacks_wal: bool,
+    pub(super) is_paused: bool,
+    pub(super) replayed: Lsn,
+}
+
+impl Replay {
+    pub(super) async fn read(session: &mut Session<'_>) -> Result<Self, TaskError> {
+        let row = session.row(REPLAY).await?;
+        Ok(Self { lacks_wal: row.flag(0), is_paused: row.flag(1), replayed: replayed(&row, 2)? })
+    }
+}
+
+/// See [`election::gate::Action::Restart`].
+pub(super) async fn restart(server: &Server) -> Result<Outcome, TaskError> {
+    for _ in 0..MOST_STARTS {
+        let prepared = Prepared::new(server).await?;
+        if prepared.is_inconsistent(server).await? {
+            return Ok(Outcome::Inconsistent);
+        }
+        let timeline = prepared.timeline;
+        let postmaster = prepared.start(server, None).await?;
+        if let Some(position) = await_start(server, &postmaster, timeline).await? {
+            return Ok(Outcome::Sealed(position));
+        }
+        if let Some(position) = replay_all(server, &postmaster).await? {
+            return Ok(Outcome::Sealed(position));
+        }
+    }
+    Err(refused("the server does not replay all its WAL: see its log, and replace this member if the WAL is damaged"))
+}
+
+/// See [`election::gate::Action::Disconnect`].
+pub(super) async fn disconnect(server: &Server) -> Result<Outcome, TaskError> {
+    match seal_in_place(server).await {
+        Ok(Some(position)) => return Ok(Outcome::Sealed(position)),
+        Ok(None) => {}
+        Err(error) => tracing::info!(%error, "cannot seal the running server, so it restarts"),
+    }
+    restart(server).await
+}
+
+/// Returns once a new session has this setting. By then, the postmaster has signalled all its children to reload.
+pub(super) async fn confirm(server: &Server, setting: &str, wanted: &str) -> Result<(), TaskError> {
+    let query = format!("SELECT current_setting({})", literal(setting));
+    let pace = Pace::new();
+    while Session::new(&server.launch.access).row(&query).await?.text(0) != wanted {
+        if pace.elapsed() > RELOAD_WITHIN {
+            return Err(refused(format!("the server has not reloaded {setting}: see its log")));
+        }
+        pace.pause().await;
+    }
+    Ok(())
+}
+
+async fn seal_in_place(server: &Server) -> Result<Option<Position>, TaskError> {
+    let postmaster = server.running()?;
+    server.configure(|intent| *intent = Intent::default()).await?;
+    confirm(server, "primary_conninfo", "").await?;
+    end_sessions(server, &postmaster).await?;
+    replay_all(server, &postmaster).await
+}
+
+/// A backend that is still authenticating has the old `pg_hba.conf`, and is not listed yet.
+async fn end_sessions(server: &Server, postmaster: &Postmaster) -> Result<(), TaskError> {
+    let children = processes::children(postmaster.pid);
+    let rows = Session::new(&server.launch.access).rows(END_SESSIONS).await?;
+    let listed: Vec<u32> = rows.iter().filter_map(|row| row.number(0)).collect();
+    for pid in children.into_iter().filter(|pid| !listed.contains(pid)) {
+        processes::signal(pid, Signal::TERM);
+    }
+    Ok(())
+}
+
+/// Waits until the server accepts connections. If it never will, returns the end of the WAL that it has replayed.
+///
+/// After a checkpoint that saw over 64 subtransactions, a standby accepts none until a primary sends more WAL.
+async fn await_start(server: &Server, postmaster: &Postmaster, timeline: Term) -> Result<Option<Position>, TaskError> {
+    let pace = Pace::new();
+    let mut progress = Unchanged::new();
+    let mut at_segment = Unchanged::new();
+    let mut end = None;
+    loop {
+        postmaster.check()?;
+        match server.launch.access.supervisor().await {
+            Ok(_) => return Ok(None),
+            Err(error) if is_temporary(&error) => {}
+            Err(error) => return Err(error.into()),
+        }
+        let startup = postmaster.startup();
+        if let Some(segment) = startup.segment {
+            server.progress(startup.progress(), None);
+            progress.require_progress(startup)?;
+            if at_segment.note(segment) > REFUSING_FOR {
+                if end.is_none() {
+                    end = consistent_end(server, postmaster, timeline).await?;
+                }
+                if let Some(lsn) = end
+                    && segment >= Segment::of(Lsn(lsn.0 - 1), postmaster.segment_size)
+                {
+                    tracing::info!("the server refuses connections, so its position was read from its WAL");
+                    return Ok(Some(Position { timeline, lsn }));
+                }
+            }
+        } else {
+            server.progress(pace.elapsed().as_secs(), None);
+        }
+        pace.pause().await;
+    }
+}
+
+/// The end of the WAL on the volume, once the server has synced that WAL and is past any crash or backup recovery.
+async fn consistent_end(server: &Server, postmaster: &Postmaster, timeline: Term) -> Result<Option<Lsn>, TaskError> {
+    let data = &server.launch.files.data_dir;
+    let control = postmaster.binaries.control(data).await?;
+    if control.text(CLUSTER_STATE) != Some("in archive recovery") || control.lsn(BACKUP_START) != Some(Lsn(0)) {
+        return Ok(None);
+    }
+    let redo = control.lsn(REDO).ok_or_else(unreadable_control)?;
+    let needed = control.lsn(CONSISTENT_AT).ok_or_else(unreadable_control)?;
+    let end = start::end_of_wal(server, timeline, redo).await?;
+    // A restartpoint may have recycled the segments that were being read.
+    if postmaster.binaries.control(data).await?.lsn(REDO) != Some(redo) {
+        return Ok(None);
+    }
+    let history = server.on_volume(move |files| timelines::history(files, timeline)).await?;
+    let fork = history.forks.last().map_or(Lsn(0), |fork| fork.lsn);
+    if end < needed || end <= redo.max(fork) {
+        return Err(refused("the WAL ends before what the server has already replayed: replace this member"));
+    }
+    Ok(Some(end))
+}
+
+/// Waits until a standby without an upstream has replayed all that it has received. `None` if it needs a restart for that.
+async fn replay_all(server: &Server, postmaster: &Postmaster) -> Result<Option<Position>, TaskError> {
+    let mut session = Session::new(&server.launch.access);
+    let pace = Pace::new();
+    let mut progress = Unchanged::new();
+    loop {
+        postmaster.check()?;
+        let replay = Replay::read(&mut session).await?;
+        server.progress(replay.replayed.0, None);
+        progress.require_progress(replay.replayed)?;
+        if replay.is_paused {
+            if server.is_outgrown(postmaster).await {
+                tracing::info!("restarting, because replay waits for a limit that the primary has raised");
+                return Ok(None);
+            }
+            tracing::info!("resuming paused replay");
+            session.rows("SELECT pg_wal_replay_resume()").await?;
+        } else if replay.lacks_wal {
+            // Only now is the received LSN final. The timeline is read last, so it is never older than the LSN.
+            let row = session.row(POSITIONS).await?;
+            let timeline = identify::replayed_timeline(&server.launch.access).await?;
+            let position = Position { timeline, lsn: replayed(&row, 0)? };
+            if server.on_volume(timelines::newest).await? > timeline {
+                tracing::info!(?position, "restarting, because a later timeline has a history file");
+                return Ok(None);
+            }
+            if !has_unreplayed(server, position, row.lsn(1)).await?
+                && session.row(POSITIONS).await?.lsn(0) == Some(position.lsn)
+            {
+                return Ok(Some(position));
+            }
+        }
+        pace.pause().await;
+    }
+}
+
+/// The startup process sleeps before it rereads `pg_wal`, and the received WAL may end inside a record.
+async fn has_unreplayed(server: &Server, replayed: Position, received: Option<Lsn>) -> Result<bool, TaskError> {
+    if received.is_none_or(|received| received <= replayed.lsn) {
+        return Ok(false);
+    }
+    let Position { timeline, lsn } = replayed;
+    server.on_volume(move |files| timelines::wal(files, timeline)?.has_record(lsn, received).map_err(refused)).await
+}
+
+fn replayed(row: &Row, column: usize) -> Result<Lsn, TaskError> {
+    row.lsn(column).ok_or_else(|| refused("the standby reports no replayed LSN"))
+}

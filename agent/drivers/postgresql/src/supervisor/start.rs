@@ -1,0 +1,133 @@
+//! Starts the server. Every start is as a standby.
+
+use super::postmaster::{Postmaster, unreadable_control};
+use super::server::Server;
+use super::{refused, timelines};
+use crate::access::PRIVATE;
+use crate::container::binaries::Binaries;
+use crate::container::control::Control;
+use crate::container::{TaskError, failed};
+use crate::sql::parse_lsn;
+use crate::volume::{CLONE, Files};
+use driver_core::volume::if_found;
+use election::gate::Upstream;
+use election::{Lsn, Term};
+use std::path::Path;
+
+/// Labels in the control file.
+pub(super) const REDO: &str = "Latest checkpoint's REDO location";
+pub(super) const CONSISTENT_AT: &str = "Minimum recovery ending location";
+pub(super) const CONSISTENT_ON: &str = "Min recovery ending loc's timeline";
+pub(super) const BACKUP_START: &str = "Backup start location";
+
+/// The `backup_label` of a clone or of rewound data. The first start consumes it.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Label {
+    pub(super) start: Lsn,
+    /// `pg_rewind` writes none.
+    pub(super) timeline: Option<Term>,
+    pub(super) is_from_primary: bool,
+}
+
+impl Label {
+    pub(super) fn read(files: &Files, data: &Path) -> Result<Option<Self>, TaskError> {
+        let path = data.join("backup_label");
+        let content = if_found(files.volume().read(&path, 1 << 16)).map_err(failed("read", &path))?;
+        let Some(content) = content else { return Ok(None) };
+        let label = Self::parse(&String::from_utf8_lossy(&content));
+        label.map(Some).ok_or_else(|| refused(format!("{} is damaged: replace this member", path.display())))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let field = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next());
+        Some(Self {
+            start: parse_lsn(field("START WAL LOCATION:")?)?,
+            timeline: field("START TIMELINE:").and_then(|number| number.parse().ok()).map(Term),
+            is_from_primary: field("BACKUP FROM:") == Some("primary"),
+        })
+    }
+}
+
+/// A data directory that no process works on, and that is ready for a standby.
+pub(super) struct Prepared {
+    binaries: Binaries,
+    control: Control,
+    label: Option<Label>,
+    /// The highest reached timeline. No file of a higher one is left.
+    pub(super) timeline: Term,
+}
+
+impl Prepared {
+    /// Fences any server, and removes an abandoned clone and the files of unreached timelines.
+    pub(super) async fn new(server: &Server) -> Result<Self, TaskError> {
+        server.fence().await;
+        let data = &server.launch.files.data_dir;
+        let binaries = Binaries::for_data(&server.launch, data).await?;
+        let control = binaries.control(data).await?;
+        let checkpoint = control.timeline().ok_or_else(unreadable_control)?;
+        let consistent = control.number(CONSISTENT_ON).map(Term).ok_or_else(unreadable_control)?;
+        let prepare = move |files: &Files| -> Result<(Option<Label>, Term), TaskError> {
+            files.clear_staging(CLONE).map_err(failed("remove", &files.staging_dir(CLONE)))?;
+            let label = Label::read(files, &files.data_dir)?;
+            let labelled = label.as_ref().and_then(|label| label.timeline).unwrap_or_default();
+            let timeline = timelines::remove_unreached(files, checkpoint.max(consistent).max(labelled))?;
+            make_standby(files)?;
+            Ok((label, timeline))
+        };
+        let (label, timeline) = server.on_volume(prepare).await?;
+        Ok(Self { binaries, control, label, timeline })
+    }
+
+    /// Whether the data was rewound, and its WAL ends before it becomes consistent.
+    ///
+    /// Data that has been consistent since its last copy never counts, because the gate would delete it.
+    pub(super) async fn is_inconsistent(&self, server: &Server) -> Result<bool, TaskError> {
+        let lsn = |label: &str| self.control.lsn(label).ok_or_else(unreadable_control);
+        let start = match &self.label {
+            Some(label) => label.start,
+            None if lsn(BACKUP_START)? == Lsn(0) => return Ok(false),
+            None => lsn(REDO)?,
+        };
+        let needed = lsn(CONSISTENT_AT)?;
+        if needed <= start {
+            return Ok(false);
+        }
+        let end = end_of_wal(server, self.timeline, start).await?;
+        tracing::info!(?end, ?needed, "checked the WAL of a copy that has not been consistent yet");
+        Ok(end < needed)
+    }
+
+    pub(super) async fn start(self, server: &Server, upstream: Option<Upstream>) -> Result<Postmaster, TaskError> {
+        server.spawn(self.binaries, &self.control, upstream).await
+    }
+}
+
+/// Where the valid WAL ends that follows the record at `start`.
+pub(super) async fn end_of_wal(server: &Server, timeline: Term, start: Lsn) -> Result<Lsn, TaskError> {
+    server.on_volume(move |files| timelines::wal(files, timeline)?.end_from(start).map_err(refused)).await
+}
+
+fn make_standby(files: &Files) -> Result<(), TaskError> {
+    // The process ID in the lock file may belong to another process by now.
+    for name in ["postmaster.pid", "recovery.signal", "promote"] {
+        let path = files.data_dir.join(name);
+        files.volume().remove_file(&path).map_err(failed("remove", &path))?;
+    }
+    let signal = files.data_dir.join("standby.signal");
+    files.volume().create(&signal, PRIVATE).map(drop).map_err(failed("create", &signal))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn labels_of_a_clone_and_of_a_rewind_are_read() {
+        let start = "START WAL LOCATION: 0/2000028 (file 000000030000000000000002)\n";
+        let cloned = Label::parse(&format!("{start}BACKUP FROM: primary\nSTART TIMELINE: 3\n"));
+        assert_eq!(cloned, Some(Label { start: Lsn(0x200_0028), timeline: Some(Term(3)), is_from_primary: true }));
+        let rewound = Label::parse(&format!("{start}BACKUP METHOD: pg_rewind\nBACKUP FROM: standby\n"));
+        assert_eq!(rewound, Some(Label { start: Lsn(0x200_0028), timeline: None, is_from_primary: false }));
+        assert_eq!(Label::parse(""), None);
+    }
+}

@@ -1,0 +1,111 @@
+//! What a standby finds out about its term's primary.
+
+use super::seal::Replay;
+use super::server::Server;
+use super::session::Session;
+use super::timelines::{self, Segment};
+use super::waiting::{Pace, Unchanged};
+use super::{Input, refused};
+use crate::container::TaskError;
+use crate::sql::{SqlError, literal};
+use election::gate::Upstream;
+use rustix::process::Signal;
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::time::Duration;
+
+const FOUND_WITHIN: Duration = Duration::from_secs(30);
+const WATCH_EVERY: Duration = Duration::from_secs(1);
+/// How long replay stands still before the primary's WAL is checked.
+const WAITING_FOR: Duration = Duration::from_secs(2);
+/// The same for a server that refuses connections, whose progress shows only in whole segments.
+const SEGMENT_FOR: Duration = Duration::from_secs(15);
+
+/// A server that has been proven to be the term's primary.
+pub(super) struct Source {
+    pub(super) address: IpAddr,
+    pub(super) system_identifier: u64,
+    oldest: Segment,
+}
+
+impl Source {
+    /// Waits for the primary, which may not have created this member's slot yet.
+    pub(super) async fn find(server: &Server, upstream: Upstream) -> Result<Self, TaskError> {
+        let pace = Pace::new();
+        loop {
+            let result = Self::inspect(server, upstream).await;
+            if result.is_ok() || pace.elapsed() > FOUND_WITHIN {
+                return result;
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    /// Only the primary's volume has this member's slot, whichever server has taken its address.
+    async fn inspect(server: &Server, upstream: Upstream) -> Result<Self, TaskError> {
+        let address = server.address(upstream.primary).ok_or_else(|| refused("the primary's address is not known"))?;
+        let query = format!(
+            "SELECT pg_walfile_name(pg_current_wal_lsn()), (SELECT system_identifier FROM pg_control_system()), \
+             (SELECT name FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{{24}}$' \
+              ORDER BY substr(name, 9) COLLATE \"C\" LIMIT 1) \
+             FROM pg_replication_slots WHERE slot_name = {} AND NOT pg_is_in_recovery()",
+            literal(&server.me.slot_name(upstream.primary))
+        );
+        let rows = server.launch.access.member(address).await?.rows(&query).await?;
+        if let Some(row) = rows.first()
+            && timelines::timeline_of(row.text(0)) == Some(upstream.term)
+            && let Some(signed) = row.number::<i64>(1)
+            && let Some(oldest) = Segment::parse(row.text(2))
+        {
+            return Ok(Self { address, system_identifier: signed.cast_unsigned(), oldest });
+        }
+        let term = upstream.term.0;
+        Err(refused(format!(
+            "the server at {address} is not the primary of term {term}, or has no slot for this member"
+        )))
+    }
+}
+
+/// Watches a connected standby's replay. It reports WAL that the primary cannot send, and restarts an outgrown server.
+pub(super) async fn watch_replay(server: &Server) -> Infallible {
+    let mut session = Session::new(&server.launch.access);
+    let mut at_lsn = Unchanged::new();
+    let mut at_segment = Unchanged::new();
+    loop {
+        tokio::time::sleep(WATCH_EVERY).await;
+        let Some(upstream) = server.upstream().await else { continue };
+        let Some(postmaster) = server.postmaster() else { continue };
+        let needed = match Replay::read(&mut session).await {
+            Ok(replay) if replay.is_paused => {
+                if server.is_outgrown(&postmaster).await {
+                    tracing::info!("stopping, because replay waits for a limit that the primary has raised");
+                    postmaster.signal(Signal::INT);
+                }
+                continue;
+            }
+            Ok(replay) => {
+                at_segment = Unchanged::new();
+                if at_lsn.note(replay.replayed) < WAITING_FOR || !replay.lacks_wal {
+                    continue;
+                }
+                Segment::of(replay.replayed, postmaster.segment_size)
+            }
+            Err(TaskError::Sql(SqlError::NotAccepting(_))) => {
+                let Some(segment) = postmaster.startup().segment else { continue };
+                if at_segment.note(segment) < SEGMENT_FOR {
+                    continue;
+                }
+                segment
+            }
+            Err(_) => continue,
+        };
+        let Ok(source) = Source::inspect(server, upstream).await else { continue };
+        // A major upgrade gives the primary another system identifier.
+        let is_other_system = source.system_identifier != postmaster.system_identifier;
+        if is_other_system || source.oldest > needed {
+            tracing::warn!(?needed, oldest = ?source.oldest, is_other_system, "the primary lacks the next WAL");
+            // This fails only while the supervisor exits.
+            let _ = server.inputs.send(Input::WalMissing(upstream.term));
+        }
+    }
+}
