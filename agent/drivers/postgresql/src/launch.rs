@@ -70,12 +70,7 @@ impl Postgresql {
 
 #[cfg(test)]
 impl Launch {
-    /// The member `orders-0` at 10.0.0.2, for tests to change.
-    pub(crate) fn example() -> Self {
-        Self::example_in(std::path::Path::new("/volume"))
-    }
-
-    /// [`Self::example`] with its data, configuration and the Secret `secret` in this directory.
+    /// The member `orders-0` at 10.0.0.2, with its data, configuration and the Secret `secret` in this directory.
     pub(crate) fn example_in(root: &std::path::Path) -> Self {
         let config = root.join("config");
         Self {

@@ -171,11 +171,6 @@ impl Connection {
     pub(crate) fn is_closed(&self) -> bool {
         self.client.is_closed()
     }
-
-    /// The library's client, which has no deadline.
-    pub(crate) fn client(&self) -> &Client {
-        &self.client
-    }
 }
 
 impl Drop for Connection {

@@ -6,8 +6,6 @@ pub(super) mod limits;
 mod secrets;
 mod settings;
 
-pub(crate) use settings::slot_cap;
-
 use super::binaries::{Binaries, direct, printed};
 use super::{TaskError, failed};
 use crate::access::PRIVATE;

@@ -52,7 +52,7 @@ const OWNED: &[(&str, &str)] = &[
 ];
 
 /// How much WAL a slot may keep by default on a volume of this size, in bytes.
-pub(crate) fn slot_cap(volume: u64) -> u64 {
+fn slot_cap(volume: u64) -> u64 {
     (volume / 4).max(LEAST_WAL)
 }
 
