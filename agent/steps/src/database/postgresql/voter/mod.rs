@@ -256,7 +256,7 @@ impl Voter {
         }
         let changed = self.server.report(self.now, &status);
         self.feed(Event::Status(status));
-        self.count_own_progress(changed);
+        self.count_own_progress(changed && !self.retries_in_vain());
     }
 
     fn receive(&mut self, envelope: Envelope) {
@@ -285,7 +285,9 @@ impl Voter {
 
     /// Two members that agree with each other would both propose, and split the vote. So the higher ID gives way at first.
     fn deliver(&mut self, message: Message) {
-        if matches!(message.body, Body::Canvass(_)) && message.from < self.id() && message.term == self.term() {
+        // A learner times out too, but never proposes.
+        let is_rival = message.from < self.id() && self.members().contains(&message.from);
+        if matches!(message.body, Body::Canvass(_)) && is_rival && message.term == self.term() {
             self.timer.give_way();
         }
         if message.body != Body::Agree || !self.timer.gives_way(self.now) {

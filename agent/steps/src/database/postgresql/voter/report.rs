@@ -31,10 +31,11 @@ impl Voter {
     /// The member's phase, identity and view of the others, as of the last input.
     pub fn state(&self) -> DatabaseState {
         let mut state = DatabaseState::bare(self.phase());
-        state.identity = Some(identity(self.id()));
+        // The next supervisor may run on other data, and a pilot keeps the first identity that it is given.
         if !self.is_linked() {
             return state;
         }
+        state.identity = Some(identity(self.id()));
         if let Some(seen) = self.observation() {
             state.version.clone_from(&seen.version);
             state.load = seen.size;
@@ -55,6 +56,10 @@ impl Voter {
         let Some(seen) = self.server.current(self.now) else { return report };
         self.add_findings(seen, &mut report);
         report.lag = self.lag();
+        // A recovery waits for every recorded member, and one that is leaving may have lost its vote already.
+        if !self.commits() {
+            report.position = self.survivor_position();
+        }
         if !self.is_member() {
             report.role = Some(MemberRole::Learner);
             if self.is_caught_up() && self.requests.wish() != Wish::Leave {
@@ -63,9 +68,6 @@ impl Voter {
             return report;
         }
         report.voter = true;
-        if !self.commits() {
-            report.position = self.survivor_position();
-        }
         if !self.serves() {
             return report;
         }
@@ -209,15 +211,15 @@ impl Voter {
         if let Some(end) = self.end_of_wal() {
             return Some(position(end.timeline.0, end.lsn.0));
         }
-        let is_repaired = matches!(self.server.work(), Some(Work::Rewind | Work::CatchUp | Work::Clone));
         let is_idle = self.now.since(self.server.active) >= IDLE && self.server.failing.is_none();
-        if *self.role() == Role::Unavailable && (is_repaired || is_idle) { Some(0) } else { None }
+        if *self.role() == Role::Unavailable && (self.server.is_repaired || is_idle) { Some(0) } else { None }
     }
 
-    /// The end of this member's durable WAL, if its server is sealed, follows or leads.
+    /// The end of this member's durable WAL, if its server follows or leads, or has not since it was sealed.
     pub fn end_of_wal(&self) -> Option<Position> {
-        if let Role::Sealed(position) = self.role() {
-            return Some(*position);
+        // It stays known while the server restarts between failed attempts to clone.
+        if self.server.sealed.is_some() {
+            return self.server.sealed;
         }
         let lsn = self.flushed()?;
         // A standby that has not reached the fork has nothing of its primary's timeline.

@@ -1,8 +1,8 @@
 //! What the supervisor has reported on the current link.
 
 use crate::database::postgresql::observation::{Observation, Receiver, Work};
-use election::Lsn;
-use election::command::Status;
+use election::command::{Role, Status};
+use election::{Lsn, Position};
 use protocol::time::Timestamp;
 use std::time::Duration;
 
@@ -20,6 +20,10 @@ pub(super) struct Server {
     pub(super) active: Timestamp,
     /// Since when it has reported a failure.
     pub(super) failing: Option<Timestamp>,
+    /// Where it was last sealed in its term, unless its data may have changed since.
+    pub(super) sealed: Option<Position>,
+    /// Whether its last action was a part of a rewind or clone, during which it has no consistent data.
+    pub(super) is_repaired: bool,
     heard: Timestamp,
 }
 
@@ -30,16 +34,20 @@ impl Server {
         if self.status.as_ref() == Some(status) {
             return false;
         }
+        let is_new_term = self.status.as_ref().is_some_and(|known| known.term != status.term);
+        if let Role::Sealed(position) = status.role {
+            self.sealed = Some(position);
+        } else if is_new_term || status.role != Role::Unavailable {
+            self.sealed = None;
+        }
+        self.is_repaired &= status.role == Role::Unavailable;
         // What was observed in an earlier term is no evidence in this one.
-        if self.status.as_ref().is_some_and(|known| known.term != status.term)
-            && let Some(seen) = &mut self.observation
-        {
+        if is_new_term && let Some(seen) = &mut self.observation {
             seen.admitted = false;
             seen.receiver = Receiver::Idle;
         }
         self.status = Some(status.clone());
         self.active = now;
-        self.progress = self.progress.wrapping_add(1);
         true
     }
 
@@ -50,11 +58,14 @@ impl Server {
             let has_worked = actions.is_some_and(|(old, new)| old.work == new.work && old.done != new.done);
             has_worked || (before.received < seen.received && seen.received < target)
         });
-        if advanced {
-            self.progress = self.progress.wrapping_add(1);
-        }
-        if seen.activity.is_some() {
+        if let Some(activity) = seen.activity {
             self.active = now;
+            // A clone beside intact data runs while the server is sealed.
+            let is_unavailable = self.status.as_ref().is_some_and(|status| status.role == Role::Unavailable);
+            self.is_repaired = is_unavailable && matches!(activity.work, Work::Rewind | Work::CatchUp | Work::Clone);
+        }
+        if self.is_repaired {
+            self.sealed = None;
         }
         self.failing = if seen.failure.is_some() { self.failing.or(Some(now)) } else { None };
         self.heard = now;

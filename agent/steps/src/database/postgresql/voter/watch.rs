@@ -93,15 +93,27 @@ impl Voter {
             Standing::Following
         } else if matches!(self.role(), Role::Sealed(_)) && work != Some(Work::Clone) {
             Standing::Sealed
-        } else if work == Some(Work::Seal) {
+        } else if self.has_retired() && work.is_none() && self.server.failing.is_none() {
+            // The former primary has restarted, and can vote in the next term.
+            Standing::Sealed
+        } else if work == Some(Work::Seal) && !self.retries_in_vain() {
             Standing::Sealing
         } else {
             Standing::Unavailable
         }
     }
 
+    /// Whether any further seal in this term only prepares another attempt to copy from a primary that is gone.
+    pub(super) fn retries_in_vain(&self) -> bool {
+        self.server.sealed.is_some() && !self.claims() && self.leader().is_none()
+    }
+
     pub(super) fn count_own_progress(&mut self, advanced: bool) {
-        if advanced && self.is_awaited(self.id(), self.claims(), self.standing()) {
+        if !advanced || (self.server.work() == Some(Work::Seal) && self.retries_in_vain()) {
+            return;
+        }
+        self.server.progress = self.server.progress.wrapping_add(1);
+        if self.is_awaited(self.id(), self.claims(), self.standing()) {
             self.timer.postpone(self.now);
         }
     }
@@ -115,7 +127,9 @@ impl Voter {
 
     /// Whether the term may depend on this member's work. Others must not delay a failover.
     fn is_awaited(&self, member: VoterId, claims: bool, standing: Standing) -> bool {
-        let is_catching_up = standing == Standing::Following && (self.leads() || self.leader().is_some());
+        // A standby may follow and yet not stream, so until the first commit the term may need any other voter.
+        let may_be_needed = standing == Standing::Following || self.timer.last_acknowledged().is_none();
+        let is_catching_up = may_be_needed && (self.leads() || self.leader().is_some());
         claims || (self.members().contains(&member) && (is_catching_up || !self.majority_is_ready()))
     }
 

@@ -2,16 +2,21 @@
 
 mod cluster;
 
-use super::{Input, Refusal, Request};
+use super::{Input, Refusal, Request, Voter};
 use crate::database::postgresql::Lineage;
 use crate::database::postgresql::identity::identity;
-use crate::database::postgresql::members::Roster;
+use crate::database::postgresql::members::{Address, Roster};
+use crate::database::postgresql::observation::{Activity, Observation, Work};
 use cluster::{Cluster, id};
+use election::command::{Role, Status};
 use election::pilot::Memory;
-use election::{Term, gate};
+use election::{Lsn, Position, Term, gate};
+use policies::database::postgresql::position;
 use protocol::admin::{Goal, HealthLevel, MemberRole};
 use protocol::database::DatabasePhase;
+use protocol::time::Timestamp;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// The primary, and its standbys.
 fn roles(cluster: &Cluster) -> (usize, Vec<usize>) {
@@ -138,6 +143,75 @@ fn long_replay_of_a_spare_member_does_not_delay_a_failover() {
     cluster.start(standbys[0]);
     cluster.kill(primary);
     cluster.until(800, |cluster| cluster.primary().is_some());
+}
+
+#[test]
+fn restarted_primary_counts_towards_the_majority_that_need_not_wait() {
+    let mut cluster = Cluster::of(3);
+    let (_, standbys) = roles(&cluster);
+    cluster.nodes[standbys[0]].replays_until = u64::MAX;
+    for index in 0..3 {
+        cluster.kill(index);
+        cluster.start(index);
+    }
+    cluster.until(2_000, |cluster| cluster.primary().is_some());
+}
+
+#[test]
+fn learner_with_a_lower_id_does_not_delay_a_failover() {
+    let mut cluster = Cluster::of(4);
+    cluster.request(0, Request::HandOver(id(3)));
+    cluster.run(2_000);
+    cluster.request(3, Request::Remove(id(0)));
+    cluster.run(2_000);
+    assert_eq!(phase(&cluster, 0), DatabasePhase::Joining);
+    cluster.kill(3);
+    cluster.until(800, |cluster| cluster.primary().is_some());
+}
+
+#[test]
+fn member_without_a_supervisor_reports_no_identity() {
+    let mut cluster = Cluster::of(1);
+    assert_eq!(cluster.nodes[0].voter.state().identity, Some(identity(id(0))));
+    cluster.tell(0, Input::Unlinked);
+    assert_eq!(cluster.nodes[0].voter.state().identity, None);
+}
+
+#[test]
+fn survivor_that_has_left_the_list_reports_its_position() {
+    let mut cluster = Cluster::of(3);
+    let (primary, standbys) = roles(&cluster);
+    let term = cluster.term();
+    cluster.request(standbys[0], Request::Leave);
+    cluster.until(2_000, |cluster| phase(cluster, standbys[0]) == DatabasePhase::Left);
+    cluster.kill(primary);
+    cluster.kill(standbys[1]);
+    cluster.run(10_000);
+    let position = cluster.nodes[standbys[0]].voter.report().position;
+    assert_eq!(position.map(|position| position >> 48), Some(u64::from(term)));
+}
+
+#[test]
+fn survivor_whose_clone_keeps_failing_reports_what_it_has() {
+    let end = Position { timeline: Term(2), lsn: Lsn(640) };
+    for (role, expected) in [(Role::Sealed(end), position(2, 640)), (Role::Unavailable, 0)] {
+        let now = Timestamp::from_millis(0);
+        let memory = Memory::joiner(id(0));
+        let mut voter = Voter::new(now, memory, None, Address::default(), Duration::from_secs(4));
+        let mut cloning = Status::default();
+        cloning.role = role;
+        let copying = Observation { activity: Some(Activity::new(Work::Clone)), ..Observation::default() };
+        let failed = Observation { failure: Some("refused".to_owned()), ..Observation::default() };
+        for input in [
+            Input::Status(cloning),
+            Input::Observation(Box::new(copying)),
+            Input::Status(Status::default()),
+            Input::Observation(Box::new(failed)),
+        ] {
+            let _ = voter.handle(now, input);
+        }
+        assert_eq!(voter.report().position, Some(expected));
+    }
 }
 
 #[test]
