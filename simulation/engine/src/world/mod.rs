@@ -122,6 +122,8 @@ pub(crate) enum Happening {
     PieceEnds(PilotName),
     /// One round of the databases' own gossip, and their turns.
     Ring,
+    /// A step that the database model has scheduled between its turns.
+    ModelStep,
     /// The controllers and kubelets work.
     Kubernetes,
     /// The client writes a row.
@@ -433,6 +435,7 @@ impl World {
                 self.turn_databases();
                 self.after(500, Happening::Ring);
             }
+            Happening::ModelStep => self.model.step(self),
             Happening::Kubernetes => {
                 self.cluster.reconcile(self.now);
                 self.kubelet();

@@ -22,6 +22,7 @@ mod network;
 mod pairs;
 mod pilots;
 mod pools;
+mod postgresql;
 mod racks;
 mod searching;
 mod slow_api;

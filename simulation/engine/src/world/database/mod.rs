@@ -14,6 +14,7 @@ pub(super) mod model;
 mod mongodb;
 mod mysql;
 pub(super) mod plain;
+mod postgresql;
 pub(super) mod registry;
 mod ring;
 pub(super) mod running;

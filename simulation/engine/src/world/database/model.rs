@@ -119,6 +119,9 @@ pub(crate) trait DatabaseModel: Sync + RefUnwindSafe {
         Features::BASIC
     }
 
+    /// Advances a model that needs a finer clock than [`Self::turn`]. It schedules each call as `Happening::ModelStep`.
+    fn step(&self, _world: &mut World) {}
+
     // The driver.
 
     /// The family by whose traits pilots decide.

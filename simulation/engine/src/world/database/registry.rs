@@ -23,6 +23,7 @@ register! {
     elasticsearch,
     mongodb,
     mysql,
+    postgresql,
 }
 
 /// A registered database model. It displays as its capitalized name.

@@ -208,6 +208,11 @@ impl Consensus {
         self.history.push((entries, configuration));
     }
 
+    /// Sets the members for a model that replicates by itself, and keeps them outside its log.
+    pub(crate) fn set_configuration(&mut self, configuration: Configuration) {
+        self.history = vec![(0, configuration)];
+    }
+
     /// Nothing is cut any more.
     pub(crate) fn heal(&mut self) {
         self.cuts.clear();
