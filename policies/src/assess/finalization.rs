@@ -3,6 +3,7 @@
 use super::availability::not_all_serving;
 use super::upgrade;
 use crate::world::Observed;
+use crate::world::version::Version;
 use protocol::id::PilotName;
 use protocol::named_call::MaintenanceScope;
 use protocol::record::ClusterRecord;
@@ -15,7 +16,7 @@ pub(crate) fn due_pause(world: &Observed<'_>, record: &ClusterRecord) -> Option<
     }
     let first = record.members.keys().next()?;
     let due = world.admin(first)?.maintenance.iter().find(|due| due.scope == MaintenanceScope::Irreversible)?;
-    let line = upgrade::line(world, first)?.to_string();
+    let line = target_line(world, first)?.to_string();
     let mut pause = UpgradePause::new(first.clone(), line, world.clock.unwrap_or_default());
     pause.maintenance = Some(due.name.clone());
     let all_report = record.members.keys().all(|name| reports(world, name, &pause));
@@ -24,7 +25,7 @@ pub(crate) fn due_pause(world: &Observed<'_>, record: &ClusterRecord) -> Option<
 
 /// Whether the maintenance is done, or a member has gone back. Its approval and backup then count for no later upgrade.
 pub(crate) fn is_over(world: &Observed<'_>, record: &ClusterRecord, pause: &UpgradePause) -> bool {
-    let runs_other_line = |name| upgrade::line(world, name).is_some_and(|line| line.to_string() != pause.line);
+    let runs_other_line = |name| target_line(world, name).is_some_and(|line| line.to_string() != pause.line);
     let is_done =
         |name| world.admin(name).is_some_and(|report| report.available.is_some()) && !reports(world, name, pause);
     !record.members.contains_key(&pause.member)
@@ -40,6 +41,14 @@ pub(crate) fn may_start(world: &Observed<'_>, record: &ClusterRecord, maintenanc
     UpgradePause::of(record).is_some_and(is_approved)
         && not_all_serving(world, record, None).is_none()
         && record.members.keys().all(is_current)
+}
+
+/// The release line that this member runs after the maintenance.
+fn target_line(world: &Observed<'_>, name: &PilotName) -> Option<Version> {
+    if !world.database_rules().converts_data() {
+        return upgrade::line(world, name);
+    }
+    world.versions?.line_of(world.live_report(name)?.database.versions.program.as_deref()?)
 }
 
 fn reports(world: &Observed<'_>, name: &PilotName, pause: &UpgradePause) -> bool {

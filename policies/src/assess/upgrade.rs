@@ -114,7 +114,10 @@ pub(crate) fn keeps_out(world: &World, record: &ClusterRecord, joiner: &Report) 
     }
     let program = joiner.database.versions.program.as_ref()?;
     let line = world.versions?.line_of(program)?;
-    let (other, name) = lines(world, record).into_iter().find(|(other, _)| *other != line)?;
+    // Such a member runs the old line like the others. Without it, the upgrade could not begin after a lost volume.
+    let may_be_ahead = world.database_rules().converts_data();
+    let is_unfit = |other: &Version| if may_be_ahead { *other > line } else { *other != line };
+    let (other, name) = lines(world, record).into_iter().find(|(other, _)| is_unfit(other))?;
     Some(format!(
         "its image has version {program}, but {name} runs {other}: all members must run the same release line first"
     ))

@@ -62,7 +62,8 @@ fn before_maintenance(
     let Context { world, record, .. } = *cx;
     let Some(pause) = recorded else {
         let Some(pause) = finalization::due_pause(world, record) else { return Ok(None) };
-        let fact = format!("all members run {}: pausing the upgrade before its last step", pause.line);
+        let state = if world.database_rules().converts_data() { "have the image of" } else { "run" };
+        let fact = format!("all members {state} {}: pausing the upgrade before its last step", pause.line);
         return store(cx, plan, Some(pause), fact);
     };
     if finalization::is_over(world, record, &pause) {
@@ -103,6 +104,10 @@ fn message(cx: &Context<'_>, last: &PilotName, pause: &UpgradePause, operation: 
     };
     let line = &pause.line;
     let point = match pause.maintenance {
+        Some(_) if cx.world.database_rules().converts_data() => format!(
+            "all members have the image of version {line}, and still run the previous one. Clients are refused while the \
+             data is converted and copied to a second member, and afterwards no member can go back"
+        ),
         Some(_) => format!("all members run version {line}, and once the upgrade is finished no member can go back"),
         None => {
             format!("{last} is the last member to get version {line}, and once it has started no member can go back")

@@ -125,6 +125,11 @@ pub(crate) trait DatabaseRules: Sync {
         None
     }
 
+    /// Whether members with a new image run the old release line, until irreversible maintenance has converted their data.
+    fn converts_data(&self) -> bool {
+        false
+    }
+
     /// The conditions that the coordinator keeps in the cluster state, in order of priority.
     fn conditions(&self) -> &'static [ConditionCheck] {
         &[]

@@ -6,6 +6,7 @@ use policies::database::postgresql::{CAPABILITIES, TRAITS, VERSION_RULES, positi
 use policies::replace::DATA_LOST;
 use protocol::admin::AdminReport;
 use protocol::database::{Versions, VolumeState};
+use protocol::named_call::{Maintenance, MaintenanceScope, NamedCall};
 
 #[test]
 fn recovery_prefers_the_later_timeline_to_the_longer_wal() {
@@ -33,4 +34,30 @@ fn minor_versions_go_both_ways_and_major_ones_only_forwards() {
         let versions = Versions { program: Some(program.to_owned()), last: data.clone(), readable_from: data };
         assert_eq!(VERSION_RULES.refuse(&versions).is_some(), is_refused, "{versions:?}");
     }
+}
+
+/// All members run 17 in the image of 18, and report this maintenance.
+fn upgrade_is_due(cluster: &mut Cluster, maintenance: &str) {
+    for member in 0..3 {
+        runs(&mut cluster.world, member, "17.10");
+        pilot(&mut cluster.world, member).database.versions.program = Some("18.6".to_owned());
+        cluster.admin(member).maintenance = vec![Maintenance::new(maintenance, MaintenanceScope::Irreversible, "due")];
+    }
+}
+
+#[test]
+fn major_upgrade_names_the_images_version_and_each_attempt_needs_an_approval() {
+    let mut cluster = Cluster::new(healthy(&[0, 1, 2], 3), &TRAITS, CAPABILITIES, VERSION_RULES);
+    upgrade_is_due(&mut cluster, "attempt-1");
+    let condition = cluster.condition("UpgradePaused");
+    assert!(condition.message.contains("the image of version 18, and still run"), "{}", condition.message);
+    assert_eq!(cluster.call(), None);
+    cluster.approves(0, condition.approval.expect("an approval").operation.as_str());
+    cluster.settle();
+    assert_eq!(cluster.call(), Some((name(0), NamedCall::Maintain("attempt-1".to_owned()))));
+
+    upgrade_is_due(&mut cluster, "attempt-2");
+    cluster.world.clock = Some(cluster.world.clock.unwrap_or_default() + 1);
+    assert!(cluster.condition("UpgradePaused").approval.is_some());
+    assert_eq!(cluster.call(), None);
 }

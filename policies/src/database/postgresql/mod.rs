@@ -26,6 +26,12 @@ pub const SLOT_RETAINS_WAL: &str = "SlotRetainsWal";
 pub const SLOT_INVALIDATED: &str = "SlotInvalidated";
 /// The condition of a cluster with a logical slot that a failover would lose.
 pub const LOGICAL_SLOT_UNPROTECTED: &str = "LogicalSlotUnprotected";
+/// The condition of a cluster whose data fails the check before a major upgrade.
+pub const UPGRADE_BLOCKED: &str = "UpgradeBlocked";
+/// The condition of a cluster that runs the old version again after an attempt at a major upgrade.
+pub const UPGRADE_FAILED: &str = "UpgradeFailed";
+/// The condition of a primary that refuses clients during a major upgrade.
+pub const CLIENTS_HELD: &str = "ClientsHeld";
 /// The largest cluster. Each member needs a slot on every other one.
 pub const MOST_MEMBERS: usize = 9;
 /// What is wrong with a cluster that takes no writes.
@@ -75,6 +81,10 @@ impl DatabaseRules for PostgresqlRules {
         false
     }
 
+    fn converts_data(&self) -> bool {
+        true
+    }
+
     fn membership_objection(&self, world: &World, record: &ClusterRecord) -> Option<Objection> {
         size_limit::objection(world, record, "cluster", MOST_MEMBERS)
     }
@@ -82,6 +92,9 @@ impl DatabaseRules for PostgresqlRules {
     fn reported_conditions(&self) -> &'static [&'static str] {
         &[
             SERVER_FAILING,
+            CLIENTS_HELD,
+            UPGRADE_FAILED,
+            UPGRADE_BLOCKED,
             ARCHIVE_FALLING_BEHIND,
             SLOT_INVALIDATED,
             SLOT_RETAINS_WAL,
