@@ -11,6 +11,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use steps::database::postgresql::observation::Observation;
 use steps::database::postgresql::slots::Retention;
+use steps::database::postgresql::upgrade::Step;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 
 /// A longer line ends the connection.
@@ -33,6 +34,8 @@ pub(crate) enum Request {
     Probe(Stamp),
     /// What the slots must keep.
     Retention(Retention),
+    /// The next step of a major upgrade.
+    Upgrade(Step),
 }
 
 /// From the supervisor to the pilot. A new connection first gets the voter, the status and an observation.

@@ -6,10 +6,12 @@
 //! | `staged/KIND` | The directory `data` that is being built, and the file `ready` once it is complete |
 //! | `retired/LABEL` | Data that was moved aside, with its state files and notes |
 //! | `postgresql-member`, `postgresql-gate`, `postgresql-pilot` | The identity, and the election's state |
+//! | `postgresql-upgrade` | The state of a major upgrade that this member has begun |
 //! | `postgresql-*` | Notes |
 
 mod staging;
 mod state_file;
+mod upgrade;
 mod voter;
 
 pub(crate) use staging::{CLONE, FORM, Staged};
@@ -35,7 +37,8 @@ pub(crate) const TLS: &str = "postgresql-tls";
 /// The note with the kind of staged data that was installed, such as [`FORM`].
 pub(crate) const ORIGIN: &str = "postgresql-origin";
 /// The files that belong to the data. The identity is first, so that an interrupted removal leaves no voter.
-const COMPANIONS: &[&str] = &[voter::MEMBER, voter::GATE, voter::PILOT, VERSION, LEFT, CLAIM, TLS, ORIGIN];
+const COMPANIONS: &[&str] =
+    &[voter::MEMBER, voter::GATE, voter::PILOT, VERSION, LEFT, CLAIM, TLS, ORIGIN, upgrade::UPGRADE];
 
 /// The file with the major version, without which no server starts.
 pub(crate) const PG_VERSION: &str = "PG_VERSION";

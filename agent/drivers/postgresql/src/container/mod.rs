@@ -7,6 +7,7 @@ pub(crate) mod config;
 pub(crate) mod control;
 mod exec;
 mod form;
+pub(crate) mod major;
 pub(crate) mod private;
 mod provide;
 pub(crate) mod restore;

@@ -114,7 +114,12 @@ impl AdminDriver for Postgresql {
                     removed.map_err(|error| failed(format!("remove the voter {member}"), error))
                 }
                 NamedCall::StageRecovery(operation) => recovery::stage(self, operation, context).await,
-                NamedCall::Maintain(_) | NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } | _ => {
+                // The supervisor keeps the upgrade's state, and the reports show its progress.
+                NamedCall::Maintain(name) => {
+                    self.live.give(Input::Maintain(name.clone()));
+                    Ok(())
+                }
+                NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } | _ => {
                     Err(AdminError::NoSuchCall(call.to_string()))
                 }
             };

@@ -266,6 +266,7 @@ impl Voting<'_> {
             Output::Command(command) => self.request(link::Request::Command(command)),
             Output::Probe(stamp) => self.request(link::Request::Probe(stamp)),
             Output::Retention(retention) => self.request(link::Request::Retention(retention)),
+            Output::Upgrade(step) => self.request(link::Request::Upgrade(step)),
             Output::Broadcast(envelope) => self.broadcast(serde_json::to_vec(&envelope)?),
             Output::Log(text) => tracing::info!("{text}"),
         }

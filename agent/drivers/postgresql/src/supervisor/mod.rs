@@ -21,6 +21,7 @@ mod slots;
 mod start;
 mod timelines;
 mod tool;
+mod upgrade;
 mod upstream;
 mod waiting;
 
@@ -41,6 +42,7 @@ use steps::database::postgresql::observation::Receiver;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
+use upgrade::Upgrade;
 
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 /// A shutdown that takes longer becomes an immediate one.
@@ -55,6 +57,8 @@ enum Input {
     /// The primary of this term cannot send the WAL that comes next.
     WalMissing(Term),
     Finished(Result<Outcome, TaskError>),
+    /// A major upgrade hands the server back to the gate.
+    Converted,
     Retry,
 }
 
@@ -65,6 +69,7 @@ struct Supervisor {
     duty: Duty,
     duties: Duties,
     failures: Failures,
+    upgrade: Upgrade,
     retry_at: Instant,
 }
 
@@ -82,6 +87,7 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let (sender, inputs) = mpsc::unbounded_channel();
     let gate = Gate::new(memory);
     let server = Arc::new(Server::new(launch, member.id, gate.status(), sender)?);
+    let upgrade = Upgrade::resume(&server).await?;
     server.fence().await;
     server.end_tools().await;
     let link = tokio::spawn(listener::serve(listener::bind(&launch.config)?, Arc::clone(&server)));
@@ -92,9 +98,12 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
         gate,
         running: None,
         failures: Failures::default(),
+        upgrade,
         retry_at: Instant::now(),
     };
-    let result = match supervisor.serve(inputs, terminate, interrupt).await {
+    let served = supervisor.serve(inputs, terminate, interrupt).await;
+    supervisor.upgrade.interrupt(launch).await;
+    let result = match served {
         Ok(()) => supervisor.shut_down().await,
         Err(error) => Err(error),
     };
@@ -132,6 +141,11 @@ impl Supervisor {
             Input::Request(Request::Peers(peers)) => self.server.set_peers(&peers),
             Input::Request(Request::Probe(stamp)) => self.server.request_probe(stamp),
             Input::Request(Request::Retention(retention)) => self.server.set_retention(retention),
+            Input::Request(Request::Upgrade(step)) => return self.take_upgrade_step(step).await,
+            Input::Converted => {
+                self.upgrade.is_converting = false;
+                self.retry_at = Instant::now();
+            }
             Input::WalMissing(term) if term == self.gate.status().term => return self.handle(Event::WalMissing).await,
             Input::WalMissing(_) | Input::Exited => {}
             Input::Finished(result) => return self.finish(result).await,
@@ -149,7 +163,7 @@ impl Supervisor {
 
     /// A running action watches the server by itself, and may have stopped it on purpose.
     async fn notice_exit(&mut self) -> Result<(), TaskError> {
-        if self.running.is_some() {
+        if self.running.is_some() || self.upgrade.is_converting {
             return Ok(());
         }
         let Some((postmaster, error)) = self.server.take_exited() else { return Ok(()) };
@@ -185,6 +199,10 @@ impl Supervisor {
     }
 
     async fn handle(&mut self, event: Event) -> Result<(), TaskError> {
+        // The pilot repeats its commands.
+        if self.upgrade.is_converting {
+            return Ok(());
+        }
         for effect in self.gate.handle(event) {
             #[allow(clippy::wildcard_enum_match_arm, reason = "`Effect` is not exhaustive")]
             match effect {

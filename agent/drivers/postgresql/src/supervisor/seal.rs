@@ -89,14 +89,16 @@ async fn seal_in_place(server: &Server) -> Result<Option<Position>, TaskError> {
     let postmaster = server.running()?;
     server.configure(|intent| *intent = Intent::default()).await?;
     confirm(server, "primary_conninfo", "").await?;
-    end_sessions(server, &postmaster).await?;
+    end_sessions(server, &postmaster, END_SESSIONS).await?;
     replay_all(server, &postmaster).await
 }
 
+/// Runs a query like [`END_SESSIONS`], and ends the processes that it does not list.
+///
 /// A backend that is still authenticating has the old `pg_hba.conf`, and is not listed yet.
-async fn end_sessions(server: &Server, postmaster: &Postmaster) -> Result<(), TaskError> {
+pub(super) async fn end_sessions(server: &Server, postmaster: &Postmaster, query: &str) -> Result<(), TaskError> {
     let children = processes::children(postmaster.pid);
-    let rows = Session::new(&server.launch.access).rows(END_SESSIONS).await?;
+    let rows = Session::new(&server.launch.access).rows(query).await?;
     let listed: Vec<u32> = rows.iter().filter_map(|row| row.number(0)).collect();
     for pid in children.into_iter().filter(|pid| !listed.contains(pid)) {
         processes::signal(pid, Signal::TERM);

@@ -194,7 +194,8 @@ impl Server {
         settings.must_reload |= !matches!(written, Ok(false));
         let postmaster = self.postmaster();
         if written.is_ok() {
-            self.observe(|seen| seen.admitted = postmaster.is_some() && wanted.admits_clients);
+            let is_admitted = postmaster.is_some() && settings.intent.admitted && !settings.intent.stalled;
+            self.observe(|seen| seen.admitted = is_admitted);
         }
         // SIGHUP kills a postmaster that has not yet set up its handlers, which it does before it listens.
         if settings.must_reload
@@ -218,7 +219,8 @@ impl Server {
         if let Some(names) = &intent.standby_names {
             wanted.synchronous_standby_names.clone_from(names);
         }
-        wanted.admits_clients = intent.admitted && !intent.stalled;
+        let is_held = self.observation.borrow().upgrade.holds_clients;
+        wanted.admits_clients = intent.admitted && !intent.stalled && !is_held;
         wanted.syncs_slots = intent.admitted;
         wanted.synchronized_standby_slots.clone_from(&intent.synchronized_standby_slots);
         wanted

@@ -5,6 +5,7 @@ pub mod members;
 pub mod observation;
 pub mod peer;
 pub mod slots;
+pub mod upgrade;
 pub mod voter;
 
 pub use identity::Lineage;

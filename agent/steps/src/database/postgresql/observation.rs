@@ -1,5 +1,6 @@
 //! What a supervisor tells its pilot about the server. Either may be the older build, so every field has a default.
 
+use super::upgrade::Upgrade;
 use election::gate::Action;
 use election::{Lsn, Position, VoterId};
 use serde::{Deserialize, Serialize};
@@ -25,7 +26,7 @@ pub struct Observation {
     pub stopping: bool,
     /// Whether the server has answered a query in the last few seconds.
     pub answers: bool,
-    /// Whether `pg_hba.conf` admits clients.
+    /// Whether `pg_hba.conf` admits clients, or would unless a major upgrade held them.
     pub admitted: bool,
     /// On a standby, the end of the WAL that it has received and flushed.
     pub received: Option<Lsn>,
@@ -45,6 +46,8 @@ pub struct Observation {
     pub conditions: BTreeMap<String, String>,
     /// Checks for `pilot doctor`, by name. Each has a warning with its remedy, or nothing if it has passed.
     pub checks: BTreeMap<String, Option<String>>,
+    /// The state of a major upgrade.
+    pub upgrade: Upgrade,
 }
 
 /// An action of the gate that is running.

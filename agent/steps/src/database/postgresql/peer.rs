@@ -52,6 +52,8 @@ pub struct PeerStatus {
     /// The members during a major upgrade, from the pilot that runs it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub roster: Option<Roster>,
+    /// How many attempts at the due major upgrade it knows from its own volume to have failed.
+    pub failed_upgrades: u32,
     /// What only the term's primary knows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub primary: Option<PrimaryStatus>,
@@ -68,6 +70,7 @@ impl PeerStatus {
             || self.caught_up != sent.caught_up
             || self.wish != sent.wish
             || self.roster != sent.roster
+            || self.failed_upgrades != sent.failed_upgrades
             || self.settled() != sent.settled()
     }
 

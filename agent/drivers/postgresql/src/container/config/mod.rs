@@ -191,6 +191,7 @@ impl Config {
         let mut users_rules = None;
         if wanted.admits_clients {
             let usable = self.verdicts.usable(&self.user.hba);
+            rules.push_str(&super::major::login_rule(&self.launch));
             rules.push_str(&hba::client_rules(&usable, data));
             users_rules = Some(usable);
         }

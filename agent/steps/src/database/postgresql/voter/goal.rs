@@ -121,7 +121,7 @@ impl Voter {
     }
 
     /// Whether this primary has settled the list that its roster calls for.
-    pub fn has_reached_roster(&self) -> bool {
+    pub(super) fn has_reached_roster(&self) -> bool {
         let (Some(roster), Some(settled)) = (&self.requests.roster, self.pilot.settled_voters()) else { return false };
         if roster.alone { settled.members.len() == 1 } else { settled.members.is_superset(&roster.members) }
     }

@@ -11,13 +11,14 @@ mod server;
 #[cfg(test)]
 mod tests;
 mod timer;
+mod upgrade;
 mod watch;
 
 pub use goal::{Refusal, Request};
 pub use output::Output;
 
 use super::Lineage;
-use super::members::{Address, Roster};
+use super::members::Address;
 use super::observation::Observation;
 use super::peer::Envelope;
 use election::command::{Role, Status};
@@ -32,6 +33,7 @@ use server::Server;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use timer::Timer;
+use upgrade::Upgrading;
 
 /// The interval of statuses, and of repetitions while nothing changes.
 const CALM: Duration = Duration::from_millis(500);
@@ -64,8 +66,8 @@ pub enum Input {
     Archived(Lsn),
     /// The configured failover timeout has changed.
     FailoverTimeout(Duration),
-    /// On the primary, a major upgrade begins, goes on or ends.
-    Roster(Option<Roster>),
+    /// The coordinator has commanded the maintenance of this name. It is ignored unless that is due.
+    Maintain(String),
 }
 
 /// The state machine in a member's pilot. It does no IO and reads no clock.
@@ -80,6 +82,7 @@ pub struct Voter {
     heard: Heard,
     timer: Timer,
     requests: Requests,
+    upgrading: Upgrading,
     archiving: Option<bool>,
     archived: Option<Lsn>,
     /// When the server last admitted clients.
@@ -108,6 +111,7 @@ impl Voter {
             server: Server::default(),
             heard: Heard::new(now),
             requests: Requests::default(),
+            upgrading: Upgrading::default(),
             archiving: None,
             archived: None,
             served: None,
@@ -233,6 +237,7 @@ impl Voter {
             Input::Status(status) => self.take_status(status),
             Input::Probed(stamp) => self.feed(Event::Probed(stamp)),
             Input::Observation(observation) => {
+                self.observe_upgrade(&observation.upgrade);
                 let advanced = self.server.observe(self.now, *observation, self.far_ahead());
                 self.count_own_progress(advanced);
             }
@@ -245,7 +250,7 @@ impl Voter {
             Input::Archiving(archiving) => self.archiving = Some(archiving),
             Input::Archived(lsn) => self.archived = Some(lsn),
             Input::FailoverTimeout(timeout) => self.timer.set_timeout(timeout),
-            Input::Roster(roster) => self.requests.roster = roster,
+            Input::Maintain(name) => self.maintain(&name),
         }
     }
 

@@ -7,6 +7,7 @@ use crate::database::postgresql::members::Peer;
 use crate::database::postgresql::observation::Sender;
 use crate::database::postgresql::peer::{Envelope, PeerStatus, PrimaryStatus};
 use crate::database::postgresql::slots::Retention;
+use crate::database::postgresql::upgrade::Step;
 use election::command::{Command, Order};
 use election::pilot::{Effect, Memory};
 use election::{Lsn, Stamp};
@@ -29,6 +30,8 @@ pub enum Output {
     Probe(Stamp),
     /// Send this to the supervisor.
     Retention(Retention),
+    /// Send this step of a major upgrade to the supervisor.
+    Upgrade(Step),
     /// Send this to all other pods.
     Broadcast(Box<Envelope>),
     /// Log this.
@@ -82,6 +85,7 @@ impl Voter {
         if self.is_linked() {
             outputs.extend(self.changed_peers(&orders));
             outputs.extend(orders);
+            outputs.extend(self.upgrade_output(repeats));
             if repeats {
                 outputs.extend(self.changed_retention());
             }
@@ -173,6 +177,7 @@ impl Voter {
             flushed: self.flushed(),
             wish: self.requests.wish(),
             roster: self.requests.roster.clone(),
+            failed_upgrades: self.upgrading.seen.failures,
             primary: None,
         };
         if self.leads() {

@@ -147,7 +147,7 @@ impl State {
             }
             Output::Log(text) => world.tell(format!("voter of {pod}: {text}")),
             // The model has no addresses and no slots.
-            Output::Peers(_) | Output::Retention(_) => {}
+            Output::Peers(_) | Output::Retention(_) | Output::Upgrade(_) => {}
         }
     }
 

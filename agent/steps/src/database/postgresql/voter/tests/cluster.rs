@@ -4,6 +4,7 @@ use crate::database::postgresql::Lineage;
 use crate::database::postgresql::members::Address;
 use crate::database::postgresql::observation::{Activity, Observation, Receiver, Work};
 use crate::database::postgresql::peer::Envelope;
+use crate::database::postgresql::upgrade::{Record, Stage, Step, Verdict};
 use crate::database::postgresql::voter::{Input, Output, Request, Voter};
 use election::command::Role;
 use election::gate::{self, Action, Gate, Outcome};
@@ -23,6 +24,12 @@ pub(super) struct Node {
     pub(super) is_frozen: bool,
     /// Its seals last until this time.
     pub(super) replays_until: u64,
+    /// The major versions of its data and its image.
+    pub(super) major: u32,
+    pub(super) image: u32,
+    pub(super) record: Record,
+    pub(super) conversion_fails: bool,
+    upgrade_step: Option<Step>,
     gate: Option<Gate>,
     gate_memory: gate::Memory,
     action: Option<Action>,
@@ -40,6 +47,11 @@ impl Node {
 
     fn term(&self) -> Term {
         self.gate_memory.term
+    }
+
+    /// How many copies a commit on this member has at least.
+    pub(super) fn copies(&self) -> usize {
+        if let Role::Primary { voters, .. } = self.role() { voters.standbys_needed() + 1 } else { 0 }
     }
 
     fn is_primary(&self) -> bool {
@@ -84,6 +96,11 @@ impl Cluster {
             pilot_runs: true,
             is_frozen: false,
             replays_until: 0,
+            major: 17,
+            image: 17,
+            record: Record::default(),
+            conversion_fails: false,
+            upgrade_step: None,
             gate: None,
             gate_memory,
             action: None,
@@ -102,6 +119,7 @@ impl Cluster {
         node.gate = None;
         node.action = None;
         node.probe = None;
+        node.upgrade_step = None;
         node.seen = Observation::default();
     }
 
@@ -172,6 +190,7 @@ impl Cluster {
             }
             if self.nodes[index].gate.is_some() && !self.nodes[index].is_frozen {
                 self.finish_action(index);
+                self.upgrade(index);
                 self.replicate(index);
                 self.commit(index);
                 self.observe(index);
@@ -192,6 +211,7 @@ impl Cluster {
             match output {
                 Output::Command(command) => commands.push(command),
                 Output::Probe(stamp) => node.probe = Some(stamp),
+                Output::Upgrade(step) => node.upgrade_step = Some(step),
                 Output::Broadcast(envelope) => self.in_flight.push(*envelope),
                 Output::Lineage(_) | Output::Persist(_) | Output::Peers(_) | Output::Retention(_) | Output::Log(_) => {}
             }
@@ -222,6 +242,12 @@ impl Cluster {
 
     fn observe(&mut self, index: usize) {
         let node = &mut self.nodes[index];
+        node.record.meet(node.major, node.image);
+        node.seen.upgrade = node.record.report();
+        if node.major < node.image {
+            node.seen.upgrade.target = Some(node.image);
+            node.seen.upgrade.verdict = Verdict::Passed;
+        }
         node.seen.answers = true;
         node.seen.activity = node.action.as_ref().map(|action| Activity::new(Work::from(action)));
         node.seen.flushed = Some(node.end.lsn);
@@ -265,7 +291,30 @@ impl Cluster {
         self.tell_gate(index, gate::Event::Finished(outcome));
     }
 
+    fn upgrade(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        let Some(step) = node.upgrade_step.take() else { return };
+        node.record.take(step);
+        let Role::Primary { voters, .. } = node.role() else { return };
+        if let Step::Begin { failures } = step {
+            node.record = Record::begin(node.image, voters.members, failures);
+        } else if step == Step::Convert(node.term()) && node.record.stage() == Stage::Converting {
+            assert_eq!(voters.members.len(), 1);
+            self.tell_gate(index, gate::Event::Exited);
+            let node = &mut self.nodes[index];
+            if node.conversion_fails {
+                node.record.fail("it has failed".to_owned());
+            } else {
+                node.major = node.image;
+                node.end.timeline = Term(1);
+                node.forks.clear();
+            }
+            self.tell_gate(index, gate::Event::Retry);
+        }
+    }
+
     fn copy(&mut self, from: usize, to: usize) {
+        self.nodes[to].major = self.nodes[from].major;
         self.nodes[to].end = self.nodes[from].end;
         self.nodes[to].forks = self.nodes[from].forks.clone();
     }
@@ -286,6 +335,7 @@ impl Cluster {
             return;
         }
         if self.nodes[source].is_primary() && self.standbys(source).contains(&index) {
+            assert_eq!(self.nodes[index].major, self.nodes[source].major, "it streams onto data of another version");
             self.copy(source, index);
             self.nodes[index].seen.receiver = Receiver::Streaming;
         } else {

@@ -1,6 +1,7 @@
 //! Whole clusters in simulated time.
 
 mod cluster;
+mod upgrade;
 
 use super::{Input, Refusal, Request, Voter};
 use crate::database::postgresql::Lineage;
@@ -15,7 +16,6 @@ use policies::database::postgresql::position;
 use protocol::admin::{Goal, HealthLevel, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::time::Timestamp;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The primary, and its standbys.
@@ -296,24 +296,4 @@ fn member_of_another_lineage_is_ignored() {
     let terms: Vec<Term> = cluster.nodes.iter().map(|node| node.voter.memory().promised).collect();
     assert_eq!(terms, [Term(2), Term(41)]);
     assert_eq!(cluster.nodes[0].voter.address_of(id(1)), None);
-}
-
-#[test]
-fn roster_takes_and_returns_the_votes_while_all_members_look_ordinary() {
-    let mut cluster = Cluster::of(3);
-    let (primary, _) = roles(&cluster);
-    let members: BTreeSet<_> = (0..3).map(id).collect();
-    for (roster, voters) in [(Roster::alone(members.clone()), 1), (Roster::restored(members), 3)] {
-        cluster.tell(primary, Input::Roster(Some(roster)));
-        cluster.until(5_000, |cluster| {
-            for index in 0..3 {
-                assert_eq!(phase(cluster, index), DatabasePhase::Serving);
-                assert!((0..3).all(|member| lists(cluster, index, member)));
-            }
-            cluster.nodes[primary].voter.has_reached_roster()
-        });
-        cluster.run(5_000);
-        assert_eq!(cluster.nodes[primary].voter.members().len(), voters);
-        assert!(cluster.is_healthy());
-    }
 }
