@@ -334,6 +334,7 @@ pub(crate) const SUITES: &[Suite] = &[
         "postgresql-major-upgrade",
         "real PostgreSQL from 17 to 18: the backup, the approval, a refused downgrade"
     ),
+    stories!("postgresql-upgrade-faults", "real PostgreSQL from 17 to 18: a blocked, a failed and a killed upgrade"),
     stories!("postgresql-adopt", "real PostgreSQL: a single server grows to three members, and runs alone again"),
     Suite {
         name: "postgresql-all-on-17",

@@ -5,7 +5,7 @@ use super::etcd::line;
 use simulation::database::postgresql::{Setup, lines};
 use simulation::sandbox::distribution::Progress;
 
-/// The octets are even, because a line that restores into a new cluster also uses the next one.
+/// A line that restores into a new cluster also uses the next octet.
 pub(super) const LINES: &[Line] = &[
     line("postgresql", lines::SMOKE, 200, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-17", lines::SEVENTEEN, 202, || Setup::Seventeen.server(Progress::Shown)),
@@ -23,5 +23,6 @@ pub(super) const LINES: &[Line] = &[
     line("postgresql-pitr", lines::POINT_IN_TIME, 226, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-minor-upgrade", lines::MINOR_UPGRADE, 228, || Setup::MinorUpgrade.server(Progress::Shown)),
     line("postgresql-major-upgrade", lines::MAJOR_UPGRADE, 230, || Setup::MajorUpgrade.server(Progress::Shown)),
+    line("postgresql-upgrade-faults", lines::MAJOR_UPGRADE_FAULTS, 231, || Setup::MajorUpgrade.server(Progress::Shown)),
     line("postgresql-adopt", lines::ADOPTION, 232, || Setup::Adoption.server(Progress::Shown)),
 ];

@@ -2,6 +2,7 @@
 
 use super::{
     Postgres, adoption, archive, backup, clients, failover, operations, outage, security, settings, slots, upgrade,
+    upgrade_faults,
 };
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
@@ -186,6 +187,16 @@ pub const MAJOR_UPGRADE: &[Story] = &[
     (Previous, "older_major_version_is_refused", |s| Box::pin(upgrade::downgrade_is_refused(s))),
     (Previous, "upgraded_cluster_is_backed_up", |s| Box::pin(restores::is_verified::<Postgres>(s))),
     EPOCHS,
+    READ,
+];
+
+/// Obstacles, a failure and a crash on the way from 17 to 18, with `Setup::MajorUpgrade`.
+pub const MAJOR_UPGRADE_FAULTS: &[Story] = &[
+    FORM,
+    WRITE,
+    (Members(3), "failed_upgrade_returns_to_17", |s| Box::pin(upgrade_faults::failure_returns_to_the_old_version(s))),
+    (Previous, "cluster_shrinks_before_the_upgrade", |s| Box::pin(operations::scale(s, 1))),
+    (Previous, "killed_single_member_resumes", |s| Box::pin(upgrade_faults::killed_member_resumes(s))),
     READ,
 ];
 

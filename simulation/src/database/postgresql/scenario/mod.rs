@@ -12,6 +12,7 @@ mod security;
 mod settings;
 mod slots;
 mod upgrade;
+mod upgrade_faults;
 
 use super::ENTRY;
 use super::client::FENCE;
