@@ -24,6 +24,7 @@ const GENERATED: &[&str] = &[
     "docs/reference/mysqlcluster.md",
     "docs/reference/opensearchcluster.md",
     "docs/reference/policy.md",
+    "docs/reference/postgresqlcluster.md",
     "docs/reference/shared-fields.md",
     "docs/reference/state.md",
 ];
@@ -56,6 +57,7 @@ const TYPED: &[(&str, &[&str])] = &[
             "cargo run --release --bin sandbox -- --database etcd",
             "cargo run --release --bin sandbox -- --database mongodb",
             "cargo run --release --bin sandbox -- --database mysql",
+            "cargo run --release --bin sandbox -- --database postgresql",
             "cargo test --workspace --test decoders",
         ],
     ),
@@ -364,6 +366,16 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ),
     ("kubectl -n shop patch secret orders-application ", "the kubernetes-mysql suite applies the same patch"),
     ("kubectl -n shop exec -it orders-0 -c database -- mysql ", "it opens an interactive client"),
+    ("pilot render -f docs/examples/postgresql.yaml ", "the chart's tests render this file, but none applies it"),
+    (
+        "helm install orders bootstrap/chart -n shop -f docs/examples/postgresql-values.yaml",
+        "the kubernetes-postgresql suite installs a smaller copy of these values",
+    ),
+    ("kubectl -n shop exec -it orders-0 -c database -- env PGPASSWORD=", "it opens an interactive client"),
+    (
+        "pilot backup restore -n shop orders latest --as shop_restored ",
+        "the postgresql-backup suite restores a database of its own",
+    ),
     ("pilot backup restore -n shop orders --to ", "the MongoDB suites restore to times of their own"),
     ("api() ", "it defines a shell function around curl"),
     ("api ", "requests to the stock API of OpenSearch and Elasticsearch"),
