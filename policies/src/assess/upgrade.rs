@@ -1,7 +1,7 @@
 //! Members of different versions, and those that are held because theirs does not fit their data.
 
 use crate::world::version::{Version, skips_gate, to_keep_up_with};
-use crate::world::{PodFacts, World};
+use crate::world::{Observed, PodFacts, World};
 use protocol::database::Versions;
 use protocol::id::PilotName;
 use protocol::maintenance::StorageMode;
@@ -108,7 +108,7 @@ pub(crate) fn blocks_streaming(world: &World, record: &ClusterRecord) -> Option<
 }
 
 /// Why this new member does not join: its image holds another release line than the members run.
-pub(crate) fn keeps_out(world: &World, record: &ClusterRecord, joiner: &Report) -> Option<String> {
+pub(crate) fn keeps_out(world: &Observed<'_>, record: &ClusterRecord, joiner: &Report) -> Option<String> {
     if world.capabilities.joins_across_versions {
         return None;
     }
