@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Usage: fetch.sh DIRECTORY PACKAGE=VERSION...
 # Installs pinned packages from conda-forge into DIRECTORY/bin. Those given as PACKAGE==VERSION come from PyPI, and need `python` and
-# `pip` among the others. It changes nothing outside DIRECTORY and the package managers' caches, and needs no root.
+# `pip` among the others. One that PyPI has no wheel for is given as source:PACKAGE==VERSION.
+# It changes nothing outside DIRECTORY and the package managers' caches, and needs no root.
 set -euo pipefail
 directory=$1
 shift
@@ -20,6 +21,7 @@ flock 9
 from_conda=() from_pypi=()
 for package in "$@"; do
   case $package in
+    source:*==*) package=${package#source:}; from_pypi+=(--no-binary "${package%%==*}" "$package") ;;
     *==*) from_pypi+=("$package") ;;
     *) from_conda+=("$package") ;;
   esac

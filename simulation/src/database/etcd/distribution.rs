@@ -1,12 +1,9 @@
 //! Finds etcd on this machine, or unpacks Debian's packages into the cache.
 
 use crate::sandbox::distribution::command::run;
-use crate::sandbox::distribution::{FetchError, Missing, Progress, cache_root, failed};
+use crate::sandbox::distribution::{FetchError, Missing, Progress, cache_root, debian, failed};
 use std::path::PathBuf;
 use std::process::Command;
-
-/// `.ci/etcd` runs the same script.
-const FETCH: &str = include_str!("../../../assets/etcd/fetch.sh");
 
 /// A version that the sandbox can fetch.
 #[derive(Debug, Clone, Copy)]
@@ -69,7 +66,7 @@ impl Release {
         if progress == Progress::Shown {
             eprintln!("etcd {version}: two packages from Debian {suite}, once");
         }
-        run(Command::new("bash").args(["-c", FETCH, "fetch.sh", suite, version]).arg(&directory))
+        debian::unpack(suite, version, &directory, &["etcd-server", "etcd-client"])
             .map_err(|why| self.missing(format!("cannot fetch etcd {version} ({why})")))?;
         Ok(bin)
     }

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Usage: fetch.sh SUITE VERSION DIRECTORY
-# Unpacks etcd and its tools from a Debian suite into DIRECTORY/usr/bin. It uses the machine's Debian mirror, installs nothing and
-# needs no root. apt checks the signatures. Only the upstream version is pinned, because Debian drops superseded rebuilds.
+# Usage: fetch.sh SUITE VERSION DIRECTORY PACKAGE...
+# Unpacks packages from a Debian suite into DIRECTORY, unless that exists. It uses the machine's Debian mirror, installs nothing
+# and needs no root. apt checks the signatures. Only the upstream version is pinned, because Debian drops superseded rebuilds.
 set -euo pipefail
 suite=$1 version=$2 directory=$3
-[ ! -x "$directory/usr/bin/etcd" ] || exit 0
+shift 3
+[ ! -d "$directory/usr" ] || exit 0
 keyring=/usr/share/keyrings/debian-archive-keyring.gpg
 if ! command -v apt-get >/dev/null || [ ! -f $keyring ]; then
   echo "apt-get or Debian's archive keyring is missing" >&2
@@ -33,14 +34,14 @@ Acquire::Languages "none";
 APT::Sandbox::User "$(id -un)";
 CONF
 apt-get -qq -c apt.conf update >&2
-apt-get -qq -c apt.conf download etcd-server etcd-client >&2
+apt-get -qq -c apt.conf download "$@" >&2
 for package in ./*.deb; do
   found=$(dpkg-deb --field "$package" Version)
   if [ "${found%%-*}" != "$version" ]; then
-    echo "Debian $suite has etcd $found instead of $version" >&2
+    echo "Debian $suite has $1 $found instead of $version" >&2
     exit 1
   fi
   dpkg-deb --extract "$package" unpacked
 done
 # Another process may have finished first.
-mv -T unpacked "$directory" 2>/dev/null || [ -x "$directory/usr/bin/etcd" ]
+mv -T unpacked "$directory" 2>/dev/null || [ -d "$directory/usr" ]
