@@ -131,7 +131,8 @@ async fn with_pilots(
     Ok(Seconds { backup, restore })
 }
 
-async fn delete_all(mesh: &Mesh) -> Result<(), StoryError> {
+/// Deletes all data of the clients.
+pub(crate) async fn delete_all(mesh: &Mesh) -> Result<(), StoryError> {
     let members = mesh.sandbox.contacts().borrow().clone();
     mesh.sandbox.database().delete_rows(&members, &mesh.sandbox.options().layout).await.map_err(failed)
 }

@@ -2,13 +2,17 @@
 
 use super::{figure, ratios};
 use crate::bench::figures::{Figure, Load};
-use crate::bench::mesh::BenchError;
+use crate::bench::mesh::{BenchError, Mesh};
 use crate::database::Entry;
 use crate::sandbox::client::{RowWriter, WriterSettings};
+use crate::sandbox::engine::pilot_command;
+use crate::sandbox::manifests::NAMESPACE;
 use crate::scenario::rows::await_first;
+use crate::scenario::sandbox::command::run_to_end;
 use crate::scenario::sandbox::{PATIENCE, StoryError, failed, must};
 use std::net::SocketAddr;
 use std::time::Duration;
+use tokio::process::Command;
 use tokio::sync::watch;
 
 /// Gaps are measured to within one interval between two writes.
@@ -47,6 +51,16 @@ pub(crate) async fn longest_gap(
     let missing = writer.read_back().await.map_err(failed)?.missing;
     must(missing.is_empty(), format!("{} acknowledged writes were lost", missing.len()))?;
     Ok(longest.unwrap_or_default().as_secs_f64())
+}
+
+/// Runs `pilot switchover` to its end.
+pub(crate) async fn switch_over_to(mesh: &Mesh, pod: &str) -> Result<(), StoryError> {
+    let options = mesh.sandbox.options();
+    let program = pilot_command(options).map_err(failed)?;
+    let mut command = Command::new(&program[0]);
+    command.args(&program[1..]).args(["switchover", pod, "-n", NAMESPACE]);
+    command.env("KUBECONFIG", options.layout.kubeconfig("admin"));
+    run_to_end(&mut command).await.map(drop)
 }
 
 /// The gaps after a killed primary with pilots and without, and their ratio, which should be at most `aim`.

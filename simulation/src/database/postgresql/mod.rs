@@ -1,5 +1,6 @@
 //! PostgreSQL, whose primary the pilots elect.
 
+mod bench;
 mod chaos;
 mod client;
 mod distribution;
@@ -23,5 +24,5 @@ pub(crate) static ENTRY: Entry = Entry {
     find_server: |progress| Setup::Plain.server(progress),
     connect: client::connect,
     tour: Tour { subject: "real PostgreSQL", chapters: tour::CHAPTERS },
-    benchmarks: None,
+    benchmarks: Some(bench::BENCHMARKS),
 };

@@ -15,7 +15,7 @@ use std::fs::{self, File, Permissions};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use tokio::process::{Child, Command};
 
 /// A server of the sandbox's first version. Its processes are killed when this is dropped.
@@ -31,14 +31,17 @@ pub(super) struct PlainServer {
 impl PlainServer {
     /// Starts nothing, but gives the directory to the server's user.
     pub(super) fn new(sandbox: &Sandbox, data: PathBuf) -> Result<Self, StoryError> {
+        Self::numbered(sandbox, data, 0)
+    }
+
+    /// As [`Self::new`], on the spare address with this number.
+    pub(super) fn numbered(sandbox: &Sandbox, data: PathBuf, number: u8) -> Result<Self, StoryError> {
         let layout = sandbox.options().layout.clone();
-        fs::create_dir_all(&data).map_err(failed)?;
-        fs::set_permissions(&data, Permissions::from_mode(0o700)).map_err(failed)?;
-        unprivileged::hand_over(&data).map_err(failed)?;
+        own_directory(&data)?;
         Ok(Self {
             bin: servers(sandbox)?.first.bin.clone(),
             data,
-            contact: SocketAddr::new(addresses::spare(sandbox.options().octet, 0), ENTRY.client_port),
+            contact: SocketAddr::new(addresses::spare(sandbox.options().octet, number), ENTRY.client_port),
             superuser: secrets::log_in(&layout, SUPERUSER, WriterSettings::default()).map_err(failed)?,
             postmaster: None,
             layout,
@@ -49,6 +52,10 @@ impl PlainServer {
         self.contact
     }
 
+    pub(super) fn superuser(&self) -> &WriterSettings {
+        &self.superuser
+    }
+
     /// The superuser's client.
     pub(super) fn client(&self) -> Connection {
         Target::member(self.contact, &self.superuser).client()
@@ -56,7 +63,13 @@ impl PlainServer {
 
     /// Creates the data directory as the official image does, with the password of the sandbox's superuser.
     pub(super) async fn initialize(&self) -> Result<(), StoryError> {
+        self.initialize_with(&[]).await
+    }
+
+    /// As [`Self::initialize`], with further options of `initdb`.
+    pub(super) async fn initialize_with(&self, options: &[&str]) -> Result<(), StoryError> {
         let mut initdb = self.command("initdb");
+        initdb.args(options);
         initdb.args([
             "--no-sync",
             "--encoding=UTF8",
@@ -69,6 +82,14 @@ impl PlainServer {
         self.append("pg_hba.conf", "host all all all scram-sha-256")
     }
 
+    /// Fills the data directory from another server, with these options of `pg_basebackup`.
+    pub(super) async fn copy(&self, source: &Target, options: &[&str]) -> Result<(), StoryError> {
+        let mut command = self.command("pg_basebackup");
+        command.env("PGPASSWORD", source.password()).args(["--checkpoint=fast", "--no-manifest"]).args(options);
+        command.arg("--pgdata").arg(&self.data).arg("--dbname").arg(source.connection_string());
+        run_to_end(&mut command).await.map(drop)
+    }
+
     /// Adds a line to a file in the data directory.
     pub(super) fn append(&self, file: &str, line: &str) -> Result<(), StoryError> {
         let mut file = File::options().append(true).open(self.data.join(file)).map_err(failed)?;
@@ -77,6 +98,13 @@ impl PlainServer {
 
     /// Starts the server, and waits until it accepts writes.
     pub(super) async fn start(&mut self) -> Result<(), StoryError> {
+        self.spawn()?;
+        let client = self.client();
+        eventually(async || client.must_return("SELECT pg_is_in_recovery()", "f").await).await
+    }
+
+    /// Starts the server, and does not wait.
+    pub(super) fn spawn(&mut self) -> Result<(), StoryError> {
         let log = File::options().create(true).append(true).open(self.layout.log("postgres", "plain"));
         let mut postgres = self.command("postgres");
         postgres.args(["-k", "", "-h"]).arg(self.contact.ip().to_string());
@@ -84,8 +112,7 @@ impl PlainServer {
             postgres.arg(format!("--{setting}"));
         }
         self.postmaster = Some(postgres.stderr(log.map_err(failed)?).spawn().map_err(failed)?);
-        let client = self.client();
-        eventually(async || client.must_return("SELECT pg_is_in_recovery()", "f").await).await
+        Ok(())
     }
 
     /// Shuts the server down in fast mode.
@@ -98,8 +125,7 @@ impl PlainServer {
     }
 
     fn command(&self, program: &str) -> Command {
-        let mut command = unprivileged::command(&self.layout, &self.bin.join(program));
-        isolate(&mut command, &self.layout);
+        let mut command = server_command(&self.layout, &self.bin.join(program));
         command.env("PGDATA", &self.data);
         command
     }
@@ -109,6 +135,20 @@ impl Drop for PlainServer {
     fn drop(&mut self) {
         process_tree::kill(self.postmaster.as_ref().and_then(Child::id));
     }
+}
+
+/// Creates a directory that only the servers' user can enter.
+pub(super) fn own_directory(path: &Path) -> Result<(), StoryError> {
+    fs::create_dir_all(path).map_err(failed)?;
+    fs::set_permissions(path, Permissions::from_mode(0o700)).map_err(failed)?;
+    unprivileged::hand_over(path).map_err(failed)
+}
+
+/// A command that runs as the servers' user.
+pub(super) fn server_command(layout: &Layout, program: &Path) -> Command {
+    let mut command = unprivileged::command(layout, program);
+    isolate(&mut command, layout);
+    command
 }
 
 /// Keeps the user's own `PG` variables and files from a program.

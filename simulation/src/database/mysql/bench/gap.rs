@@ -5,20 +5,18 @@ use super::to_primary;
 use super::writer::Writer;
 use crate::bench::figures::{Figure, Load};
 use crate::bench::mesh::{BenchError, Mesh};
-use crate::bench::voters::gap::failover_figures;
+use crate::bench::voters::gap::{failover_figures, switch_over_to};
 use crate::bench::voters::{admin, figure};
 use crate::database::mysql::ENTRY;
 use crate::database::mysql::servers::{APPLICATION, log_in};
-use crate::sandbox::engine::{PodView, pilot_command};
+use crate::sandbox::engine::PodView;
 use crate::sandbox::manifests::NAMESPACE;
 use crate::sandbox::process::{Signal, signal};
-use crate::scenario::sandbox::command::run_to_end;
 use crate::scenario::sandbox::{StoryError, failed};
 use protocol::primary::{ROLE_LABEL, RoleLabel};
 use std::fs;
 use std::net::SocketAddr;
 use std::sync::PoisonError;
-use tokio::process::Command;
 
 /// The most that a failover should take, as a multiple of its time with default timeouts.
 const FAILOVER_AIM: f64 = 0.4;
@@ -93,10 +91,5 @@ async fn kill_primary(mesh: &Mesh) -> Result<(), StoryError> {
 async fn switch_over(mesh: &Mesh) -> Result<(), StoryError> {
     let secondary = mesh.sandbox.pods().into_iter().find(|pod| !has_primary_label(mesh, pod));
     let secondary = secondary.ok_or_else(|| failed("there is no secondary"))?;
-    let options = mesh.sandbox.options();
-    let program = pilot_command(options).map_err(failed)?;
-    let mut command = Command::new(&program[0]);
-    command.args(&program[1..]).args(["switchover", &secondary.name, "-n", NAMESPACE]);
-    command.env("KUBECONFIG", options.layout.kubeconfig("admin"));
-    run_to_end(&mut command).await.map(drop)
+    switch_over_to(mesh, &secondary.name).await
 }

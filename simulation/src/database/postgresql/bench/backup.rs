@@ -1,0 +1,111 @@
+//! The pilots' backups and restores, beside pgBackRest's of a copy of the same data.
+//!
+//! A restore ends with the first commit on the restored data, because pgBackRest restores one server.
+
+use super::data::{Data, commit_on_it};
+use super::pgbackrest::PgBackRest;
+use super::{address_of, members, rest, to_primary};
+use crate::bench::figures::{Figure, Load};
+use crate::bench::mesh::{BenchError, Mesh};
+use crate::bench::voters::backup::{GROWTH, MEMORY_AIM, Seconds, create, delete_all, growth, restore_latest};
+use crate::bench::voters::memory::with_peak;
+use crate::bench::voters::{admin, figure};
+use crate::database::postgresql::ENTRY;
+use crate::database::postgresql::sql::{PATIENT, Target};
+use crate::sandbox::secrets::{self, PILOT_USER};
+use crate::scenario::sandbox::{StoryError, failed};
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+use tokio_postgres::error::SqlState;
+
+/// The most that a step should take, as a multiple of pgBackRest's.
+const AIM: f64 = 1.0;
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+/// The larger size is first, because the first backup starts the log archive, which would store its load too.
+pub(super) async fn compare(mesh: &Mesh, megabytes: u32, figures: &mut Vec<Figure>) -> Result<(), BenchError> {
+    let tool = PgBackRest::find(&mesh.sandbox).await?;
+    let data = refill(mesh, megabytes).await?;
+    eprintln!("pgBackRest on a copy of {megabytes} MB");
+    let load = Load::begin();
+    let theirs = tool.measure(&mesh.sandbox, &clone_source(mesh).await?, &data).await?;
+    let ours = with_pilots(mesh, &data, megabytes, figures).await?;
+    for (step, ours, theirs) in [("backup", ours.backup, theirs.backup), ("restore", ours.restore, theirs.restore)] {
+        let what = format!("{megabytes} MB: {step}");
+        figures.push(figure(&format!("{what} with pgBackRest"), "s", None, vec![theirs], load.end()));
+        figures.push(figure(&format!("{what}, against pgBackRest"), "x", Some(AIM), vec![ours / theirs], load.end()));
+    }
+
+    let tenth = megabytes / GROWTH;
+    let small = with_pilots(mesh, &refill(mesh, tenth).await?, tenth, figures).await?;
+    figures.extend(growth(&small, &ours, load.end()));
+    Ok(())
+}
+
+/// Replaces all tables with one of this size, and waits until every member has written it.
+async fn refill(mesh: &Mesh, megabytes: u32) -> Result<Data, BenchError> {
+    rest(mesh).await?;
+    eprintln!("loading {megabytes} MB");
+    delete_all(mesh).await?;
+    let primary = to_primary(mesh)?.client();
+    let data = Data::load(&primary, megabytes).await?;
+    primary.execute("CHECKPOINT").await?;
+    rest(mesh).await?;
+    for member in members(mesh) {
+        Target::member(member, &admin(mesh)?).client().execute("CHECKPOINT").await?;
+    }
+    Ok(data)
+}
+
+/// The primary, for the role that may replicate.
+async fn clone_source(mesh: &Mesh) -> Result<Target, StoryError> {
+    let address = address_of(&to_primary(mesh)?.client()).await?;
+    let role = secrets::log_in(&mesh.sandbox.options().layout, PILOT_USER, admin(mesh)?).map_err(failed)?;
+    Ok(Target::member(SocketAddr::new(address, ENTRY.client_port), &role))
+}
+
+async fn with_pilots(
+    mesh: &Mesh,
+    data: &Data,
+    megabytes: u32,
+    figures: &mut Vec<Figure>,
+) -> Result<Seconds, BenchError> {
+    eprintln!("the pilots' backup and restore of {megabytes} MB");
+    let load = Load::begin();
+    let (backup, in_backup) = with_peak(mesh, create(mesh)).await?;
+    // Only a restore into an empty cluster needs no approval.
+    delete_all(mesh).await?;
+    let both = async { tokio::try_join!(restore_latest(mesh), until_first_commit(mesh)) };
+    let ((complete, restore), in_restore) = with_peak(mesh, both).await?;
+    for (what, unit, aim, value) in [
+        ("backup", "s", None, backup),
+        ("restore, until the first commit", "s", None, restore),
+        ("restore, until all members are back", "s", None, complete),
+        ("peak memory of an agent", "MB", Some(MEMORY_AIM), in_backup.max(in_restore)),
+    ] {
+        figures.push(figure(&format!("{megabytes} MB: {what}"), unit, aim, vec![value], load.end()));
+    }
+    data.check(&to_primary(mesh)?.client()).await?;
+    // The pilots take a backup after a restore. This one waits for it, so that it does not run beside the next step.
+    create(mesh).await?;
+    Ok(Seconds { backup, restore })
+}
+
+async fn until_first_commit(mesh: &Mesh) -> Result<f64, StoryError> {
+    let begun = Instant::now();
+    let mut session = None;
+    loop {
+        if session.is_none() {
+            session = to_primary(mesh)?.open().await.ok();
+        }
+        if let Some(open) = &session {
+            let result = open.run(&commit_on_it(), PATIENT).await;
+            match result {
+                Ok(_) => return Ok(begun.elapsed().as_secs_f64()),
+                Err(error) if error.is(&SqlState::UNDEFINED_TABLE) => {}
+                Err(_) => session = None,
+            }
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+}

@@ -1,0 +1,126 @@
+//! A full backup and a restore of one server with pgBackRest.
+
+use super::data::{Data, commit_on_it};
+use crate::bench::voters::backup::Seconds;
+use crate::database::postgresql::plain::{PlainServer, own_directory, server_command};
+use crate::database::postgresql::servers::SUPERUSER;
+use crate::database::postgresql::sql::Target;
+use crate::sandbox::distribution::{FetchError, Missing, debian, unprivileged_cache_root};
+use crate::sandbox::engine::Sandbox;
+use crate::sandbox::layout::Layout;
+use crate::sandbox::secrets;
+use crate::scenario::sandbox::command::run_to_end;
+use crate::scenario::sandbox::{StoryError, failed};
+use std::fs;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::time::Instant;
+
+/// The version in this Debian suite, which knows PostgreSQL 17 and 18.
+const VERSION: &str = "2.55.1";
+const SUITE: &str = "trixie";
+/// Names a directory with the program to use instead.
+const VARIABLE: &str = "PILOT_E2E_PGBACKREST";
+const REMEDY: &str = "install Debian's libpq5, libssh2-1 and libxml2, or set PILOT_E2E_PGBACKREST to a directory with \
+                      pgBackRest 2.55 or later";
+/// The spare address of its server.
+const SERVER: u8 = 20;
+
+pub(super) struct PgBackRest {
+    program: PathBuf,
+    layout: Layout,
+    /// Holds the settings, the repository and the server's data.
+    directory: PathBuf,
+}
+
+impl PgBackRest {
+    /// Downloads it on first use.
+    pub(super) async fn find(sandbox: &Sandbox) -> Result<Self, StoryError> {
+        let program = tokio::task::spawn_blocking(locate).await.map_err(failed)?.map_err(failed)?;
+        let layout = sandbox.options().layout.clone();
+        let version = run_to_end(server_command(&layout, &program).arg("version")).await;
+        version.map_err(|error| failed(format!("cannot run {} ({error}): {REMEDY}", program.display())))?;
+        Ok(Self { program, directory: layout.volume("pgbackrest"), layout })
+    }
+
+    /// Copies the source's data, backs the copy up, deletes it and restores it. It leaves no files.
+    pub(super) async fn measure(&self, sandbox: &Sandbox, source: &Target, data: &Data) -> Result<Seconds, StoryError> {
+        own_directory(&self.directory)?;
+        let files = self.directory.join("data");
+        let mut server = PlainServer::numbered(sandbox, files.clone(), SERVER)?;
+        let address = server.contact().ip();
+        server.copy(source, &[]).await?;
+        fs::write(self.settings_file(), self.settings()).map_err(failed)?;
+        let push = format!("\"{}\" {} archive-push %p", self.program.display(), self.options().join(" "));
+        server.append("postgresql.conf", &format!("archive_mode = on\narchive_command = '{push}'"))?;
+        server.start().await?;
+        self.run(address, "stanza-create").await?;
+
+        let begun = Instant::now();
+        self.run(address, "backup").await?;
+        let backup = begun.elapsed().as_secs_f64();
+
+        server.stop().await?;
+        fs::remove_dir_all(&files).map_err(failed)?;
+        let begun = Instant::now();
+        self.run(address, "restore").await?;
+        server.spawn()?;
+        // It connects again until the recovery has ended.
+        Target::primary(&[server.contact()], server.superuser()).client().execute(&commit_on_it()).await?;
+        let restore = begun.elapsed().as_secs_f64();
+
+        data.check(&server.client()).await?;
+        server.stop().await?;
+        fs::remove_dir_all(&self.directory).map_err(failed)?;
+        Ok(Seconds { backup, restore })
+    }
+
+    fn settings_file(&self) -> PathBuf {
+        self.directory.join("pgbackrest.conf")
+    }
+
+    fn options(&self) -> [String; 2] {
+        [format!("--config={}", self.settings_file().display()), "--stanza=bench".to_owned()]
+    }
+
+    /// It does not compress, as the pilots do not. Its default of gzip would be several times slower.
+    fn settings(&self) -> String {
+        let directory = self.directory.display();
+        format!(
+            "[global]\n\
+             repo1-path={directory}/repository\n\
+             repo1-retention-full=1\n\
+             lock-path={directory}/locks\n\
+             spool-path={directory}/spool\n\
+             log-level-file=off\n\
+             log-level-stderr=error\n\
+             process-max=2\n\
+             start-fast=y\n\
+             compress-type=none\n\
+             [bench]\n\
+             pg1-path={directory}/data\n\
+             pg1-user={SUPERUSER}\n"
+        )
+    }
+
+    async fn run(&self, server: IpAddr, verb: &str) -> Result<(), StoryError> {
+        let password = secrets::password(&self.layout, SUPERUSER).map_err(failed)?;
+        let mut command = server_command(&self.layout, &self.program);
+        command.env("PGHOST", server.to_string()).env("PGPASSWORD", password);
+        run_to_end(command.args(self.options()).arg(verb)).await.map(drop)
+    }
+}
+
+/// Blocks.
+fn locate() -> Result<PathBuf, FetchError> {
+    if let Some(given) = std::env::var_os(VARIABLE).filter(|value| !value.is_empty()) {
+        let program = PathBuf::from(given).join("pgbackrest");
+        return Ok(std::path::absolute(&program).unwrap_or(program));
+    }
+    let directory = unprivileged_cache_root()?.join(format!("pgbackrest-{VERSION}"));
+    debian::unpack(SUITE, VERSION, &directory, &["pgbackrest"]).map_err(|why| {
+        let what = format!("cannot fetch pgBackRest {VERSION} ({why})");
+        FetchError::Missing { missing: vec![Missing { what, remedy: REMEDY }] }
+    })?;
+    Ok(directory.join("usr/bin/pgbackrest"))
+}

@@ -1,0 +1,102 @@
+//! `pgbench` on the pilots' cluster, and on three servers with the same replication and no pilots.
+
+use super::{await_standbys, rest, to_primary};
+use crate::bench::figures::{Figure, Load};
+use crate::bench::mesh::{BenchError, Mesh};
+use crate::bench::voters::{admin, figure, ratios};
+use crate::database::postgresql::plain::{PlainServer, run_client};
+use crate::database::postgresql::sql::Target;
+use crate::sandbox::process_tree::Frozen;
+use crate::scenario::sandbox::{StoryError, failed};
+
+/// The least throughput with pilots, as a share of that without.
+const AIM: f64 = 0.95;
+const INITIALIZE: [&str; 3] = ["--initialize", "--quiet", "--scale=4"];
+const RUN: [&str; 3] = ["--no-vacuum", "--client=4", "--time=10"];
+/// The pilots' settings that affect a commit, as lines of `postgresql.conf`.
+const SETTINGS: &str = "SELECT format('%s = %L', name, current_setting(name)) FROM pg_settings \
+    WHERE name IN ('wal_level', 'wal_log_hints', 'wal_keep_size', 'hot_standby_feedback', 'maintenance_work_mem', \
+    'wal_receiver_status_interval', 'max_wal_senders', 'max_connections')";
+
+/// The figures are times, because a figure's aim is an upper bound.
+pub(super) async fn compare(mesh: &Mesh, repeat: usize) -> Result<[Figure; 3], BenchError> {
+    rest(mesh).await?;
+    eprintln!("starting three servers without pilots");
+    let servers = start_plain(mesh).await?;
+    let without_pilots = Target::member(servers[0].contact(), &admin(mesh)?);
+    for target in [&to_primary(mesh)?, &without_pilots] {
+        run_client(&mesh.sandbox, "pgbench", &INITIALIZE, target).await?;
+    }
+    let mut piloted = Vec::new();
+    let mut plain = Vec::new();
+    let load = Load::begin();
+    for round in 1..=repeat {
+        eprintln!("pgbench, {round} of {repeat}");
+        rest(mesh).await?;
+        piloted.push(run(mesh, &to_primary(mesh)?).await?);
+        // What the pilots use when idle would otherwise slow both sides, and so cancel out.
+        let pods = Frozen::new(mesh.sandbox.pods().into_iter().flat_map(|pod| pod.processes.into_values()));
+        plain.push(run(mesh, &without_pilots).await?);
+        drop(pods);
+    }
+    let load = load.end();
+    let ratios = ratios(&piloted, &plain);
+    Ok([
+        figure("pgbench: 1000 transactions", "s", None, piloted, load),
+        figure("pgbench, without pilots: 1000 transactions", "s", None, plain, load),
+        figure("pgbench: time, against that without pilots", "x", Some(1.0 / AIM), ratios, load),
+    ])
+}
+
+/// Starts a primary, which is the first, and two standbys. A commit waits for one of them.
+async fn start_plain(mesh: &Mesh) -> Result<Vec<PlainServer>, StoryError> {
+    let server = |number: u8| {
+        let data = mesh.sandbox.options().layout.volume(&format!("plain-{number}"));
+        PlainServer::numbered(&mesh.sandbox, data, number)
+    };
+    let mut primary = server(0)?;
+    primary.initialize_with(&["--data-checksums"]).await?;
+    for line in to_primary(mesh)?.client().column(SETTINGS).await? {
+        primary.append("postgresql.conf", &line)?;
+    }
+    primary.append("postgresql.conf", "synchronous_standby_names = 'ANY 1 (*)'")?;
+    primary.start().await?;
+    let source = Target::member(primary.contact(), &admin(mesh)?);
+    let mut servers = vec![primary];
+    for number in 1..=2 {
+        let mut standby = server(number)?;
+        standby.copy(&source, &["--write-recovery-conf", "--create-slot", &format!("--slot=plain_{number}")]).await?;
+        standby.spawn()?;
+        servers.push(standby);
+    }
+    await_standbys(&source.client()).await?;
+    Ok(servers)
+}
+
+/// The seconds that a thousand transactions take, beginning at a checkpoint.
+async fn run(mesh: &Mesh, target: &Target) -> Result<f64, StoryError> {
+    let primary = target.clone().client();
+    primary.execute("CHECKPOINT").await?;
+    await_standbys(&primary).await?;
+    let report = run_client(&mesh.sandbox, "pgbench", &RUN, target).await?;
+    let rate = rate_in(&report).ok_or_else(|| failed(format!("pgbench reports no rate: {report}")))?;
+    await_standbys(&primary).await?;
+    Ok(1000.0 / rate)
+}
+
+fn rate_in(report: &str) -> Option<f64> {
+    let line = report.lines().find_map(|line| line.strip_prefix("tps = "))?;
+    line.split(' ').next()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rate_is_read_from_the_report() {
+        let report = "latency average = 3.200 ms\ntps = 1250.500000 (without initial connection time)\n";
+        assert_eq!(rate_in(report), Some(1250.5));
+        assert_eq!(rate_in("latency average = 3.200 ms\n"), None);
+    }
+}
