@@ -399,6 +399,13 @@ pub(crate) const SUITES: &[Suite] = &[
         command: ".ci/kubernetes-mysql",
     },
     Suite {
+        name: "kubernetes-postgresql",
+        tier: Tier::E2e,
+        about: "PostgreSQL on Kubernetes: the Helm chart with TLS, a power cut, a restore, a major upgrade, and adoption",
+        inputs: REAL_AND_PAGES,
+        command: ".ci/kubernetes-postgresql",
+    },
+    Suite {
         name: "kubernetes-cli",
         tier: Tier::E2e,
         about: "the quick start, the commands that use a kubeconfig, and `pilot replace` after a node dies",

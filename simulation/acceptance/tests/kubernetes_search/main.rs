@@ -1,17 +1,20 @@
-//! OpenSearch, Elasticsearch, etcd, MongoDB and MySQL on a real Kubernetes, with the commands of their manuals.
-//! `.ci/kubernetes-search`, `.ci/kubernetes-etcd`, `.ci/kubernetes-mongodb` and `.ci/kubernetes-mysql` set it up.
+//! OpenSearch, Elasticsearch, etcd, MongoDB, MySQL and PostgreSQL on a real Kubernetes, with the commands of their manuals.
+//! `.ci/kubernetes-search`, `.ci/kubernetes-etcd`, `.ci/kubernetes-mongodb`, `.ci/kubernetes-mysql` and
+//! `.ci/kubernetes-postgresql` set it up.
 //!
 //! | Variable | Meaning |
 //! | --- | --- |
 //! | `KUBECONFIG` | The cluster. This machine must reach its pods' addresses. Each line creates and removes a namespace. |
 //! | `PILOT_E2E_PILOT_IMAGE` | The pilot image. |
-//! | `PILOT_E2E_OPENSEARCH_IMAGE`, `PILOT_E2E_ELASTICSEARCH_IMAGE`, `PILOT_E2E_ETCD_IMAGE`, `PILOT_E2E_MONGODB_IMAGE`, `PILOT_E2E_MYSQL_IMAGE` | The servers' images, tagged with their versions. |
+//! | `PILOT_E2E_OPENSEARCH_IMAGE`, `PILOT_E2E_ELASTICSEARCH_IMAGE`, `PILOT_E2E_ETCD_IMAGE`, `PILOT_E2E_MONGODB_IMAGE`, `PILOT_E2E_MYSQL_IMAGE`, `PILOT_E2E_POSTGRESQL_IMAGE` | The servers' images, tagged with their versions. |
 //! | `PILOT_E2E_BITNAMI_ETCD_IMAGE` | For `etcd-adopt`: the stand-in that `.ci/etcd-images` builds, with the same version of etcd. |
 //! | `PILOT_E2E_BITNAMI_MONGODB_IMAGE` | For `mongodb-bitnami`: the stand-in that `.ci/mongodb-images` builds. |
-//! | `PILOT_E2E_NODE_POWER` | For `etcd-power`, `mongodb-power` and `mysql-power`: a command that takes `off` or `on` and a node. |
+//! | `PILOT_E2E_POSTGRESQL_17_IMAGE`, `PILOT_E2E_POSTGRESQL_18_IMAGE` | For `postgresql-upgrade`: the images before and after it. |
+//! | `PILOT_E2E_NODE_POWER` | For the `power` lines: a command that takes `off` or `on` and a node. |
 //! | `PILOT_E2E_PYMONGO` | For MongoDB: the directory of a `python3` that has pymongo. By default, it is found in `PATH`. |
 //! | `PILOT_E2E_MYSQL` | For MySQL: the directory of the `mysql` client. By default, it is found in `PATH`. |
 //! | `PILOT_E2E_PYMYSQL` | For MySQL: the directory of a `python3` that has PyMySQL. By default, it is downloaded. |
+//! | `PILOT_E2E_PSQL` | For PostgreSQL: the directory of `psql`. By default, it is found in `PATH`. |
 //! | `PILOT_E2E_KEEP` | If set, the namespaces remain. |
 //!
 //! `kubectl` and `helm` must be in `PATH`. An argument selects the lines whose names contain it, such as `opensearch` or
@@ -29,6 +32,7 @@ mod mongodb;
 mod mysql;
 mod observe;
 mod pools;
+mod postgresql;
 mod single;
 mod site;
 mod typed;
@@ -71,6 +75,7 @@ fn lines() -> Vec<Line> {
     lines.extend(etcd::lines());
     lines.extend(mongodb::lines());
     lines.extend(mysql::lines());
+    lines.extend(postgresql::lines());
     lines
 }
 

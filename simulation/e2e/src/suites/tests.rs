@@ -65,6 +65,7 @@ fn prefix_prefers_the_suites_of_the_running_command() {
             "kubernetes-etcd",
             "kubernetes-mongodb",
             "kubernetes-mysql",
+            "kubernetes-postgresql",
             "kubernetes-cli",
             "kubernetes-maintenance"
         ]

@@ -3,51 +3,23 @@
 use super::client::{self, MySql, check_result};
 use super::tables;
 use crate::Outcome;
-use crate::cluster::kubectl;
-use crate::observe::View;
 use crate::site::Site;
-use crate::voters::adopt::has_pilot;
+use crate::voters::inject::{self as shared, FIRST};
 use crate::voters::{await_clean, eventually, keys};
 use simulation::sandbox::client::WriterSettings;
 use simulation::scenario::{must, steps};
 
 const MANIFEST: &str = include_str!("../../../../../docs/examples/mysql-statefulset.yaml");
-const FIRST: &str = "orders-0";
-const INIT_SCRIPT: &str = "CREATE TABLE products (id INT PRIMARY KEY); INSERT INTO products VALUES (7);";
 
-/// Creates what the example needs, and writes it to `mysql.yaml` with small sizes and an initialization script.
+/// Creates what the example needs, and writes it to a file.
 fn prepare(site: &mut Site) -> Outcome {
-    let namespace = site.cluster.namespace.clone();
-    // The image's entry point starts as root.
-    kubectl(&["label", "--overwrite", "namespace", &namespace, "pod-security.kubernetes.io/enforce=baseline"], None)?;
     let password = format!("{:032x}", rand::random::<u128>());
     let root = format!("--from-literal=root-password={password}");
     let application = format!("--from-literal=password={password}-shop");
     site.cluster.kubectl(&["create", "secret", "generic", "orders", &root, &application])?;
-    site.cluster.kubectl(&["create", "configmap", "orders-init", &format!("--from-literal=a.sql={INIT_SCRIPT}")])?;
-    site.types("kubectl -n shop create secret generic orders-pilot-user ")?;
     site.client.role = Some(("root".to_owned(), password));
-
-    let mut manifest = MANIFEST.to_owned();
-    for (from, to) in [
-        ("namespace: shop", format!("namespace: {namespace}").as_str()),
-        ("image: mysql:8.4.10", format!("image: {}", site.image).as_str()),
-        ("limits: { memory: 4Gi }", "{ requests: { cpu: 10m, memory: 256Mi }, limits: { memory: 1Gi } }"),
-        ("storage: 50Gi", "storage: 1Gi"),
-        ("volumeMounts:\n", "volumeMounts:\n            - { name: init, mountPath: /docker-entrypoint-initdb.d }\n"),
-        ("volumes:\n", "volumes:\n        - { name: init, configMap: { name: orders-init } }\n"),
-    ] {
-        must(manifest.contains(from), format!("the example no longer contains {from:?}"))?;
-        manifest = manifest.replace(from, to);
-    }
-    Ok(site.shell.write("mysql.yaml", &manifest)?)
-}
-
-fn add_pilots(site: &Site, flags: &str) -> Outcome {
-    let common = format!("--all --credentials-secret orders-pilot-user --image {}", site.pilot_image);
-    site.shell.run(&format!("pilot inject -f mysql.yaml {flags} {common} > adopted.yaml"))?;
-    site.types("kubectl -n shop apply -f adopted.yaml")?;
-    Ok(())
+    let image = format!("image: {}", site.image);
+    shared::prepare(site, MANIFEST, &[("image: mysql:8.4.10", image.as_str())])
 }
 
 /// Checks that this pod has the example's user, option file and argument, and the script's row.
@@ -61,7 +33,7 @@ fn check_configured(site: &Site, pod: &str) -> Outcome {
 
 pub(super) async fn install_with_pilots(site: &mut Site) -> Outcome {
     prepare(site)?;
-    add_pilots(site, "")?;
+    shared::add_pilots(site, "")?;
     await_clean::<MySql>(site, 1).await?;
     // Probes and people use the image's client without naming a socket.
     let local = r#"MYSQL_PWD=$MYSQL_ROOT_PASSWORD mysql -uroot -BNe "SELECT CURRENT_USER()""#;
@@ -72,7 +44,7 @@ pub(super) async fn install_with_pilots(site: &mut Site) -> Outcome {
 
 pub(super) async fn install_without_pilots(site: &mut Site) -> Outcome {
     prepare(site)?;
-    site.shell.run("kubectl apply -f mysql.yaml")?;
+    shared::apply_without_pilots(site)?;
     eventually(|| check_configured(site, FIRST)).await
 }
 
@@ -80,8 +52,7 @@ pub(super) async fn install_without_pilots(site: &mut Site) -> Outcome {
 pub(super) async fn adopt(site: &Site) -> Outcome {
     let id = client::run(site, FIRST, "SELECT @@server_uuid")?;
     client::run(site, FIRST, tables::CREATE)?;
-    add_pilots(site, "--adopt")?;
-    await_pod(site, "a pod with a pilot", true).await?;
+    shared::adopt(site).await?;
     tables::await_named(site).await?;
     keys::await_more(site).await?;
     client::run(site, FIRST, "INSERT INTO legacy.keyless VALUES (1)")?;
@@ -105,14 +76,8 @@ pub(super) async fn remove_pilots(site: &Site) -> Outcome {
     steps::resize(site, 1).await?;
     await_clean::<MySql>(site, 1).await?;
     let id = client::run(site, FIRST, "SELECT @@server_uuid")?;
-    site.types("pilot inject -f adopted.yaml --remove ")?;
-    await_pod(site, "a pod without a pilot", false).await?;
+    shared::remove_pilots(site).await?;
     eventually(|| check_result(site, FIRST, "SELECT @@server_uuid, @@read_only", &format!("{id}\t0"))).await?;
     check_configured(site, FIRST)?;
     keys::await_more(site).await
-}
-
-async fn await_pod(site: &Site, what: &str, with_pilot: bool) -> Outcome {
-    let is_done = |view: &View| view.ready() == 1 && view.pods.values().all(|pod| has_pilot(pod) == with_pilot);
-    site.until(what, is_done).await.map(drop)
 }

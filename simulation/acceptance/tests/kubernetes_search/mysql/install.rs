@@ -3,28 +3,19 @@
 use super::client::{self, MySql};
 use crate::Outcome;
 use crate::site::Site;
-use crate::voters::backup;
-use crate::voters::install::{create_secrets, release};
-use serde_json::Value;
+use crate::voters::{application, backup};
 use simulation::sandbox::client::WriterSettings;
 use simulation::scenario::must;
 
 const VALUES: &str = include_str!("../../../../../docs/examples/mysql-values.yaml");
-pub(super) const APPLICATION: &str = "orders-application";
 
 pub(super) async fn with_helm(site: &mut Site) -> Outcome {
-    install(site, |_| {}).await
+    application::install::<MySql>(site, VALUES, |_| {}).await
 }
 
 pub(super) async fn with_backups(site: &mut Site) -> Outcome {
     let to_claim = backup::create_claim(site)?;
-    install(site, to_claim).await
-}
-
-async fn install(site: &mut Site, change: impl FnOnce(&mut Value)) -> Outcome {
-    create_secrets(site)?;
-    site.cluster.kubectl(&["patch", "secret", APPLICATION, "-p", r#"{ "stringData": { "database": "shop" } }"#])?;
-    release::<MySql>(site, VALUES, change).await
+    application::install::<MySql>(site, VALUES, to_claim).await
 }
 
 pub(super) async fn check_security(site: &Site) -> Outcome {
@@ -33,7 +24,7 @@ pub(super) async fn check_security(site: &Site) -> Outcome {
         (user(Some(("admin".to_owned(), "wrong".to_owned()))), "ERROR 1045"),
         (user(Some(("root".to_owned(), String::new()))), "ERROR 1045"),
         (WriterSettings { tls: None, ..site.client.clone() }, "ERROR 3159"),
-        (user(site.user(APPLICATION)?), "ERROR 1142"),
+        (user(site.user(application::SECRET)?), "ERROR 1142"),
     ];
     let sql = "SELECT COUNT(*) FROM checked.checked";
     for pod in site.view().pods.keys() {

@@ -1,7 +1,9 @@
 //! Scenarios for any database whose members vote for a leader, and each have all data.
 
 pub(crate) mod adopt;
+pub(crate) mod application;
 pub(crate) mod backup;
+pub(crate) mod inject;
 pub(crate) mod install;
 pub(crate) mod keys;
 pub(crate) mod operations;
