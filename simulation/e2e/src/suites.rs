@@ -337,6 +337,14 @@ pub(crate) const SUITES: &[Suite] = &[
     stories!("postgresql-upgrade-faults", "real PostgreSQL from 17 to 18: a blocked, a failed and a killed upgrade"),
     stories!("postgresql-adopt", "real PostgreSQL: a single server grows to three members, and runs alone again"),
     Suite {
+        name: "postgresql-schedules",
+        tier: Tier::E2e,
+        about: "real PostgreSQL 18 and 17: the orders of events that lose commits under simpler protocols",
+        inputs: REAL,
+        command: "export PILOT_STORIES=postgresql-schedules && PILOT_POSTGRESQL=18 cargo test --workspace --test stories && \
+                  PILOT_POSTGRESQL=17 cargo test --workspace --test stories",
+    },
+    Suite {
         name: "postgresql-all-on-17",
         tier: Tier::Soak,
         about: "the lines of real PostgreSQL that run on 18 by default, on 17",

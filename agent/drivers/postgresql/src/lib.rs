@@ -8,6 +8,8 @@ mod archive;
 mod backup;
 mod container;
 mod entry;
+#[doc(hidden)]
+pub mod harness;
 mod launch;
 mod leave;
 mod link;

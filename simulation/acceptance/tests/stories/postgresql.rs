@@ -2,7 +2,7 @@
 
 use super::Line;
 use super::etcd::line;
-use simulation::database::postgresql::{Setup, lines};
+use simulation::database::postgresql::{SCHEDULES, Setup, lines};
 use simulation::sandbox::distribution::Progress;
 
 /// A line that restores into a new cluster also uses the next octet.
@@ -25,4 +25,5 @@ pub(super) const LINES: &[Line] = &[
     line("postgresql-major-upgrade", lines::MAJOR_UPGRADE, 230, || Setup::MajorUpgrade.server(Progress::Shown)),
     line("postgresql-upgrade-faults", lines::MAJOR_UPGRADE_FAULTS, 231, || Setup::MajorUpgrade.server(Progress::Shown)),
     line("postgresql-adopt", lines::ADOPTION, 232, || Setup::Adoption.server(Progress::Shown)),
+    line("postgresql-schedules", SCHEDULES, 234, || Setup::Adoption.server(Progress::Shown)),
 ];

@@ -6,11 +6,13 @@ mod client;
 mod distribution;
 mod plain;
 mod scenario;
+mod schedules;
 mod servers;
 mod sql;
 mod tour;
 
 pub use scenario::lines;
+pub use schedules::SCHEDULES;
 pub use servers::Setup;
 
 use super::Entry;

@@ -1,0 +1,81 @@
+//! Orders of events that lose commits under simpler protocols, on real supervisors and servers.
+//!
+//! The election's model assumes the contracts of the gate's actions, and these scenarios check them. The scenario stands in for
+//! the pilots, so no timeout decides anything. Each one first checks that it has reached the dangerous state. The numbers are
+//! those in docs/development/election.md.
+
+mod quorum;
+mod repairs;
+mod restarts;
+mod rig;
+mod seals;
+mod slots;
+mod timelines;
+mod torn;
+
+use crate::scenario::ScenarioError;
+use crate::scenario::runner::{Needs, Scenario};
+use crate::scenario::sandbox::Stage;
+use rig::Rig;
+use std::time::Instant;
+
+type Outcome<T = ()> = Result<T, ScenarioError>;
+
+/// A list of scenarios, each named after its function and followed by the number of its members.
+macro_rules! schedules {
+    ($($module:ident::$name:ident on $members:literal),+ $(,)?) => {
+        &[
+            (Needs::Setup, "supervisor_initializes_data", |stage| Box::pin(rig::initialize(stage))),
+            $((Needs::Nothing, stringify!($name), |stage| {
+                Box::pin(run(stage, stringify!($name), $members, $module::$name))
+            })),+
+        ]
+    };
+}
+
+/// All schedules. They need a sandbox without pods, as that of `Setup::Adoption`.
+pub const SCHEDULES: &[Scenario<Stage, Result<(), ScenarioError>>] = schedules![
+    timelines::diverged_standby_acknowledges_nothing on 3,
+    timelines::promotions_never_share_a_timeline on 3,
+    timelines::crashed_follower_keeps_its_commit on 3,
+    timelines::abandoned_history_file_is_harmless on 3,
+    seals::seal_waits_for_a_sleeping_replay on 3,
+    seals::seal_unblocks_replay on 3,
+    seals::late_commands_are_ignored on 3,
+    seals::old_primary_gets_no_standby_back on 3,
+    seals::unreplicated_commit_is_never_read on 3,
+    torn::seal_ends_before_a_torn_record on 3,
+    torn::term_opens_after_a_torn_segment on 3,
+    torn::follower_with_a_torn_segment_skips_no_commit on 3,
+    quorum::new_primary_waits_without_its_checkpointer on 2,
+    quorum::reconnected_standby_counts_once on 3,
+    quorum::removed_fourth_voter_is_not_counted on 4,
+    quorum::old_majority_cannot_elect_after_a_shrink on 5,
+    repairs::unfinished_clone_keeps_the_second_copy on 3,
+    repairs::failed_rewind_ends_in_a_clone on 3,
+    restarts::election_needs_no_sql on 3,
+    restarts::election_without_sql_passes_a_torn_segment on 3,
+    restarts::raised_connection_limit_stalls_no_standby on 3,
+    restarts::lowered_connection_limit_stops_no_standby on 3,
+    slots::idle_slots_follow_their_members on 3,
+];
+
+/// Runs a scenario on members of its own. It returns the dangerous state that it has reached.
+async fn run(
+    stage: &mut Stage,
+    name: &str,
+    members: usize,
+    scenario: impl AsyncFnOnce(&mut Rig) -> Outcome<String>,
+) -> Outcome {
+    let begun = Instant::now();
+    let mut rig = Rig::new(&stage.sandbox, name, members).await?;
+    let reached = match rig.start().await {
+        Ok(()) => scenario(&mut rig).await,
+        Err(error) => Err(error),
+    };
+    let reached = reached.map_err(|error| ScenarioError::Wrong(format!("{error}{}", rig.describe())));
+    let stopped = rig.stop().await;
+    stage.evidence.step(&name.replace('_', " "), begun.elapsed(), None, reached?);
+    stopped?;
+    rig.remove_files()
+}

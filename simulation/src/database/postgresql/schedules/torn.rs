@@ -1,0 +1,93 @@
+//! Standbys whose WAL ends inside a record.
+
+use super::Outcome;
+use super::rig::{A, B, C, MARKS, MEBIBYTE, Rig, SEGMENT, THREE, segment_name, until};
+use crate::scenario::sandbox::{failed, must};
+use election::Lsn;
+use std::fs;
+
+/// Waits until both wires hold, and both standbys have flushed more than this.
+async fn await_tear(rig: &Rig, after: Lsn) -> Outcome {
+    for id in [B, C] {
+        until("a part of the record on both standbys", async || {
+            must(rig.wire(id, A).is_holding() && rig[id].received().await? > after, "it is on its way")
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+/// The primary dies after a flush at the end of a segment, which is inside a record. B and C restart with that WAL.
+pub(super) async fn tear_at_segment_end(rig: &mut Rig) -> Outcome {
+    let flushed = rig[A].flushed().await?;
+    let rest = SEGMENT - flushed.0 % SEGMENT;
+    let boundary = Lsn(flushed.0 + rest);
+    for id in [B, C] {
+        rig.wire(id, A).hold_after(rest + MEBIBYTE);
+    }
+    rig[A].write_record(rest + 2 * MEBIBYTE).await?;
+    await_tear(rig, boundary).await?;
+    rig.kill(A).await?;
+    // A sender's messages need not end at the boundary, so what has arrived after it is taken away.
+    for id in [B, C] {
+        rig.kill(id).await?;
+        fs::remove_file(rig[id].wal_file(&segment_name(2, boundary))).map_err(failed)?;
+        rig[id].start().await?;
+    }
+    Ok(())
+}
+
+/// The primary dies in the middle of a record, so replay never reaches the received position.
+pub(super) async fn seal_ends_before_a_torn_record(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    let x = rig[A].commit("x").await?;
+    rig.wire(B, A).hold_after(768 << 10);
+    rig.wire(C, A).hold_after(384 << 10);
+    rig[A].write_record(MEBIBYTE).await?;
+    let torn = Lsn(x.0 + (128 << 10));
+    await_tear(rig, torn).await?;
+    rig.kill(A).await?;
+
+    for (id, position) in rig.seal(3, &[B, C]).await? {
+        let is_before_the_record = position.lsn > x && position.lsn < torn;
+        must(is_before_the_record, format!("{} reports {position:?} for a record torn after {x:?}", rig[id]))?;
+    }
+    let lead = rig.elect(3, &[B, C]).await?;
+    rig[lead.primary()].commit("y").await?;
+    rig.check_marks(&lead, &[B, C], "x y").await?;
+    Ok("both standbys had received a part of a record".to_owned())
+}
+
+/// Schedule 12. The follower waits for the rest of a record in the next segment. It would request the new timeline from
+/// there, which the primary has not reached, and no term would open.
+pub(super) async fn term_opens_after_a_torn_segment(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    rig[A].commit("x").await?;
+    tear_at_segment_end(rig).await?;
+    let lead = rig.elect(3, &[B, C]).await?;
+    rig.check_marks(&lead, &[B, C], "x").await?;
+    Ok("the WAL of both standbys ended at a segment's end, inside a record".to_owned())
+}
+
+/// The same, but the primary has reached the next segment. By flushing that, the follower would acknowledge a commit in the
+/// segment that it has skipped.
+pub(super) async fn follower_with_a_torn_segment_skips_no_commit(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    rig[A].commit("x").await?;
+    tear_at_segment_end(rig).await?;
+    let sealed = rig.seal(3, &[B, C]).await?[&C];
+    let lead = rig.promote(3, B, THREE).await?;
+    let commit = rig[B].begin_commit("y").await?;
+    let segment = sealed.lsn.0 / SEGMENT;
+    must(rig[B].flushed().await?.0 / SEGMENT == segment, "the commit is not in the torn segment")?;
+    rig[B].query("SELECT pg_switch_wal()").await?;
+    rig[B].write_record(1).await?;
+    must(rig[B].flushed().await?.0 / SEGMENT > segment, "B has not reached the next segment")?;
+
+    rig[C].order(3, lead.follow())?;
+    commit.acknowledged().await?;
+    rig.kill(B).await?;
+    rig.seal(4, &[C]).await?;
+    rig[C].must_return(MARKS, "x y").await?;
+    Ok("a commit waited in the segment at whose end C's WAL was torn".to_owned())
+}
