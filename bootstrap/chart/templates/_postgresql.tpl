@@ -192,12 +192,16 @@ Variable {{ .name }} has no effect: the pilot chooses the data directory, and pa
 {{- $address := print $field `(\s+[0-9a-fA-F.:]+)?` -}}
 {{- $loopback := `(127\.0\.0\.1(/32|\s+255\.255\.255\.255)|::1/128|localhost)` -}}
 {{- $ending := `([\s#](.*[^\\])?)?$` -}}
-{{- $any := print `^(local(\s+` $field `){2}|` $remote $address `)\s+(trust|reject|scram-sha-256|md5|password|gss|ident|peer|ldap|radius|cert|pam|oauth)` $ending -}}
+{{- $method := print `\s+(trust|reject|scram-sha-256|md5|password|gss|ident|peer|ldap|radius|cert|pam|oauth)` $ending -}}
+{{- $any := print `^(local(\s+` $field `){2}|` $remote $address `)` $method -}}
+{{- $wrongMask := `([0-9.]+(/(3[3-9]|[4-9][0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:.]*|\S+/(129|1[3-9][0-9]|[2-9][0-9][0-9]))` -}}
 {{- range $number, $rule := .Values.hba -}}
   {{- if or (regexMatch `\p{Cc}` $rule) (not (mustRegexMatch $any $rule)) -}}
     {{- fail (printf "hba.%d must be a rule of pg_hba.conf: write TYPE DATABASE USER ADDRESS METHOD, such as `host orders shop 10.0.0.0/8 scram-sha-256`" $number) -}}
   {{- else if regexMatch `^[^#]*[\s,]@` $rule -}}
     {{- fail (printf "hba.%d must not take names from a file: write them out, separated by commas" $number) -}}
+  {{- else if mustRegexMatch (print "^" $remote $wrongMask $method) $rule -}}
+    {{- fail (printf "hba.%d must have a valid mask after its IP address: for one host, add /32 or /128" $number) -}}
   {{- else if and (mustRegexMatch (print "^" $remote $address `\s+trust` $ending) $rule) (not (mustRegexMatch (print "^" $remote $loopback `\s+trust` $ending) $rule)) -}}
     {{- fail (printf "hba.%d must not trust other pods, because passwords are always on: give these clients passwords, and use scram-sha-256" $number) -}}
   {{- else if and (hasPrefix "hostssl" $rule) (not $.Values.tls) -}}

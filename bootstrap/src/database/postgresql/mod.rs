@@ -12,6 +12,7 @@ mod spec;
 mod upgrade;
 
 pub use conf_file::{ConfFileError, parse_settings, server_settings};
+pub use hba::open_rule;
 pub use settings::{Setting, is_owned, needs_restart};
 
 use super::{Database, Port, Profile, REGISTRY, Versions};

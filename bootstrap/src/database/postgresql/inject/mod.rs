@@ -138,9 +138,9 @@ impl Injection for PostgreSql {
     fn removal_note(&self) -> &'static str {
         "before you apply this, scale to one member, wait until `pilot status` shows it as the primary, and set \
          spec.replicas to 1 here. Set the container's PGDATA to the result of `SHOW data_directory`, because the pilots may \
-         keep the data in another directory. Remove pilotmesh.io/role from your Services' selectors. Afterwards drop the \
-         pilots' role, the role pilotmesh_supervisor, and the slots pilotmesh_archive and v..._on_..., which \
-         would otherwise keep WAL until the disk is full"
+         keep the data in another directory. Remove pilotmesh.io/role from your Services' selectors. Afterwards run \
+         `SELECT pg_promote()` if the server is read-only, and drop the pilots' role, the role pilotmesh_supervisor, and \
+         the slots pilotmesh_archive and v..._on_..., which would otherwise keep WAL until the disk is full"
     }
 
     fn adopted_removal_note(&self) -> Option<&'static str> {
