@@ -7,6 +7,7 @@
 //! | `retired/LABEL` | Data that was moved aside, with its state files and notes |
 //! | `postgresql-member`, `postgresql-gate`, `postgresql-pilot` | The identity, and the election's state |
 //! | `postgresql-upgrade` | The state of a major upgrade that this member has begun |
+//! | `postgresql-accepted` | The last settings and rules that the server has accepted |
 //! | `postgresql-*` | Notes |
 
 mod staging;

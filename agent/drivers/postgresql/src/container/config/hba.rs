@@ -44,6 +44,15 @@ struct State {
 }
 
 impl Verdicts {
+    /// The verdicts of a member whose server accepted these rules before this start.
+    pub(super) fn after(accepted: Option<String>) -> Self {
+        Self(Arc::new(Mutex::new(State { accepted, ..State::default() })))
+    }
+
+    pub(super) fn accepted(&self) -> Option<String> {
+        self.state().accepted.clone()
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -14,6 +14,9 @@ const LIMITS: [(&str, &str); 5] = [
 ];
 const CONNECTIONS: &str = "max_connections";
 const RESERVED: &str = "reserved_connections";
+const SLOTS: &str = "max_replication_slots";
+/// What the members and their pilots need, whatever adopted files say.
+const LEAST: [(&str, u32); 3] = [(CONNECTIONS, 20), ("max_wal_senders", 10), (SLOTS, 10)];
 
 /// The values of a server, by the names of their settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -23,7 +26,7 @@ impl Limits {
     /// Reads each value that the settings ask for.
     pub(super) fn read<E>(mut value_of: impl FnMut(&str) -> Result<u32, E>) -> Result<Self, E> {
         let mut values = Vec::new();
-        for name in LIMITS.map(|(name, _)| name).into_iter().chain([RESERVED]) {
+        for name in LIMITS.map(|(name, _)| name).into_iter().chain([RESERVED, SLOTS]) {
             values.push((name, value_of(name)?));
         }
         Ok(Self(values))
@@ -34,6 +37,9 @@ impl Limits {
         let mut values = self.0.clone();
         let mut surplus = 0;
         for (name, value) in &mut values {
+            if let Some((_, least)) = LEAST.iter().find(|(setting, _)| *setting == *name) {
+                *value = (*value).max(*least);
+            }
             let lacking = recorded(control, name).saturating_sub(*value);
             *value += lacking;
             if *name == CONNECTIONS {
@@ -78,11 +84,18 @@ mod tests {
 
     #[test]
     fn lowered_limit_is_kept_up_and_its_connections_are_reserved() {
-        let wanted = Limits::read(|name| Ok::<u32, ()>(if name == CONNECTIONS { 50 } else { 4 })).unwrap();
+        let wanted = Limits::read(|name| Ok::<u32, ()>(if name == CONNECTIONS { 50 } else { 10 })).unwrap();
         let control = Control("max_connections setting: 80\nmax_wal_senders setting: 2\n".to_owned());
         assert!(wanted.is_below(&control));
         let raised = wanted.raised_to(&control);
         assert!(!raised.is_below(&control));
-        assert_eq!(raised.lines(&wanted), "max_connections = 80\nreserved_connections = 34\n");
+        assert_eq!(raised.lines(&wanted), "max_connections = 80\nreserved_connections = 40\n");
+    }
+
+    #[test]
+    fn settings_without_room_for_members_are_raised() {
+        let wanted = Limits::read(|_| Ok::<u32, ()>(0)).unwrap();
+        let lines = wanted.raised_to(&Control(String::new())).lines(&wanted);
+        assert_eq!(lines, "max_connections = 20\nmax_wal_senders = 10\nmax_replication_slots = 10\n");
     }
 }

@@ -1,5 +1,6 @@
 //! The server's configuration. It lies outside the data directory, so no clone, rewind or restore brings another member's.
 
+mod accepted;
 mod altered;
 mod hba;
 pub(super) mod limits;
@@ -11,6 +12,7 @@ use super::{TaskError, failed};
 use crate::access::PRIVATE;
 use crate::launch::Launch;
 use crate::settings::UserFiles;
+use accepted::Accepted;
 use bootstrap::database::postgresql::SOCKET_DIR;
 use driver_core::memory::memory_limit;
 use driver_core::socket::SocketPath;
@@ -79,6 +81,8 @@ pub(crate) struct Config {
     accepted: Option<Vec<(String, String)>>,
     /// The user's settings that it has refused, and why.
     refused: Option<(Vec<(String, String)>, String)>,
+    /// What is on the volume for later starts.
+    stored: Accepted,
     secret_problem: Option<String>,
     verdicts: hba::Verdicts,
     started: Option<Started>,
@@ -98,6 +102,7 @@ impl Config {
     pub(crate) fn new(launch: &Launch) -> Result<Self, TaskError> {
         let directory = launch.access.private_directory();
         make_private(&directory)?;
+        let stored = Accepted::read(&launch.files);
         let mut config = Self {
             socket: SocketPath::inherited(&launch.access.socket()).map_err(failed("open", &directory))?,
             copies: Copies::new(&launch.access),
@@ -107,7 +112,8 @@ impl Config {
             accepted: None,
             refused: None,
             secret_problem: None,
-            verdicts: hba::Verdicts::default(),
+            verdicts: hba::Verdicts::after(stored.hba.clone()),
+            stored,
             started: None,
         };
         config.copy_secrets()?;
@@ -155,7 +161,10 @@ impl Config {
         let limits = asked.raised_to(&binaries.control(&data).await?);
         let raised = limits.lines(&asked);
         if !raised.is_empty() {
-            tracing::info!("a standby needs the limits that its primary had: {}", raised.trim().replace('\n', ", "));
+            tracing::info!(
+                "a member needs higher limits than the settings have: {}",
+                raised.trim().replace('\n', ", ")
+            );
         }
         self.started = Some(Started { binaries: binaries.clone(), limits, raised });
         self.write(wanted)?;
@@ -198,6 +207,11 @@ impl Config {
         let has_new_rules = put(&self.directory.join(RULES_FILE), rules.as_bytes())?;
         let has_new_settings = put(&self.file(), settings.as_bytes())?;
         self.verdicts.written(users_rules.as_deref(), &self.launch.access);
+        let accepted = Accepted { settings: self.accepted.clone(), hba: self.verdicts.accepted() };
+        if accepted != self.stored {
+            accepted.write(&self.launch.files);
+            self.stored = accepted;
+        }
         Ok(has_new_rules || has_new_settings || copied.unwrap_or(false))
     }
 
@@ -246,6 +260,9 @@ impl Config {
                     format!("the server refuses the settings, so they are not applied ({error}): correct them");
                 tracing::warn!("{problem}");
                 self.refused = Some((settings, problem));
+                if self.accepted.is_none() {
+                    self.accepted.clone_from(&self.stored.settings);
+                }
             }
         }
     }

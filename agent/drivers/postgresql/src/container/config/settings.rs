@@ -121,7 +121,9 @@ impl Lines {
         self.set("primary_conninfo", conninfo);
         self.set("primary_slot_name", wanted.upstream.as_ref().map_or("", |stream| stream.slot.as_str()));
         self.set("synchronous_standby_names", &wanted.synchronous_standby_names);
-        self.set("synchronized_standby_slots", wanted.synchronized_standby_slots.as_deref().unwrap_or(UNMATCHED));
+        // The setting has no effect on a standby, but in early minor releases a missing slot fails every parallel query.
+        let unset = if wanted.upstream.is_some() { "" } else { UNMATCHED };
+        self.set("synchronized_standby_slots", wanted.synchronized_standby_slots.as_deref().unwrap_or(unset));
         self.set("sync_replication_slots", if wanted.syncs_slots && wanted.upstream.is_some() { "on" } else { "off" });
     }
 }
@@ -147,5 +149,17 @@ mod tests {
         for setting in parse_settings(&lines.0).unwrap() {
             assert!(is_owned(&setting.name), "{}", setting.name);
         }
+    }
+
+    #[test]
+    fn only_a_member_that_may_be_promoted_waits_for_a_missing_slot() {
+        let text = |upstream| {
+            let mut lines = Lines::default();
+            lines.add_wanted(&Wanted { upstream, ..Wanted::sealed() }, "");
+            lines.0
+        };
+        let stream = super::super::Stream { address: [10, 0, 0, 3].into(), slot: "a".to_owned(), name: "b".to_owned() };
+        assert!(text(Some(stream)).contains("synchronized_standby_slots = ''\n"));
+        assert!(text(None).contains("synchronized_standby_slots = 'pilotmesh_sealed'\n"));
     }
 }
