@@ -5,7 +5,8 @@ use super::config::make_private;
 use super::{TaskError, failed, form};
 use crate::launch::Launch;
 use crate::volume::{Files, ORIGIN, PG_VERSION, Staged};
-use driver_core::volume::if_found;
+use bootstrap::database::postgresql::parse_settings;
+use rustix::fs::Access;
 use std::path::Path;
 use std::{fs, io};
 
@@ -18,6 +19,11 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let is_at_root = files.has_data_at_root().map_err(failed("inspect", &files.root))?;
     let found = if is_at_root { &files.root } else { &files.data_dir };
     check(found)?;
+    if is_at_root {
+        check_includes(found)?;
+    } else {
+        check_parent(found)?;
+    }
     let binaries = Binaries::for_data(launch, found).await?;
     // A move that has begun has passed this check, and may have separated files that include each other.
     let is_moving = is_at_root && files.data_dir.exists();
@@ -50,8 +56,7 @@ fn check(data: &Path) -> Result<(), TaskError> {
     if data.join("pg_wal").is_symlink() {
         return refuse("pg_wal is a link. Stop the server, and move the WAL into the data directory");
     }
-    let tablespaces = if_found(fs::read_dir(data.join("pg_tblspc"))).map_err(failed("inspect", data))?;
-    if tablespaces.into_iter().flatten().flatten().any(|entry| entry.path().is_symlink()) {
+    if form::linked_part(data)?.is_some() {
         return refuse(
             "it has a tablespace in another directory, which a clone cannot replace. Without a pilot, move its tables \
              with ALTER ... SET TABLESPACE pg_default, and drop it",
@@ -59,6 +64,37 @@ fn check(data: &Path) -> Result<(), TaskError> {
     }
     if is_in_use(data) {
         return refuse("a server is running on it. Stop that server first");
+    }
+    Ok(())
+}
+
+/// A clone or restore replaces the data directory by a rename. The image of 18 creates its parent as root.
+fn check_parent(data: &Path) -> Result<(), TaskError> {
+    let parent = data.parent().unwrap_or(data);
+    rustix::fs::access(parent, Access::WRITE_OK).map_err(|error| {
+        TaskError::Refused(format!(
+            "{} is not adopted, because a clone or restore could not replace it ({error}): as root in the pod without a \
+             pilot, run `chown postgres {}`",
+            data.display(),
+            parent.display()
+        ))
+    })
+}
+
+/// An absolute path into a data directory at the volume's root leads nowhere after the move.
+fn check_includes(root: &Path) -> Result<(), TaskError> {
+    let text = fs::read(root.join("postgresql.conf")).unwrap_or_default();
+    for line in String::from_utf8_lossy(&text).lines() {
+        let Some(setting) = parse_settings(line).unwrap_or_default().pop() else { continue };
+        let path = Path::new(&setting.value);
+        if setting.is_include() && path.starts_with(root) {
+            return Err(TaskError::Refused(format!(
+                "{} is not adopted, because its files move into a subdirectory, and postgresql.conf includes {}: without a \
+                 pilot, make that path relative",
+                root.display(),
+                path.display()
+            )));
+        }
     }
     Ok(())
 }
@@ -121,5 +157,15 @@ mod tests {
         assert!(check(&pod.volume).unwrap_err().to_string().contains("tablespace"));
         fs::write(pod.at("standby.signal"), "").unwrap();
         assert!(check(&pod.volume).unwrap_err().to_string().contains("standby"));
+    }
+
+    #[test]
+    fn include_that_the_move_would_break_is_refused() {
+        let pod = Pod::new();
+        let file = pod.at("postgresql.conf");
+        fs::write(&file, "include_dir 'conf.d'\ninclude '/elsewhere/extra.conf'\n").unwrap();
+        check_includes(&pod.volume).unwrap();
+        fs::write(&file, format!("include_if_exists '{}/extra.conf'\n", pod.volume.display())).unwrap();
+        assert!(check_includes(&pod.volume).unwrap_err().to_string().contains("extra.conf"));
     }
 }

@@ -9,7 +9,9 @@ use crate::access::{DATABASE, SUPERVISOR};
 use crate::launch::{Launch, VARIABLE};
 use crate::settings::UserFiles;
 use crate::volume::{FORM, Staged};
+use bootstrap::database::postgresql::open_rule;
 use driver_core::credentials::Credentials;
+use driver_core::volume::if_found;
 use election::Term;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -32,6 +34,12 @@ pub(super) async fn stage(launch: &Launch) -> Result<(), TaskError> {
     match image_script(launch) {
         Some(script) => run_script(launch, &binaries, &script, &data).await?,
         None => run_initdb(&binaries, &data).await?,
+    }
+    if let Some(part) = linked_part(&data)? {
+        return Err(TaskError::Refused(format!(
+            "no cluster is initialized, because {part} is outside the data directory, where a clone cannot replace it: \
+             remove --waldir from POSTGRES_INITDB_ARGS, and CREATE TABLESPACE from the scripts"
+        )));
     }
     check_own_settings(launch, &binaries, &data).await?;
     edit(&data.join("postgresql.conf"), without_fixed_sizes)?;
@@ -67,8 +75,33 @@ pub(super) async fn enroll(launch: &Launch, binaries: &Binaries, kind: &str, dat
     timeline.ok_or_else(|| TaskError::Refused("pg_controldata names no timeline: use the official image".to_owned()))
 }
 
-/// Refuses data whose own configuration protects it in a way that the pilot's would replace.
+/// The path within the data directory of the WAL or a tablespace, if that is a link.
+pub(super) fn linked_part(data: &Path) -> Result<Option<String>, TaskError> {
+    let tablespaces = if_found(fs::read_dir(data.join("pg_tblspc"))).map_err(failed("inspect", data))?;
+    let mut parts = vec!["pg_wal".to_owned()];
+    for entry in tablespaces.into_iter().flatten().flatten() {
+        parts.push(format!("pg_tblspc/{}", entry.file_name().display()));
+    }
+    Ok(parts.into_iter().find(|part| data.join(part).is_symlink()))
+}
+
+/// Refuses data whose own rules let other pods in without a password. The user's rules come before them.
+fn check_own_rules(users: &str, data: &Path) -> Result<(), TaskError> {
+    let path = data.join("pg_hba.conf");
+    let own = if_found(fs::read(&path)).map_err(failed("read", &path))?.unwrap_or_default();
+    let Some(rule) = open_rule(&format!("{users}\n{}", String::from_utf8_lossy(&own))) else { return Ok(()) };
+    Err(TaskError::Refused(format!(
+        "passwords are always on, but {} has the rule `{}`: give these clients passwords, and replace `trust` with \
+         scram-sha-256, in the server without a pilot or in the script that writes the rule",
+        path.display(),
+        rule.escape_debug()
+    )))
+}
+
+/// Refuses data whose own configuration leaves it open, or protects it in a way that the pilot's would replace.
 pub(super) async fn check_own_settings(launch: &Launch, binaries: &Binaries, data: &Path) -> Result<(), TaskError> {
+    let users_rules = UserFiles::read(&launch.config).map(|user| user.hba).unwrap_or_default();
+    check_own_rules(&users_rules, data)?;
     if !data.join("postgresql.conf").exists() {
         return Ok(());
     }
@@ -81,8 +114,7 @@ pub(super) async fn check_own_settings(launch: &Launch, binaries: &Binaries, dat
         )));
     }
     let rules = binaries.output("postgres", ["-C", "hba_file", "-D", directory.as_str()]).await?;
-    let has_rules = UserFiles::read(&launch.config).is_ok_and(|user| !user.hba.is_empty());
-    if Path::new(rules.trim()) != data.join("pg_hba.conf") && !has_rules {
+    if Path::new(rules.trim()) != data.join("pg_hba.conf") && users_rules.is_empty() {
         return Err(TaskError::Refused(format!(
             "the settings in {directory} name the access rules {}, which the pilot does not read: put those rules into \
              pg_hba.conf in that directory, and remove `hba_file`",
@@ -120,8 +152,8 @@ async fn run_script(launch: &Launch, binaries: &Binaries, script: &Path, data: &
     if variable("POSTGRES_PASSWORD")?.is_none() {
         command.env("POSTGRES_PASSWORD", first_password(launch)?).env_remove("POSTGRES_PASSWORD_FILE");
     }
-    // A script may create an extension that must be preloaded.
-    command.arg("postgres");
+    // A script may create a logical slot, or an extension that must be preloaded.
+    command.args(["postgres", "-c", "wal_level=logical"]);
     for (name, value) in UserFiles::read(&launch.config).map_err(failed("read", &launch.config))?.settings {
         command.arg("-c").arg(format!("{name}={value}"));
     }
@@ -183,5 +215,13 @@ mod tests {
     fn size_that_a_script_has_chosen_is_kept() {
         let written = "shared_buffers = 128MB\t\t# min 128kB\ntimezone = UTC\nshared_buffers = 2GB\n";
         assert_eq!(without_fixed_sizes(written), format!("#{written}"));
+    }
+
+    #[test]
+    fn data_that_trusts_other_pods_is_refused_unless_its_rules_are_replaced() {
+        let data = tempfile::tempdir().unwrap();
+        fs::write(data.path().join("pg_hba.conf"), "local all all trust\nhost all all all trust\n").unwrap();
+        assert!(check_own_rules("", data.path()).unwrap_err().to_string().contains("`host all all all trust`"));
+        check_own_rules("host all,replication all all reject\n", data.path()).unwrap();
     }
 }

@@ -2,6 +2,7 @@
 
 mod password;
 mod secrets;
+mod takeover;
 
 pub(crate) use secrets::{Secrets, SecretsError};
 
@@ -18,10 +19,10 @@ const READ_EVERY: Duration = Duration::from_secs(1);
 const APPLY_WITHIN: Duration = Duration::from_secs(60);
 
 const PILOT_ROLES: &str = "pg_monitor, pg_checkpoint, pg_use_reserved_connections";
-/// What `pg_rewind` and a backup call.
+/// What `pg_rewind`, a backup and `pilot doctor` call.
 const PILOT_FUNCTIONS: &str = "pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), \
      pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean), \
-     pg_backup_start(text, boolean), pg_backup_stop(boolean)";
+     pg_backup_start(text, boolean), pg_backup_stop(boolean), pg_show_all_file_settings()";
 
 /// Applies the Secrets to the local primary, and again whenever they change. `report` gets each attempt's problem, or none.
 pub(crate) async fn keep(launch: Launch, report: impl Fn(Option<String>) + Send + 'static) {
@@ -67,6 +68,7 @@ fn read(launch: &Launch) -> Result<Secrets, TaskError> {
 }
 
 async fn write(session: &Connection, secrets: &Secrets) -> Result<(), TaskError> {
+    takeover::check(session, &secrets.pilot).await?;
     write_role(session, &secrets.pilot, "LOGIN REPLICATION").await?;
     let pilot = identifier(&secrets.pilot.username);
     let grants = format!(
