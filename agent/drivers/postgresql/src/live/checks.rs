@@ -21,9 +21,12 @@ const CHECKS: [Check; 4] = [
             CASE WHEN s.setrole = 0 AND s.setdatabase = 0 THEN 'all roles' END) FROM pg_db_role_setting s \
             LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg_database d ON d.oid = s.setdatabase \
             WHERE EXISTS (SELECT FROM unnest(s.setconfig) c WHERE c ILIKE 'synchronous\\_commit=%' \
-            AND lower(split_part(c, '=', 2)) NOT IN ('on', 'true', 'yes', '1', 'remote_apply')) ORDER BY 1 LIMIT 100",
+            AND lower(split_part(c, '=', 2)) NOT IN ('on', 'true', 'yes', '1', 'remote_apply')) \
+            UNION SELECT 'all roles' FROM pg_show_all_file_settings() WHERE applied \
+            AND lower(name) = 'synchronous_commit' AND lower(setting) NOT IN ('on', 'true', 'yes', '1', 'remote_apply') \
+            ORDER BY 1 LIMIT 100",
         problem: "a failover can lose the commits of",
-        remedy: "RESET synchronous_commit with ALTER ROLE or ALTER DATABASE",
+        remedy: "RESET synchronous_commit with ALTER ROLE or ALTER DATABASE, or set it to on in the settings",
     },
     Check {
         name: "wraparound",

@@ -27,8 +27,9 @@ const QUERIED: [Queried; 12] = [
         name: "postgresql_max_connections",
         kind: Gauge,
         unit: "",
-        help: "The limit of open connections.",
-        expression: "current_setting('max_connections')",
+        help: "The number of open connections at which clients are refused.",
+        expression: "current_setting('max_connections')::int - current_setting('reserved_connections')::int \
+            - current_setting('superuser_reserved_connections')::int",
     },
     Queried {
         name: "postgresql_commits",
