@@ -94,7 +94,9 @@ impl KnownVersions {
             return None;
         }
         let before = self.versions.clone();
-        self.versions.program = Some(version.to_owned());
+        let asked = Arc::clone(driver);
+        let image = machine.beside(move || asked.upgrades()?.image_version()).await.unwrap_or_default();
+        self.versions.program = Some(image.unwrap_or_else(|| version.to_owned()));
         self.look_at_data(machine, driver).await;
         (self.versions != before).then(|| self.versions.clone())
     }

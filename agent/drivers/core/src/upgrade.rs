@@ -20,6 +20,11 @@ pub trait UpgradeDriver: Send + Sync {
         tools: &'a Arc<dyn ToolRunner>,
     ) -> BoxFuture<'a, Result<Option<String>, ToolError>>;
 
+    /// The version in the image, if the running server may be of another one. May block.
+    fn image_version(&self) -> Option<String> {
+        None
+    }
+
     /// The versions that wrote the data, according to the volume alone. Leave [`Versions::program`] empty. May block.
     fn volume_versions(&self) -> Versions;
 

@@ -70,6 +70,8 @@ struct Starts {
     installed: Option<Version>,
     /// The version in `previous_bin`.
     previous: Option<Version>,
+    /// What its server wrote to the standard error when it was run for its version.
+    previous_errors: Option<String>,
     /// The identity that was last drawn for an empty volume.
     joins_as: Option<election::VoterId>,
 }

@@ -7,7 +7,7 @@ use driver_core::{BoxFuture, ToolError, ToolRunner, UpgradeDriver, UpgradeError,
 use policies::database::postgresql::VERSION_RULES;
 use policies::version::{Version, VersionRules};
 use protocol::database::Versions;
-use protocol::launcher::Program;
+use protocol::launcher::{Program, ToolOutcome};
 use protocol::maintenance::StorageMode;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,6 +17,8 @@ use std::time::Duration;
 /// The first major version with failover slots and `allow_alter_system`.
 const OLDEST: u32 = 17;
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+/// The supervisor's note in the configuration directory, for a pilot that starts beside a running server.
+pub(crate) const IMAGE_VERSION: &str = "image-version";
 
 impl UpgradeDriver for Postgresql {
     fn rules(&self) -> VersionRules {
@@ -29,16 +31,21 @@ impl UpgradeDriver for Postgresql {
         tools: &'a Arc<dyn ToolRunner>,
     ) -> BoxFuture<'a, Result<Option<String>, ToolError>> {
         Box::pin(async move {
-            let installed = version_in(self.settings.bin.as_deref(), tools.as_ref()).await?;
+            let installed = print_version(self.settings.bin.as_deref(), tools.as_ref()).await?;
             let previous = match &self.settings.previous_bin {
-                Some(bin) => version_in(Some(bin.as_path()), tools.as_ref()).await?,
+                Some(bin) => Some(print_version(Some(bin.as_path()), tools.as_ref()).await?),
                 None => None,
             };
             let mut starts = self.starts();
-            starts.previous = previous;
-            starts.installed = installed;
+            starts.previous = previous.as_ref().and_then(|outcome| parse_version(&outcome.stdout));
+            starts.previous_errors = previous.map(|outcome| outcome.stderr);
+            starts.installed = parse_version(&installed.stdout);
             Ok(starts.installed.as_ref().map(Version::to_string))
         })
+    }
+
+    fn image_version(&self) -> Option<String> {
+        notes::version(&self.settings.config, IMAGE_VERSION)
     }
 
     fn volume_versions(&self) -> Versions {
@@ -63,15 +70,30 @@ impl UpgradeDriver for Postgresql {
             let Some(installed) = self.installed() else { return Ok(()) };
             let previous = self.starts().previous.as_ref().map(major_of);
             let data = self.on_volume(Files::major).await.unwrap_or_default();
+            let errors = self.starts().previous_errors.clone();
+            if let Some(errors) = errors
+                && previous.is_none()
+                && data.is_some_and(|data| data < major_of(&installed))
+            {
+                return Err(UpgradeError::NotPrepared(cannot_run_previous(&errors)));
+            }
             check(major_of(&installed), previous, data).map_err(UpgradeError::NotPrepared)
         })
     }
 }
 
-async fn version_in(bin: Option<&Path>, tools: &dyn ToolRunner) -> Result<Option<Version>, ToolError> {
+async fn print_version(bin: Option<&Path>, tools: &dyn ToolRunner) -> Result<ToolOutcome, ToolError> {
     let argv = vec![program_path(bin, "postgres").to_string_lossy().into_owned(), "--version".to_owned()];
-    let outcome = tools.run(&Program { argv, env: BTreeMap::new() }, ANSWER_WITHIN).await?;
-    Ok(parse_version(&outcome.stdout))
+    tools.run(&Program { argv, env: BTreeMap::new() }, ANSWER_WITHIN).await
+}
+
+/// The copied binaries load the new image's libraries, which differ between releases of a distribution.
+fn cannot_run_previous(errors: &str) -> String {
+    let cause = errors.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or("they print no version");
+    format!(
+        "the binaries of `upgradeFrom` do not run in this image ({cause}): choose a new image that is built on the same \
+         release of the same distribution, such as 18-bookworm after 17-bookworm"
+    )
 }
 
 /// The note lags behind a major upgrade or a clone, so `PG_VERSION` decides.
@@ -117,6 +139,12 @@ mod tests {
         assert!(check(18, None, Some(17)).unwrap_err().contains("`upgradeFrom`"));
         assert!(check(17, Some(18), Some(18)).unwrap_err().contains("cannot open"));
         assert!(check(18, Some(16), Some(16)).unwrap_err().contains("17 or later"));
+    }
+
+    #[test]
+    fn missing_library_of_the_previous_version_is_named() {
+        let message = cannot_run_previous("postgres: error while loading shared libraries: libicuuc.so.72\n\n");
+        assert!(message.contains("libraries: libicuuc.so.72): choose a new image"), "{message}");
     }
 
     #[test]

@@ -12,6 +12,7 @@ use crate::world::traits::{DatabaseTraits, Terms};
 use crate::world::version::VersionRules;
 use crate::world::wording::Wording;
 use crate::world::{Capabilities, World};
+use protocol::admin::AdminReport;
 use protocol::record::ClusterRecord;
 
 /// The condition of a member whose server keeps failing to start, follow, rewind or clone.
@@ -28,6 +29,8 @@ pub const SLOT_INVALIDATED: &str = "SlotInvalidated";
 pub const LOGICAL_SLOT_UNPROTECTED: &str = "LogicalSlotUnprotected";
 /// The condition of a cluster whose data fails the check before a major upgrade.
 pub const UPGRADE_BLOCKED: &str = "UpgradeBlocked";
+/// The condition of a cluster with indexes that may give wrong results after the major upgrade that is due.
+pub const UPGRADE_NEEDS_REINDEX: &str = "UpgradeNeedsReindex";
 /// The condition of a cluster that runs the old version again after an attempt at a major upgrade.
 pub const UPGRADE_FAILED: &str = "UpgradeFailed";
 /// The condition of a primary that refuses clients during a major upgrade.
@@ -76,6 +79,11 @@ impl DatabaseRules for PostgresqlRules {
         &WORDING
     }
 
+    /// Its rewind or clone has lost its source.
+    fn lacks_data(&self, report: &AdminReport) -> bool {
+        report.position == Some(0)
+    }
+
     /// A primary never takes itself off the voter list.
     fn can_remove_primary(&self) -> bool {
         false
@@ -95,6 +103,7 @@ impl DatabaseRules for PostgresqlRules {
             CLIENTS_HELD,
             UPGRADE_FAILED,
             UPGRADE_BLOCKED,
+            UPGRADE_NEEDS_REINDEX,
             ARCHIVE_FALLING_BEHIND,
             SLOT_INVALIDATED,
             SLOT_RETAINS_WAL,

@@ -24,6 +24,8 @@ pub struct Upgrade {
     pub target: Option<u32>,
     /// On a primary, the result of its last check.
     pub verdict: Verdict,
+    /// The indexes that may give wrong results after the upgrade, according to a check that has passed.
+    pub stale_indexes: Option<String>,
     /// The members, while this member runs an upgrade. It calls for one voter only once clients are held.
     pub roster: Option<Roster>,
     /// Whether clients are refused, although the term may be open.
@@ -64,6 +66,8 @@ pub enum Step {
     Deposed,
     /// Give up, because the other members have not confirmed the loss of their votes.
     Stalled,
+    /// Take this member off the roster, because it has been removed or is leaving.
+    Forget(VoterId),
     /// Admit clients, because commits have a second copy.
     Release,
     /// Admit clients, and drop the roster.
@@ -134,6 +138,7 @@ impl Record {
         match (step, self.stage) {
             (Step::Deposed, _) => self.fail("another member became the primary".to_owned()),
             (Step::Stalled, _) => self.fail("the other members did not confirm the change of voters".to_owned()),
+            (Step::Forget(member), _) => self.members.retain(|listed| *listed != member),
             (Step::Release, Stage::Restoring) => self.stage = Stage::Released,
             (Step::End, Stage::Restoring | Stage::Released) => self.stage = Stage::Over,
             (Step::Begin { .. } | Step::Convert(_) | Step::Release | Step::End, _) => {}

@@ -39,6 +39,7 @@ pub(super) async fn major_version_needs_approval(stage: &mut Stage) -> Result<()
     must(backup(stage, "verify").await.is_err(), "there is a backup before the upgrade")?;
     stage.sandbox.set_database_version(&newer)?;
     let operation = await_approval(stage, UPGRADE_PAUSED).await?;
+    must(operation.starts_with("finish-upgrade-18-"), format!("{operation} does not name the new version"))?;
     backup(stage, "verify").await?;
     tokio::time::sleep(HELD_FOR).await;
     await_on_all(stage, VERSION, &older).await?;

@@ -7,13 +7,20 @@ use crate::scenario::sandbox::voters::{
     Inspector, WITHIN, approve, await_approval, await_condition, await_no_condition, eventually, faults, writer,
 };
 use crate::scenario::sandbox::{Stage, StoryError, must};
-use policies::database::postgresql::{UPGRADE_BLOCKED, UPGRADE_FAILED};
+use policies::database::postgresql::{UPGRADE_BLOCKED, UPGRADE_FAILED, UPGRADE_NEEDS_REINDEX};
 use std::future::ready;
 
 const MAJOR: &str = "SELECT current_setting('server_version_num')::int / 10000";
 /// `pg_upgrade --check` refuses the table. It does not notice the view, whose column 18 lacks.
 const OBSTACLES: &str = "CREATE TABLE public.refused (handler regproc); \
     CREATE VIEW public.unnoticed AS SELECT wal_write FROM pg_stat_wal";
+/// A database with indexes to rebuild, whose sessions start as a role without privileges.
+const UNUSUAL_DATABASE: [&str; 4] = [
+    "CREATE DATABASE unusual TEMPLATE template0 ENCODING UTF8 LOCALE_PROVIDER builtin BUILTIN_LOCALE 'C.UTF-8'",
+    "CREATE ROLE unprivileged",
+    "ALTER DATABASE unusual OWNER TO unprivileged",
+    "ALTER DATABASE unusual SET role = unprivileged",
+];
 const ANALYZE_IS_DONE: &str =
     "SELECT shobj_description(oid, 'pg_authid') IS NULL FROM pg_roles WHERE rolname = 'pilotmesh_supervisor'";
 
@@ -21,12 +28,17 @@ const ANALYZE_IS_DONE: &str =
 pub(super) async fn failure_returns_to_the_old_version(stage: &mut Stage) -> Result<(), StoryError> {
     let newer = servers(&stage.sandbox)?.next.version.clone();
     primary(stage)?.execute(OBSTACLES).await?;
+    for statement in UNUSUAL_DATABASE {
+        primary(stage)?.execute(statement).await?;
+    }
     let from = writer::clock(stage);
     stage.sandbox.set_database_version(&newer)?;
     let findings = await_condition(stage, UPGRADE_BLOCKED).await?;
     must(findings.contains("public.refused.handler"), findings)?;
     primary(stage)?.execute("DROP TABLE public.refused").await?;
     let operation = await_approval(stage, UPGRADE_PAUSED).await?;
+    let warning = await_condition(stage, UPGRADE_NEEDS_REINDEX).await?;
+    must(warning.contains("(unusual)"), warning)?;
     stage.excuse_since(from, WITHIN).await?;
 
     writer::with_pause(stage, async |stage: &mut Stage| {

@@ -24,9 +24,35 @@ pub(super) fn gather(printed: &[String], data: &Path) -> String {
     }
     if parts.is_empty() {
         parts = last_words(printed);
-        let lists = entries(&run).into_iter().filter(|path| path.extension().is_some_and(|ending| ending == "txt"));
-        parts.extend(lists.filter_map(|list| read(&list, false).ok()));
+        parts.extend(lists(&run));
     }
+    one_line(&parts)
+}
+
+/// The warnings of a run that has succeeded, with their lists.
+pub(super) fn warnings(printed: &[String], data: &Path) -> Option<String> {
+    let mut parts: Vec<String> = Vec::new();
+    let mut is_warning = false;
+    for line in printed {
+        if line.starts_with("Checking ") || line.is_empty() {
+            is_warning = line.ends_with(" warning");
+        } else if is_warning && !line.contains(OUTPUT) {
+            parts.push(line.clone());
+        }
+    }
+    if parts.is_empty() {
+        return None;
+    }
+    parts.extend(lists(&entries(&data.join(OUTPUT)).pop().unwrap_or_default()));
+    Some(one_line(&parts))
+}
+
+fn lists(run: &Path) -> Vec<String> {
+    let lists = entries(run).into_iter().filter(|path| path.extension().is_some_and(|ending| ending == "txt"));
+    lists.filter_map(|list| read(&list, false).ok()).collect()
+}
+
+fn one_line(parts: &[String]) -> String {
     let text = parts.join(" ");
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -99,6 +125,17 @@ mod tests {
         let printed = "Checking versions   ok\nChecking types   fatal\n\nThe columns are in the file:\n    \
                        /d/pg_upgrade_output.d/1/tables.txt\nFailure, exiting";
         assert_eq!(gather(&lines(printed), &pod.volume), "The columns are in the file: In database: shop public.r.a");
+    }
+
+    #[test]
+    fn warning_of_a_passed_check_has_its_list() {
+        let pod = Pod::new();
+        fs::write(pod.at("pg_upgrade_output.d/1/unicode.txt"), "In database: shop\n  public.i\n").unwrap();
+        let printed = "Checking Unicode   warning\nThe relations are in the file:\n    \
+                       /d/pg_upgrade_output.d/1/unicode.txt\nChecking libraries   ok\n\n*Clusters are compatible*";
+        let expected = "The relations are in the file: In database: shop public.i";
+        assert_eq!(warnings(&lines(printed), &pod.volume).unwrap(), expected);
+        assert_eq!(warnings(&lines("Checking libraries   ok\n\n*Clusters are compatible*"), &pod.volume), None);
     }
 
     #[test]

@@ -40,16 +40,20 @@ pub(crate) const PROGRAMS: [&str; 10] = [
 const SURVEY_WITHIN: Duration = Duration::from_secs(120);
 /// These outrank what users have set for a role or a database.
 const SESSION_OPTIONS: &str = "-c statement_timeout=0 -c lock_timeout=0 -c transaction_timeout=0 \
-     -c idle_session_timeout=0 -c idle_in_transaction_session_timeout=0 -c event_triggers=off";
+     -c idle_session_timeout=0 -c idle_in_transaction_session_timeout=0 -c event_triggers=off -c role=none";
 
 /// Fails with the findings unless the running primary's data can be converted. It changes none of that data.
-pub(crate) async fn check(launch: &Launch) -> Result<(), TaskError> {
+///
+/// Returns which indexes may give wrong results after the conversion, if any.
+pub(crate) async fn check(launch: &Launch) -> Result<Option<String>, TaskError> {
     let mut session = launch.access.supervisor().await?;
     session.set_deadline(SURVEY_WITHIN);
     let survey = Survey::read(&session).await?;
     survey.check(launch.files.disk())?;
     let _login = Login::allow(launch, &session, &survey.superuser).await?;
-    Staged::create(launch, CHECK, survey.superuser).await?.check().await
+    let mut warnings = Vec::from_iter(survey.stale_indexes());
+    warnings.extend(Staged::create(launch, CHECK, survey.superuser).await?.check().await?);
+    if warnings.is_empty() { Ok(None) } else { Ok(Some(findings::shortened(&warnings.join(". ")))) }
 }
 
 /// A conversion that is ready to run.

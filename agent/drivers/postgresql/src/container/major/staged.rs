@@ -86,13 +86,15 @@ impl Staged {
         Ok(staged)
     }
 
-    /// Compares with the running primary.
-    pub(super) async fn check(&self) -> Result<(), TaskError> {
+    /// Compares with the running primary, and returns the warnings.
+    pub(super) async fn check(&self) -> Result<Option<String>, TaskError> {
         let (mut command, _socket) = self.command()?;
-        command.arg("--check").arg(format!("--old-port={PORT}"));
+        // Without --retain, it deletes the lists that its warnings refer to.
+        command.args(["--check", "--retain"]).arg(format!("--old-port={PORT}"));
         // pg_upgrade starts the old server if it is down. Only the gate may do that, so its settings do not exist.
         command.arg(format!("--old-options={}", self.server_options("absent.conf")));
-        self.run(command, false).await
+        let printed = self.run(command, false).await?;
+        Ok(findings::warnings(&printed, &self.new_data))
     }
 
     /// Copies the data of the stopped primary. The copy is not durable yet.
@@ -167,7 +169,8 @@ impl Staged {
         Ok((command, socket))
     }
 
-    async fn run(&self, mut command: Command, shows_progress: bool) -> Result<(), TaskError> {
+    /// Returns the lines that it has printed.
+    async fn run(&self, mut command: Command, shows_progress: bool) -> Result<Vec<String>, TaskError> {
         let program = self.new.path("pg_upgrade");
         let mut child = command.stdout(Stdio::piped()).spawn().map_err(failed("run", &program))?;
         let mut lines = Vec::new();
@@ -184,7 +187,7 @@ impl Staged {
         }
         let status = child.wait().await.map_err(failed("wait for", &program))?;
         if status.success() {
-            return Ok(());
+            return Ok(lines);
         }
         let findings = findings::gather(&lines, &self.new_data);
         if findings.is_empty() {

@@ -12,7 +12,9 @@ const QUERY: &str = "SELECT (SELECT rolname FROM pg_authid WHERE oid = 10), \
      (SELECT sum(pg_database_size(oid)) FROM pg_database), \
      (SELECT string_agg(quote_ident(spcname), ', ' ORDER BY spcname) FROM pg_tablespace WHERE oid >= 16384), \
      (SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replication_slots \
-      WHERE slot_type = 'logical' AND NOT temporary AND NOT active)";
+      WHERE slot_type = 'logical' AND NOT temporary AND NOT active), \
+     (SELECT string_agg(quote_ident(datname), ', ' ORDER BY datname) FROM pg_database \
+      WHERE datlocprovider <> 'c' AND NOT datistemplate AND current_setting('server_version_num')::int < 180000)";
 
 #[derive(Debug, Default)]
 pub(super) struct Survey {
@@ -22,6 +24,8 @@ pub(super) struct Survey {
     pub(super) size: u64,
     tablespaces: Option<String>,
     idle_slots: Option<String>,
+    /// The databases whose text search folds case with libc now, and with their own locale provider from 18 on.
+    refolded: Option<String>,
 }
 
 impl Survey {
@@ -32,7 +36,17 @@ impl Survey {
             size: row.number(1).unwrap_or_default(),
             tablespaces: row.get(2).map(str::to_owned),
             idle_slots: row.get(3).map(str::to_owned),
+            refolded: row.get(4).map(str::to_owned),
         })
+    }
+
+    /// The indexes that need a rebuild, and of which `pg_upgrade` does not warn.
+    pub(super) fn stale_indexes(&self) -> Option<String> {
+        let names = self.refolded.as_ref()?;
+        Some(format!(
+            "case is folded differently in databases with the ICU or builtin provider ({names}), which affects their \
+             full-text and pg_trgm indexes and stored tsvector values"
+        ))
     }
 
     /// Fails with every obstacle and its remedy.

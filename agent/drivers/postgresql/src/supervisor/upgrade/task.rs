@@ -4,10 +4,12 @@ use super::{convert, end_programs, hold};
 use crate::container::binaries::Binaries;
 use crate::container::major::{self, statistics};
 use crate::container::{TaskError, failed};
-use crate::supervisor::Input;
 use crate::supervisor::duties::Duty;
 use crate::supervisor::server::Server;
+use crate::supervisor::{Input, refused};
+use crate::upgrade::IMAGE_VERSION;
 use driver_core::member::unblocked;
+use driver_core::notes;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,6 +36,8 @@ pub(super) struct Task {
     /// The role that the verdict belongs to.
     duty: Duty,
     verdict: Verdict,
+    /// The indexes that need a rebuild afterwards, according to the last check.
+    stale_indexes: Option<String>,
     check_at: Instant,
 }
 
@@ -41,14 +45,16 @@ impl Task {
     pub(super) async fn load(server: Arc<Server>) -> Result<Self, TaskError> {
         let files = &server.launch.files;
         let record = files.upgrade_record().map_err(failed("read the state of the major upgrade in", &files.root))?;
-        let image = Binaries::installed(&server.launch).await?.major;
+        let installed = Binaries::installed(&server.launch).await?;
+        notes::write(&server.launch.config, IMAGE_VERSION, &installed.version.to_string()).map_err(refused)?;
         let mut task = Self {
             server,
             record,
-            image,
+            image: installed.major,
             is_behind: false,
             duty: Duty::Wait,
             verdict: Verdict::Unchecked,
+            stale_indexes: None,
             check_at: Instant::now(),
         };
         task.change(|_| {}).await;
@@ -118,16 +124,17 @@ impl Task {
         let result = major::check(&self.server.launch).await;
         let took = began.elapsed();
         let (verdict, pause) = match &result {
-            Ok(()) => (Verdict::Passed, RECHECK_PASSED),
+            Ok(_) => (Verdict::Passed, RECHECK_PASSED),
             Err(error) => (Verdict::Failed(major::describe(error)), RECHECK_FAILED),
         };
         if verdict != self.verdict {
-            match result {
-                Ok(()) => tracing::info!(?took, "the data can be upgraded to PostgreSQL {}", self.image),
+            match &result {
+                Ok(_) => tracing::info!(?took, "the data can be upgraded to PostgreSQL {}", self.image),
                 Err(error) => tracing::warn!(?took, %error, "the data cannot be upgraded to PostgreSQL {}", self.image),
             }
         }
         self.verdict = verdict;
+        self.stale_indexes = result.unwrap_or_default();
         self.check_at = Instant::now() + pause.max(took * RECHECK_FACTOR);
     }
 
@@ -151,6 +158,9 @@ impl Task {
         }
         self.record = record;
         tracing::info!("holding clients for the upgrade to PostgreSQL {}", self.image);
+        if let Some(indexes) = &self.stale_indexes {
+            tracing::warn!("run REINDEX after the upgrade: {indexes}");
+        }
         // The pilot gets the roster only once the clients are gone.
         self.server.observe(|seen| seen.upgrade.holds_clients = true);
         if let Err(error) = hold::clients(&self.server).await {
@@ -213,6 +223,9 @@ impl Task {
         if self.is_behind {
             upgrade.target = Some(self.image);
             upgrade.verdict = self.verdict.clone();
+            if self.verdict == Verdict::Passed {
+                upgrade.stale_indexes.clone_from(&self.stale_indexes);
+            }
         }
         let releases = self.server.seen().upgrade.holds_clients && !upgrade.holds_clients;
         self.server.observe(|seen| seen.upgrade = upgrade);

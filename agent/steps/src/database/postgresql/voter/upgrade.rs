@@ -2,8 +2,10 @@
 
 use super::{Output, Voter};
 use crate::database::postgresql::members::Roster;
+use crate::database::postgresql::peer::Wish;
 use crate::database::postgresql::upgrade::{Step, Upgrade, Verdict};
-use policies::database::postgresql::{CLIENTS_HELD, UPGRADE_BLOCKED, UPGRADE_FAILED};
+use election::VoterId;
+use policies::database::postgresql::{CLIENTS_HELD, UPGRADE_BLOCKED, UPGRADE_FAILED, UPGRADE_NEEDS_REINDEX};
 use protocol::admin::AdminReport;
 use protocol::named_call::{Maintenance, MaintenanceScope};
 use protocol::time::Timestamp;
@@ -69,6 +71,13 @@ impl Voter {
             );
             raise(UPGRADE_BLOCKED, message);
         }
+        if let Some(indexes) = &seen.stale_indexes {
+            let message = format!(
+                "after the upgrade to PostgreSQL {target}, queries may miss rows until you run REINDEX: {indexes}. Note \
+                 this before you approve, because the condition ends with the upgrade"
+            );
+            raise(UPGRADE_NEEDS_REINDEX, message);
+        }
         if let Some(failure) = &seen.failure
             && seen.failures == self.failed_upgrades()
         {
@@ -97,7 +106,18 @@ impl Voter {
         self.heard.all().map(|(_, status)| status.failed_upgrades).fold(self.upgrading.seen.failures, u32::max)
     }
 
+    /// A member on the stored roster that will never vote again.
+    fn departed_member(&self) -> Option<VoterId> {
+        let stored = self.upgrading.seen.roster.as_ref()?;
+        let wanted = self.requests.roster.as_ref()?;
+        let is_leaving = |member: VoterId| self.heard.last(member).is_some_and(|status| status.wish == Wish::Leave);
+        stored.members.iter().copied().find(|member| !wanted.members.contains(member) || is_leaving(*member))
+    }
+
     fn next_step(&self) -> Option<Step> {
+        if let Some(member) = self.departed_member() {
+            return Some(Step::Forget(member));
+        }
         match &self.requests.roster {
             Some(roster) if roster.alone => self.step_towards_conversion(),
             Some(roster) => self.step_towards_end(roster),

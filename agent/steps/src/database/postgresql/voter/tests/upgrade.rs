@@ -1,6 +1,6 @@
 //! Major upgrades of whole clusters.
 
-use super::cluster::{Cluster, Node};
+use super::cluster::{Cluster, Node, id};
 use super::{lists, phase, roles};
 use crate::database::postgresql::upgrade::Stage;
 use crate::database::postgresql::voter::{Input, Request};
@@ -125,6 +125,25 @@ fn deposed_primary_gives_the_attempt_up() {
     cluster.until(10_000, |cluster| all_report(cluster, SECOND));
     assert_eq!(majors(&cluster), [17; 3]);
     assert!(!cluster.nodes[old].record.holds_clients());
+}
+
+#[test]
+fn removed_member_stays_off_the_roster_after_a_restart_of_the_pilot() {
+    let mut cluster = with_new_image(5);
+    let (_, standbys) = roles(&cluster);
+    let primary = begin(&mut cluster, FIRST);
+    cluster.until(10_000, |cluster| cluster.nodes[primary].major == 18);
+    let (removed, absent) = (standbys[0], standbys[1]);
+    cluster.kill(removed);
+    cluster.kill(absent);
+    cluster.until(30_000, |cluster| cluster.nodes[primary].voter.members().len() == 3);
+    cluster.run(2_000);
+    cluster.request(primary, Request::Remove(id(removed)));
+    cluster.run(1_000);
+    cluster.restart_pilot(primary);
+    cluster.run(2_000);
+    assert!(!lists(&cluster, primary, removed));
+    assert!(lists(&cluster, primary, absent));
 }
 
 #[test]
