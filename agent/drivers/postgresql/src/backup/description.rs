@@ -28,6 +28,9 @@ pub(super) struct Description {
     pub(super) databases: Vec<String>,
     /// The format stores only files, but the server needs its empty directories too.
     pub(super) directories: Vec<String>,
+    /// The server's `max_prepared_transactions`. A recovery may need as many.
+    #[serde(default)]
+    pub(super) max_prepared: u32,
 }
 
 pub(super) fn require_own(marker: &Marker) -> Result<()> {

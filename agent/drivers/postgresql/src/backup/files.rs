@@ -1,6 +1,6 @@
 //! Which files of a data directory belong in a copy of it. The rules are those of `pg_basebackup`.
 
-use driver_core::volume::{Entry, Volume};
+use driver_core::volume::{Entry, Volume, if_found};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -16,6 +16,12 @@ pub(crate) const RESERVE: u64 = 256 << 20;
 
 const TABLESPACES: &str = "pg_tblspc";
 const CONTROL_BYTES: u64 = 8192;
+/// Starts the path of a prepared transaction's state.
+const PREPARED: &str = "pg_twophase/";
+/// How far each subscription has come.
+const ORIGINS: &str = "pg_logical/replorigin_checkpoint";
+/// The server's own limit for the state of a prepared transaction.
+const LARGEST_UNREPAIRED: u64 = 1 << 30;
 /// Directories that a copy has, but without their contents.
 const EMPTIED: [&str; 8] =
     ["pg_dynshmem", "pg_notify", "pg_replslot", "pg_serial", "pg_snapshots", "pg_stat_tmp", "pg_subtrans", WAL];
@@ -84,6 +90,22 @@ pub(crate) fn read_control(volume: Volume<'_>, data: &Path) -> io::Result<Vec<u8
         previous = content;
     }
     Err(io::Error::other("the control file keeps changing"))
+}
+
+/// Takes the files that no WAL repairs out of `contents`, and reads each of them whole. One that is gone is left out.
+///
+/// The server replaces or removes them, and does not start with one that is cut or padded to an earlier size.
+pub(crate) fn take_unrepaired(volume: Volume<'_>, contents: &mut Contents) -> io::Result<Vec<(String, Vec<u8>)>> {
+    let is_unrepaired = |path: &&String| path.starts_with(PREPARED) || path.as_str() == ORIGINS;
+    let paths: Vec<String> = contents.files.keys().filter(is_unrepaired).cloned().collect();
+    let mut taken = Vec::new();
+    for path in paths {
+        let Some(source) = contents.files.remove(&path) else { continue };
+        if let Some(content) = if_found(volume.read(&source, LARGEST_UNREPAIRED))? {
+            taken.push((path, content));
+        }
+    }
+    Ok(taken)
 }
 
 /// Creates a copy's directories in `data`.
@@ -159,6 +181,21 @@ mod tests {
         assert_eq!(contents.files.into_keys().collect::<Vec<_>>(), kept);
         let directories = ["base", "base/5", "global", "pg_replslot", "pg_twophase", "pg_wal", "pg_xact"];
         assert_eq!(contents.directories, directories);
+    }
+
+    #[test]
+    fn file_that_no_wal_repairs_is_whole_or_absent() {
+        let pod = Pod::new();
+        let volume = Volume::new(&pod.volume);
+        for name in ["base/5/1640", ORIGINS, "pg_twophase/02E3", "pg_twophase/02E4"] {
+            fs::write(pod.at(name), "old").unwrap();
+        }
+        let mut contents = list(volume, &pod.volume).unwrap();
+        fs::write(pod.at(ORIGINS), "longer").unwrap();
+        fs::remove_file(pod.at("pg_twophase/02E3")).unwrap();
+        let expected = [(ORIGINS.to_owned(), b"longer".to_vec()), ("pg_twophase/02E4".to_owned(), b"old".to_vec())];
+        assert_eq!(take_unrepaired(volume, &mut contents).unwrap(), expected);
+        assert_eq!(contents.files.into_keys().collect::<Vec<_>>(), ["base/5/1640"]);
     }
 
     #[test]

@@ -15,8 +15,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::{fs, io};
 
-/// Without it, a server refuses to recover from `pg_wal` alone.
-const NO_ARCHIVE: &str = "restore_command = 'false'";
+/// What the first start of an exported backup needs.
+const FIRST_START: [&str; 3] = [
+    // Without it, a server refuses to recover from `pg_wal` alone.
+    "restore_command = 'false'",
+    // A hot standby needs the cluster's limits, which are not in the data directory.
+    "hot_standby = off",
+    // A subscription would take changes from its slot that the original then never gets.
+    "max_logical_replication_workers = 0",
+];
 
 pub(crate) struct Offline;
 
@@ -65,17 +72,18 @@ async fn export(repository: &Repository, backup: &Backup, folder: &Path, meter: 
     let failed = &io_failure("write to", &data);
     files::create_directories(volume, &data, &saved.directories).map_err(failed)?;
     let wal = archive::cut(volume, &data.join(WAL), saved.end)?;
-    request_recovery(volume, &data, wal.timeline).map_err(failed)?;
+    request_recovery(volume, &data, wal.timeline, saved.max_prepared).map_err(failed)?;
     fs::set_permissions(&data, fs::Permissions::from_mode(0o700)).map_err(failed)
 }
 
 /// Crash recovery would not follow a change of timeline during the backup.
-fn request_recovery(volume: Volume<'_>, data: &Path, timeline: u32) -> io::Result<()> {
+fn request_recovery(volume: Volume<'_>, data: &Path, timeline: u32, max_prepared: u32) -> io::Result<()> {
     let path = data.join("postgresql.auto.conf");
     let mut settings = if_found(fs::read(&path))?.unwrap_or_default();
     let added = format!(
-        "\n# For the first start of an exported backup. Remove both afterwards.\n{NO_ARCHIVE}\n\
-         recovery_target_timeline = '{timeline}'\n"
+        "\n# For the first start of an exported backup. Remove these afterwards.\n{}\n\
+         max_prepared_transactions = {max_prepared}\nrecovery_target_timeline = '{timeline}'\n",
+        FIRST_START.join("\n")
     );
     if !settings.ends_with(added.as_bytes()) {
         settings.extend(added.bytes());
@@ -94,11 +102,19 @@ mod tests {
         let pod = Pod::new();
         fs::write(pod.at("postgresql.auto.conf"), "work_mem = '8MB'").unwrap();
         for _ in 0..2 {
-            request_recovery(Volume::new(&pod.volume), &pod.volume, 12).unwrap();
+            request_recovery(Volume::new(&pod.volume), &pod.volume, 12, 5).unwrap();
         }
         let settings = fs::read_to_string(pod.at("postgresql.auto.conf")).unwrap();
         let lines: Vec<&str> = settings.lines().filter(|line| !line.starts_with('#')).collect();
-        assert_eq!(lines, ["work_mem = '8MB'", NO_ARCHIVE, "recovery_target_timeline = '12'"]);
+        let expected = [
+            "work_mem = '8MB'",
+            "restore_command = 'false'",
+            "hot_standby = off",
+            "max_logical_replication_workers = 0",
+            "max_prepared_transactions = 5",
+            "recovery_target_timeline = '12'",
+        ];
+        assert_eq!(lines, expected);
         assert!(pod.at("recovery.signal").exists());
     }
 }

@@ -24,6 +24,7 @@ const POLL_EVERY: Duration = Duration::from_millis(20);
 
 const REACHED: &str =
     "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END";
+const MAX_PREPARED: &str = "SHOW max_prepared_transactions";
 const DATABASES: &str = "SELECT datname FROM pg_database WHERE datname NOT IN ('template0', 'template1') ORDER BY 1";
 
 impl From<ListError> for Failure {
@@ -51,7 +52,10 @@ pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<(
     let session = Session::begin(driver).await?;
     tracing::info!(took = ?started.elapsed(), "began a base backup");
 
-    let contents = files::list(volume, data)?;
+    let mut contents = files::list(volume, data)?;
+    for (path, content) in files::take_unrepaired(volume, &mut contents).map_err(io_failure("read a file in", data))? {
+        upload.add_content(&path, &content).await?;
+    }
     upload.add_changing(&contents.files).await?;
     // For a standby's backup, the control file says how much WAL the other files need. So it is read last.
     let control = files::read_control(volume, data).map_err(io_failure("read the control file in", data))?;
@@ -59,6 +63,7 @@ pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<(
     let (start, end) = session.finish(&mut upload).await?;
     check(driver)?;
 
+    let max_prepared = session.local.row(MAX_PREPARED).await.map_err(lost_session)?.number(0).unwrap_or_default();
     let (version, databases) = session.describe().await.map_err(lost_session)?;
     let major = version.split(|c: char| !c.is_ascii_digit()).next().and_then(|digits| digits.parse().ok());
     let major = major.ok_or_else(|| Failure::permanent("the server reports no version: use the official image"))?;
@@ -70,7 +75,7 @@ pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<(
     let member =
         Member { pod: driver.name.clone(), cluster_name: task.settings.cluster.clone(), version, ..Member::default() };
     let directories = contents.directories;
-    let description = Description { major, system_identifier, start, end, databases, directories };
+    let description = Description { major, system_identifier, start, end, databases, directories, max_prepared };
     upload.finish(description.to_manifest(member)?).await?;
     tracing::info!(?start, ?end, bytes = task.meter.progress().1, took = ?started.elapsed(), "stored a base backup");
     Ok(())
