@@ -24,7 +24,8 @@ const DEFAULT_DEADLINE: Duration = Duration::from_secs(5);
 const MOST_WARNINGS: usize = 16;
 
 /// These outrank whatever users have set for the server, a database or a role.
-const SESSION: [&str; 11] = [
+const SESSION: [&str; 12] = [
+    "role=none",
     "synchronous_commit=on",
     "client_min_messages=warning",
     "search_path=pg_catalog",
@@ -72,13 +73,18 @@ pub(crate) struct Connection {
     deadline: Duration,
 }
 
+/// The settings of the pilots' sessions, in the form of `PGOPTIONS`.
+pub(crate) fn session_options(is_superuser: bool) -> String {
+    let privileged: &[&str] = if is_superuser { &SUPERUSER_SESSION } else { &[] };
+    let options: Vec<String> = SESSION.iter().chain(privileged).map(|setting| format!("-c {setting}")).collect();
+    options.join(" ")
+}
+
 impl Login<'_> {
     fn config(self) -> Config {
-        let privileged: &[&str] = if self.is_superuser { &SUPERUSER_SESSION } else { &[] };
-        let options: Vec<String> = SESSION.iter().chain(privileged).map(|setting| format!("-c {setting}")).collect();
         let mut config = Config::new();
         config.user(self.user).dbname(self.database).application_name("pilotmesh");
-        config.options(options.join(" ")).ssl_mode(SslMode::Disable);
+        config.options(session_options(self.is_superuser)).ssl_mode(SslMode::Disable);
         if let Some(password) = self.password {
             config.password(password);
         }

@@ -5,7 +5,7 @@ mod error;
 mod row;
 mod text;
 
-pub(crate) use connection::{Connection, Endpoint, Login, UNLIMITED};
+pub(crate) use connection::{Connection, Endpoint, Login, UNLIMITED, session_options};
 pub(crate) use error::{SqlError, within};
 pub(crate) use row::Row;
 pub(crate) use text::{identifier, literal, lsn_text, parse_lsn};

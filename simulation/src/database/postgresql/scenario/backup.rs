@@ -49,6 +49,9 @@ pub(super) async fn export_is_opened_by_a_plain_server(stage: &mut Stage) -> Res
 pub(super) async fn database_is_restored_alone(stage: &mut Stage) -> Result<(), StoryError> {
     const ORDERS: &str = "SELECT string_agg(id::text, ',' ORDER BY id) FROM orders";
     use_application_database(stage).await?;
+    // A restore must not depend on the settings of the database. This role can neither read nor create its tables.
+    let setting = format!("ALTER ROLE CURRENT_USER IN DATABASE {APPLICATION_DATABASE} SET role = pg_monitor");
+    primary(stage)?.execute(&setting).await?;
     let saved = Saved::take::<Postgres>(stage).await?;
     application(stage)?.client().execute("INSERT INTO orders VALUES (43)").await?;
     let before = stage.seen();

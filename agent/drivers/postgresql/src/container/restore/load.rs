@@ -9,7 +9,7 @@ use crate::backup::part::{Move, Part, STAGED};
 use crate::container::private::PrivateServer;
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
-use crate::sql::{Connection, SqlError, identifier, literal};
+use crate::sql::{Connection, SqlError, identifier, literal, session_options};
 use driver_core::backup::notes::about;
 use driver_core::backup::require_space;
 use driver_core::backup::staging::Staging;
@@ -17,8 +17,10 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Instant;
 
-const DATABASES: &str =
-    "SELECT datname FROM pg_database WHERE datname <> 'template0' AND datconnlimit <> -2 ORDER BY 1";
+const DATABASES: &str = "SELECT datname FROM pg_database WHERE datname <> 'template0' ORDER BY 1";
+/// The relations whose rows a load does not bring back, and whether each is a materialized view.
+const NOT_COPIED: &str = "SELECT oid::regclass, relkind = 'm' FROM pg_class \
+                          WHERE (relkind = 'm' AND relispopulated) OR (relkind = 'r' AND relpersistence = 'u') ORDER BY oid";
 /// The tables whose rows `pg_dump` copies in full. With `pg_catalog` alone in the search path, their names are qualified.
 const TABLES: &str = "SELECT c.oid::regclass FROM pg_class c WHERE relkind = 'r' AND relpersistence <> 't' AND c.oid >= 16384 \
                       AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = c.tableoid AND objid = c.oid AND deptype = 'e')";
@@ -35,6 +37,7 @@ pub(super) async fn part(
 ) -> Result<Proof, TaskError> {
     let saved: Vec<String> = server.client.rows(DATABASES).await?.iter().map(|row| row.text(0).to_owned()).collect();
     let moves = part.select(&saved).map_err(refused)?;
+    require_none_dropped(&moves, &whole::half_dropped(&server.client).await?)?;
     let primary = Primary::find(launch).await?;
     let session = primary.connect().await?;
     let mut notes = switch::describe(&session, part, &moves).await?;
@@ -51,11 +54,27 @@ pub(super) async fn part(
     staging.save(LOADING, &true).map_err(failed("write to", &staging.directory()))?;
     switch::drop_leftovers(&session).await?;
     let mut loaded = Vec::new();
+    let mut not_copied = Vec::new();
     for (number, names) in moves.into_iter().enumerate() {
-        let oid = load(server, &primary, &session, &names, &format!("{STAGED}{number}")).await?;
+        let staged = format!("{STAGED}{number}");
+        let oid = load(server, &primary, &session, &names, &staged).await?;
+        not_copied.extend(server.connect(&staged).await?.rows(NOT_COPIED).await?);
         loaded.push(Loaded { names, oid });
     }
+    let views = not_copied.iter().filter(|row| row.flag(1)).map(|row| row.text(0));
+    notes.extend(about("these materialized views are computed again, and may differ from the backup's:", views));
+    let unlogged = not_copied.iter().filter(|row| !row.flag(1)).map(|row| row.text(0));
+    notes.extend(about("these unlogged tables are empty:", unlogged));
     Ok(Proof { loaded, notes })
+}
+
+/// A `DROP DATABASE` makes its database unusable well before it commits.
+fn require_none_dropped(moves: &[Move], half_dropped: &[String]) -> Result<(), TaskError> {
+    let Some(Move { from, .. }) = moves.iter().find(|one| half_dropped.contains(&one.from)) else { return Ok(()) };
+    Err(refused(format!(
+        "a DROP DATABASE of {from:?} had begun by then: choose a time or a backup from before that statement started, or \
+         leave that database out"
+    )))
 }
 
 /// Loads one database under the name `staged`, and returns its OID.
@@ -102,7 +121,9 @@ async fn rename(saved: &Connection, from: &str, to: &str) -> Result<(), SqlError
 /// Runs `pg_dump | pg_restore`, and returns the error of the one that has failed first.
 async fn pipe(server: &PrivateServer, primary: &Primary<'_>, database: &str) -> Result<Option<String>, TaskError> {
     let cannot_run = |name: &str| failed("run", Path::new(name));
+    let options = session_options(true);
     let mut dump = server.tool("pg_dump");
+    dump.env("PGOPTIONS", &options);
     dump.args(["--format=custom", "--compress=0", "--create", "--no-subscriptions", "--dbname", database]);
     let mut dump = dump.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(cannot_run("pg_dump"))?;
     let archive: Stdio = match dump.stdout.take() {
@@ -110,6 +131,7 @@ async fn pipe(server: &PrivateServer, primary: &Primary<'_>, database: &str) -> 
         None => return Err(refused("pg_dump has no output")),
     };
     let mut command = primary.restore_command(&server.binaries)?;
+    command.env("PGOPTIONS", &options);
     let restore = command.stdin(archive).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
     // It holds the pipe open, so pg_dump would wait forever after a failure of pg_restore.
     drop(command);
@@ -158,6 +180,14 @@ mod tests {
     use super::*;
     use std::os::unix::process::ExitStatusExt;
     use std::process::ExitStatus;
+
+    #[test]
+    fn database_that_was_being_dropped_is_refused_by_name() {
+        let moves = ["shop", "shop_eu"].map(|name| Move { from: name.to_owned(), to: name.to_owned() });
+        assert!(require_none_dropped(&moves, &["other".to_owned()]).is_ok());
+        let refusal = require_none_dropped(&moves, &["shop_eu".to_owned()]).unwrap_err();
+        assert!(refusal.to_string().contains("DROP DATABASE of \"shop_eu\""), "{refusal}");
+    }
 
     #[test]
     fn error_of_a_tool_is_reported_without_its_row() {

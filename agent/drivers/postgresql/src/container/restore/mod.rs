@@ -82,7 +82,7 @@ impl BackupTask {
             Self::CheckPart => switch::check(launch, &staging).await.map(|()| Vec::new()),
             Self::SwitchPart => switch::switch(launch, &staging).await.map(|()| Vec::new()),
             Self::ConfirmPart => switch::confirm(launch, &staging).await.map(|()| Vec::new()),
-            Self::UnstagePart => switch::unstage(launch).await.map(|()| Vec::new()),
+            Self::UnstagePart => switch::unstage(launch, &staging).await.map(|()| Vec::new()),
             Self::StageRecovery { timeline, lsn, required } => {
                 let end = Position { timeline: Term(timeline), lsn: Lsn(lsn) };
                 survivor::stage(launch, end, Lsn(required)).await.map(|()| Vec::new())

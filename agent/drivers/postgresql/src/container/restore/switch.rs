@@ -9,6 +9,10 @@ use crate::launch::Launch;
 use crate::sql::{Connection, SqlError, identifier};
 use driver_core::backup::notes::about;
 use driver_core::backup::staging::{PROOF, Staging};
+use driver_core::volume::if_found;
+
+/// The staging entry with the OIDs of the live databases that a switch may have closed.
+const CLOSED: &str = "closed";
 
 /// What is left to do.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -39,6 +43,12 @@ impl Switch {
         }
         renames.extend(moves.iter().map(|one| rename(&one.from, &one.to)));
         Ok(Self { replaced, renames })
+    }
+
+    /// The databases among `closed` that an interrupted switch has not replaced.
+    fn spared(closed: &[u32], mut live: Vec<LiveDatabase>) -> Self {
+        live.retain(|database| closed.contains(&database.oid) && !is_leftover(&database.name));
+        Self { replaced: live, renames: Vec::new() }
     }
 
     async fn read(session: &Connection, staging: &Staging<'_>) -> Result<Self, TaskError> {
@@ -94,6 +104,10 @@ pub(super) async fn check(launch: &Launch, staging: &Staging<'_>) -> Result<(), 
 pub(super) async fn switch(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
     let session = Primary::find(launch).await?.connect().await?;
     let switch = Switch::read(&session, staging).await?;
+    if !switch.replaced.is_empty() {
+        let closed: Vec<u32> = switch.replaced.iter().map(|database| database.oid).collect();
+        staging.save(CLOSED, &closed).map_err(failed("write to", &staging.directory()))?;
+    }
     if !switch.renames.is_empty()
         && let Err(error) = switch.perform(&session).await
     {
@@ -113,8 +127,13 @@ pub(super) async fn confirm(launch: &Launch, staging: &Staging<'_>) -> Result<()
     Err(refused("a restored database does not have its name: restore again"))
 }
 
-pub(super) async fn unstage(launch: &Launch) -> Result<(), TaskError> {
-    drop_leftovers(&Primary::find(launch).await?.connect().await?).await
+/// Takes back what an unfinished restore has done to the live cluster.
+pub(super) async fn unstage(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> {
+    let session = Primary::find(launch).await?.connect().await?;
+    let closed = if_found(staging.load::<Vec<u32>>(CLOSED)).map_err(failed("read", &staging.path(CLOSED)))?;
+    let spared = Switch::spared(&closed.unwrap_or_default(), live::databases(&session).await?);
+    spared.allow_connections(&session, true).await?;
+    drop_leftovers(&session).await
 }
 
 /// Drops the staged and the replaced databases of any restore.
@@ -151,6 +170,13 @@ mod tests {
     #[test]
     fn repeated_switch_does_not_replace_the_restored_database() {
         assert_eq!(plan(Action::Replace, &[(7, "pilotmesh-replaced-0"), (9, "shop")]).unwrap(), Switch::default());
+    }
+
+    #[test]
+    fn only_a_database_that_was_closed_and_not_replaced_is_opened_again() {
+        let live = [(7, "shop"), (8, "pilotmesh-replaced-0"), (9, "other")];
+        let live = live.map(|(oid, name)| LiveDatabase { oid, name: name.to_owned(), is_pinned: false });
+        assert_eq!(Switch::spared(&[7, 8], live.to_vec()).replaced, [live[0].clone()]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use super::{explained, refused, switch};
 use crate::container::private::PrivateServer;
 use crate::container::{TaskError, accounts};
 use crate::launch::Launch;
-use crate::sql::{Connection, Row, UNLIMITED, literal};
+use crate::sql::{Connection, Row, SqlError, UNLIMITED, literal};
 use driver_core::backup::notes::{about, listed};
 
 /// Each database, and whether it takes connections. A limit of -2 marks one whose `DROP DATABASE` was interrupted.
@@ -32,7 +32,7 @@ pub(super) async fn check_replaceable(launch: &Launch, replaces: bool) -> Result
     let local = launch.access.supervisor().await?;
     let mut used = Vec::new();
     for database in local.rows(DATABASES).await? {
-        if !database.flag(1) || has_objects(launch, database.text(0)).await? {
+        if !database.flag(1) || may_have_data(has_objects(launch, database.text(0)).await)? {
             used.push(database);
         }
     }
@@ -53,7 +53,22 @@ pub(super) async fn check_replaceable(launch: &Launch, replaces: bool) -> Result
     Ok(notes.into_iter().flatten().collect())
 }
 
-async fn has_objects(launch: &Launch, database: &str) -> Result<bool, TaskError> {
+/// A damaged database is a reason for a restore, so it must not prevent one.
+fn may_have_data(found: Result<bool, SqlError>) -> Result<bool, SqlError> {
+    if let Err(error @ SqlError::Failed { .. }) = &found {
+        tracing::warn!(%error, "cannot look into a live database, so it counts as having data");
+        return Ok(true);
+    }
+    found
+}
+
+/// The databases whose `DROP DATABASE` had begun. No server opens them again.
+pub(super) async fn half_dropped(client: &Connection) -> Result<Vec<String>, SqlError> {
+    let rows = client.rows("SELECT datname FROM pg_database WHERE datconnlimit = -2 ORDER BY 1").await?;
+    Ok(rows.iter().map(|row| row.text(0).to_owned()).collect())
+}
+
+async fn has_objects(launch: &Launch, database: &str) -> Result<bool, SqlError> {
     let mut session = launch.access.supervisor_in(database).await?;
     session.set_deadline(UNLIMITED);
     Ok(session.row(HAS_OBJECTS).await?.flag(0))
@@ -79,7 +94,10 @@ pub(super) async fn prepare(launch: &Launch, server: &PrivateServer) -> Result<V
             with_unlogged.push(database);
         }
     }
+    let dropped = half_dropped(client).await?;
+    let dropped = dropped.iter().map(|name| name.escape_debug());
     let mut notes = Vec::new();
+    notes.extend(about("a DROP DATABASE had begun, so only an earlier time or backup has", dropped));
     notes.extend(about("these subscriptions are disabled until you enable them:", names(&subscriptions)));
     notes.extend(other_collations(client).await?);
     notes.extend(about("unlogged tables are empty in", names(&with_unlogged)));
@@ -102,4 +120,17 @@ pub(super) async fn roll_back_prepared(server: &PrivateServer) -> Result<Option<
         session.execute(&format!("ROLLBACK PREPARED {}", literal(transaction.text(0)))).await?;
     }
     Ok(about("these prepared transactions are rolled back:", names(&prepared)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn damaged_database_counts_as_having_data() {
+        let damaged = SqlError::Failed { code: "58P01".to_owned(), message: "could not open file".to_owned() };
+        assert_eq!(may_have_data(Err(damaged)), Ok(true));
+        assert_eq!(may_have_data(Ok(false)), Ok(false));
+        assert_eq!(may_have_data(Err(SqlError::TimedOut)), Err(SqlError::TimedOut));
+    }
 }
