@@ -11,6 +11,8 @@ pub enum Action {
     Restart,
     /// Close client connections, end replication and replay all WAL. Restart instead if the standby refuses connections
     /// or has a history file above its replayed timeline. Ends as [`Outcome::Sealed`] or [`Outcome::Inconsistent`].
+    ///
+    /// An incomplete last record that crosses a segment's end is erased first, so that streaming resumes in its segment.
     Disconnect,
     /// Create slots, confirm [`Voters::synchronous_standby_names`], and promote onto the timeline `term`.
     /// Ends as [`Outcome::Promoted`].

@@ -4,6 +4,8 @@ use super::error::WalError;
 use super::records::{Record, Records};
 use super::wal::Wal;
 use election::Lsn;
+use std::fs::OpenOptions;
+use std::io::{self, Read, Seek, SeekFrom};
 
 const NO_LIMIT: u64 = 1 << 63;
 
@@ -25,6 +27,31 @@ impl Wal<'_> {
         }
         Ok(end)
     }
+
+    /// Whether an incomplete record begins at `start`, and fills the rest of its segment.
+    pub(crate) fn is_torn_across_segments(&self, start: Lsn) -> Result<bool, WalError> {
+        match Records::new(self, start.0, self.size.start(start.0) + self.size.0).read() {
+            Ok(None) => Ok(!self.has_record(start, None)?),
+            Ok(Some(_)) | Err(WalError::Invalid { .. } | WalError::Missing(_)) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Durably overwrites such a record with zeros, up to the segment's end. No server may be running.
+    pub(crate) fn erase_torn_record(&self, start: Lsn) -> Result<(), WalError> {
+        if !self.is_torn_across_segments(start)? {
+            return Ok(());
+        }
+        let (path, _) = self.open_segment(start.0)?;
+        let offset = start.0 % self.size.0;
+        let erase = || -> io::Result<()> {
+            let mut file = OpenOptions::new().write(true).open(&path)?;
+            file.seek(SeekFrom::Start(offset))?;
+            io::copy(&mut io::repeat(0).take(self.size.0 - offset), &mut file)?;
+            file.sync_all()
+        };
+        erase().map_err(WalError::io("write", &path))
+    }
 }
 
 /// A file that cannot be read is an error, and never the end.
@@ -35,7 +62,7 @@ fn next_valid(records: &mut Records<'_>) -> Result<Option<Record>, WalError> {
 
 #[cfg(test)]
 mod tests {
-    use crate::archive::testing::{START, Server};
+    use crate::archive::testing::{SEGMENT, START, Server};
     use election::Lsn;
 
     #[test]
@@ -49,6 +76,24 @@ mod tests {
         server.commit(2);
         assert!(server.wal().has_record(fork, None).unwrap());
         assert_eq!(server.wal().end_from(Lsn(START)).unwrap(), server.end());
+    }
+
+    #[test]
+    fn only_a_record_torn_across_segments_is_erased() {
+        let mut server = Server::new();
+        server.commit(1);
+        let sealed = server.end();
+        assert!(!server.wal().is_torn_across_segments(sealed).unwrap());
+        server.write(SEGMENT as usize);
+        server.commit(2);
+        server.wal().erase_torn_record(sealed).unwrap();
+        assert_eq!(server.wal().end_from(Lsn(START)).unwrap(), server.end());
+
+        std::fs::remove_file(server.path().join("000000010000000000000002")).unwrap();
+        assert!(server.wal().is_torn_across_segments(sealed).unwrap());
+        server.wal().erase_torn_record(sealed).unwrap();
+        assert!(!server.wal().is_torn_across_segments(sealed).unwrap());
+        assert_eq!(server.wal().end_from(Lsn(START)).unwrap(), sealed);
     }
 
     #[test]

@@ -97,7 +97,7 @@ impl<'a> Wal<'a> {
     }
 
     /// A timeline's first segment starts with a copy of its ancestor's, so the newest timeline's file has all bytes.
-    fn open_segment(&self, lsn: u64) -> Result<(PathBuf, File), WalError> {
+    pub(super) fn open_segment(&self, lsn: u64) -> Result<(PathBuf, File), WalError> {
         let timeline = self.timelines.before(self.size.start(lsn).saturating_add(self.size.0));
         let path = self.directory.join(self.size.name(timeline, lsn));
         match if_found(self.volume.open(&path)).map_err(WalError::io("open", &path))? {

@@ -16,6 +16,7 @@ use std::path::PathBuf;
 /// The WAL is streamed through a temporary slot, because the position of the member's own counts for logical replication.
 const OPTIONS: [&str; 6] =
     ["--wal-method=stream", "--checkpoint=fast", "--progress", "--no-sync", "--no-manifest", "--no-password"];
+const NO_SPACE: &str = "No space left on device";
 
 /// See [`election::gate::Action::Clone`].
 pub(super) async fn stage(
@@ -33,7 +34,14 @@ pub(super) async fn stage(
     let conninfo = server.primary_conninfo(source.address).await;
     let mut command = binaries.command("pg_basebackup");
     command.args(OPTIONS).arg("--pgdata").arg(&target).arg("--dbname").arg(conninfo);
-    tool::run(server, "pg_basebackup", command, interrupt, |_| {}).await?;
+    let mut is_full = false;
+    let copied =
+        tool::run(server, "pg_basebackup", command, interrupt, |line| is_full |= line.contains(NO_SPACE)).await;
+    if is_full && copied.is_err() {
+        let remedy = if discard { "" } else { " beside the present data, or replace this member" };
+        return Err(refused(format!("the volume is full: enlarge it to hold a copy of the primary{remedy}")));
+    }
+    copied?;
     let system_identifier = source.system_identifier;
     Ok(Outcome::Copied(server.on_volume(move |files| complete(files, system_identifier)).await?))
 }

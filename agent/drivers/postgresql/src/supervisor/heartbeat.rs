@@ -68,14 +68,19 @@ async fn commit(session: &mut Session<'_>) -> Result<Lsn, TaskError> {
 pub(super) async fn guard_clients(server: &Server) -> Infallible {
     let mut stall = Stall::default();
     let mut is_closed = false;
+    let mut session = Session::new(&server.launch.access);
     loop {
         sleep(LOOK_EVERY).await;
+        // It is opened in advance, because clients whose commits wait may take every connection.
+        if let Err(error) = session.connection().await {
+            tracing::debug!(%error, "cannot open the session that disconnects clients");
+        }
         let has_standbys = server.voters().is_some_and(|voters| voters.standbys_needed() > 0);
         let is_stalled = stall.look(&server.seen(), has_standbys);
         if is_stalled == is_closed {
             continue;
         }
-        match set_stalled(server, is_stalled).await {
+        match set_stalled(server, &mut session, is_stalled).await {
             Ok(()) if is_stalled => tracing::warn!("refusing clients, because no majority acknowledges commits"),
             Ok(()) => tracing::info!("admitting clients again"),
             Err(error) => {
@@ -87,9 +92,9 @@ pub(super) async fn guard_clients(server: &Server) -> Infallible {
     }
 }
 
-async fn set_stalled(server: &Server, is_stalled: bool) -> Result<(), TaskError> {
+async fn set_stalled(server: &Server, session: &mut Session<'_>, is_stalled: bool) -> Result<(), TaskError> {
     server.configure(|intent| intent.stalled = is_stalled).await?;
-    if is_stalled && let Err(error) = Session::new(&server.launch.access).rows(END_CLIENTS).await {
+    if is_stalled && let Err(error) = session.rows(END_CLIENTS).await {
         tracing::warn!(%error, "cannot disconnect the clients");
     }
     Ok(())

@@ -4,6 +4,7 @@
 
 mod action;
 mod clone;
+mod database;
 mod duties;
 mod failures;
 mod heartbeat;
@@ -19,6 +20,7 @@ mod server;
 mod session;
 mod slots;
 mod start;
+mod tablespaces;
 mod timelines;
 mod tool;
 mod upgrade;

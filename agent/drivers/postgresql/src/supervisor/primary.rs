@@ -1,11 +1,11 @@
 //! The actions of a primary: promotion, a change of its voters, and the stop for a switchover.
 
 use super::postmaster::Postmaster;
-use super::seal::confirm;
+use super::seal::{answers, confirm};
 use super::server::Server;
-use super::session::{Session, is_temporary};
+use super::session::{Session, is_temporary, lacks_database};
 use super::waiting::{Pace, Unchanged};
-use super::{refused, slots, timelines};
+use super::{database, refused, slots, tablespaces, timelines};
 use crate::access::PRIVATE;
 use crate::container::{TaskError, failed};
 use crate::volume::Files;
@@ -16,6 +16,8 @@ use std::time::Duration;
 
 const STANDBY_NAMES: &str = "synchronous_standby_names";
 const SENDERS_EXIT_WITHIN: Duration = Duration::from_secs(30);
+/// How long a change of voters waits for a server that is slow or has no free connection. A failure restarts the primary.
+const BUSY_FOR: Duration = Duration::from_secs(300);
 /// Clients keep working during the checkpoint, which only makes the shutdown shorter.
 const CHECKPOINT_WITHIN: Duration = Duration::from_secs(120);
 const STOP_WITHIN: Duration = Duration::from_secs(30);
@@ -37,7 +39,7 @@ pub(super) async fn promote(server: &Server, term: Term, voters: &Voters) -> Res
     let standbys = server.standbys(Some(voters));
     server.configure(|intent| intent.standby_names = Some(names.clone())).await?;
     let mut session = Session::new(&server.launch.access);
-    let has_sql = session.connection().await.is_ok();
+    let has_sql = answers(server).await?;
     if has_sql {
         create_slots(server, &mut session, &standbys).await;
         confirm(server, STANDBY_NAMES, &names).await?;
@@ -59,7 +61,21 @@ pub(super) async fn promote(server: &Server, term: Term, voters: &Voters) -> Res
 /// See [`election::gate::Action::Reconfigure`].
 pub(super) async fn reconfigure(server: &Server, names: String) -> Result<(), TaskError> {
     server.configure(|intent| intent.standby_names = Some(names.clone())).await?;
-    confirm(server, STANDBY_NAMES, &names).await?;
+    let pace = Pace::new();
+    loop {
+        server.running()?;
+        let result = replace_senders(server, &names).await;
+        let is_busy = matches!(&result, Err(TaskError::Sql(error)) if is_temporary(error));
+        if !is_busy || pace.elapsed() > BUSY_FOR {
+            return result;
+        }
+        pace.pause().await;
+    }
+}
+
+/// Returns once every WAL sender has these names.
+async fn replace_senders(server: &Server, names: &str) -> Result<(), TaskError> {
+    confirm(server, STANDBY_NAMES, names).await?;
     // A sender that is not listed yet reloads before its first command.
     let mut session = Session::new(&server.launch.access);
     let senders = session.rows(STANDBY_SENDERS).await?;
@@ -113,6 +129,7 @@ async fn create_slots(server: &Server, session: &mut Session<'_>, standbys: &[Vo
 }
 
 fn request_promotion(files: &Files, term: Term) -> Result<(), TaskError> {
+    tablespaces::forbid(&files.data_dir)?;
     timelines::fill_below(files, term)?;
     let signal = files.data_dir.join("promote");
     files.volume().create(&signal, PRIVATE).map(drop).map_err(failed("create", &signal))
@@ -133,6 +150,11 @@ async fn await_promotion(
             Ok(row) => {
                 if let Some(timeline) = timelines::timeline_of(row.text(0)) {
                     return Ok(timeline);
+                }
+            }
+            Err(error) if lacks_database(&error) => {
+                if let Err(error) = database::repair(&server.launch.access).await {
+                    tracing::warn!(%error, "cannot repair the pilots' database");
                 }
             }
             Err(error) if is_temporary(&error) => {}

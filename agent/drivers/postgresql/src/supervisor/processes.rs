@@ -13,7 +13,7 @@ const WARN_EVERY: Duration = Duration::from_secs(10);
 /// The process that replays WAL.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Startup {
-    /// The segment that it last opened. `None` while it syncs the data directory.
+    /// The segment that it last tried to open. `None` while it syncs the data directory.
     pub(super) segment: Option<Segment>,
     /// The bytes that it has read from and written to storage.
     traffic: u64,
@@ -40,8 +40,11 @@ impl Startup {
 }
 
 /// The segment in a title such as `postgres: NAME: startup recovering 000000010000000000000003`.
+///
+/// It is `waiting for` a segment that has no file, as after a clone, whose WAL ends with a whole segment.
 fn replayed_segment(title: &str) -> Option<Segment> {
-    let (_, name) = title.rsplit_once(": startup recovering ")?;
+    let (_, activity) = title.rsplit_once(": startup ")?;
+    let name = activity.strip_prefix("recovering ").or_else(|| activity.strip_prefix("waiting for "))?;
     Segment::parse(name.trim_end_matches(['\0', ' ']))
 }
 
@@ -117,6 +120,7 @@ mod tests {
     fn segment_is_read_from_the_startup_title() {
         let title = "postgres: orders: startup recovering 0000000300000001000000A2\0\0\0";
         assert_eq!(replayed_segment(title), Some(Segment(0x1_0000_00A2)));
+        assert_eq!(replayed_segment("postgres: startup waiting for 00000001000000000000000A\0"), Some(Segment(0xA)));
         assert_eq!(replayed_segment("postgres: startup \0"), None);
         assert_eq!(replayed_segment("postgres: walreceiver streaming 0/3000000"), None);
     }

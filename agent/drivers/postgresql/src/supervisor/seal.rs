@@ -8,7 +8,8 @@ use super::timelines::{self, Segment};
 use super::waiting::{Pace, Unchanged};
 use super::{identify, processes, refused};
 use crate::container::TaskError;
-use crate::sql::{Row, literal};
+use crate::sql::{Row, SqlError, literal, within};
+use crate::volume::Files;
 use election::gate::Outcome;
 use election::{Lsn, Position, Term};
 use rustix::process::Signal;
@@ -19,10 +20,15 @@ const MOST_STARTS: usize = 5;
 const RELOAD_WITHIN: Duration = Duration::from_secs(5);
 /// A server that refuses connections, and has been at one segment for this long, is sealed without SQL.
 const REFUSING_FOR: Duration = Duration::from_secs(1);
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+/// A running server whose replay does no work for this long is restarted. One of its processes may be frozen.
+const STUCK_FOR: Duration = Duration::from_secs(5);
 
-/// The startup process waits with this event only when it has no WAL receiver, and has found no more WAL.
+/// The startup process waits with the first event only when it has no WAL receiver, and has found no more WAL. It skips that
+/// wait after an attempt to stream that took longer than `wal_retrieve_retry_interval`.
 const REPLAY: &str = "SELECT wait_event = 'RecoveryRetrieveRetryInterval' \
-    AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver), pg_is_wal_replay_paused(), pg_last_wal_replay_lsn() \
+    AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver), pg_is_wal_replay_paused(), pg_last_wal_replay_lsn(), \
+    wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'), pg_last_wal_receive_lsn() \
     FROM pg_stat_activity WHERE backend_type = 'startup'";
 const POSITIONS: &str = "SELECT pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()";
 /// Lists every process. A promotion would wait for a slot synchronization that hangs on the old primary.
@@ -31,15 +37,25 @@ const END_SESSIONS: &str = "SELECT pid, CASE WHEN backend_type IN ('client backe
 
 /// What a standby's startup process does.
 pub(super) struct Replay {
-    pub(super) lacks_wal: bool,
+    /// It has found no more WAL, and has no WAL receiver.
+    lacks_wal: bool,
+    /// It needs more WAL, which a receiver may be trying to get.
+    pub(super) awaits_wal: bool,
     pub(super) is_paused: bool,
     pub(super) replayed: Lsn,
+    pub(super) received: Option<Lsn>,
 }
 
 impl Replay {
     pub(super) async fn read(session: &mut Session<'_>) -> Result<Self, TaskError> {
         let row = session.row(REPLAY).await?;
-        Ok(Self { lacks_wal: row.flag(0), is_paused: row.flag(1), replayed: replayed(&row, 2)? })
+        Ok(Self {
+            lacks_wal: row.flag(0),
+            is_paused: row.flag(1),
+            replayed: replayed(&row, 2)?,
+            awaits_wal: row.flag(3),
+            received: row.lsn(4),
+        })
     }
 }
 
@@ -52,10 +68,9 @@ pub(super) async fn restart(server: &Server) -> Result<Outcome, TaskError> {
         }
         let timeline = prepared.timeline;
         let postmaster = prepared.start(server, None).await?;
-        if let Some(position) = await_start(server, &postmaster, timeline).await? {
-            return Ok(Outcome::Sealed(position));
-        }
-        if let Some(position) = replay_all(server, &postmaster).await? {
+        if let Some(position) = seal_started(server, &postmaster, timeline).await?
+            && !erase_torn_record(server, position).await?
+        {
             return Ok(Outcome::Sealed(position));
         }
     }
@@ -65,7 +80,11 @@ pub(super) async fn restart(server: &Server) -> Result<Outcome, TaskError> {
 /// See [`election::gate::Action::Disconnect`].
 pub(super) async fn disconnect(server: &Server) -> Result<Outcome, TaskError> {
     match seal_in_place(server).await {
-        Ok(Some(position)) => return Ok(Outcome::Sealed(position)),
+        Ok(Some(position)) => {
+            if !erase_torn_record(server, position).await? {
+                return Ok(Outcome::Sealed(position));
+            }
+        }
         Ok(None) => {}
         Err(error) => tracing::info!(%error, "cannot seal the running server, so it restarts"),
     }
@@ -85,12 +104,71 @@ pub(super) async fn confirm(server: &Server, setting: &str, wanted: &str) -> Res
     Ok(())
 }
 
+/// Whether a standby runs statements.
+///
+/// It holds the locks that its primary died with until a promotion. One on a catalog may block statements, but not the login.
+pub(super) async fn answers(server: &Server) -> Result<bool, TaskError> {
+    let mut session = Session::new(&server.launch.access);
+    match within(ANSWER_WITHIN, session.rows(REPLAY)).await {
+        Ok(_) => Ok(true),
+        Err(error) if is_temporary(&error) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Fences the server and returns true if its WAL ends in an incomplete record that crosses a segment's end.
+///
+/// The startup process would request the next timeline from the later segment. By flushing that, the standby would
+/// acknowledge the commits in the segment that it has skipped.
+async fn erase_torn_record(server: &Server, end: Position) -> Result<bool, TaskError> {
+    let Position { timeline, lsn } = end;
+    let is_torn = move |files: &Files| -> Result<bool, TaskError> {
+        timelines::wal(files, timeline)?.is_torn_across_segments(lsn).map_err(refused)
+    };
+    if !server.on_volume(is_torn).await? {
+        return Ok(false);
+    }
+    tracing::info!(?end, "restarting, to erase an incomplete record at the end of a segment");
+    server.fence().await;
+    server.on_volume(move |files| timelines::wal(files, timeline)?.erase_torn_record(lsn).map_err(refused)).await?;
+    Ok(true)
+}
+
+/// Seals a server that has just started. `None` if it needs another start.
+async fn seal_started(server: &Server, postmaster: &Postmaster, timeline: Term) -> Result<Option<Position>, TaskError> {
+    loop {
+        if let Some(position) = await_start(server, postmaster, timeline).await? {
+            return Ok(Some(position));
+        }
+        let result = replay_all(server, postmaster).await;
+        if !matches!(result, Err(TaskError::Sql(SqlError::TimedOut))) {
+            return result;
+        }
+        tracing::info!("the server has stopped answering during its replay");
+    }
+}
+
 async fn seal_in_place(server: &Server) -> Result<Option<Position>, TaskError> {
     let postmaster = server.running()?;
     server.configure(|intent| *intent = Intent::default()).await?;
     confirm(server, "primary_conninfo", "").await?;
     end_sessions(server, &postmaster, END_SESSIONS).await?;
-    replay_all(server, &postmaster).await
+    tokio::select! {
+        result = replay_all(server, &postmaster) => result,
+        () = await_stuck(server, &postmaster) => Err(refused("its replay does not advance")),
+    }
+}
+
+/// Returns once the startup process has stopped replaying, reading and writing.
+async fn await_stuck(server: &Server, postmaster: &Postmaster) {
+    let mut work = Unchanged::new();
+    loop {
+        let replayed = server.seen().activity.map(|activity| activity.done);
+        if work.note((replayed, postmaster.startup())) > STUCK_FOR {
+            return;
+        }
+        tokio::time::sleep(STUCK_FOR / 10).await;
+    }
 }
 
 /// Runs a query like [`END_SESSIONS`], and ends the processes that it does not list.
@@ -106,7 +184,7 @@ pub(super) async fn end_sessions(server: &Server, postmaster: &Postmaster, query
     Ok(())
 }
 
-/// Waits until the server accepts connections. If it never will, returns the end of the WAL that it has replayed.
+/// Waits until the server answers. If it never will, returns the end of the WAL that it has replayed.
 ///
 /// After a checkpoint that saw over 64 subtransactions, a standby accepts none until a primary sends more WAL.
 async fn await_start(server: &Server, postmaster: &Postmaster, timeline: Term) -> Result<Option<Position>, TaskError> {
@@ -116,10 +194,8 @@ async fn await_start(server: &Server, postmaster: &Postmaster, timeline: Term) -
     let mut end = None;
     loop {
         postmaster.check()?;
-        match server.launch.access.supervisor().await {
-            Ok(_) => return Ok(None),
-            Err(error) if is_temporary(&error) => {}
-            Err(error) => return Err(error.into()),
+        if answers(server).await? {
+            return Ok(None);
         }
         let startup = postmaster.startup();
         if let Some(segment) = startup.segment {

@@ -5,6 +5,9 @@ use crate::sql::{Connection, Row, SqlError};
 use std::time::Duration;
 
 const DEADLINE: Duration = Duration::from_secs(5);
+const TOO_MANY_CONNECTIONS: &str = "53300";
+/// The codes of a login to a database that is missing, and to one that is closed or partly dropped.
+const NO_DATABASE: [&str; 2] = ["3D000", "55000"];
 
 pub(super) struct Session<'a> {
     access: &'a Access,
@@ -52,4 +55,28 @@ impl<'a> Session<'a> {
 /// Whether a server that is starting, or is being promoted, may answer later.
 pub(super) fn is_temporary(error: &SqlError) -> bool {
     matches!(error, SqlError::Unreachable(_) | SqlError::NotAccepting(_) | SqlError::TimedOut)
+        || lacks_connections(error)
+        || lacks_database(error)
+}
+
+/// Clients that log in as a superuser can take the reserved connections too.
+pub(super) fn lacks_connections(error: &SqlError) -> bool {
+    error.code() == Some(TOO_MANY_CONNECTIONS)
+}
+
+/// Whether a user has dropped or closed the pilots' database. The next promotion repairs that.
+pub(super) fn lacks_database(error: &SqlError) -> bool {
+    error.code().is_some_and(|code| NO_DATABASE.contains(&code))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_server_and_missing_database_may_answer_later() {
+        let failure = |code: &str| SqlError::Failed { code: code.to_owned(), message: String::new() };
+        assert!(["53300", "3D000", "55000"].into_iter().all(|code| is_temporary(&failure(code))));
+        assert!(!is_temporary(&failure("XX001")));
+    }
 }

@@ -2,7 +2,7 @@
 
 use super::postmaster::{Postmaster, unreadable_control};
 use super::server::Server;
-use super::{refused, timelines};
+use super::{refused, tablespaces, timelines};
 use crate::access::PRIVATE;
 use crate::container::binaries::Binaries;
 use crate::container::control::Control;
@@ -108,6 +108,7 @@ pub(super) async fn end_of_wal(server: &Server, timeline: Term, start: Lsn) -> R
 }
 
 fn make_standby(files: &Files) -> Result<(), TaskError> {
+    tablespaces::allow(&files.data_dir)?;
     // The process ID in the lock file may belong to another process by now.
     for name in ["postmaster.pid", "recovery.signal", "promote"] {
         let path = files.data_dir.join(name);

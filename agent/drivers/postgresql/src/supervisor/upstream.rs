@@ -2,12 +2,12 @@
 
 use super::seal::Replay;
 use super::server::Server;
-use super::session::Session;
+use super::session::{Session, is_temporary, lacks_connections};
 use super::timelines::{self, Segment};
 use super::waiting::{Pace, Unchanged};
 use super::{Input, refused};
 use crate::container::TaskError;
-use crate::sql::{SqlError, literal};
+use crate::sql::literal;
 use election::gate::Upstream;
 use rustix::process::Signal;
 use std::convert::Infallible;
@@ -15,6 +15,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 const FOUND_WITHIN: Duration = Duration::from_secs(30);
+/// The same for a primary without a free connection. A rewind that gives up becomes a clone.
+const FREE_WITHIN: Duration = Duration::from_secs(300);
 const WATCH_EVERY: Duration = Duration::from_secs(1);
 /// How long replay stands still before the primary's WAL is checked.
 const WAITING_FOR: Duration = Duration::from_secs(2);
@@ -34,7 +36,9 @@ impl Source {
         let pace = Pace::new();
         loop {
             let result = Self::inspect(server, upstream).await;
-            if result.is_ok() || pace.elapsed() > FOUND_WITHIN {
+            let is_full = matches!(&result, Err(TaskError::Sql(error)) if lacks_connections(error));
+            let limit = if is_full { FREE_WITHIN } else { FOUND_WITHIN };
+            if result.is_ok() || pace.elapsed() > limit {
                 return result;
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
@@ -85,12 +89,13 @@ pub(super) async fn watch_replay(server: &Server) -> Infallible {
             }
             Ok(replay) => {
                 at_segment = Unchanged::new();
-                if at_lsn.note(replay.replayed) < WAITING_FOR || !replay.lacks_wal {
+                if at_lsn.note((replay.replayed, replay.received)) < WAITING_FOR || !replay.awaits_wal {
                     continue;
                 }
                 Segment::of(replay.replayed, postmaster.segment_size)
             }
-            Err(TaskError::Sql(SqlError::NotAccepting(_))) => {
+            // The clients of a full server may be what delays its replay.
+            Err(TaskError::Sql(error)) if is_temporary(&error) && !lacks_connections(&error) => {
                 let Some(segment) = postmaster.startup().segment else { continue };
                 if at_segment.note(segment) < SEGMENT_FOR {
                     continue;

@@ -72,6 +72,68 @@ pub(super) async fn election_without_sql_passes_a_torn_segment(rig: &mut Rig) ->
     Ok("no sealed member accepted a connection, or had the next segment".to_owned())
 }
 
+/// The WAL of a clone ends with a whole segment, and this one accepts no connection.
+pub(super) async fn clone_is_sealed_without_sql(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    rig[A].commit("x").await?;
+    rig[B].await_value(MARKS, "x").await?;
+    rig.wire(B, A).hold();
+    rig[A].commit_locally("diverged").await?;
+    rig.restart(A).await?;
+    rig.seal(3, THREE).await?;
+    let lead = rig.promote(3, B, THREE).await?;
+    rig[B].begin(OVERFLOW);
+    rig[B].await_value(HAS_OVERFLOWED, "t").await?;
+
+    rig.follow(&lead, &[A]).await?;
+    let answer = rig[A].pod.query("SELECT 1").await;
+    must(matches!(answer, Err(Error::NotAccepting(_))), format!("A answers with {answer:?}"))?;
+    rig[B].commit("y").await?;
+    Ok("the clone accepted no connection, and acknowledged a commit".to_owned())
+}
+
+/// The primary dies with a lock that blocks the supervisor's statements. Its standbys hold it until a promotion.
+pub(super) async fn election_needs_no_catalog(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    rig[A].commit("x").await?;
+    rig[A].begin("BEGIN; LOCK pg_stat_wal_receiver; SELECT pg_sleep(600)");
+    let locks = "SELECT count(*) FROM pg_locks \
+        WHERE relation = 'pg_stat_wal_receiver'::regclass AND mode = 'AccessExclusiveLock' AND granted";
+    for id in [B, C] {
+        rig[id].await_value(locks, "1").await?;
+    }
+    rig.kill(A).await?;
+    let lead = rig.elect(3, &[B, C]).await?;
+    rig.check_marks(&lead, &[B, C], "x").await?;
+    Ok("both standbys held a lock on a system view".to_owned())
+}
+
+/// A user closes the database in which the supervisors work.
+pub(super) async fn promotion_reopens_the_database(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    rig[A].commit("x").await?;
+    rig[A].query("UPDATE pg_database SET datallowconn = false WHERE datname = 'postgres'").await?;
+    for id in [B, C] {
+        until("a closed database", async || must(rig[id].query("SELECT 1").await.is_err(), "it is open")).await?;
+    }
+    rig.kill(A).await?;
+    let lead = rig.elect(3, &[B, C]).await?;
+    rig.check_marks(&lead, &[B, C], "x").await?;
+    Ok("the database postgres refused connections on all members".to_owned())
+}
+
+/// A standby that lacks a tablespace's directory would exit at each start.
+pub(super) async fn tablespace_is_refused(rig: &mut Rig) -> Outcome<String> {
+    let lead = rig.found(THREE, THREE).await?;
+    let volume = rig[A].pod.data().with_file_name("");
+    let answer = rig[A].pod.query(&format!("CREATE TABLESPACE fast LOCATION '{}'", volume.display())).await;
+    let is_refused = matches!(&answer, Err(Error::Sql(message)) if message.contains("pg_tblspc"));
+    must(is_refused, format!("A answers with {answer:?}"))?;
+    rig[A].commit("x").await?;
+    rig.check_marks(&lead, THREE, "x").await?;
+    Ok("a superuser named a directory that the primary can write".to_owned())
+}
+
 /// The primary has a higher `max_connections` than its standbys, whose replay pauses. B must go on by itself, and C must
 /// still be able to seal.
 pub(super) async fn raised_connection_limit_stalls_no_standby(rig: &mut Rig) -> Outcome<String> {

@@ -71,6 +71,19 @@ pub(super) async fn seal_unblocks_replay(rig: &mut Rig) -> Outcome<String> {
     Ok("replay was paused on B, and waited for a lock on C".to_owned())
 }
 
+/// The startup process waits without a limit for the exit of a WAL receiver.
+pub(super) async fn seal_outlasts_a_frozen_receiver(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    rig.wire(B, A).hold();
+    rig[A].commit("x").await?;
+    let receiver = rig[C].freeze("backend_type = 'walreceiver'", "WalReceiverMain").await?;
+    rig.kill(A).await?;
+    let lead = rig.elect(3, &[B, C]).await?;
+    drop(receiver);
+    rig.check_marks(&lead, &[B, C], "x").await?;
+    Ok("only C had the commit, and its WAL receiver was frozen".to_owned())
+}
+
 /// Schedule 7. A pilot freezes between its check and its command. A late order to follow would undo a seal, and a late
 /// promotion would outrank the current term.
 pub(super) async fn late_commands_are_ignored(rig: &mut Rig) -> Outcome<String> {
