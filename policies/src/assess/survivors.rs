@@ -47,17 +47,23 @@ pub(crate) fn best<'a>(
     }
     let mut candidates = Vec::new();
     let mut comparison = Vec::new();
+    let mut has_crash_loop = false;
     for name in survivors(world, record, lost) {
         match position(world, name).map_err(NoRecovery::Waiting)? {
             Some(position) => {
                 comparison.push(format!("{name} has {}", (world.wording().applied)(position)));
-                candidates.push((position, Reverse(name)));
+                if !voters::lacks_data(world, name) {
+                    candidates.push((position, Reverse(name)));
+                }
             }
-            None => comparison.push(format!("{name} is in a crash loop and may have more")),
+            None => {
+                comparison.push(format!("{name} is in a crash loop and may have more"));
+                has_crash_loop = true;
+            }
         }
     }
     let Some((_, Reverse(survivor))) = candidates.into_iter().max() else {
-        if comparison.is_empty() {
+        if !has_crash_loop {
             return Err(NoRecovery::Impossible);
         }
         return Err(NoRecovery::Waiting("every survivor is in a crash loop: see its log".to_owned()));

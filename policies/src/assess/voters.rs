@@ -12,7 +12,12 @@ fn applies(world: &Observed<'_>) -> bool {
     world.traits().quorum == Quorum::Voters
 }
 
-/// Whether half of the voters or more are among these members. A survivor may report a leader for some seconds after that.
+/// Whether this member's volume is not lost, and yet has nothing to vote with or to recover from.
+pub(crate) fn lacks_data(world: &Observed<'_>, name: &PilotName) -> bool {
+    world.admin(name).is_some_and(|report| world.database_rules().lacks_data(report))
+}
+
+/// Whether half of the voters or more are among these members, or lack data. A survivor may report a leader for some seconds after that.
 pub(crate) fn majority_is_lost(world: &Observed<'_>, lost: &[Lost<'_>]) -> bool {
     if !applies(world) {
         return false;
@@ -23,7 +28,8 @@ pub(crate) fn majority_is_lost(world: &Observed<'_>, lost: &[Lost<'_>]) -> bool 
     }
     let Some(facts) = &world.record else { return false };
     let voters = world.database_rules().voters(world, &facts.record);
-    let gone = voters.iter().filter(|voter| lost.iter().any(|lost| lost.name == **voter)).count();
+    let is_gone = |voter: &PilotName| lost.iter().any(|lost| lost.name == voter) || lacks_data(world, voter);
+    let gone = voters.iter().filter(|voter| is_gone(voter)).count();
     // A retired member counts as a lost voter until the database has removed it.
     let rings = facts.record.members.keys().filter_map(|name| world.live_report(name)?.ring.as_deref());
     let is_retired =

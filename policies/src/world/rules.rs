@@ -35,6 +35,11 @@ pub(crate) trait DatabaseRules: Sync {
         record.members.keys().filter(may_vote).collect()
     }
 
+    /// Whether this member has neither usable data nor a primary to copy it from. It cannot vote until it has.
+    fn lacks_data(&self, _report: &AdminReport) -> bool {
+        false
+    }
+
     /// Whether the members of this StatefulSet hold data.
     fn holds_data(&self, _world: &World, _set: &str) -> bool {
         true

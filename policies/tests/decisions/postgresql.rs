@@ -28,6 +28,28 @@ fn recovery_prefers_the_later_timeline_to_the_longer_wal() {
 }
 
 #[test]
+fn member_without_consistent_data_is_neither_a_voter_nor_a_survivor() {
+    let (none, some) = (Some(0), Some(position(7, 0x5000)));
+    for (positions, proposed) in
+        [([none, some], Some("data-c-2")), ([None, some], None), ([some, some], None), ([none, none], None)]
+    {
+        let mut world = healthy(&[0, 1, 2], 3);
+        newcomer(&mut world, 0, VolumeState::Empty);
+        marked(&mut world, 0);
+        let mut cluster = Cluster::new(world, &TRAITS, CAPABILITIES, VERSION_RULES);
+        for (member, position) in [1, 2].into_iter().zip(positions) {
+            let report = cluster.admin(member);
+            *report = AdminReport::default();
+            report.voter = true;
+            report.position = position;
+        }
+        cluster.settle();
+        let approval = cluster.record().condition(DATA_LOST).and_then(|condition| condition.approval.clone());
+        assert_eq!(approval.map(|approval| approval.claim).as_deref(), proposed, "{positions:?}");
+    }
+}
+
+#[test]
 fn minor_versions_go_both_ways_and_major_ones_only_forwards() {
     for (program, data, is_refused) in [("18.4", "18.6", false), ("18.6", "17.10", false), ("17.10", "18.6", true)] {
         let data = Some(data.to_owned());

@@ -144,6 +144,8 @@ fn voter_is_given_up_without_a_majority_only_if_another_survives() {
     assert_eq!(risk(&[(0, survivor)], |_| {}), Ok(Risk::AcknowledgedWrites));
     let error = risk(&[], |_| {}).expect_err("no survivor");
     assert!(error.contains("last copy"), "{error}");
+    let error = risk(&[(0, json!({ "position": 0 }))], |_| {}).expect_err("a survivor without data");
+    assert!(error.contains("last copy"), "{error}");
 }
 
 #[test]

@@ -80,7 +80,7 @@ pub(super) fn risk(observed: &Observed) -> Result<Risk, String> {
 
 /// Whether a member without a majority has opened its data, so that a recovery could start from it.
 fn runs_on_its_data(report: &AdminReport) -> bool {
-    report.position.is_some() || report.group.is_some()
+    report.position.is_some_and(|position| position > 0) || report.group.is_some()
 }
 
 /// The admin report of a member whose pilot is reachable.

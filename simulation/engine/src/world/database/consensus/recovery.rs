@@ -167,7 +167,7 @@ impl World {
         let configuration = self.consensus.committed_configuration()?;
         let data = self.volumes.values().filter_map(|volume| volume.data.as_ref());
         let intact = data.filter(|data| configuration.is_voter(&data.identity) && !data.handed_over).count();
-        if intact * 2 > configuration.votes() {
+        if intact * 2 > configuration.votes() && !self.model.has_lost_its_quorum(self, before) {
             return Some(format!("{intact} of {} voters still have their data", configuration.votes()));
         }
         let message = before.condition(DATA_LOST).map_or("", |condition| condition.message.as_str());
