@@ -139,7 +139,7 @@ fn where_a_database_stands_is_told_by_its_launcher_and_by_itself() {
         (running(), Held, Starting),
         (running(), Stopped, Starting),
         (running(), Serving, Serving),
-        (running(), CrashLooping, CrashLooping),
+        (running(), CrashLooping, Starting),
         (running(), Unresponsive, Unresponsive),
         (running(), Draining, Unresponsive),
     ];

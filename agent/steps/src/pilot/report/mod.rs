@@ -183,9 +183,9 @@ fn phase(process: Option<&ProcessState>, seen: DatabasePhase, leaving: bool) -> 
             DatabasePhase::Serving | DatabasePhase::Starting | DatabasePhase::Unknown if leaving => {
                 DatabasePhase::Leaving
             }
-            DatabasePhase::Held | DatabasePhase::Stopped | DatabasePhase::Restarting => DatabasePhase::Starting,
-            // The launcher's process is a supervisor, which restarts the server itself.
-            DatabasePhase::CrashLooping => DatabasePhase::CrashLooping,
+            DatabasePhase::Held | DatabasePhase::Stopped | DatabasePhase::Restarting | DatabasePhase::CrashLooping => {
+                DatabasePhase::Starting
+            }
             // Somebody else had it drained: it answers nobody, and does not stop by itself.
             DatabasePhase::Draining => DatabasePhase::Unresponsive,
             DatabasePhase::Unknown
