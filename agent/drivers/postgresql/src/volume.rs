@@ -33,13 +33,17 @@ pub(crate) const VERSION: &str = "postgresql-version";
 pub(crate) const LEFT: &str = "postgresql-left";
 /// The note with the PVC that the identity was first seen on.
 pub(crate) const CLAIM: &str = "postgresql-claim";
+/// The user's note with the word that accepts a restored snapshot.
+pub(crate) const RESTORED: &str = "postgresql-restored";
+/// The note with the primary that the member last followed.
+pub(crate) const PRIMARY: &str = "postgresql-primary";
 /// The note that says whether the member has started `with` or `without` TLS.
 pub(crate) const TLS: &str = "postgresql-tls";
 /// The note with the kind of staged data that was installed, such as [`FORM`].
 pub(crate) const ORIGIN: &str = "postgresql-origin";
 /// The files that belong to the data. The identity is first, so that an interrupted removal leaves no voter.
 const COMPANIONS: &[&str] =
-    &[voter::MEMBER, voter::GATE, voter::PILOT, VERSION, LEFT, CLAIM, TLS, ORIGIN, upgrade::UPGRADE];
+    &[voter::MEMBER, voter::GATE, voter::PILOT, VERSION, LEFT, CLAIM, RESTORED, PRIMARY, TLS, ORIGIN, upgrade::UPGRADE];
 
 /// The file with the major version, without which no server starts.
 pub(crate) const PG_VERSION: &str = "PG_VERSION";

@@ -2,9 +2,12 @@
 //!
 //! A volume notes the UID of its PVC before it first votes. On another PVC it does not start, and it gives up its identity once
 //! the other members are seen to commit without it. It is then replaced like a lost volume.
+//!
+//! If a majority are copies, the user accepts just a majority with one word, from which they derive a new lineage. All of them
+//! then take part in the first election, and the others are replaced.
 
 use crate::Postgresql;
-use crate::volume::{CLAIM, Files};
+use crate::volume::{CLAIM, Files, Member, RESTORED};
 use driver_core::mesh::Surroundings;
 use driver_core::{member, notes};
 use election::{Lsn, Term, VoterId};
@@ -28,7 +31,8 @@ pub(crate) enum ClaimError {
     Unknown,
     #[error(
         "this volume is a copy from another PVC, and may lack commits. It is replaced once the other members have a \
-         primary. If they cannot, and you accept that loss, delete {}",
+         primary. If a majority are copies, and you accept that loss, write the same new word, such as the time, to {} on \
+         just enough of the most recent ones to make a majority",
         note.display()
     )]
     Copied { note: PathBuf },
@@ -71,9 +75,20 @@ fn check(files: &Files, claim: Option<&Uid>) -> Result<(), ClaimError> {
     let Some(noted) = files.note(CLAIM)? else { return Ok(()) };
     match claim {
         Some(claim) if claim.as_str() == noted => Ok(()),
-        Some(_) => Err(ClaimError::Copied { note: files.root.join(CLAIM) }),
+        Some(_) => Err(ClaimError::Copied { note: files.root.join(RESTORED) }),
         None => Err(ClaimError::Unknown),
     }
+}
+
+/// Takes the user's word, if there is one, and makes this PVC the volume's own. Safe to repeat.
+fn accept_restored(files: &Files, claim: Option<&Uid>) -> io::Result<()> {
+    let Some(word) = files.note(RESTORED)?.filter(|word| !word.is_empty()) else { return Ok(()) };
+    let (Some(member), Some(claim)) = (files.member()?, claim) else { return Ok(()) };
+    let lineage = member.lineage.map(|lineage| lineage.restored(&word));
+    files.write_member(&Member { lineage, ..member })?;
+    files.write_note(CLAIM, claim.as_str())?;
+    tracing::warn!(?word, "this volume is accepted as a restored snapshot");
+    files.remove_note(RESTORED)
 }
 
 /// Must succeed before the volume votes.
@@ -85,7 +100,7 @@ pub(super) fn bind(files: &Files, claim: Option<&Uid>) -> Result<(), ClaimError>
 
 /// Ends the identity of a copy, given a lineage that commits without it. Returns whether it did.
 fn disown_copy(files: &Files, claim: Option<&Uid>, working: Lineage) -> io::Result<bool> {
-    let belongs = files.member()?.is_some_and(|member| member.lineage == Some(working));
+    let belongs = files.member()?.is_some_and(|member| member.lineage.is_none_or(|own| own.is_related(working)));
     if !belongs || !matches!(check(files, claim), Err(ClaimError::Copied { .. })) {
         return Ok(false);
     }
@@ -134,7 +149,11 @@ impl Postgresql {
             return Err(ClaimError::Unknown);
         }
         let claim = self.live.known_claim();
-        self.on_volume(move |files| Ok(check(files, claim.as_ref()))).await?
+        self.on_volume(move |files| {
+            accept_restored(files, claim.as_ref())?;
+            Ok(check(files, claim.as_ref()))
+        })
+        .await?
     }
 }
 
@@ -169,10 +188,36 @@ mod tests {
         let second = Uid::new("second");
         assert!(!disown_copy(&files, None, LINEAGE).unwrap());
         assert!(!disown_copy(&files, Some(&Uid::new("first")), LINEAGE).unwrap());
-        assert!(!disown_copy(&files, Some(&second), Lineage(8)).unwrap());
+        assert!(!disown_copy(&files, Some(&second), Lineage(8 << 32)).unwrap());
         assert!(files.member().unwrap().is_some());
         assert!(disown_copy(&files, Some(&second), LINEAGE).unwrap());
         assert_eq!(files.member().unwrap(), None);
+    }
+
+    #[test]
+    fn accepted_copy_gets_a_new_lineage_that_replaces_the_other_copies() {
+        let (accepted, other) = (Pod::new(), Pod::new());
+        let files = bound(&accepted);
+        let second = Uid::new("second");
+        accept_restored(&files, Some(&second)).unwrap();
+        assert!(matches!(check(&files, Some(&second)), Err(ClaimError::Copied { .. })));
+
+        files.write_note(RESTORED, "monday").unwrap();
+        accept_restored(&files, Some(&second)).unwrap();
+        bind(&files, Some(&second)).unwrap();
+        let lineage = files.member().unwrap().unwrap().lineage.unwrap();
+        assert_eq!(lineage, LINEAGE.restored("monday"));
+        assert_eq!(files.note(RESTORED).unwrap(), None);
+        assert!(disown_copy(&bound(&other), Some(&second), lineage).unwrap());
+    }
+
+    #[test]
+    fn copy_of_a_joiner_loses_its_identity() {
+        let pod = Pod::new();
+        let files = Files::new(&pod.volume, "data");
+        files.begin_joiner().unwrap();
+        bind(&files, Some(&Uid::new("first"))).unwrap();
+        assert!(disown_copy(&files, Some(&Uid::new("second")), LINEAGE).unwrap());
     }
 
     #[test]

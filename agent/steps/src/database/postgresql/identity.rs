@@ -9,6 +9,21 @@ use std::fmt;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Lineage(pub u64);
 
+impl Lineage {
+    /// The lineage of volumes that were restored from snapshots, and accepted with this word. They will reuse timeline
+    /// numbers, so their WAL must not continue the archive of this one.
+    pub fn restored(self, word: &str) -> Self {
+        // FNV-1a, which every release must compute alike.
+        let hash = word.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+        Self(((self.0 >> 32) << 32) | u64::from(hash))
+    }
+
+    /// Whether the two are equal, or differ only through [`Self::restored`].
+    pub fn is_related(self, other: Self) -> bool {
+        self.0 >> 32 == other.0 >> 32
+    }
+}
+
 impl fmt::Display for Lineage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.0)
@@ -36,6 +51,15 @@ pub(super) fn parse(text: &str) -> Option<VoterId> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn restored_lineage_depends_only_on_the_formation_and_the_last_word() {
+        let formed = Lineage(0x1234_5678_0000_0001);
+        assert_eq!(formed.restored("a"), Lineage(0x1234_5678_e40c_292c));
+        assert_eq!(formed.restored("b").restored("a"), formed.restored("a"));
+        assert!(formed.is_related(formed.restored("a")));
+        assert!(!formed.is_related(Lineage(1)));
+    }
 
     #[test]
     fn only_sixteen_digits_are_an_identity() {
