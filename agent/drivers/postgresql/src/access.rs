@@ -54,19 +54,24 @@ impl Access {
 
     /// Connects to the member in this pod as the pilot. Neither a changed password nor an expired certificate prevents it.
     pub(crate) async fn local(&self) -> Result<Connection, SqlError> {
-        self.as_pilot(Endpoint::Unix(&self.socket())).await
+        self.local_in(DATABASE).await
+    }
+
+    /// [`Self::local`] in another database.
+    pub(crate) async fn local_in(&self, database: &str) -> Result<Connection, SqlError> {
+        self.as_pilot(Endpoint::Unix(&self.socket()), database).await
     }
 
     /// Connects to another member as the pilot.
     pub(crate) async fn member(&self, address: IpAddr) -> Result<Connection, SqlError> {
-        self.as_pilot(Endpoint::Tcp { address: SocketAddr::new(address, PORT), tls: self.tls.as_deref() }).await
+        let endpoint = Endpoint::Tcp { address: SocketAddr::new(address, PORT), tls: self.tls.as_deref() };
+        self.as_pilot(endpoint, DATABASE).await
     }
 
-    async fn as_pilot(&self, endpoint: Endpoint<'_>) -> Result<Connection, SqlError> {
+    async fn as_pilot(&self, endpoint: Endpoint<'_>, database: &str) -> Result<Connection, SqlError> {
         let pilot = self.pilot()?;
         let password = Some(pilot.password.as_str());
-        Connection::open(endpoint, Login { user: &pilot.username, password, database: DATABASE, is_superuser: false })
-            .await
+        Connection::open(endpoint, Login { user: &pilot.username, password, database, is_superuser: false }).await
     }
 }
 

@@ -33,6 +33,11 @@ pub(super) enum RequestError {
     OtherWinner(DatabaseIdentity),
     #[error("a majority has not confirmed it within {} seconds: check the other members", DONE_WITHIN.as_secs())]
     TimedOut,
+    #[error(
+        "it has not ended within {} seconds, and goes on: the primary's checkpoint may take two minutes",
+        DONE_WITHIN.as_secs()
+    )]
+    SlowHandOver,
 }
 
 impl Live {
@@ -47,7 +52,8 @@ impl Live {
         self.give(Input::Request(request));
         while !self.ask(|voter| has_succeeded(voter, request, term))?? {
             if began.elapsed() >= DONE_WITHIN {
-                return Err(RequestError::TimedOut);
+                let is_resigning = matches!(request, Request::HandOver(_)) && self.opened_term() == Some(term);
+                return Err(if is_resigning { RequestError::SlowHandOver } else { RequestError::TimedOut });
             }
             sleep(READ_EVERY).await;
         }

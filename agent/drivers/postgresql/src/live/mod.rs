@@ -10,8 +10,10 @@ mod departure;
 mod figures;
 mod link_client;
 mod probe;
+mod recall;
 mod recovery;
 mod statistics;
+mod unlogged;
 mod voting;
 
 pub(crate) use claim::ClaimError;
@@ -24,6 +26,7 @@ use protocol::admin::AdminReport;
 use protocol::id::Uid;
 use protocol::time::Timestamp;
 use statistics::Statistics;
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use steps::database::postgresql::Lineage;
 use steps::database::postgresql::observation::Observation;
@@ -55,6 +58,8 @@ struct Shared {
     /// The report of the last probe.
     report: AdminReport,
     statistics: Statistics,
+    /// The checks that look into the users' databases. Empty unless this member is the primary.
+    table_checks: BTreeMap<String, Option<String>>,
     staged: Option<recovery::Staged>,
 }
 
@@ -125,7 +130,9 @@ impl MeshDriver for Postgresql {
             tokio::select! {
                 () = voting::run(self, mesh) => {}
                 () = claim::learn(self, &pod, surroundings) => {}
+                () = recall::run(self) => {}
                 () = statistics::collect(self) => {}
+                () = unlogged::watch(self) => {}
                 () = recovery::delete_unused(self) => {}
                 () = departure::serve(self) => {}
             }

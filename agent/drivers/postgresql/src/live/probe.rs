@@ -82,6 +82,7 @@ impl Shared {
         let mut report = voter.report();
         if voter.opened_term().is_some() {
             report.checks.extend(self.statistics.checks.clone());
+            report.checks.extend(self.table_checks.clone());
         }
         if let Some(staged) = &self.staged
             && report.position == Some(staged.position)

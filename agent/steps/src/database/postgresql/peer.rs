@@ -3,6 +3,7 @@
 use super::Lineage;
 use super::members::{Address, Roster};
 use super::observation::Sender;
+use election::command::Source;
 use election::message::Message;
 use election::{Lsn, Term, VoterId, Voters};
 use serde::{Deserialize, Serialize};
@@ -57,6 +58,23 @@ pub struct PeerStatus {
     /// What only the term's primary knows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub primary: Option<PrimaryStatus>,
+    /// The primary that it streams from, while that one's pilot is down.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub passed_on: Option<Box<KnownPrimary>>,
+}
+
+/// What the primary of an opened term has sent to its standbys. It is also kept on their volumes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct KnownPrimary {
+    /// Its lineage.
+    pub lineage: Lineage,
+    /// Its volume, and its timeline, which is its term.
+    pub source: Source,
+    /// Its voter list.
+    pub voters: Voters,
+    /// Its server.
+    pub address: Address,
 }
 
 impl PeerStatus {

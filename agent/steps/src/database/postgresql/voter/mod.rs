@@ -6,6 +6,7 @@
 mod goal;
 mod heard;
 mod output;
+mod recall;
 mod report;
 mod server;
 #[cfg(test)]
@@ -20,7 +21,7 @@ pub use output::Output;
 use super::Lineage;
 use super::members::Address;
 use super::observation::Observation;
-use super::peer::Envelope;
+use super::peer::{Envelope, KnownPrimary};
 use election::command::{Role, Status};
 use election::message::{Body, Message};
 use election::pilot::{Effect, Event, Memory, Pilot};
@@ -68,6 +69,8 @@ pub enum Input {
     FailoverTimeout(Duration),
     /// The coordinator has commanded the maintenance of this name. It is ignored unless that is due.
     Maintain(String),
+    /// This member's server has been found to be the primary still. It is ignored unless [`Voter::can_recall`] holds.
+    Recalled(Box<KnownPrimary>),
 }
 
 /// The state machine in a member's pilot. It does no IO and reads no clock.
@@ -80,6 +83,8 @@ pub struct Voter {
     now: Timestamp,
     server: Server,
     heard: Heard,
+    /// A primary that has not been heard since it was recalled, and its server.
+    recalled: Option<(VoterId, Address)>,
     timer: Timer,
     requests: Requests,
     upgrading: Upgrading,
@@ -110,6 +115,7 @@ impl Voter {
             now,
             server: Server::default(),
             heard: Heard::new(now),
+            recalled: None,
             requests: Requests::default(),
             upgrading: Upgrading::default(),
             archiving: None,
@@ -187,7 +193,11 @@ impl Voter {
 
     /// Where this member's server was last heard to be.
     pub fn address_of(&self, member: VoterId) -> Option<&Address> {
-        if member == self.id() { Some(&self.address) } else { self.heard.last(member).map(|status| &status.address) }
+        match &self.recalled {
+            _ if member == self.id() => Some(&self.address),
+            Some((primary, address)) if *primary == member => Some(address),
+            Some(_) | None => self.heard.last(member).map(|status| &status.address),
+        }
     }
 
     fn id(&self) -> VoterId {
@@ -251,6 +261,7 @@ impl Voter {
             Input::Archived(lsn) => self.archived = Some(lsn),
             Input::FailoverTimeout(timeout) => self.timer.set_timeout(timeout),
             Input::Maintain(name) => self.maintain(&name),
+            Input::Recalled(known) => self.recall(*known),
         }
     }
 
@@ -276,12 +287,17 @@ impl Voter {
         if from == id || !is_related {
             return;
         }
+        self.recalled.take_if(|(primary, _)| *primary == from);
+        let passed_on = status.passed_on.clone();
         let advanced = self.heard.note(self.now, from, status);
         if lineage.is_none() {
             return;
         }
         for message in messages {
             self.deliver(message);
+        }
+        if let Some(known) = passed_on {
+            self.recall(*known);
         }
         if advanced {
             self.count_progress_of(from);

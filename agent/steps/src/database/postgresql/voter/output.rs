@@ -179,6 +179,7 @@ impl Voter {
             roster: self.requests.roster.clone(),
             failed_upgrades: self.upgrading.seen.failures,
             primary: None,
+            passed_on: self.primary_to_pass_on().map(Box::new),
         };
         if self.leads() {
             status.primary = Some(PrimaryStatus {

@@ -183,6 +183,11 @@ impl Voter {
             let problem = format!("{} does not stream from the primary", self.address.host);
             return ClusterHealth::new(HealthLevel::Degraded, problem, "see the log of its database container");
         }
+        if self.follows() && !self.is_caught_up() {
+            let problem = format!("{} is far behind the primary", self.address.host);
+            let remedy = "if it does not catch up, look for a paused replay, long queries or a slow volume";
+            return ClusterHealth::new(HealthLevel::Degraded, problem, remedy);
+        }
         ClusterHealth::new(HealthLevel::Healthy, summary, "")
     }
 
@@ -211,6 +216,10 @@ impl Voter {
     fn survivor_position(&self) -> Option<u64> {
         if let Some(end) = self.end_of_wal() {
             return Some(position(end.timeline.0, end.lsn.0));
+        }
+        // It will have the primary's data, even if commits wait for that.
+        if self.leader().is_some() && (self.server.failing.is_none() || self.server.work().is_some()) {
+            return None;
         }
         let is_idle = self.now.since(self.server.active) >= IDLE && self.server.failing.is_none();
         if *self.role() == Role::Unavailable && (self.server.is_repaired || is_idle) { Some(0) } else { None }

@@ -16,7 +16,7 @@ pub(super) struct Server {
     pub(super) observation: Option<Observation>,
     /// Counts the times that the gate got further.
     pub(super) progress: u64,
-    /// When its status last changed, or an action last ran.
+    /// When its role last changed, or an action last ran.
     pub(super) active: Timestamp,
     /// Since when it has reported a failure.
     pub(super) failing: Option<Timestamp>,
@@ -46,8 +46,10 @@ impl Server {
             seen.admitted = false;
             seen.receiver = Receiver::Idle;
         }
+        if self.status.as_ref().is_none_or(|known| known.role != status.role) {
+            self.active = now;
+        }
         self.status = Some(status.clone());
-        self.active = now;
         true
     }
 

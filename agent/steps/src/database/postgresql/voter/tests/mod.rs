@@ -100,6 +100,69 @@ fn dead_or_restarted_pilots_cause_no_election() {
 }
 
 #[test]
+fn restarted_standby_hears_of_a_primary_without_a_pilot_from_another_standby() {
+    let mut cluster = Cluster::of(3);
+    let (primary, standbys) = roles(&cluster);
+    let term = cluster.term();
+    cluster.nodes[primary].pilot_runs = false;
+    cluster.kill(standbys[0]);
+    cluster.start(standbys[0]);
+    cluster.until(4_000, |cluster| phase(cluster, standbys[0]) == DatabasePhase::Serving);
+    cluster.kill(standbys[1]);
+    cluster.run(10_000);
+    assert_eq!(cluster.nodes[standbys[0]].voter.report().available, Some(true));
+    assert_eq!(cluster.term(), term);
+}
+
+#[test]
+fn only_standby_recalls_the_primary_of_its_own_term() {
+    let mut cluster = Cluster::of(2);
+    let (primary, standbys) = roles(&cluster);
+    let standby = standbys[0];
+    let known = cluster.nodes[standby].voter.known_primary().expect("a primary");
+    cluster.nodes[primary].pilot_runs = false;
+    cluster.kill(standby);
+    cluster.start(standby);
+    cluster.run(3_000);
+    let mut earlier = known.clone();
+    earlier.source.history.timeline.0 -= 1;
+    assert!(!cluster.nodes[standby].voter.can_recall(&earlier));
+    cluster.tell(standby, Input::Recalled(Box::new(known)));
+    cluster.run(10_000);
+    assert_eq!(cluster.nodes[standby].voter.report().available, Some(true));
+    assert!(cluster.nodes[standby].voter.address_of(id(primary)).is_some());
+}
+
+#[test]
+fn standby_that_streams_without_replaying_is_not_healthy() {
+    let mut cluster = Cluster::of(3);
+    let standby = roles(&cluster).1[0];
+    let mut seen = cluster.nodes[standby].voter.observation().expect("an observation").clone();
+    seen.received = Some(Lsn(1 << 30));
+    cluster.tell(standby, Input::Observation(Box::new(seen)));
+    assert_eq!(cluster.nodes[standby].voter.report().health.map(|health| health.level), Some(HealthLevel::Degraded));
+}
+
+#[test]
+fn member_that_clones_has_no_data_only_once_its_primary_is_gone() {
+    let mut cluster = Cluster::of(2);
+    let (primary, standbys) = roles(&cluster);
+    let standby = standbys[0];
+    let mut status = Status::default();
+    let cloning = Observation { activity: Some(Activity::new(Work::Clone)), ..Observation::default() };
+    cluster.kill(standby);
+    cluster.nodes[standby].pilot_runs = true;
+    for expected in [None, Some(0)] {
+        cluster.run(6_000);
+        status.term = cluster.nodes[standby].voter.memory().promised;
+        cluster.tell(standby, Input::Status(status.clone()));
+        cluster.tell(standby, Input::Observation(Box::new(cloning.clone())));
+        assert_eq!(cluster.nodes[standby].voter.report().position, expected);
+        cluster.kill(primary);
+    }
+}
+
+#[test]
 fn members_that_all_restart_do_not_wait_for_the_timeout() {
     for size in [1, 2, 3, 5] {
         let mut cluster = Cluster::of(size);
