@@ -1,8 +1,8 @@
 //! The lists of scenarios. Each runs on a cluster of its own, with `Setup::Plain` unless it names another setup.
 
 use super::{
-    Postgres, adoption, archive, backup, clients, failover, operations, outage, security, settings, slots, upgrade,
-    upgrade_faults,
+    Postgres, adoption, archive, backup, clients, failover, operations, outage, restarts, security, settings, slots,
+    upgrade, upgrade_faults,
 };
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
@@ -46,6 +46,7 @@ pub const FAILOVER: &[Story] = &[
     FREEZE,
     (Members(3), "cut_off_primary_commits_nothing", |s| Box::pin(failover::cut_off_primary(s))),
     (Members(3), "dead_pilot_causes_no_election", |s| Box::pin(failover::dead_pilot_is_no_reason(s))),
+    (Members(3), "standby_needs_no_primary_pilot", |s| Box::pin(restarts::standby_needs_no_primary_pilot(s))),
     EPOCHS,
     READ,
 ];
@@ -111,6 +112,7 @@ pub const RECOVERY: &[Story] = &[
     (Members(3), "lost_majority_needs_approval", |s| Box::pin(recovery::two_of_three::<Postgres>(s))),
     FAIL_OVER,
     EPOCHS,
+    (Members(3), "restored_snapshots_start_again", |s| Box::pin(restarts::all_volumes_are_restored(s))),
     READ,
 ];
 

@@ -8,6 +8,7 @@ pub(super) mod failover;
 pub mod lines;
 mod operations;
 mod outage;
+mod restarts;
 mod security;
 mod settings;
 mod slots;
