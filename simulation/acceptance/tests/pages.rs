@@ -292,7 +292,6 @@ const TYPED: &[(&str, &[&str])] = &[
     ("simulation/acceptance/tests/kubernetes_search/voters/operations.rs", &["pilot switchover -n shop "]),
     ("simulation/acceptance/tests/kubernetes_search/etcd/adopt.rs", &["pilot inject -f etcd.yaml "]),
     ("simulation/acceptance/tests/kubernetes_search/mongodb/adopt.rs", &["pilot inject -f mongodb.yaml "]),
-    ("simulation/acceptance/tests/kubernetes_search/mysql/inject.rs", &["pilot inject -f mysql.yaml "]),
     (
         "simulation/acceptance/tests/model_kubernetes/kubectl.rs",
         &[
@@ -366,6 +365,8 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ),
     ("kubectl -n shop patch secret orders-application ", "the kubernetes-mysql suite applies the same patch"),
     ("kubectl -n shop exec -it orders-0 -c database -- mysql ", "it opens an interactive client"),
+    ("pilot inject -f mysql.yaml ", "the kubernetes-mysql suite runs it with its own file and image"),
+    ("pilot inject -f postgresql.yaml ", "the kubernetes-postgresql suite runs it with its own file and image"),
     ("pilot render -f docs/examples/postgresql.yaml ", "the chart's tests render this file, but none applies it"),
     (
         "helm install orders bootstrap/chart -n shop -f docs/examples/postgresql-values.yaml",
