@@ -23,8 +23,11 @@ pub(super) fn gather(printed: &[String], data: &Path) -> String {
         }
     }
     if parts.is_empty() {
-        parts = last_words(printed);
-        parts.extend(lists(&run));
+        // The objects come first, because a condition's message may be cut.
+        for list in lists(&run) {
+            parts.push(format!("{}.", list.trim_end()));
+        }
+        parts.extend(last_words(printed));
     }
     one_line(&parts)
 }
@@ -119,12 +122,12 @@ mod tests {
     }
 
     #[test]
-    fn list_takes_the_place_of_its_path() {
+    fn objects_come_before_the_explanation() {
         let pod = Pod::new();
         fs::write(pod.at("pg_upgrade_output.d/1/tables.txt"), "In database: shop\n  public.r.a\n").unwrap();
         let printed = "Checking versions   ok\nChecking types   fatal\n\nThe columns are in the file:\n    \
                        /d/pg_upgrade_output.d/1/tables.txt\nFailure, exiting";
-        assert_eq!(gather(&lines(printed), &pod.volume), "The columns are in the file: In database: shop public.r.a");
+        assert_eq!(gather(&lines(printed), &pod.volume), "In database: shop public.r.a. The columns are in the file:");
     }
 
     #[test]
