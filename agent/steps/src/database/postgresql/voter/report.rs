@@ -82,8 +82,9 @@ impl Voter {
         report
     }
 
+    /// Whether this standby is fit for a vote or a switchover. One that is reconnecting is fit only for reads.
     pub(super) fn is_caught_up(&self) -> bool {
-        self.lag().is_some_and(|lag| lag.caught_up)
+        self.server.is_streaming() && self.lag().is_some_and(|lag| lag.caught_up)
     }
 
     /// Whether this member serves. `None` if its pilot may just not have been heard yet.
@@ -163,7 +164,9 @@ impl Voter {
         let sender = self.senders().iter().find(|sender| sender.standby == self.id());
         let millis = sender.and_then(|sender| sender.replay_lag_millis);
         let is_close = behind <= MOST_BYTES_BEHIND && millis.is_none_or(|millis| millis <= MOST_MILLIS_BEHIND);
-        let mut lag = Lag::new(behind - behind % BYTES_STEP, is_close && self.server.is_streaming() && self.commits());
+        // All standbys reconnect at once in a change of voters, which must not empty the read Service.
+        let replicates = self.server.is_streaming() || self.server.is_reconnecting(self.now);
+        let mut lag = Lag::new(behind - behind % BYTES_STEP, is_close && replicates && self.commits());
         lag.millis = millis.map(|millis| millis - millis % MILLIS_STEP);
         Some(lag)
     }

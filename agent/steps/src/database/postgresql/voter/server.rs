@@ -8,6 +8,8 @@ use std::time::Duration;
 
 /// A supervisor reports at least once a second, so after this long it is frozen.
 const SILENCE: Duration = Duration::from_secs(3);
+/// How long a standby may take to reconnect. A change of voters ends all WAL senders.
+const RECONNECTION: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Server {
@@ -24,6 +26,8 @@ pub(super) struct Server {
     pub(super) sealed: Option<Position>,
     /// Whether its last action was a part of a rewind or clone, during which it has no consistent data.
     pub(super) is_repaired: bool,
+    /// When it last stopped streaming in its term and role.
+    disconnected: Option<Timestamp>,
     heard: Timestamp,
 }
 
@@ -45,6 +49,9 @@ impl Server {
         if is_new_term && let Some(seen) = &mut self.observation {
             seen.admitted = false;
             seen.receiver = Receiver::Idle;
+        }
+        if is_new_term || status.role != Role::Following {
+            self.disconnected = None;
         }
         if self.status.as_ref().is_none_or(|known| known.role != status.role) {
             self.active = now;
@@ -68,6 +75,10 @@ impl Server {
         }
         if self.is_repaired {
             self.sealed = None;
+        }
+        let follows = self.status.as_ref().is_some_and(|status| status.role == Role::Following);
+        if follows && self.is_streaming() && seen.receiver != Receiver::Streaming {
+            self.disconnected = Some(now);
         }
         self.failing = if seen.failure.is_some() { self.failing.or(Some(now)) } else { None };
         self.heard = now;
@@ -104,5 +115,10 @@ impl Server {
 
     pub(super) fn is_streaming(&self) -> bool {
         self.receiver() == Receiver::Streaming
+    }
+
+    /// Whether it streamed a moment ago, and its primary does not refuse connections.
+    pub(super) fn is_reconnecting(&self, now: Timestamp) -> bool {
+        self.receiver() == Receiver::Idle && self.disconnected.is_some_and(|at| now.since(at) <= RECONNECTION)
     }
 }

@@ -7,7 +7,7 @@ use super::{Input, Refusal, Request, Voter};
 use crate::database::postgresql::Lineage;
 use crate::database::postgresql::identity::identity;
 use crate::database::postgresql::members::{Address, Roster};
-use crate::database::postgresql::observation::{Activity, Observation, Work};
+use crate::database::postgresql::observation::{Activity, Observation, Receiver, Work};
 use cluster::{Cluster, id};
 use election::command::{Role, Status};
 use election::pilot::Memory;
@@ -141,6 +141,27 @@ fn standby_that_streams_without_replaying_is_not_healthy() {
     seen.received = Some(Lsn(1 << 30));
     cluster.tell(standby, Input::Observation(Box::new(seen)));
     assert_eq!(cluster.nodes[standby].voter.report().health.map(|health| health.level), Some(HealthLevel::Degraded));
+}
+
+#[test]
+fn standby_keeps_its_reads_only_while_it_reconnects() {
+    let cluster = Cluster::of(3);
+    let mut voter = cluster.nodes[roles(&cluster).1[0]].voter.clone();
+    let mut seen = voter.observation().expect("an observation").clone();
+    let course = [
+        (0, Receiver::Idle, true),
+        (10, Receiver::Streaming, true),
+        (20, Receiver::Refused, false),
+        (1_000, Receiver::Idle, true),
+        (2_100, Receiver::Idle, false),
+    ];
+    for (millis, receiver, gets_reads) in course {
+        seen.receiver = receiver;
+        let _ = voter.handle(Timestamp::from_millis(cluster.now + millis), Input::Observation(Box::new(seen.clone())));
+        assert!(voter.commits());
+        assert_eq!(voter.report().lag.map(|lag| lag.caught_up), Some(gets_reads), "after {millis} ms");
+        assert_eq!(voter.is_caught_up(), receiver == Receiver::Streaming);
+    }
 }
 
 #[test]
