@@ -29,6 +29,8 @@ pub struct Entry {
     pub(crate) help: &'static str,
     /// What reports call the test client's successful writes.
     pub(crate) acknowledged: &'static str,
+    /// Whether its servers run as the user `nobody` if the sandbox runs as root.
+    pub(crate) refuses_root: bool,
     pub(crate) find_server: Fetch,
     pub(crate) connect: Connect,
     pub(crate) tour: Tour,

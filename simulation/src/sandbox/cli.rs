@@ -5,7 +5,7 @@ use super::home::default_dir;
 use super::layout::Layout;
 use super::tour;
 use super::up::{self, UpOptions};
-use super::{multicall, running::RunError};
+use super::{multicall, relocation, running::RunError, unprivileged};
 use crate::chaos;
 use crate::database::{self, Entry};
 use clap::error::ErrorKind;
@@ -154,9 +154,16 @@ fn run(cli: Cli) -> Result<ExitCode, String> {
         return block(tour::run_with(options));
     };
     let flag = cli.dir.as_ref().map_or(String::new(), |dir| format!(" --dir {}", dir.display()));
-    let dir = || cli.dir.clone().map_or_else(default_dir, Ok).map_err(|e| e.to_string());
+    let dir = || match &cli.dir {
+        Some(dir) => Ok(dir.clone()),
+        None => default_dir().map(relocation::resolve).map_err(|e| e.to_string()),
+    };
     let order = match command {
         Command::Up { replicas, database, policy, fresh } => {
+            if cli.dir.is_none() && unprivileged::applies() && database.is_some_and(|entry| entry.refuses_root) {
+                let usual = default_dir().map_err(|e| e.to_string())?;
+                relocation::relocate(&usual, fresh).map_err(|e| format!("cannot prepare {}: {e}", usual.display()))?;
+            }
             let (json, octet) = (cli.json, cli.octet);
             let options = UpOptions { dir: dir()?, flag, replicas, database: None, policy, fresh, json, octet };
             return block(up::run_with(database, options));

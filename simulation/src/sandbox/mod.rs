@@ -18,6 +18,7 @@ pub mod process;
 pub(crate) mod process_tree;
 pub(crate) mod python;
 pub mod relay;
+mod relocation;
 pub mod running;
 pub mod s3;
 pub(crate) mod secrets;

@@ -31,6 +31,7 @@ pub(crate) static ENTRY: Entry = Entry {
     client_port: 9042,
     help: "Apache Cassandra, fetched on first use",
     acknowledged: "rows acknowledged at QUORUM",
+    refuses_root: false,
     find_server: |progress| Ok(Arc::new(ensure_cassandra(progress)?)),
     connect: client::connect,
     tour: Tour {

@@ -25,6 +25,7 @@ pub(crate) static ENTRY: Entry = Entry {
     client_port: 2379,
     help: "etcd, fetched on first use",
     acknowledged: "keys acknowledged",
+    refuses_root: false,
     find_server: |progress| Setup::Plain.server(progress),
     connect: client::connect,
     tour: Tour { subject: "real etcd", chapters: tour::CHAPTERS },

@@ -24,6 +24,7 @@ pub(crate) static ENTRY: Entry = Entry {
     client_port: 9042,
     help: "A small replicated store of our own: fifty pilots fit on two cores",
     acknowledged: "rows acknowledged at QUORUM",
+    refuses_root: false,
     find_server: |_progress| Ok(Arc::new(ModelServer)),
     connect,
     tour: Tour {

@@ -21,6 +21,7 @@ pub(crate) static ENTRY: Entry = Entry {
     client_port: 27017,
     help: "MongoDB, fetched on first use",
     acknowledged: "documents acknowledged by a majority",
+    refuses_root: false,
     find_server: |progress| Setup::Plain.server(progress),
     connect: client::connect,
     tour: Tour { subject: "real MongoDB", chapters: tour::CHAPTERS },

@@ -22,6 +22,7 @@ pub(crate) static ENTRY: Entry = Entry {
     client_port: 3306,
     help: "MySQL with Group Replication, fetched on first use",
     acknowledged: "rows committed by the group",
+    refuses_root: false,
     find_server: |progress| Setup::Plain.server(progress),
     connect: client::connect,
     tour: Tour { subject: "real MySQL", chapters: tour::CHAPTERS },

@@ -23,6 +23,7 @@ pub(crate) static ENTRY: Entry = Entry {
     client_port: 5432,
     help: "PostgreSQL with quorum commit, fetched on first use",
     acknowledged: "rows committed on a majority",
+    refuses_root: true,
     find_server: |progress| Setup::Plain.server(progress),
     connect: client::connect,
     tour: Tour { subject: "real PostgreSQL", chapters: tour::CHAPTERS },

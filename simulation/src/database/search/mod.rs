@@ -31,6 +31,7 @@ pub(crate) static OPENSEARCH: Entry = Entry {
     client_port: 9200,
     help: "OpenSearch, fetched on first use",
     acknowledged: "documents acknowledged",
+    refuses_root: true,
     find_server: |progress| find_server(Release::OPENSEARCH, progress),
     connect: client::connect,
     tour: Tour { subject: "real OpenSearch", chapters: tour::CHAPTERS },
