@@ -284,6 +284,13 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} has the condition {{ $labels.condition }}.
           runbook_url: docs/troubleshooting/alerts/PilotmeshPostgresqlMemberFailing.md
+      - alert: PilotmeshPostgresqlClientsHeld
+        expr: max by (job) (pilot_condition{job="pilotmesh", condition="ClientsHeld"}) == 1
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: Cluster {{ $labels.job }} is in a major upgrade, and has accepted no writes for 10 minutes.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshPostgresqlClientsHeld.md
       - alert: PilotmeshNeedsAttention
         expr: max by (job) (pilot_cluster_status{job="pilotmesh", status="attention"}) == 1
         for: 30m

@@ -47,7 +47,7 @@ const HEALTHY: [(&str, &str); 35] = [
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 52] = [
+const CASES: [(&str, &str, &[&str]); 53] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -99,6 +99,7 @@ const CASES: [(&str, &str, &[&str]); 52] = [
     ("pilot_condition condition='LogicalSlotUnprotected'", "1", &["PostgresqlSlotAtRisk"]),
     ("pilot_condition condition='ServerFailing'", "1", &["PostgresqlMemberFailing"]),
     ("pilot_condition condition='SettingsRejected'", "1", &["PostgresqlMemberFailing"]),
+    ("pilot_condition condition='ClientsHeld'", "1", &["PostgresqlClientsHeld"]),
     ("pilot_cluster_status status='attention'", "1", &["NeedsAttention"]),
 ];
 
