@@ -4,7 +4,7 @@ use super::driver_args;
 use crate::backup::{BackupSettings, StorageArgs};
 use crate::cli::{Cli, Command};
 use crate::driver::{Driver, JobDriver};
-use bootstrap::database::{ALL, Profile};
+use bootstrap::database::{ALL, Profile, postgresql};
 use clap::Parser;
 use policies::database::Quorum;
 use protocol::job::JobKind;
@@ -61,6 +61,11 @@ impl Database {
     fn has_equal_voters(&self) -> bool {
         let traits = self.driver.traits();
         traits.quorum == Quorum::Voters && !traits.has_roles
+    }
+
+    /// Whether a major upgrade stops writes to convert the data. The family's rules say so, but are private to `policies`.
+    fn converts_data(&self) -> bool {
+        self.profile.name == postgresql::PROFILE.name
     }
 
     fn runs(&self, job: JobKind) -> bool {
@@ -125,7 +130,9 @@ fn replacement(database: &Database) -> String {
 }
 
 fn upgrade(database: &Database) -> String {
-    if database.driver.traits().last_restart_finalizes {
+    if database.converts_data() {
+        "With an outage: converts the data after a check, a backup and your approval".to_owned()
+    } else if database.driver.traits().last_restart_finalizes {
         "Rolling, with version checks and an approval before the last member".to_owned()
     } else if database.has_equal_voters() {
         "Rolling, with version checks and an approval before the point of no return".to_owned()
