@@ -168,7 +168,7 @@ impl Link {
         self.send(Request::Probe(stamp));
     }
 
-    /// Says how far the members have flushed their WAL.
+    /// Reports how far the members have flushed their WAL.
     pub fn retention(&self, flushed: Vec<(VoterId, Lsn)>) {
         let mut retention = Retention::default();
         retention.flushed = flushed;

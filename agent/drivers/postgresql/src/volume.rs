@@ -37,7 +37,7 @@ pub(crate) const CLAIM: &str = "postgresql-claim";
 pub(crate) const RESTORED: &str = "postgresql-restored";
 /// The note with the primary that the member last followed.
 pub(crate) const PRIMARY: &str = "postgresql-primary";
-/// The note that says whether the member has started `with` or `without` TLS.
+/// The note that records whether the member has started `with` or `without` TLS.
 pub(crate) const TLS: &str = "postgresql-tls";
 /// The note with the kind of staged data that was installed, such as [`FORM`].
 pub(crate) const ORIGIN: &str = "postgresql-origin";

@@ -66,7 +66,7 @@ impl Workload for PostgresWorkload {
         }
     }
 
-    /// Only the pods' groups tell the members from the clients.
+    /// Only the pods' groups distinguish the members from the clients.
     fn peer_port(&self) -> Option<u16> {
         if unprivileged::applies() { Some(ENTRY.client_port) } else { None }
     }

@@ -19,7 +19,7 @@ const FORM: u8 = 1;
 const ENDS_WITH_COMMIT: u8 = 1;
 const CREATES_TABLESPACE: u8 = 2;
 
-/// What an entry says about its WAL.
+/// The metadata of an entry's WAL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) ends_with_commit: bool,

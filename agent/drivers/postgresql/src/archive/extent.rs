@@ -1,4 +1,4 @@
-//! How far the valid WAL in a directory goes. The supervisor needs this where no server can tell.
+//! How far the valid WAL in a directory goes. The supervisor needs this when it cannot query a server.
 
 use super::error::WalError;
 use super::records::{Record, Records};

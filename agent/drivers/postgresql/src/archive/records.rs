@@ -19,7 +19,7 @@ pub(super) const RECORD_HEADER: usize = 24;
 /// The checksum is the header's last field.
 pub(super) const CHECKSUM_AT: usize = 20;
 const ALIGNMENT: u64 = 8;
-/// The start of a record that is enough to tell its [`Kind`].
+/// The start of a record that is enough to determine its [`Kind`].
 const HEAD: usize = 96;
 /// The bytes that are read at once. It divides every segment size.
 const WINDOW: u64 = 256 << 10;
@@ -65,7 +65,7 @@ pub(super) struct Record {
     pub(super) transaction: u32,
     /// The LSN after its last byte and padding.
     pub(super) end: u64,
-    /// The LSN at which the WAL goes on. It differs from `end` only after a switch.
+    /// The LSN at which the WAL continues. It differs from `end` only after a switch.
     pub(super) next: u64,
 }
 
@@ -223,7 +223,7 @@ fn kind(head: &[u8; HEAD]) -> Kind {
         (STANDBY_MANAGER, RUNNING_TRANSACTIONS) => Kind::Snapshot,
         // The path follows the OID. It is empty for a tablespace inside the data directory.
         (TABLESPACE_MANAGER, CREATE_TABLESPACE) if data.get(4) != Some(&0) => Kind::Tablespace,
-        // The highest bit only says that more fields follow the time.
+        // The highest bit only indicates that more fields follow the time.
         (TRANSACTION_MANAGER, _) if matches!(info & 0x70, COMMIT | COMMIT_PREPARED) => {
             let microseconds = i64::from_ne_bytes(field(data, 0));
             Kind::Commit { time: EPOCH + u64::try_from(microseconds).unwrap_or_default().div_ceil(1000) }

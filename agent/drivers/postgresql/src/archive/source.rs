@@ -54,7 +54,7 @@ impl<'a> Source<'a> {
         }
         match next {
             Next::Awaited => Ok(Vec::new()),
-            // Any other first entry makes the archive go on from the next backup.
+            // Any other first entry makes the archive resume from the next backup.
             Next::Gap => Ok(vec![Entry::new(Point::new(tail.position.saturating_add(1), 0, 0), Vec::new())]),
             Next::Entries(mut entries) => {
                 self.postgresql.live.note_archived(Lsn(tail.position));

@@ -100,7 +100,7 @@ impl Server {
         self.bytes.resize(self.bytes.len().next_multiple_of(SEGMENT as usize), 0);
     }
 
-    /// Loses all but the first page of a record, and goes on as a crash recovery does.
+    /// Loses all but the first page of a record, and continues as a crash recovery does.
     pub(super) fn tear(&mut self) {
         let previous = self.previous;
         let page_end = (self.bytes.len() + 1).next_multiple_of(PAGE as usize);

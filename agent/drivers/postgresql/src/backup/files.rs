@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// The control file, which each kind of copy reads at a moment of its own.
 pub(crate) const CONTROL: &str = "global/pg_control";
-/// Says where the recovery of a backup starts.
+/// Records where the recovery of a backup starts.
 pub(crate) const LABEL: &str = "backup_label";
 /// The directory of the WAL.
 pub(crate) const WAL: &str = "pg_wal";

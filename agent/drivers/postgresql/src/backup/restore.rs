@@ -60,7 +60,7 @@ pub(super) async fn clean_up(driver: &Postgresql, settings: &BackupSettings, con
     let path = staging.directory();
     let failed = &io_failure("clean up", &path);
     if driver.files.volume().exists(&path).map_err(failed)? {
-        // A task that is still staging ends when its data is gone, and then gives up its turn.
+        // A task that is still staging ends when its data is gone, and then releases the staging directory.
         driver.files.volume().remove_all(&staging.data()).map_err(failed)?;
         staging.take_turn().await.map(drop).map_err(failed)?;
         if staging.has(LOADING).map_err(failed)? {
@@ -87,7 +87,7 @@ fn live_major(driver: &Postgresql) -> Result<u32> {
     major.ok_or_else(|| Failure::transient("the member has no data"))
 }
 
-/// Checks that the restore can succeed, and says what it will do.
+/// Checks that the restore can succeed, and describes what it will do.
 async fn plan(task: &Task<'_>, part: Option<&Part>) -> Result<Vec<String>> {
     let repository = task.repository()?;
     let backup = task.backup(&repository).await?;

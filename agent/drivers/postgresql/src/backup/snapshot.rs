@@ -57,7 +57,7 @@ pub(super) async fn upload(task: &Task<'_>, repository: &Repository) -> Result<(
         upload.add_content(&path, &content).await?;
     }
     upload.add_changing(&contents.files).await?;
-    // For a standby's backup, the control file says how much WAL the other files need. So it is read last.
+    // For a standby's backup, the control file records how much WAL the other files need. So it is read last.
     let control = files::read_control(volume, data).map_err(io_failure("read the control file in", data))?;
     upload.add_content(CONTROL, &control).await?;
     let (start, end) = session.finish(&mut upload).await?;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 /// How many characters of a name a warning has, because the whole report must fit into 1 kB.
 const LONGEST_NAME: usize = 80;
 
-/// A query for the names of what is wrong, and the words around them.
+/// A query for the names of the affected objects, and the text of the warning.
 struct Check {
     name: &'static str,
     query: &'static str,

@@ -3,7 +3,7 @@
 //! A volume notes the UID of its PVC before it first votes. On another PVC it does not start, and it gives up its identity once
 //! the other members are seen to commit without it. It is then replaced like a lost volume.
 //!
-//! If a majority are copies, the user accepts just a majority with one word, from which they derive a new lineage. All of them
+//! If a majority are copies, the user writes one word to exactly a majority, which derive a new lineage from it. All of them
 //! then take part in the first election, and the others are replaced.
 
 use crate::Postgresql;
@@ -80,7 +80,7 @@ fn check(files: &Files, claim: Option<&Uid>) -> Result<(), ClaimError> {
     }
 }
 
-/// Takes the user's word, if there is one, and makes this PVC the volume's own. Safe to repeat.
+/// Reads the word that the user has written, if there is one, and makes this PVC the volume's own. Safe to repeat.
 fn accept_restored(files: &Files, claim: Option<&Uid>) -> io::Result<()> {
     let Some(word) = files.note(RESTORED)?.filter(|word| !word.is_empty()) else { return Ok(()) };
     let (Some(member), Some(claim)) = (files.member()?, claim) else { return Ok(()) };

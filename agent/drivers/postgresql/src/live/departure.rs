@@ -51,7 +51,7 @@ async fn answer(driver: &Postgresql, stream: UnixStream) -> io::Result<()> {
     let answer = match driver.live.request(Request::Leave).await {
         Ok(()) => Answer::Left,
         Err(error) => {
-            tracing::warn!(%error, "cannot give up this member's vote");
+            tracing::warn!(%error, "cannot remove this member from the voters");
             Answer::Failed(error.to_string())
         }
     };

@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep_until};
 
 /// The pause before the state files are read again.
 const LOAD_EVERY: Duration = Duration::from_millis(250);
-/// A voter outlives its supervisor for this long, so that the others hear of the loss.
+/// A voter outlives its supervisor for this long, so that the others receive its report of the loss.
 const OUTLIVES_LINK: Duration = Duration::from_secs(10);
 /// The pause while there is nothing to wait for.
 const IDLE: Duration = Duration::from_secs(60);

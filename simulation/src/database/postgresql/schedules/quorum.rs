@@ -129,7 +129,7 @@ pub(super) async fn old_majority_cannot_elect_after_a_shrink(rig: &mut Rig) -> O
 
     let stale = [C, D, E];
     must(lead.voters.majority(|id| stale.contains(&id)), "they are no majority of the old list")?;
-    must(pilots.of(C).memory().voters == lead.voters, "C has heard of the shrink")?;
+    must(pilots.of(C).memory().voters == lead.voters, "C has stored the shorter voter list")?;
     pilots.running = stale.to_vec();
     // C is last, so that the others are ready to agree.
     for id in [E, D, C] {

@@ -65,7 +65,7 @@ pub(super) async fn failed_rewind_ends_in_a_clone(rig: &mut Rig) -> Outcome<Stri
     rig[A].order(3, lead.follow())?;
     await_stall(rig, Work::Rewind).await?;
     rig.wire(A, B).cut();
-    until("A to give up its data", async || {
+    until("A to discard its data", async || {
         // A start would be a fault, which the check below reports.
         must(rig[A].has_server() || rig[A].has_done(Work::Clone)?, "it has not")
     })

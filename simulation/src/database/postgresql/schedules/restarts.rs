@@ -134,7 +134,7 @@ pub(super) async fn tablespace_is_refused(rig: &mut Rig) -> Outcome<String> {
     Ok("a superuser named a directory that the primary can write".to_owned())
 }
 
-/// The primary has a higher `max_connections` than its standbys, whose replay pauses. B must go on by itself, and C must
+/// The primary has a higher `max_connections` than its standbys, whose replay pauses. B must resume by itself, and C must
 /// still be able to seal.
 pub(super) async fn raised_connection_limit_stalls_no_standby(rig: &mut Rig) -> Outcome<String> {
     let raised = 2 * CONNECTIONS;

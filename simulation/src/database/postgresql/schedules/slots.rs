@@ -18,7 +18,7 @@ pub(super) async fn idle_slots_follow_their_members(rig: &mut Rig) -> Outcome<St
 
     rig[B].link()?.retention(vec![(A, rig[A].flushed().await?)]);
     rig[B].await_value(&keeps_commit(A), "f").await?;
-    // B has not heard how far C is.
+    // B has not received C's position.
     rig[B].must_return(&keeps_commit(C), "t").await?;
 
     rig[B].forget(C)?;

@@ -47,7 +47,7 @@ pub(super) async fn promotions_never_share_a_timeline(rig: &mut Rig) -> Outcome<
     rig[A].start().await?;
     rig.seal(4, &[A, C]).await?;
     for id in [A, C] {
-        must(!rig[id].wal_file(THIRD_HISTORY).exists(), format!("{} has heard of timeline 3", rig[id]))?;
+        must(!rig[id].wal_file(THIRD_HISTORY).exists(), format!("{} has the history file of timeline 3", rig[id]))?;
     }
     let lead = rig.elect(4, &[A, C]).await?;
     rig[lead.primary()].commit("x").await?;

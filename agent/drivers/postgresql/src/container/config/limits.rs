@@ -15,7 +15,7 @@ const LIMITS: [(&str, &str); 5] = [
 const CONNECTIONS: &str = "max_connections";
 const RESERVED: &str = "reserved_connections";
 const SLOTS: &str = "max_replication_slots";
-/// What the members and their pilots need, whatever adopted files say.
+/// What the members and their pilots need, regardless of adopted files.
 const LEAST: [(&str, u32); 3] = [(CONNECTIONS, 20), ("max_wal_senders", 10), (SLOTS, 10)];
 
 /// The values of a server, by the names of their settings.
@@ -23,7 +23,7 @@ const LEAST: [(&str, u32); 3] = [(CONNECTIONS, 20), ("max_wal_senders", 10), (SL
 pub(super) struct Limits(Vec<(&'static str, u32)>);
 
 impl Limits {
-    /// Reads each value that the settings ask for.
+    /// Reads each value that the settings request.
     pub(super) fn read<E>(mut value_of: impl FnMut(&str) -> Result<u32, E>) -> Result<Self, E> {
         let mut values = Vec::new();
         for name in LIMITS.map(|(name, _)| name).into_iter().chain([RESERVED, SLOTS]) {

@@ -15,7 +15,7 @@ pub(super) const TLS_FILES: [(&str, &str); 3] =
     [("ssl_cert_file", "tls.crt"), ("ssl_key_file", "tls.key"), ("ssl_ca_file", AUTHORITY)];
 const AUTHORITY: &str = "ca.crt";
 const PASSWORD_FILE: &str = "pgpass";
-/// A peer that has vanished is noticed within about ten seconds, even while no data is due.
+/// A peer that has vanished is noticed within about ten seconds, even on an idle connection.
 const TIMEOUTS: &str = "connect_timeout=3 keepalives_idle=4 keepalives_interval=2 keepalives_count=3";
 
 /// What was last copied.

@@ -101,7 +101,7 @@ fn refused(error: impl ToString) -> TaskError {
     TaskError::Refused(error.to_string())
 }
 
-/// Says what a statement was for, and what to do if the server refuses it.
+/// Adds a statement's purpose to its error, and a remedy if the server refuses it.
 fn explained(error: SqlError, problem: &str, remedy: &str) -> TaskError {
     if error.code().is_none_or(|code| PASSING.contains(&code)) {
         return error.into();

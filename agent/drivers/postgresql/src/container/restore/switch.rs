@@ -78,7 +78,7 @@ impl Switch {
     }
 }
 
-/// Checks a request of the agent against the live cluster, and says what the restore will do.
+/// Checks a request of the agent against the live cluster, and describes what the restore will do.
 pub(super) async fn plan(launch: &Launch, request: &str) -> Result<Vec<String>, TaskError> {
     let unreadable = |_| refused("the launcher cannot read the pilot's request: restart the pod");
     let (part, moves): (Part, Vec<Move>) = serde_json::from_str(request).map_err(unreadable)?;
@@ -111,7 +111,7 @@ pub(super) async fn switch(launch: &Launch, staging: &Staging<'_>) -> Result<(),
     if !switch.renames.is_empty()
         && let Err(error) = switch.perform(&session).await
     {
-        // If this fails too, the session is lost, and the next attempt goes on.
+        // If this fails too, the session is lost, and the next attempt continues.
         switch.allow_connections(&session, true).await?;
         return Err(error.into());
     }

@@ -45,7 +45,7 @@ pub(super) struct Supervisor {
     /// Whether the gate has admitted clients.
     pub(super) is_admitted: bool,
     pub(super) receiver: Receiver,
-    /// When the WAL receiver last heard its primary.
+    /// When the WAL receiver last received a message from its primary.
     pub(super) heard: u64,
     /// Whether the primary has removed the WAL that this standby needs.
     pub(super) lacks_wal: bool,

@@ -4,7 +4,7 @@ use election::{History, Lsn, Position, Term, VoterId};
 
 const RECORD_BYTES: u64 = 64;
 
-/// One record. Its author tells it from one that another primary wrote at the same position.
+/// One record. Its author distinguishes it from one that another primary wrote at the same position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Record {
     pub(super) author: VoterId,
