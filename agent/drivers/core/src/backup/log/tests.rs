@@ -1,5 +1,7 @@
 //! The log archive on a directory, with a log in memory.
 
+mod delayed;
+
 use super::pieces::PIECE_BYTES;
 use super::writer::{Progress, SEGMENT_BYTES};
 use super::{Archiver, Base, Entry, LogSource, Point, Tasks, now};
@@ -595,33 +597,4 @@ async fn verification_marks_a_missing_piece_as_a_gap() {
     refused(site.restore_large().await, "log/pieces/h/");
     refused(site.open().verify_log(&backup, &Meter::new(None)).await, "missing or corrupt");
     assert!(site.ranges().await.is_empty());
-}
-
-/// A log whose source learns of commits with a delay.
-struct Delayed {
-    database: Database,
-    known_until: u64,
-}
-
-impl LogSource for Delayed {
-    fn history(&mut self) -> LocalBoxFuture<'_, Result<String>> {
-        self.database.history()
-    }
-
-    fn read(&mut self, from: u64, bytes: usize) -> LocalBoxFuture<'_, Result<Vec<Entry>>> {
-        self.database.read(from, bytes)
-    }
-
-    fn known_until(&self) -> Option<u64> {
-        Some(self.known_until)
-    }
-}
-
-#[tokio::test]
-async fn archive_is_complete_only_as_far_as_its_source_knows() {
-    let site = Site::new();
-    site.back_up("h", point(10)).await;
-    let source = Delayed { database: Database::new("h", 1..=20), known_until: 21_000 };
-    let mut archiver = Archiver::new(&site.storage, HOME.to_owned(), Box::new(source));
-    assert_eq!(site.archive(&mut archiver).await.complete_until, Some(21_000));
 }
