@@ -10,6 +10,7 @@ mod entry;
 mod error;
 mod extent;
 mod feed;
+mod forks;
 mod rebuild;
 mod records;
 mod segments;

@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 
 /// The WAL that leads to one timeline. Its methods block.
 pub(crate) struct Wal<'a> {
-    volume: Volume<'a>,
-    directory: PathBuf,
+    pub(super) volume: Volume<'a>,
+    pub(super) directory: PathBuf,
     pub(super) timelines: Timelines,
     pub(super) size: SegmentSize,
 }

@@ -87,10 +87,7 @@ async fn dispatch(server: &Server, action: &Action, interrupt: &Interrupt) -> Re
         Action::Reconfigure(voters) => {
             primary::reconfigure(server, voters.synchronous_standby_names(server.me, term)).await?;
         }
-        Action::Connect(upstream) => {
-            server.running()?;
-            server.configure(|intent| intent.upstream = Some(*upstream)).await?;
-        }
+        Action::Connect(upstream) => super::upstream::connect(server, *upstream).await?,
         Action::CatchUp(upstream) => rewind::catch_up(server, *upstream).await?,
         Action::Install => clone::install(server).await?,
         Action::Admit => {

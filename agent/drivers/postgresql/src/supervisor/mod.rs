@@ -33,7 +33,7 @@ use crate::link::Request;
 use action::Running;
 use duties::{Duties, Duty};
 use election::Term;
-use election::command::Status;
+use election::command::{Order, Status};
 use election::gate::{Action, Effect, Event, Gate, Memory, Outcome};
 use failures::Failures;
 use server::Server;
@@ -139,7 +139,14 @@ impl Supervisor {
 
     async fn take(&mut self, input: Input) -> Result<(), TaskError> {
         match input {
-            Input::Request(Request::Command(command)) => return self.handle(Event::Command(command)).await,
+            Input::Request(Request::Command(command)) => {
+                if let Order::Follow(source) = &command.order
+                    && command.term >= self.gate.status().term
+                {
+                    self.server.followed.send_replace(Some((command.term, source.history.clone())));
+                }
+                return self.handle(Event::Command(command)).await;
+            }
             Input::Request(Request::Peers(peers)) => self.server.set_peers(&peers),
             Input::Request(Request::Probe(stamp)) => self.server.request_probe(stamp),
             Input::Request(Request::Retention(retention)) => self.server.set_retention(retention),
@@ -185,6 +192,9 @@ impl Supervisor {
                 Outcome::Failed
             }
         };
+        if let Outcome::Sealed(position) = &outcome {
+            self.server.sealed.send_replace(Some(*position));
+        }
         self.handle(Event::Finished(outcome)).await
     }
 

@@ -12,7 +12,7 @@ use crate::volume::Files;
 use driver_core::volume::if_found;
 use election::command::{Role, Status};
 use election::gate::Upstream;
-use election::{Stamp, Term, VoterId, Voters};
+use election::{History, Position, Stamp, Term, VoterId, Voters};
 use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -61,6 +61,10 @@ pub(super) struct Server {
     pub(super) probed: watch::Sender<Option<Stamp>>,
     /// The other members with their last known addresses, once the pilot has named them.
     pub(super) peers: watch::Sender<Option<BTreeMap<VoterId, Option<IpAddr>>>>,
+    /// Where the last seal has ended.
+    pub(super) sealed: watch::Sender<Option<Position>>,
+    /// The term of the last order to follow, and the history of its primary.
+    pub(super) followed: watch::Sender<Option<(Term, History)>>,
     pub(super) probe_requested: Notify,
     probe: Mutex<Option<Stamp>>,
     retention: Mutex<Option<Retention>>,
@@ -90,6 +94,8 @@ impl Server {
             observation: watch::Sender::new(Observation::default()),
             probed: watch::Sender::new(None),
             peers: watch::Sender::new(None),
+            sealed: watch::Sender::new(None),
+            followed: watch::Sender::new(None),
             probe_requested: Notify::new(),
             probe: Mutex::new(None),
             retention: Mutex::new(None),

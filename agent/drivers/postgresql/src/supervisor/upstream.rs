@@ -1,4 +1,4 @@
-//! What a standby finds out about its term's primary.
+//! How a standby connects to its term's primary, and what it finds out about that server.
 
 use super::seal::Replay;
 use super::server::Server;
@@ -8,6 +8,7 @@ use super::waiting::{Pace, Unchanged};
 use super::{Input, refused};
 use crate::container::TaskError;
 use crate::sql::literal;
+use crate::volume::Files;
 use election::gate::Upstream;
 use rustix::process::Signal;
 use std::convert::Infallible;
@@ -68,6 +69,22 @@ impl Source {
             "the server at {address} is not the primary of term {term}, or has no slot for this member"
         )))
     }
+}
+
+/// See [`election::gate::Action::Connect`]. The old timelines end at their forks first, so that replay cannot pass one.
+pub(super) async fn connect(server: &Server, upstream: Upstream) -> Result<(), TaskError> {
+    server.running()?;
+    let sealed = *server.sealed.borrow();
+    let followed = server.followed.borrow().clone();
+    let sealed = sealed.ok_or_else(|| refused("the server has not been sealed"))?;
+    let Some((_, history)) = followed.filter(|(term, _)| *term == upstream.term) else {
+        return Err(refused("the primary's history is not known"));
+    };
+    let end_at_forks = move |files: &Files| -> Result<(), TaskError> {
+        timelines::wal(files, sealed.timeline)?.end_at_forks(&history, sealed).map_err(refused)
+    };
+    server.on_volume(end_at_forks).await?;
+    server.configure(|intent| intent.upstream = Some(upstream)).await
 }
 
 /// Watches a connected standby's replay. It reports WAL that the primary cannot send, and restarts an outgrown server.

@@ -3,8 +3,12 @@
 use super::Outcome;
 use super::rig::{A, B, C, MARKS, MEBIBYTE, Rig, SEGMENT, THREE, segment_name, until};
 use crate::scenario::sandbox::{failed, must};
-use election::Lsn;
+use election::{Lsn, VoterId};
 use std::fs;
+use std::os::unix::fs::FileExt;
+
+/// What a file system writes at once.
+const BLOCK: u64 = 4096;
 
 /// Waits until both wires hold, and both standbys have flushed more than this.
 async fn await_tear(rig: &Rig, after: Lsn) -> Outcome {
@@ -90,4 +94,41 @@ pub(super) async fn follower_with_a_torn_segment_skips_no_commit(rig: &mut Rig) 
     rig.seal(4, &[C]).await?;
     rig[C].must_return(MARKS, "x y").await?;
     Ok("a commit waited in the segment at whose end C's WAL was torn".to_owned())
+}
+
+/// Schedule 13. A power cut loses a block of C's unflushed WAL, but not the records after it. C passes the history check. Once
+/// B has filled the hole, C would replay those records past the fork, and acknowledge B's commits up to their end.
+pub(super) async fn follower_with_a_hole_stops_at_the_fork(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    rig[A].commit("x").await?;
+    // Only WAL that has not been replayed can be unflushed.
+    rig[C].query("SELECT pg_wal_replay_pause()").await?;
+    rig[C].await_value("SELECT pg_get_wal_replay_pause_state()", "paused").await?;
+    let hole = Lsn(rig[A].flushed().await?.0.next_multiple_of(BLOCK) + 4 * BLOCK);
+    rig[A].write_record(16 * BLOCK).await?;
+    await_all_wal(rig, B).await?;
+    rig.wire(B, A).hold();
+    rig[A].commit_locally("diverged").await?;
+    rig[A].write_record(16 * BLOCK).await?;
+    await_all_wal(rig, C).await?;
+    rig.kill(A).await?;
+    rig.kill(C).await?;
+    let segment = fs::File::options().write(true).open(rig[C].wal_file(&segment_name(2, hole))).map_err(failed)?;
+    segment.write_all_at(&[0; BLOCK as usize], hole.0 % SEGMENT).map_err(failed)?;
+    rig[C].start().await?;
+
+    let sealed = rig.seal(3, &[B, C]).await?;
+    must(sealed[&C].lsn < hole && hole < sealed[&B].lsn, format!("the seals are {sealed:?}, and the hole {hole:?}"))?;
+    let lead = rig.promote(3, B, THREE).await?;
+    let commit = rig[B].begin_commit("y").await?;
+    rig.open(&lead, &[B, C]).await?;
+    commit.acknowledged().await?;
+    rig.check_marks(&lead, &[B, C], "x y").await?;
+    Ok("C had a hole before the fork, and whole records after it".to_owned())
+}
+
+/// Waits until a standby has flushed what A has now.
+async fn await_all_wal(rig: &Rig, id: VoterId) -> Outcome {
+    let flushed = rig[A].flushed().await?;
+    until("all WAL on a standby", async || must(rig[id].received().await? >= flushed, "it is on its way")).await
 }
