@@ -3,8 +3,8 @@
 //! A volume notes the UID of its PVC before it first votes. On another PVC it does not start, and it gives up its identity once
 //! the other members are seen to commit without it. It is then replaced like a lost volume.
 //!
-//! If a majority are copies, the user writes one word to exactly a majority, which derive a new lineage from it. All of them
-//! then take part in the first election, and the others are replaced.
+//! If a majority are copies, the user writes one word to a majority, which derive a new lineage from it and elect a primary.
+//! The others are replaced.
 
 use crate::Postgresql;
 use crate::volume::{CLAIM, Files, Member, RESTORED};
@@ -23,6 +23,9 @@ use tokio::sync::watch;
 const POD_CLAIM: &str = "pod-claim";
 /// How long a start waits for the API's answer before it is refused and repeated.
 const KNOWN_WITHIN: Duration = Duration::from_secs(2);
+/// An accepted copy skips this many terms. A later snapshot or an original volume may have timelines that it has not heard of,
+/// and would take a new one with the same number for its own.
+const SKIPPED_TERMS: u32 = 100;
 
 /// Why a volume must not vote.
 #[derive(Debug, thiserror::Error)]
@@ -85,6 +88,11 @@ fn accept_restored(files: &Files, claim: Option<&Uid>) -> io::Result<()> {
     let Some(word) = files.note(RESTORED)?.filter(|word| !word.is_empty()) else { return Ok(()) };
     let (Some(member), Some(claim)) = (files.member()?, claim) else { return Ok(()) };
     let lineage = member.lineage.map(|lineage| lineage.restored(&word));
+    let mut memory = files.pilot_memory()?;
+    memory.promised = Term(memory.promised.0.saturating_add(SKIPPED_TERMS));
+    memory.proposer = None;
+    memory.won = false;
+    files.write_pilot_memory(&memory)?;
     files.write_member(&Member { lineage, ..member })?;
     files.write_note(CLAIM, claim.as_str())?;
     tracing::warn!(?word, "this volume is accepted as a restored snapshot");
@@ -208,6 +216,7 @@ mod tests {
         let lineage = files.member().unwrap().unwrap().lineage.unwrap();
         assert_eq!(lineage, LINEAGE.restored("monday"));
         assert_eq!(files.note(RESTORED).unwrap(), None);
+        assert_eq!(files.pilot_memory().unwrap().promised, Term(101));
         assert!(disown_copy(&bound(&other), Some(&second), lineage).unwrap());
     }
 

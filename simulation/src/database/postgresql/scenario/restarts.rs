@@ -54,7 +54,7 @@ pub(super) async fn all_volumes_are_restored(stage: &mut Stage) -> Result<(), St
     }
     for pod in &pods[..2] {
         let volume = stage.sandbox.options().layout.volume(&format!("{CLAIM}-{pod}"));
-        std::fs::write(volume.join("postgresql-restored"), "drill\n").map_err(failed)?;
+        std::fs::write(volume.join("postgresql/postgresql-restored"), "drill\n").map_err(failed)?;
     }
 
     let begun = Instant::now();

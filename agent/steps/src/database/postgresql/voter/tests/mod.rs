@@ -6,7 +6,7 @@ mod upgrade;
 use super::{Input, Refusal, Request, Voter};
 use crate::database::postgresql::Lineage;
 use crate::database::postgresql::identity::identity;
-use crate::database::postgresql::members::{Address, Roster};
+use crate::database::postgresql::members::Address;
 use crate::database::postgresql::observation::{Activity, Observation, Receiver, Work};
 use cluster::{Cluster, id};
 use election::command::{Role, Status};
