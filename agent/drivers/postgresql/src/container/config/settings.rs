@@ -18,7 +18,6 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("superuser_reserved_connections", "6"),
     ("reserved_connections", "4"),
     ("wal_receiver_timeout", "15s"),
-    ("wal_receiver_status_interval", "1s"),
 ];
 
 /// Adopted files may set any of these, so each is written even if it has the server's default.
@@ -48,6 +47,7 @@ const OWNED: &[(&str, &str)] = &[
     ("wal_level", "logical"),
     ("wal_log_hints", "on"),
     ("wal_receiver_create_temp_slot", "off"),
+    ("wal_receiver_status_interval", "1s"),
     ("wal_retrieve_retry_interval", "100ms"),
 ];
 
