@@ -197,7 +197,7 @@ pub const MAJOR_UPGRADE_FAULTS: &[Story] = &[
     FORM,
     WRITE,
     (Members(3), "failed_upgrade_returns_to_17", |s| Box::pin(upgrade_faults::failure_returns_to_the_old_version(s))),
-    (Previous, "cluster_shrinks_before_the_upgrade", |s| Box::pin(operations::scale(s, 1))),
+    (Previous, "cluster_shrinks_before_the_upgrade", |s| Box::pin(upgrade_faults::shrink_to_one(s))),
     (Previous, "killed_single_member_resumes", |s| Box::pin(upgrade_faults::killed_member_resumes(s))),
     READ,
 ];

@@ -2,6 +2,7 @@
 
 use super::{Postgres, await_on_all, primary};
 use crate::database::postgresql::servers::servers;
+use crate::scenario::sandbox::voters::operations::scale_to_one;
 use crate::scenario::sandbox::voters::upgrade::UPGRADE_PAUSED;
 use crate::scenario::sandbox::voters::{
     Inspector, WITHIN, approve, await_approval, await_condition, await_no_condition, eventually, faults, writer,
@@ -52,6 +53,11 @@ pub(super) async fn failure_returns_to_the_old_version(stage: &mut Stage) -> Res
     let next = await_approval(stage, UPGRADE_PAUSED).await?;
     must(next != operation, format!("{operation} still counts after its attempt has failed"))?;
     primary(stage)?.execute("DROP VIEW public.unnoticed").await
+}
+
+/// Members can leave while the upgrade waits for its approval.
+pub(super) async fn shrink_to_one(stage: &mut Stage) -> Result<(), StoryError> {
+    scale_to_one::<Postgres>(stage).await.map(drop)
 }
 
 /// The only member's pod is killed while `pg_upgrade` runs. It finishes without another approval, and analyzes its data.
