@@ -48,6 +48,9 @@ const OWNED: &[(&str, &str)] = &[
     ("wal_log_hints", "on"),
     ("wal_receiver_create_temp_slot", "off"),
     ("wal_receiver_status_interval", "1s"),
+    // At a recycled segment's end, stale bytes pass for the start of a record. A standby that reconnects there would stream
+    // from the next segment, and acknowledge what follows a gap.
+    ("wal_recycle", "off"),
     ("wal_retrieve_retry_interval", "100ms"),
 ];
 
