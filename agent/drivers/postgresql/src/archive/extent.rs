@@ -6,8 +6,12 @@ use super::wal::Wal;
 use election::Lsn;
 use std::fs::OpenOptions;
 use std::io::{self, Read, Seek, SeekFrom};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
 
 const NO_LIMIT: u64 = 1 << 63;
+/// The bytes that are compared with zeros at once.
+const CHUNK: u64 = 256 << 10;
 
 impl Wal<'_> {
     /// Whether a whole record begins at `start`, and ends by `limit` if there is one.
@@ -52,6 +56,42 @@ impl Wal<'_> {
         };
         erase().map_err(WalError::io("write", &path))
     }
+
+    /// Durably overwrites all that follows `end` with zeros, unless a whole record begins there.
+    ///
+    /// The server must not have streamed since it started. It would not request again what it remembers as received.
+    pub(crate) fn erase_after(&self, end: Lsn) -> Result<(), WalError> {
+        if self.has_record(end, None)? {
+            return Ok(());
+        }
+        let mut at = end.0;
+        loop {
+            let path = match self.open_segment(at) {
+                Ok((path, _)) => path,
+                Err(WalError::Missing(_)) => return Ok(()),
+                Err(error) => return Err(error),
+            };
+            erase_from(&path, at % self.size.0).map_err(WalError::io("write", &path))?;
+            at = self.size.start(at) + self.size.0;
+        }
+    }
+}
+
+/// Writes only where the file has other bytes than zeros, which is rare.
+fn erase_from(path: &Path, mut offset: u64) -> io::Result<()> {
+    let file = OpenOptions::new().read(true).write(true).open(path)?;
+    let size = file.metadata()?.len();
+    let zeros = vec![0_u8; CHUNK as usize];
+    let mut found = zeros.clone();
+    while offset < size {
+        let length = CHUNK.min(size - offset) as usize;
+        file.read_exact_at(&mut found[..length], offset)?;
+        if found[..length] != zeros[..length] {
+            file.write_all_at(&zeros[..length], offset)?;
+        }
+        offset += CHUNK;
+    }
+    file.sync_data()
 }
 
 /// A file that cannot be read is an error, and never the end.
@@ -94,6 +134,27 @@ mod tests {
         server.wal().erase_torn_record(sealed).unwrap();
         assert!(!server.wal().is_torn_across_segments(sealed).unwrap());
         assert_eq!(server.wal().end_from(Lsn(START)).unwrap(), sealed);
+    }
+
+    #[test]
+    fn all_after_a_hole_is_erased() {
+        let mut server = Server::new();
+        server.commit(1);
+        let sealed = server.end();
+        server.write(SEGMENT as usize);
+        server.commit(2);
+        server.wal().erase_after(sealed).unwrap();
+        assert_eq!(server.wal().end_from(Lsn(START)).unwrap(), server.end());
+
+        let first = server.path().join("000000010000000000000001");
+        let offset = (sealed.0 % SEGMENT) as usize;
+        let mut bytes = std::fs::read(&first).unwrap();
+        bytes[offset..offset + 8].fill(0);
+        std::fs::write(&first, &bytes).unwrap();
+        server.wal().erase_after(sealed).unwrap();
+        bytes[offset..].fill(0);
+        assert!(std::fs::read(&first).unwrap() == bytes);
+        assert!(std::fs::read(server.path().join("000000010000000000000002")).unwrap().iter().all(|byte| *byte == 0));
     }
 
     #[test]

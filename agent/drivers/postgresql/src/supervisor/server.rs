@@ -49,6 +49,8 @@ struct Settings {
     intent: Intent,
     /// The files have changed since the postmaster was last signalled.
     must_reload: bool,
+    /// The postmaster has had an upstream since it started.
+    has_streamed: bool,
 }
 
 pub(super) struct Server {
@@ -85,7 +87,8 @@ impl Server {
         status: Status,
         inputs: mpsc::UnboundedSender<Input>,
     ) -> Result<Self, TaskError> {
-        let settings = Settings { config: Config::new(launch)?, intent: Intent::default(), must_reload: false };
+        let config = Config::new(launch)?;
+        let settings = Settings { config, intent: Intent::default(), must_reload: false, has_streamed: false };
         Ok(Self {
             launch: launch.clone(),
             me,
@@ -195,6 +198,9 @@ impl Server {
     pub(super) async fn configure(&self, change: impl FnOnce(&mut Intent)) -> Result<(), TaskError> {
         let mut settings = self.settings.lock().await;
         change(&mut settings.intent);
+        if settings.intent.upstream.is_some() {
+            settings.has_streamed = true;
+        }
         let wanted = self.wanted(&settings.intent);
         let written = settings.config.write(&wanted);
         settings.must_reload |= !matches!(written, Ok(false));
@@ -236,6 +242,10 @@ impl Server {
         self.settings.lock().await.intent.upstream
     }
 
+    pub(super) async fn has_streamed(&self) -> bool {
+        self.settings.lock().await.has_streamed
+    }
+
     /// Why a change of the user's settings is not in effect.
     pub(super) async fn settings_problem(&self) -> Option<String> {
         self.settings.lock().await.config.problem()
@@ -263,6 +273,7 @@ impl Server {
         let mut settings = self.settings.lock().await;
         let socket = self.launch.access.socket();
         if_found(std::fs::remove_file(&socket)).map_err(failed("remove", &socket))?;
+        settings.has_streamed = upstream.is_some();
         settings.intent = Intent { upstream, ..Intent::default() };
         settings.must_reload = false;
         let wanted = self.wanted(&settings.intent);

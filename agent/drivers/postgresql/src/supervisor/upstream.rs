@@ -72,6 +72,9 @@ impl Source {
 }
 
 /// See [`election::gate::Action::Connect`]. The old timelines end at their forks first, so that replay cannot pass one.
+///
+/// What a power cut has left after the seal is erased too. After a broken connection, replay would read on into it. At a record
+/// with a hole that crosses a segment's end, it would stream from the next segment, and acknowledge what follows the hole.
 pub(super) async fn connect(server: &Server, upstream: Upstream) -> Result<(), TaskError> {
     server.running()?;
     let sealed = *server.sealed.borrow();
@@ -80,10 +83,15 @@ pub(super) async fn connect(server: &Server, upstream: Upstream) -> Result<(), T
     let Some((_, history)) = followed.filter(|(term, _)| *term == upstream.term) else {
         return Err(refused("the primary's history is not known"));
     };
-    let end_at_forks = move |files: &Files| -> Result<(), TaskError> {
-        timelines::wal(files, sealed.timeline)?.end_at_forks(&history, sealed).map_err(refused)
+    let has_streamed = server.has_streamed().await;
+    let end_wal = move |files: &Files| -> Result<(), TaskError> {
+        let wal = timelines::wal(files, sealed.timeline)?;
+        if !has_streamed {
+            wal.erase_after(sealed.lsn).map_err(refused)?;
+        }
+        wal.end_at_forks(&history, sealed).map_err(refused)
     };
-    server.on_volume(end_at_forks).await?;
+    server.on_volume(end_wal).await?;
     server.configure(|intent| intent.upstream = Some(upstream)).await
 }
 

@@ -127,6 +127,45 @@ pub(super) async fn follower_with_a_hole_stops_at_the_fork(rig: &mut Rig) -> Out
     Ok("C had a hole before the fork, and whole records after it".to_owned())
 }
 
+/// Schedule 14. A power cut leaves C two holes, and its connection breaks once the first is filled. It would replay on to the
+/// record with the second, stream from the segment in which that record ends, and acknowledge commits that it cannot reach.
+pub(super) async fn reconnected_follower_skips_no_hole(rig: &mut Rig) -> Outcome<String> {
+    let lead = rig.found(THREE, THREE).await?;
+    // Stale bytes at a segment's end have the same effect as the second hole.
+    rig[C].must_return("SELECT current_setting('wal_recycle')", "off").await?;
+    rig[A].query("SELECT pg_switch_wal()").await?;
+    rig[A].commit("x").await?;
+    rig[C].await_value(MARKS, "x").await?;
+    rig[C].query("SELECT pg_wal_replay_pause()").await?;
+    rig[C].await_value("SELECT pg_get_wal_replay_pause_state()", "paused").await?;
+    let hole = Lsn(rig[A].flushed().await?.0.next_multiple_of(BLOCK) + 4 * BLOCK);
+    let boundary = Lsn(hole.0.next_multiple_of(SEGMENT));
+    rig[A].write_record(MEBIBYTE).await?;
+    rig[A].write_record(SEGMENT).await?;
+    await_all_wal(rig, C).await?;
+    rig.kill(C).await?;
+    fs::remove_file(rig[C].wal_file(&segment_name(2, boundary))).map_err(failed)?;
+    let segment = fs::File::options().write(true).open(rig[C].wal_file(&segment_name(2, hole))).map_err(failed)?;
+    for offset in [hole.0 % SEGMENT, SEGMENT - BLOCK] {
+        segment.write_all_at(&[0; BLOCK as usize], offset).map_err(failed)?;
+    }
+
+    rig.wire(C, A).hold_after(2 * MEBIBYTE);
+    rig[C].start().await?;
+    rig[C].order(2, lead.follow())?;
+    until("the first hole to be filled", async || {
+        must(rig.wire(C, A).is_holding() && rig[C].replayed().await? > hole, "it is on its way")
+    })
+    .await?;
+    rig.wire(B, A).hold();
+    let commit = rig[A].begin_commit("y").await?;
+    rig.wire(C, A).cut();
+    rig.wire(C, A).release();
+    commit.acknowledged().await?;
+    rig[C].await_value(MARKS, "x y").await?;
+    Ok("C's connection broke between two holes".to_owned())
+}
+
 /// Waits until a standby has flushed what A has now.
 async fn await_all_wal(rig: &Rig, id: VoterId) -> Outcome {
     let flushed = rig[A].flushed().await?;
