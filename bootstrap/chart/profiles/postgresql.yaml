@@ -66,6 +66,7 @@ reservedSettings:
 - wal_log_hints
 - wal_receiver_create_temp_slot
 - wal_receiver_status_interval
+- wal_recycle
 - wal_retrieve_retry_interval
 roles: []
 poolNoun: pool
@@ -96,7 +97,7 @@ rules:
     - .*
   - - (?i)fsync|full_page_writes|restart_after_crash|allow_alter_system
     - .*
-  - - (?i)wal_receiver_status_interval|wal_retrieve_retry_interval
+  - - (?i)wal_receiver_status_interval|wal_recycle|wal_retrieve_retry_interval
     - .*
   - - (?i)listen_addresses
     - \*|(0\.0\.0\.0|::)(, *(0\.0\.0\.0|::))?

@@ -17,7 +17,7 @@ const REPLACED: &[(&str, &str)] = &[
     ("(?i)data_directory|external_pid_file|unix_socket_.*|logging_collector", ".*"),
     ("(?i)wal_level|wal_log_hints|hot_standby(_feedback)?|sync_replication_slots|archive_timeout", ".*"),
     ("(?i)fsync|full_page_writes|restart_after_crash|allow_alter_system", ".*"),
-    ("(?i)wal_receiver_status_interval|wal_retrieve_retry_interval", ".*"),
+    ("(?i)wal_receiver_status_interval|wal_recycle|wal_retrieve_retry_interval", ".*"),
     ("(?i)listen_addresses", r"\*|(0\.0\.0\.0|::)(, *(0\.0\.0\.0|::))?"),
     ("(?i)port", "5432"),
     ("(?i)archive_mode|data_sync_retry|ssl", "(?i)0|off|no|false"),

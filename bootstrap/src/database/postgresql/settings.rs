@@ -49,6 +49,7 @@ pub(super) const OWNED: &[&str] = &[
     "wal_log_hints",
     "wal_receiver_create_temp_slot",
     "wal_receiver_status_interval",
+    "wal_recycle",
     "wal_retrieve_retry_interval",
 ];
 
