@@ -21,6 +21,13 @@ pub(crate) async fn measure(mesh: &Mesh) -> Result<Figure, BenchError> {
     let mut writer = start_writer(mesh.sandbox.database().entry(), mesh.sandbox.contacts(), admin(mesh)?).await?;
     // The archive begins with a backup.
     create(mesh).await?;
+    // A short backup ends before the archiver's first pass.
+    for _ in 0..SAMPLES {
+        if lag(mesh).await.is_ok() {
+            break;
+        }
+        tokio::time::sleep(SAMPLE_EVERY).await;
+    }
     let load = Load::begin();
     let mut samples = Vec::new();
     for _ in 0..SAMPLES {
