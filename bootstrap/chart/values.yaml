@@ -153,6 +153,15 @@ resources: {}
 
 # The remaining values exist only in the chart.
 
+# PostgreSQL only. How long a silent primary is waited for (docs/databases/postgresql/failover.md).
+# failoverTimeout: 4s
+
+# PostgreSQL only. The lines of pg_hba.conf for clients (docs/databases/postgresql/security.md).
+# hba: [host shop shop 10.0.0.0/8 scram-sha-256]
+
+# PostgreSQL only. The image of the previous major version, during an upgrade (docs/databases/postgresql/operations.md).
+# upgradeFrom: postgres:17.10
+
 # For the `condition` of a parent chart. This chart ignores it.
 # enabled: true
 
