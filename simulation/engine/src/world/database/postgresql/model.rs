@@ -9,6 +9,7 @@ use crate::world::database::{Data, Stage, Start};
 use crate::world::invariant::members::Sent;
 use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
+use crate::world::schedule::Action;
 use crate::world::{Happening, World};
 use policies::database::{DatabaseTraits, postgresql};
 use policies::world::Capabilities;
@@ -50,7 +51,14 @@ impl DatabaseModel for Postgresql {
         }
     }
 
-    fn adapt(&self, options: Options) -> Options {
+    fn adapt(&self, mut options: Options) -> Options {
+        // A larger size is refused, so the cluster would never reach it.
+        let most = u32::try_from(postgresql::MOST_MEMBERS).unwrap_or(u32::MAX);
+        for (_, action) in &mut options.schedule {
+            if let Action::Scale(size) | Action::Declare(Some(size)) = action {
+                *size = most.min(*size);
+            }
+        }
         // A restarted standby follows only on the word of the primary's pilot, so a majority alone need not all serve.
         Options { core: false, ..options }
     }
