@@ -45,7 +45,7 @@ impl Drop for Running {
     }
 }
 
-/// Waits for the action's end, or for ever if none runs. Safe to cancel. Once it has returned, the action must be removed.
+/// Waits for the action to end, and stays pending if none runs. Safe to cancel. Once it has returned, the action must be removed.
 pub(super) async fn finished(running: &mut Option<Running>) -> Result<Outcome, TaskError> {
     match running {
         Some(running) => (&mut running.task).await.map_err(refused)?,
