@@ -79,6 +79,16 @@ pub struct Options {
 }
 
 impl Options {
+    /// Caps the sizes that the schedule asks for. The pilots refuse more than a database allows, which would count as a stall.
+    pub(crate) fn limit_scaling(&mut self, max_members: usize) {
+        let limit = u32::try_from(max_members).unwrap_or(u32::MAX);
+        for (_, action) in &mut self.schedule {
+            if let Action::Scale(size) | Action::Declare(Some(size)) = action {
+                *size = limit.min(*size);
+            }
+        }
+    }
+
     /// A calm run: nothing goes wrong.
     pub fn calm(seed: u64, members: u32) -> Self {
         Self {

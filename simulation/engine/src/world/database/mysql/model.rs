@@ -145,7 +145,8 @@ impl DatabaseModel for MySql {
         world.mysql_unrest(record).map(|why| (Rule::Rest, why))
     }
 
-    fn adapt(&self, options: Options) -> Options {
+    fn adapt(&self, mut options: Options) -> Options {
+        options.limit_scaling(mysql::MOST_MEMBERS);
         // A regroup waits for every member, so a majority alone need not serve.
         Options { core: false, ..options }
     }

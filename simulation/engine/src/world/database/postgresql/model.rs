@@ -9,7 +9,6 @@ use crate::world::database::{Data, Stage, Start};
 use crate::world::invariant::members::Sent;
 use crate::world::invariant::oracle::Rule;
 use crate::world::run::Options;
-use crate::world::schedule::Action;
 use crate::world::{Happening, World};
 use policies::database::{DatabaseTraits, postgresql};
 use policies::world::Capabilities;
@@ -52,13 +51,7 @@ impl DatabaseModel for Postgresql {
     }
 
     fn adapt(&self, mut options: Options) -> Options {
-        // A larger size is refused, so the cluster would never reach it.
-        let most = u32::try_from(postgresql::MOST_MEMBERS).unwrap_or(u32::MAX);
-        for (_, action) in &mut options.schedule {
-            if let Action::Scale(size) | Action::Declare(Some(size)) = action {
-                *size = most.min(*size);
-            }
-        }
+        options.limit_scaling(postgresql::MOST_MEMBERS);
         // A restarted standby follows only on the word of the primary's pilot, so a majority alone need not all serve.
         Options { core: false, ..options }
     }
