@@ -151,8 +151,6 @@ resources: {}
 # The backup in that destination from which a new cluster gets its data.
 # restoreFrom: { cluster: orders, backup: latest }
 
-# The remaining values exist only in the chart.
-
 # PostgreSQL only. How long a silent primary is waited for (docs/databases/postgresql/failover.md).
 # failoverTimeout: 4s
 
@@ -161,6 +159,8 @@ resources: {}
 
 # PostgreSQL only. The image of the previous major version, during an upgrade (docs/databases/postgresql/operations.md).
 # upgradeFrom: postgres:17.10
+
+# The remaining values exist only in the chart.
 
 # For the `condition` of a parent chart. This chart ignores it.
 # enabled: true
