@@ -124,8 +124,11 @@ impl Snapshot {
     }
 
     /// As [`Self::has_members`], and no cleanup is outstanding, so a decommission could start at once.
+    ///
+    /// The replica count must also have fallen after a scale-in. Until it has, scaling out to that count changes nothing.
     pub fn is_settled(&self, members: usize) -> bool {
-        self.has_members(members) && !self.needs_cleanup()
+        let keeps_replicas = self.replicas as usize > members;
+        self.has_members(members) && !self.needs_cleanup() && !keeps_replicas
     }
 
     /// Exactly so many pods, each serving in a process that runs, each seen normal and up by every other, and no
@@ -292,4 +295,21 @@ pub(crate) fn read_objects(api: &ModelApi, set: &str) -> (Option<ClusterRecord>,
         .and_then(|n| u32::try_from(n).ok())
         .unwrap_or(0);
     (record, replicas, !api.faults().outage())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::id::ClusterId;
+
+    #[test]
+    fn raised_replica_count_is_not_settled() {
+        let record = Some(ClusterRecord::of_members(ClusterId::new("orders"), Epoch(1), BTreeMap::new()));
+        let mut snapshot = Snapshot { record, replicas: 1, ..Snapshot::default() };
+        assert!(snapshot.has_members(0));
+        assert!(!snapshot.is_settled(0));
+
+        snapshot.replicas = 0;
+        assert!(snapshot.is_settled(0));
+    }
 }
