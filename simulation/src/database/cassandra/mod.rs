@@ -138,11 +138,23 @@ fn small_settings(home: &CassandraHome, address: IpAddr, data: PathBuf, config: 
 }
 
 /// JMX listens on 127.0.0.1 whatever the pod's address is, so each pod needs a port of its own.
+/// All are below 32768, where Linux begins to assign ports to outgoing connections.
 fn jmx_port(address: IpAddr) -> u16 {
     let IpAddr::V4(v4) = address else {
         return 7199;
     };
     let [_, octet, high, low] = v4.octets();
     let number = u16::from(octet % 16) * 1024 + u16::from(high % 4) * 256 + u16::from(low);
-    20_000 + number
+    16_000 + number
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn jmx_ports_are_not_ephemeral() {
+        let highest = (0..=u8::MAX).map(|octet| jmx_port(IpAddr::from([127, octet, 255, 255]))).max();
+        assert!(highest < Some(32_768), "{highest:?}");
+    }
 }
