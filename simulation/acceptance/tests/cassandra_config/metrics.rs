@@ -13,23 +13,38 @@ use tokio::time::{Duration, Instant, sleep};
 /// Requests of each kind: enough that the 99th percentile is theirs, and not that of the few probes beside them.
 const REQUESTS: u32 = 300;
 
-/// The metrics of a fresh driver, which reads them at its first probe.
+/// How often the driver reads the metrics.
+const READ_EVERY: Duration = Duration::from_secs(15);
+
+/// The second reading of a fresh driver. Its first probe also reads the schema and the maintenance facts, on connections that
+/// the first reading would count.
 async fn scrape(pod: &Pod) -> Vec<Figure> {
     let began = Instant::now();
-    let tools: Arc<dyn ToolRunner> = Arc::new(LocalTools);
-    let process = ProcessState::Running { pid: 1, since: Millis(0) };
     loop {
         let driver = Cassandra::new(pod.settings.clone());
-        driver.probe(Look { process: &process, address: pod.address, tools: &tools, deadline: PATIENCE }).await;
-        for _ in 0..60 {
-            sleep(Duration::from_millis(100)).await;
-            let figures = driver.figures();
-            if !figures.is_empty() {
-                return figures;
+        if let Some(first) = next_reading(pod, &driver, &[]).await {
+            sleep(READ_EVERY).await;
+            if let Some(second) = next_reading(pod, &driver, &first).await {
+                return second;
             }
         }
         assert!(began.elapsed() < PATIENCE, "no metrics");
     }
+}
+
+/// Probes, and waits for metrics other than `previous`. Each probe raises the cache counters.
+async fn next_reading(pod: &Pod, driver: &Cassandra, previous: &[Figure]) -> Option<Vec<Figure>> {
+    let tools: Arc<dyn ToolRunner> = Arc::new(LocalTools);
+    let process = ProcessState::Running { pid: 1, since: Millis(0) };
+    driver.probe(Look { process: &process, address: pod.address, tools: &tools, deadline: PATIENCE }).await;
+    for _ in 0..60 {
+        sleep(Duration::from_millis(100)).await;
+        let figures = driver.figures();
+        if !figures.is_empty() && figures != previous {
+            return Some(figures);
+        }
+    }
+    None
 }
 
 fn parts<'a>(figures: &'a [Figure], name: &str) -> &'a [(&'static str, f64)] {
@@ -114,9 +129,8 @@ async fn every_metric_agrees_with_nodetool() {
         agrees("cassandra_cache_requests", cache, columns[4], 0.0);
         agrees("cassandra_cache_hits", cache, hits, 0.0);
     }
-    // A scrape has two connections of its own: one for the probe, one for the metrics. A third is open while the
-    // maintenance facts are read.
-    agrees("cassandra_client_connections", "", numbers(&clients, "Total connected clients:")[0] + 2.5, 0.5);
+    // A scrape has two connections of its own: one for the probe, one for the metrics.
+    agrees("cassandra_client_connections", "", numbers(&clients, "Total connected clients:")[0] + 2.0, 0.0);
 
     assert!(value(&before, "cassandra_cache_hits", "keys") > 0.0);
     assert_eq!(compared, before.iter().map(|figure| figure.name).collect(), "a metric is not compared");
