@@ -137,9 +137,18 @@ impl Story {
         let told = self.told(self.own(), "Ready", |status| status["serving"] == 3).await?;
         self.types("kubectl -n shop wait ", &[])?;
         must(told["conditions"].to_string().contains("AsWritten"), format!("it is not as it was written: {told}"))?;
-        let shown = self.types("kubectl -n shop get cassandraclusters", &[])?;
-        let leads = self.watcher.now().mesh.coordinator().map(|(name, _)| name).unwrap_or_default();
-        must(shown.contains("True") && shown.contains(&leads), format!("kubectl get {KIND} shows {shown}"))?;
+        // The status follows an election by a few writes.
+        let shown = answered(async || {
+            let shown = self.types("kubectl -n shop get cassandraclusters", &[])?;
+            let Some((coordinator, _)) = self.watcher.now().mesh.coordinator() else {
+                return Ok(Err("the cluster has no coordinator".to_owned()));
+            };
+            if shown.contains("True") && shown.contains(&coordinator) {
+                return Ok(Ok(shown));
+            }
+            Ok(Err(format!("the coordinator is {coordinator}, and kubectl get {KIND} shows {shown}")))
+        })
+        .await?;
         self.evidence.fact(
             "kubectl get cassandracluster",
             shown.lines().last().unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" "),
