@@ -13,6 +13,8 @@ pub mod datacenter;
 pub mod epoch;
 pub mod handled;
 pub mod id;
+#[doc(hidden)]
+pub mod internal;
 pub mod job;
 pub mod keys;
 pub mod launcher;

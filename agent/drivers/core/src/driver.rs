@@ -185,6 +185,12 @@ pub trait Driver: Send + Sync {
         None
     }
 
+    /// The check for commits. Unstable, like all of [`crate::internal`].
+    #[doc(hidden)]
+    fn health(&self) -> Option<&dyn crate::internal::HealthDriver> {
+        None
+    }
+
     /// Calls [`AdminDriver::call`].
     ///
     /// # Errors

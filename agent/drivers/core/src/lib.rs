@@ -11,6 +11,8 @@ mod entry;
 pub mod family;
 mod figure;
 mod job;
+#[doc(hidden)]
+pub mod internal;
 pub mod layout;
 pub mod member;
 pub mod memory;

@@ -1,0 +1,22 @@
+//! The part of a driver that checks whether clients can commit.
+
+use crate::BoxFuture;
+use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth};
+use std::net::IpAddr;
+
+/// Checks for commits, and learns which members have a sick volume.
+pub trait HealthDriver: Send + Sync {
+    /// Checks whether a write has become durable on a majority since the last call.
+    ///
+    /// It uses the progress of the users' own writes if there are any. Otherwise a member that accepts writes makes the server's
+    /// cheapest no-op, never among the users' tables or keys.
+    ///
+    /// The pilot calls this every three seconds while the server runs, beside [`Driver::probe`](crate::Driver::probe). It cancels a
+    /// call after six seconds, which counts as a failure. Cancelled calls must not pile up in the server.
+    fn probe_commit(&self, address: IpAddr) -> BoxFuture<'_, CommitProbe>;
+
+    /// Receives this member's health and that of its reachable peers, whenever one changes. Must not block.
+    ///
+    /// A driver uses it to keep a sick member from being elected, and from slowing the others.
+    fn set_health(&self, _own: &MemberHealth, _peers: &HealthReports) {}
+}

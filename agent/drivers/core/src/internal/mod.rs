@@ -1,0 +1,5 @@
+//! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
+
+mod health;
+
+pub use health::HealthDriver;

@@ -1,0 +1,138 @@
+//! Whether a member's volume works, and whether clients can commit. Every database reports both, under one gossip key.
+
+use crate::id::PilotName;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The gossip key of [`MemberHealth`], as JSON. Older pilots do not send it.
+pub const KEY: &str = "health";
+
+/// The health reports of the pilots that send one, by pod name.
+pub type HealthReports = BTreeMap<PilotName, MemberHealth>;
+
+/// What a pilot has measured of its member's volume and commits.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct MemberHealth {
+    /// The state of the data volume.
+    pub volume: VolumeCondition,
+    /// The operating system's error, if the last write to the volume failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub volume_error: Option<String>,
+    /// The median time of a small write and flush, in milliseconds. A peer's figure is rounded up to 10, 20, 40 and so on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub flush_millis: Option<u64>,
+    /// True if the volume is full or close to it. Such a member does not take over from a sick primary.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub nearly_full: bool,
+    /// Whether clients can commit through this member.
+    pub commits: CommitState,
+    /// Seconds since this member saw a write become durable on a majority. A peer reports it only while commits are stalled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commit_age_seconds: Option<u64>,
+    /// Why commits are stalled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commit_error: Option<String>,
+    /// What the pilot does about its sick volume, or why it does nothing, as a sentence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub response: Option<String>,
+    /// The state of the volume for which this member gave up the primary role. Reported for `health.cooldown`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resigned: Option<VolumeCondition>,
+}
+
+/// The state of a data volume, from a small write and flush.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum VolumeCondition {
+    /// Writes are flushed in time.
+    Ok,
+    /// Most flushes take longer than `health.slowFlush`.
+    Slow,
+    /// A flush has not returned for `health.hungAfter`.
+    Hung,
+    /// There is no room for the database's next files.
+    Full,
+    /// The file system is mounted read-only, usually after an error.
+    ReadOnly,
+    /// Writes return IO errors.
+    Failing,
+    /// Not measured yet, or a state that a newer pilot reports.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl VolumeCondition {
+    /// Whether the volume is known to have a problem.
+    pub fn is_sick(self) -> bool {
+        !matches!(self, Self::Ok | Self::Unknown)
+    }
+
+    /// Whether nothing can be written, not even into a preallocated file.
+    pub fn is_unwritable(self) -> bool {
+        matches!(self, Self::Hung | Self::ReadOnly | Self::Failing)
+    }
+
+    /// The name in JSON, metrics and messages.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Ok => "ok",
+            Self::Slow => "slow",
+            Self::Hung => "hung",
+            Self::Full => "full",
+            Self::ReadOnly => "read-only",
+            Self::Failing => "failing",
+            Self::Unknown => "unknown",
+        }
+    }
+
+    /// What the user can do about a sick volume.
+    pub fn remedy(self) -> Option<&'static str> {
+        match self {
+            Self::Ok | Self::Unknown => None,
+            Self::Slow => Some("check the volume's IOPS and throughput limits, and what else uses its disk"),
+            Self::Hung => {
+                Some("check the node's kernel log, the storage backend, and for a snapshot that left it frozen")
+            }
+            Self::Full => Some("grow the volume; the member then returns by itself"),
+            Self::ReadOnly | Self::Failing => Some(
+                "check the node's kernel log, repair the disk, and delete the pod so that the volume is mounted again; \
+                 if the disk is lost, use `pilot replace`",
+            ),
+        }
+    }
+}
+
+impl fmt::Display for VolumeCondition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+/// Whether clients can commit through a member.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum CommitState {
+    /// It has seen a commit in the last few seconds.
+    Ok,
+    /// It should accept writes, and has committed none for several seconds.
+    Stalled,
+    /// It cannot tell, or a newer pilot reports another state.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+/// The result of one check for commits.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CommitProbe {
+    /// A write has become durable on a majority since the last check.
+    Committed,
+    /// This member should accept writes and does not, for this reason.
+    Failed(String),
+    /// Neither: a secondary saw no progress, the server is starting, or it refused the pilot's login.
+    Unknown,
+}

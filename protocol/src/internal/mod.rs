@@ -1,0 +1,3 @@
+//! Types that only pilotmesh's own crates use. **Unstable:** any release may change these Rust items. Their JSON stays compatible.
+
+pub mod health;
