@@ -1,4 +1,4 @@
-//! Generates the README's matrix of databases and capabilities from the profiles and the drivers.
+//! Generates the manual's matrix of databases and capabilities from the profiles and the drivers.
 
 use super::driver_args;
 use crate::backup::{BackupSettings, StorageArgs};
@@ -11,7 +11,7 @@ use protocol::job::JobKind;
 use std::path::Path;
 use std::sync::Arc;
 
-const README: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/features.md");
 const BEGIN: &str =
     "<!-- Generated from the profiles and drivers: REGENERATE=1 cargo test -p agent support_matrix -->\n";
 const END: &str = "<!-- End of the generated matrix -->\n";
@@ -27,13 +27,13 @@ type Cell = fn(&Database) -> String;
 
 const ROWS: [(&str, Cell); 10] = [
     ("Versions", |database| database.profile.versions.description.to_owned()),
-    ("[Resource](docs/tasks/install.md) (optional)", resource),
-    ("[Scale out](docs/tasks/scale.md)", scale_out),
-    ("[Scale in](docs/tasks/scale.md)", scale_in),
-    ("[Rolling restart](docs/tasks/restart.md)", restart),
-    ("Lost member", replacement),
+    ("[Resource](../tasks/install.md) (optional)", resource),
+    ("[Scale out](../tasks/scale.md)", scale_out),
+    ("[Scale in](../tasks/scale.md)", scale_in),
+    ("[Rolling restart](../tasks/restart.md)", restart),
+    ("Member with an empty volume", replacement),
     ("Major upgrade", upgrade),
-    ("[Backup](docs/tasks/backup.md) and [restore](docs/tasks/restore.md)", backup),
+    ("[Backup](../tasks/backup.md) and [restore](../tasks/restore.md)", backup),
     ("Scheduled repair", repair),
     ("Topology", topology),
 ];
@@ -74,15 +74,15 @@ impl Database {
 
     /// The path of the guide to several datacenters. Only a family that supports them has one.
     fn datacenters_guide(&self) -> Option<String> {
-        let guide = format!("docs/databases/{}/datacenters.md", self.profile.family);
-        let file = Path::new(README).with_file_name(&guide);
+        let guide = format!("../databases/{}/datacenters.md", self.profile.family);
+        let file = Path::new(PAGE).with_file_name(&guide);
         if file.exists() { Some(guide) } else { None }
     }
 }
 
 fn resource(database: &Database) -> String {
     let kind = database.profile.kind;
-    format!("[`{kind}`](docs/reference/{}.md)", kind.to_lowercase())
+    format!("[`{kind}`](../reference/{}.md)", kind.to_lowercase())
 }
 
 fn scale_out(database: &Database) -> String {
@@ -154,7 +154,7 @@ fn backup(database: &Database) -> String {
         }
         (Some(_), false) => "Scheduled, incremental, optionally encrypted",
     };
-    format!("[{how}](docs/databases/{}/backup-restore.md)", database.profile.family)
+    format!("[{how}](../databases/{}/backup-restore.md)", database.profile.family)
 }
 
 fn repair(database: &Database) -> String {
@@ -173,6 +173,7 @@ fn topology(database: &Database) -> String {
     }
     let Profile { pool_noun, pools_guide, roles, .. } = database.profile;
     let by_role = if roles.is_empty() { "" } else { ", each with its own roles" };
+    let pools_guide = pools_guide.replacen("docs/", "../", 1);
     let pools = format!("[Several {pool_noun}s]({pools_guide}){by_role}");
     match database.datacenters_guide() {
         Some(guide) => format!("{pools}, [several datacenters]({guide})"),
@@ -187,21 +188,21 @@ fn matrix() -> String {
         format!("| {label} | {} |\n", cells.join(" | "))
     };
     let title: Cell =
-        |database| format!("[{}](docs/databases/{}/index.md)", database.profile.title, database.profile.family);
+        |database| format!("[{}](../databases/{}/index.md)", database.profile.title, database.profile.family);
     let mut table = line("Capability", title) + &line("---", |_| "---".to_owned());
     table.extend(ROWS.map(|(label, cell)| line(label, cell)));
     table
 }
 
 #[test]
-fn readme_matrix_matches_the_profiles_and_drivers() {
-    let readme = std::fs::read_to_string(README).expect("the README");
-    let (before, rest) = readme.split_once(BEGIN).expect("the comment before the matrix");
+fn matrix_matches_the_profiles_and_drivers() {
+    let page = std::fs::read_to_string(PAGE).expect("the features page");
+    let (before, rest) = page.split_once(BEGIN).expect("the comment before the matrix");
     let (committed, after) = rest.split_once(END).expect("the comment after the matrix");
     let generated = format!("\n{}\n", matrix());
     if std::env::var_os("REGENERATE").is_some() {
-        std::fs::write(README, format!("{before}{BEGIN}{generated}{END}{after}")).expect("written");
+        std::fs::write(PAGE, format!("{before}{BEGIN}{generated}{END}{after}")).expect("written");
     } else {
-        assert_eq!(committed, generated, "the matrix in README.md is outdated: rerun this test with REGENERATE=1");
+        assert_eq!(committed, generated, "the matrix in features.md is outdated: rerun this test with REGENERATE=1");
     }
 }
