@@ -49,7 +49,8 @@ impl Accounts {
     pub fn begin(&mut self, now: Timestamp, pod: &Uid, boot: &str, care: &Care) {
         let same_boot = self.boot == boot;
         if !same_boot {
-            self.recent.clear();
+            // The node has restarted, which says nothing about the database.
+            self.forgive();
             self.boot = boot.to_owned();
         }
         if self.pod.as_ref() != Some(pod) {

@@ -21,7 +21,7 @@ fn a_new_pod_has_no_crashes_behind_it_and_a_machine_started_anew_none_that_make_
     dies(&mut accounts, 1_000, 1, 10);
     dies(&mut accounts, 2_000, 1, 10);
     for (pod, boot, failures, looping) in
-        [("pod", "boot", 3, true), ("pod", "another boot", 3, false), ("another", "boot", 1, false)]
+        [("pod", "boot", 3, true), ("pod", "another boot", 1, false), ("another", "boot", 1, false)]
     {
         let mut accounts = accounts.clone();
         begins(&mut accounts, pod, boot);
@@ -53,11 +53,11 @@ fn the_last_ten_ends_are_kept_and_of_the_moments_as_many_as_make_a_loop() {
 
 #[test]
 fn a_run_that_ended_with_its_launcher_was_as_long_as_the_same_machine_can_tell() {
-    for (boot, failures) in [("boot", 1), ("another boot", 3)] {
+    for (boot, ran) in [("boot", 37_000), ("another boot", 0)] {
         let mut accounts = Accounts { failures: 2, boot: "boot".to_owned(), ..Accounts::default() };
         accounts.pod = Some(Uid::new("pod"));
         accounts.starting(Timestamp::from_millis(3_000), &Uid::new("pod"));
         accounts.begin(Timestamp::from_millis(40_000), &Uid::new("pod"), boot, &settings("pod").care);
-        assert_eq!(accounts.failures, failures, "{boot}");
+        assert_eq!((accounts.failures, accounts.ends[0].ran), (1, Millis(ran)), "{boot}");
     }
 }
