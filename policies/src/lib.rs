@@ -19,6 +19,7 @@
 //! | `operation` | Join, leave, restart and replace. |
 //! | [`automation`] | The actions of the policy's rules. |
 //! | [`decide`] | The order in which all of these get their turn. |
+//! | `internal` | Unstable items for our other crates, such as the response to a sick volume. |
 //! | `paths` | Re-exports that keep older public paths working. |
 
 mod assess;
@@ -27,6 +28,8 @@ pub mod database;
 pub mod decide;
 pub mod election;
 mod guard;
+#[doc(hidden)]
+pub mod internal;
 pub mod job;
 mod operation;
 mod paths;

@@ -56,7 +56,11 @@ impl HandOver {
 
     /// A hand-over for a `cause` such as `restart`.
     pub fn new(record: &ClusterRecord, cause: &str, successor: &PilotName) -> Self {
-        let operation = OperationId::new(format!("{}-{cause}{BEFORE_SUCCESSOR}{successor}", record.next_operation));
+        Self::numbered(record.next_operation, cause, successor)
+    }
+
+    pub(crate) fn numbered(number: u64, cause: &str, successor: &PilotName) -> Self {
+        let operation = OperationId::new(format!("{number}-{cause}{BEFORE_SUCCESSOR}{successor}"));
         Self { operation, successor: successor.clone() }
     }
 

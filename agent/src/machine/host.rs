@@ -64,6 +64,10 @@ impl Machine for Host {
         keeper::keep(disk)
     }
 
+    fn has_real_volume(&self) -> bool {
+        true
+    }
+
     async fn beside<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
         tokio::task::spawn_blocking(work).await.map_err(|error| error.to_string())
     }

@@ -61,6 +61,12 @@ pub trait Machine: Clone + Send + Sync + 'static {
     /// Writes to the memory, beside the loop.
     fn keep(&self, disk: Self::Disk) -> Keeper;
 
+    /// Whether the state directory is on a real volume, whose flushes can be timed. Unstable.
+    #[doc(hidden)]
+    fn has_real_volume(&self) -> bool {
+        false
+    }
+
     /// Does work that blocks, beside the loop.
     ///
     /// # Errors

@@ -9,6 +9,7 @@ use super::keeper::Written;
 use super::member::Watched;
 use super::mesh_view::Reports;
 use super::policy_file::PolicyFile;
+use super::vitals::Vitals;
 use super::watches::Watches;
 use super::{AgentError, driver_mesh, log_text};
 use crate::event::Event;
@@ -23,6 +24,7 @@ use policies::policy::Policy;
 use protocol::admin::AdminReport;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotId;
+use protocol::internal::health::{MemberHealth, is_news as is_health_news};
 use protocol::job::JobState;
 use protocol::launcher::LauncherStatus;
 use protocol::report::Report;
@@ -31,6 +33,7 @@ use std::mem::discriminant;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use steps::internal::health as member_health;
 use steps::step::Input;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval};
@@ -63,6 +66,7 @@ pub(super) struct Agent<M: Machine> {
     pub(super) cut_file: Option<CutFile>,
     /// Tells the task that probes the database what to expect.
     pub(super) probe_target: watch::Sender<Watched>,
+    pub(super) vitals: Vitals,
     pub(super) archive: Archive,
     /// Tells the task that annotates the pod whether the member transfers data.
     pub(super) transfers_data: watch::Sender<bool>,
@@ -73,6 +77,7 @@ pub(super) struct Agent<M: Machine> {
     pub(super) logged_phase: Option<DatabasePhase>,
     pub(super) last_report: Option<Report>,
     pub(super) last_admin_report: Option<AdminReport>,
+    pub(super) last_health: Option<MemberHealth>,
     /// The database serves, no operation is open, and gossip has slowed down.
     pub(super) is_idle: bool,
     /// When the endpoints' state is next updated; `None` if nothing has happened since the last update.
@@ -110,13 +115,25 @@ impl<M: Machine> Agent<M> {
             if let Ok(unix) = self.clock.wall().duration_since(std::time::UNIX_EPOCH) {
                 self.pilot.set_clock(unix.as_secs());
             }
+            let now = self.now();
+            let is_view = matches!(event, Event::View(_));
+            if is_view {
+                member_health::set_peers(&mut self.pilot, now, self.reports.health_reports());
+            }
+            self.vitals.deliver(&mut self.pilot, now);
             let input = self.with_admin_reports(event);
             let outputs = self.pilot.step(self.now(), input);
             self.executor.count_orders(self.pilot.take_order_counts());
             let outcome = self.executor.perform(outputs);
+            if is_view || outcome.report.is_some() {
+                self.vitals.update_driver(self.executor.driver.as_ref(), &self.pilot, now);
+            }
             if let Some(report) = outcome.report {
                 self.log_phase_change(&report);
-                let has_admin_news = is_admin_news(self.last_admin_report.as_ref(), outcome.admin.as_ref());
+                let health = member_health::published(&self.pilot);
+                let has_admin_news = is_admin_news(self.last_admin_report.as_ref(), outcome.admin.as_ref())
+                    || is_health_news(self.last_health.as_ref(), health);
+                self.last_health = health.cloned();
                 self.last_admin_report = outcome.admin;
                 // Otherwise the endpoints could show a job as running here after the next member has started it.
                 if self.last_report.as_ref().and_then(job_state) != job_state(&report) {
@@ -309,7 +326,8 @@ impl<M: Machine> Agent<M> {
 
     fn publish(&mut self, report: &Report, has_admin_news: bool) {
         let is_usage_only = self.last_report.as_ref().is_some_and(|last| differs_in_usage_only(last, report));
-        let published = match self.reports.own_values(&self.pilot.id().name, report, self.last_admin_report.as_ref()) {
+        let admin = self.last_admin_report.as_ref();
+        let published = match self.reports.own_values(&self.pilot.id().name, report, admin, self.last_health.as_ref()) {
             Ok(values) if is_usage_only && !has_admin_news => {
                 self.gossip.publish_lazily(&values).map_err(|error| error.to_string())
             }
@@ -371,6 +389,9 @@ impl<M: Machine> Agent<M> {
         let mut health = health(own.and_then(|member| member.database.as_ref()), self.launcher_status.is_some());
         if own.and_then(|member| member.report.as_ref()?.jobs.backup.as_ref()).is_some_and(|backup| backup.restoring) {
             health.ready.push(("restore".to_owned(), Err("the backup has not been loaded yet".to_owned())));
+        }
+        if member_health::is_sidelined(&self.pilot) {
+            health.ready.push(("volume".to_owned(), Err("the volume takes no writes".to_owned())));
         }
         if self.awaits_rebuild() {
             health.ready.push(("rebuild".to_owned(), Err("this datacenter has not been rebuilt yet".to_owned())));

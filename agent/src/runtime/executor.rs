@@ -93,6 +93,9 @@ impl<M: Machine> Executor<M> {
                 }
                 Output::HandOver { id, successor } => self.hand_over(id, successor),
                 Output::NamedCall { id, call } => self.call_named(id, call),
+                Output::KillDatabase { pid } => {
+                    tokio::spawn(super::vitals::kill_database(self.launcher.clone(), pid));
+                }
                 other => tracing::error!(?other, "the runtime cannot perform this output: please report this bug"),
             }
         }

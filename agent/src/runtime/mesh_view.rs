@@ -4,6 +4,7 @@ use crate::gossip::{MembershipView, Values};
 use protocol::admin::{AdminReport, AdminReports};
 use protocol::database::RingMember;
 use protocol::id::PilotName;
+use protocol::internal::health::{self, HealthReports, MemberHealth};
 use protocol::report::{Identities, Report, ReportError, RingSet};
 use protocol::shared::Shared;
 use protocol::time::{Millis, Timestamp};
@@ -27,6 +28,7 @@ struct Read {
     said: Arc<Values>,
     report: Option<Arc<Report>>,
     admin: Option<Arc<AdminReport>>,
+    health: Option<MemberHealth>,
     /// The ring is told as a set.
     set: Option<RingSet>,
 }
@@ -68,7 +70,7 @@ impl Reports {
     /// # Errors
     /// As [`Report::to_values`].
     pub fn tell(&mut self, own: &PilotName, report: &Report) -> Result<BTreeMap<String, String>, ReportError> {
-        self.own_values(own, report, None)
+        self.own_values(own, report, None, None)
     }
 
     /// The admin reports of the peers in the view that was translated last.
@@ -76,17 +78,23 @@ impl Reports {
         self.read.iter().filter_map(|(name, read)| Some((name.clone(), read.admin.clone()?))).collect()
     }
 
-    /// As [`Self::tell`], with an admin report.
+    /// The health reports of the peers in the view that was translated last.
+    pub(super) fn health_reports(&self) -> HealthReports {
+        self.read.iter().filter_map(|(name, read)| Some((name.clone(), read.health.clone()?))).collect()
+    }
+
+    /// As [`Self::tell`], with an admin report and a health report.
     pub(super) fn own_values(
         &mut self,
         own: &PilotName,
         report: &Report,
         admin: Option<&AdminReport>,
+        health: Option<&MemberHealth>,
     ) -> Result<Values, ReportError> {
         if let Some(identity) = &report.database.identity {
             self.identities.note(own, identity);
         }
-        report.to_values_with_admin(&self.identities, admin)
+        health::to_values(report, &self.identities, admin, health)
     }
 
     fn take(&mut self, name: &PilotName, values: &Arc<Values>) {
@@ -119,7 +127,8 @@ impl Reports {
                 None
             }
         };
-        self.read.insert(name.clone(), Read { said: Arc::clone(values), report, admin, set });
+        let health = MemberHealth::from_values(values);
+        self.read.insert(name.clone(), Read { said: Arc::clone(values), report, admin, health, set });
     }
 
     /// Finds the rings that are told as sets: those that are new, and all of them where other identities are known now.

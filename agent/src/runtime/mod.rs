@@ -23,6 +23,7 @@ mod seeds;
 pub mod settings;
 mod startup;
 mod versions;
+mod vitals;
 mod volume;
 mod watches;
 

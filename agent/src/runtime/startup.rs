@@ -15,6 +15,7 @@ use super::policy_file::PolicyFile;
 use super::rights::Account;
 use super::seeds::Seeds;
 use super::settings::AgentSettings;
+use super::vitals::Vitals;
 use super::watches::Watches;
 use crate::event::Event;
 use crate::gossip::{ChitchatMembership, GossipStart};
@@ -119,6 +120,11 @@ pub(super) async fn start<M: Machine>(
         super::consolidation::protect(account.client.clone(), &settings.namespace, settings.pod.to_string());
     spawn_permission_check(account, executor.events.clone());
     let probe_target = spawn_probes(&executor, pilot.durable());
+    let mut vitals = Vitals::new(clock.clone());
+    if machine.has_real_volume() {
+        vitals.watch_volume(&settings.state_dir);
+    }
+    vitals.watch_commits(&settings.driver, &executor.driver_runtime, settings.address, probe_target.subscribe());
     tracing::info!(pilot = %cx.id, policy = %policy.hash(), "pilot started");
 
     let sources = Sources {
@@ -144,6 +150,7 @@ pub(super) async fn start<M: Machine>(
         policy_file,
         cut_file: settings.cuts.clone().map(CutFile::new),
         probe_target,
+        vitals,
         archive: Archive::new(settings.driver.clone(), settings.address),
         transfers_data,
         seed_names: settings.seeds.clone(),
@@ -151,6 +158,7 @@ pub(super) async fn start<M: Machine>(
         logged_phase: None,
         last_report: None,
         last_admin_report: None,
+        last_health: None,
         is_idle: false,
         refresh_at: Some(Instant::now()),
         refreshed_at: Instant::now(),

@@ -11,6 +11,7 @@
 //! | [`database`] | Each database's admin procedures. |
 //! | [`event`], [`effect`], [`step`] | The input and output of a pilot. |
 //! | [`pilot`], [`launch`] | The two step machines. |
+//! | `internal` | Unstable items for our other crates. |
 
 pub mod backup;
 pub mod database;
@@ -18,6 +19,8 @@ mod decisions;
 mod durable;
 pub mod effect;
 pub mod event;
+#[doc(hidden)]
+pub mod internal;
 pub mod job;
 pub mod kubernetes;
 pub mod launch;

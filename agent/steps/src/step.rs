@@ -60,4 +60,10 @@ pub enum Output {
         /// The call.
         call: NamedCall,
     },
+    /// Kill the server, without writing to its volume. Unstable: it only follows from the calls of the `internal` module.
+    #[doc(hidden)]
+    KillDatabase {
+        /// Its process group in the database's container.
+        pid: u32,
+    },
 }

@@ -37,6 +37,7 @@ pub(crate) fn is_caught_up(cx: &Context<'_>, name: &PilotName) -> bool {
     let Some(report) = serving_report(cx, name) else { return false };
     report.role == Some(MemberRole::Secondary)
         && !report.holds_no_data
+        && !cx.world.volume_condition(name).is_unwritable()
         && report.lag.is_some_and(|lag| lag.caught_up)
         && report.term == highest_term(cx)
 }
@@ -61,6 +62,12 @@ pub(crate) fn why_ineligible(cx: &Context<'_>, name: &PilotName) -> Option<&'sta
     }
     if !report.voter {
         return Some("does not vote in the database's elections");
+    }
+    // If all volumes are slow or full, a rollout must still be able to move the role.
+    let primary_is_sick = current(cx).is_some_and(|primary| cx.world.volume_condition(primary).is_sick());
+    let volume = cx.world.volume_condition(name);
+    if volume.is_unwritable() || (volume.is_sick() && !primary_is_sick) {
+        return Some("has a sick volume");
     }
     if !is_caught_up(cx, name) {
         return Some("has not caught up with the primary");

@@ -10,6 +10,8 @@ use crate::plan::Rule;
 use crate::world::Context;
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
+use protocol::internal::health::VolumeCondition;
+use std::collections::BTreeMap;
 
 const GUARDS: &[Guard] =
     &[holds_no_last_replica, no_unknown_data_owner, few_enough_unavailable, voters_keep_quorum, database_rules_allow];
@@ -42,9 +44,23 @@ fn no_unknown_data_owner(cx: &Context<'_>, _: &PilotName) -> Check {
     wait_if(Rule::RollInBudget, stranger::one_owns_data(cx.world, cx.record))
 }
 
+/// The other members that are down, or that answer but cannot acknowledge a write, with the reasons.
+fn unavailable_others(cx: &Context<'_>, name: &PilotName) -> BTreeMap<PilotName, String> {
+    let mut unavailable = availability::away(cx.world, cx.record, Some(name));
+    // Some storage grows only when the pod is recreated, so full members must not wait for each other.
+    let is_full = |name| cx.world.volume_condition(name) == VolumeCondition::Full;
+    for other in cx.record.members.keys().filter(|other| *other != name) {
+        let volume = cx.world.volume_condition(other);
+        if volume.is_unwritable() || (is_full(other) && !is_full(name)) {
+            unavailable.insert(other.clone(), format!("the volume of {other} is {volume}"));
+        }
+    }
+    unavailable
+}
+
 /// If another member is unavailable, two limits apply: `rollout.maxUnavailable`, and a quorum of every range.
 fn few_enough_unavailable(cx: &Context<'_>, name: &PilotName) -> Check {
-    let unavailable = availability::away(cx.world, cx.record, Some(name));
+    let unavailable = unavailable_others(cx, name);
     let Some((other, why)) = unavailable.iter().next() else { return Ok(()) };
     let including_it = u32::try_from(unavailable.len()).unwrap_or(u32::MAX).saturating_add(1);
     let max = cx.limits.rollout.max_unavailable;
@@ -76,7 +92,7 @@ fn voters_keep_quorum(cx: &Context<'_>, name: &PilotName) -> Check {
     if !voters.contains(&name) {
         return Ok(());
     }
-    let unavailable = availability::away(world, record, Some(name));
+    let unavailable = unavailable_others(cx, name);
     let why_down = |voter: &PilotName| unavailable.get(voter).cloned().or_else(|| why_not_counted(world, voter, name));
     let down: Vec<String> = voters.iter().filter(|voter| **voter != name).filter_map(|voter| why_down(voter)).collect();
     let Some(why) = down.first() else { return Ok(()) };

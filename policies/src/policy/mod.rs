@@ -8,6 +8,7 @@ mod backup;
 mod exclusions;
 pub mod fault;
 pub mod file;
+pub(crate) mod health;
 mod limits;
 mod maintenance;
 mod read;
@@ -74,6 +75,8 @@ pub struct Policy {
     pub jobs: Jobs,
     /// When backups are taken, and how long they are kept.
     pub backup: Backup,
+    /// When a volume is sick, and what its pilot does then.
+    pub(crate) health: health::HealthPolicy,
     /// The rules in `scale.rules`, in order of priority.
     pub rules: Vec<automation::PolicyRule>,
     /// Which settings the file gave, as opposed to those that have their default.
@@ -95,6 +98,7 @@ impl Default for Policy {
             repair_exclusions: RepairExclusions::default(),
             jobs: Jobs::default(),
             backup: Backup::default(),
+            health: health::HealthPolicy::default(),
             rules: Vec::new(),
             written: BTreeSet::new(),
         }
@@ -116,6 +120,7 @@ impl PartialEq for Policy {
             repair_exclusions,
             jobs,
             backup,
+            health,
             rules,
             written: _,
         } = self;
@@ -130,6 +135,7 @@ impl PartialEq for Policy {
             && *repair_exclusions == other.repair_exclusions
             && *jobs == other.jobs
             && *backup == other.backup
+            && *health == other.health
             && *rules == other.rules
     }
 }

@@ -490,7 +490,7 @@ mod tests {
     fn a_section_knows_its_settings_and_the_sections_within_it() {
         assert_eq!(
             names_in("spec"),
-            ["gossip", "election", "restart", "scale", "rollout", "windows", "repair", "jobs", "backup"]
+            ["gossip", "election", "restart", "scale", "rollout", "windows", "repair", "jobs", "backup", "health"]
         );
         assert_eq!(names_in("spec.restart"), ["backoff", "crashLoop", "stopTimeout", "timeToDrain"]);
     }

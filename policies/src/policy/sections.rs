@@ -167,7 +167,7 @@ pub const BACKOFF_FROM: Bounds<Duration> = Bounds { min: ms(100), default: s(1),
 pub const BACKOFF_TO: Bounds<Duration> = Bounds { min: s(1), default: minutes(5), max: hours(1) };
 
 section! {
-    /// The back-off before a crashed database is restarted. It doubles with each crash, and is reset once the database has run for longer than `crashLoop.within`.
+    /// The back-off before a crashed database is restarted. It doubles with each crash, and is reset once the database has served for 30s or run for longer than `crashLoop.within`, after a power cut, and when its volume recovers or grows.
     Backoff at "spec.restart.backoff" in (p => p.restart.backoff), with {}
 
     /// The back-off after the first crash.

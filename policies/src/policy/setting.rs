@@ -23,6 +23,7 @@ pub const SECTIONS: &[&Section] = &[
     &policy::Repair::SECTION,
     &policy::Jobs::SECTION,
     &policy::Backup::SECTION,
+    &policy::health::HealthPolicy::SECTION,
 ];
 
 /// How many of [`SECTIONS`] the first release had.

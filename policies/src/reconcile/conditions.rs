@@ -1,4 +1,4 @@
-//! Keeps the conditions of the database's family up to date in the cluster state.
+//! Keeps the conditions of the database's family, and those of its health, up to date in the cluster state.
 
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
@@ -15,7 +15,8 @@ pub(crate) fn report<L>(cx: &Context<'_, L>, plan: Plan) -> Decision {
     let reported = rules.reported_conditions().iter().map(|kind| (*kind, Rule::ClusterHealth, raised(cx, kind)));
     let checked =
         rules.conditions().iter().map(|&ConditionCheck { kind, rule, check }| (kind, rule, check(world, record)));
-    for (kind, rule, message) in reported.chain(checked) {
+    let shared = super::health::conditions(cx).map(|(kind, message)| (kind, Rule::ClusterHealth, message));
+    for (kind, rule, message) in reported.chain(checked).chain(shared) {
         if message.as_ref() == record.condition(kind).map(|condition| &condition.message) {
             continue;
         }

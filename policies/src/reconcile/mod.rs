@@ -8,6 +8,7 @@ pub(crate) mod document;
 pub(crate) mod drift;
 pub(crate) mod expansion;
 pub(crate) mod group_size;
+mod health;
 pub(crate) mod marks;
 pub(crate) mod members;
 pub(crate) mod pilots;

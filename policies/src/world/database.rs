@@ -4,6 +4,7 @@ use super::wording::Wording;
 use super::{DatabaseRules, DatabaseTraits, World};
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::id::{PilotName, Uid};
+use protocol::internal::health::{HealthReports, MemberHealth, VolumeCondition};
 use protocol::primary::RoleLabel;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -22,12 +23,21 @@ pub struct DatabaseFacts {
     pub labels: BTreeMap<PilotName, RoleLabel>,
     /// The pods whose role label could not be written a moment ago, and why.
     pub labels_refused: BTreeMap<Uid, String>,
+    /// The volumes and commits of the reachable members. Unstable, like all of [`protocol::internal`].
+    #[doc(hidden)]
+    pub health: HealthReports,
 }
 
 impl DatabaseFacts {
     /// The facts of a cluster whose pilots have sent no admin report.
     pub fn new(traits: &'static DatabaseTraits) -> Self {
-        Self { traits, admin: BTreeMap::new(), labels: BTreeMap::new(), labels_refused: BTreeMap::new() }
+        Self {
+            traits,
+            admin: BTreeMap::new(),
+            labels: BTreeMap::new(),
+            labels_refused: BTreeMap::new(),
+            health: HealthReports::new(),
+        }
     }
 }
 
@@ -63,6 +73,17 @@ impl<'a> Observed<'a> {
             Some(sent) => Some(sent),
             None => self.derived.get_or_init(|| derive(self.world)).get(name),
         }
+    }
+
+    /// The health report of a live pilot.
+    pub(crate) fn health(&self, name: &PilotName) -> Option<&MemberHealth> {
+        let health = self.database.health.get(name)?;
+        self.live_report(name).and(Some(health))
+    }
+
+    /// The condition of a member's volume.
+    pub(crate) fn volume_condition(&self, name: &PilotName) -> VolumeCondition {
+        self.health(name).map_or(VolumeCondition::Unknown, |health| health.volume)
     }
 
     /// The admin reports of all live pilots, in order of name.

@@ -1,6 +1,9 @@
 //! Whether a member's volume works, and whether clients can commit. Every database reports both, under one gossip key.
 
-use crate::id::PilotName;
+use crate::admin::AdminReport;
+use crate::id::{OperationId, PilotName};
+use crate::primary::HandOver;
+use crate::report::{Identities, Report, ReportError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -24,7 +27,7 @@ pub struct MemberHealth {
     /// The median time of a small write and flush, in milliseconds. A peer's figure is rounded up to 10, 20, 40 and so on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub flush_millis: Option<u64>,
-    /// True if the volume is full or close to it. Such a member does not take over from a sick primary.
+    /// True if the volume is full or close to it. Such a member does not take over from a full or slow primary.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub nearly_full: bool,
     /// Whether clients can commit through this member.
@@ -41,6 +44,62 @@ pub struct MemberHealth {
     /// The state of the volume for which this member gave up the primary role. Reported for `health.cooldown`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resigned: Option<VolumeCondition>,
+}
+
+/// The longest error in gossip, in bytes.
+const MAX_ERROR_BYTES: usize = 240;
+/// Changes below this flush time do not affect a peer's decision soon.
+const NOTABLE_FLUSH_MILLIS: u64 = 320;
+
+impl MemberHealth {
+    /// The report without the figures that change all the time, so that the gossip of a healthy cluster can idle.
+    #[must_use]
+    pub fn for_gossip(mut self) -> Self {
+        self.flush_millis = self.flush_millis.map(|millis| millis.div_ceil(10).next_power_of_two().saturating_mul(10));
+        if self.commits != CommitState::Stalled {
+            self.commit_age_seconds = None;
+        }
+        for error in [&mut self.volume_error, &mut self.commit_error].into_iter().flatten() {
+            error.truncate(error.floor_char_boundary(MAX_ERROR_BYTES));
+        }
+        self
+    }
+
+    /// The report among a pilot's gossip values, if it has a readable one.
+    pub fn from_values(values: &BTreeMap<String, String>) -> Option<Self> {
+        serde_json::from_str(values.get(KEY)?).ok()
+    }
+}
+
+/// As [`Report::to_values_with_admin`], with a health report.
+///
+/// # Errors
+/// As [`Report::to_values`].
+pub fn to_values(
+    report: &Report,
+    known: &Identities,
+    admin: Option<&AdminReport>,
+    health: Option<&MemberHealth>,
+) -> Result<BTreeMap<String, String>, ReportError> {
+    report.to_values_with_health(known, admin, health)
+}
+
+/// Whether a new report differs from the last in something that a decision can depend on.
+pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
+    let facts = |health: &MemberHealth| {
+        let slow_flush = health.flush_millis.filter(|millis| *millis >= NOTABLE_FLUSH_MILLIS);
+        let is_stalled = health.commits == CommitState::Stalled;
+        (health.volume, slow_flush, health.nearly_full, is_stalled, health.resigned)
+    };
+    old.map(facts) != new.map(facts)
+}
+
+/// The [`HandOver::cause`] of a hand-over that a primary makes by itself, because its volume is sick.
+pub const HAND_OVER_CAUSE: &str = "sick-volume";
+
+/// The name of such a hand-over. It is not recorded, so it has no number.
+pub fn hand_over_operation(successor: &PilotName) -> OperationId {
+    HandOver::numbered(0, HAND_OVER_CAUSE, successor).operation
 }
 
 /// The state of a data volume, from a small write and flush.

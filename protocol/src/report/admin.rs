@@ -3,6 +3,7 @@
 use super::budget::{halve, put_shortened};
 use super::{Identities, Report, ReportError, datacenters, parse};
 use crate::admin::{AdminReport, Drain};
+use crate::internal::health::{self, MemberHealth};
 use crate::keys;
 use std::collections::BTreeMap;
 
@@ -16,7 +17,19 @@ impl Report {
         known: &Identities,
         admin: Option<&AdminReport>,
     ) -> Result<BTreeMap<String, String>, ReportError> {
+        self.to_values_with_health(known, admin, None)
+    }
+
+    pub(crate) fn to_values_with_health(
+        &self,
+        known: &Identities,
+        admin: Option<&AdminReport>,
+        health: Option<&MemberHealth>,
+    ) -> Result<BTreeMap<String, String>, ReportError> {
         let mut values = BTreeMap::new();
+        if let Some(health) = health {
+            put_shortened(&mut values, health::KEY, health.clone(), shorten_health)?;
+        }
         if let Some(admin) = admin {
             let mut admin = admin.clone();
             if let Some(report) = admin.datacenters.take() {
@@ -39,6 +52,11 @@ impl AdminReport {
         report.datacenters = datacenters::read(values)?;
         Ok(Some(report))
     }
+}
+
+fn shorten_health(health: &mut MemberHealth) -> bool {
+    let texts = [&mut health.volume_error, &mut health.commit_error, &mut health.response];
+    texts.into_iter().flatten().max_by_key(|text| text.len()).is_some_and(halve)
 }
 
 /// Texts up to this length are cut only after every note and column is gone.
@@ -107,6 +125,20 @@ mod tests {
             assert_eq!(read.role, Some(MemberRole::Primary));
             assert!(matches!(read.drain, Drain::Blocked { reason } if !reason.is_empty()));
         }
+    }
+
+    #[test]
+    fn health_report_fits_whatever_its_errors_are() {
+        let health = MemberHealth {
+            volume: health::VolumeCondition::Hung,
+            flush_millis: Some(7_000),
+            commit_error: Some("\u{1}".repeat(5_000)),
+            ..MemberHealth::default()
+        };
+        let values = sample(3).to_values_with_health(&Identities::default(), None, Some(&health.for_gossip()));
+        let read = MemberHealth::from_values(&values.expect("fits")).expect("present");
+        assert_eq!(read.volume, health::VolumeCondition::Hung);
+        assert_eq!(read.flush_millis, Some(10_240));
     }
 
     #[test]

@@ -27,6 +27,11 @@ impl Reports {
     pub(super) fn of_driver(&self) -> Option<&AdminReport> {
         self.own.as_ref()
     }
+
+    /// The last report of each peer, reachable or not.
+    pub(super) fn of_peers(&self) -> &AdminReports {
+        &self.peers
+    }
 }
 
 impl Pilot {

@@ -30,6 +30,8 @@ impl Pilot {
             self.ask_whose_the_name_is(now);
             // The database may have been suspended too.
             self.member.mute.leave_out(now.since(last));
+            self.health.volume.interrupt(now);
+            self.health.commits.interrupt();
         }
         self.clock.last_event = Some(now);
     }

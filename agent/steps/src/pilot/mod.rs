@@ -10,6 +10,7 @@ mod coordinator;
 mod discovery;
 mod disk;
 mod election;
+pub(crate) mod health;
 mod member;
 mod namesake;
 mod newest;
@@ -113,6 +114,7 @@ pub struct Pilot {
     calls: calls::Calls,
     reporting: report::Reporting,
     admin: admin_reports::Reports,
+    health: health::Health,
 
     // The mesh.
     view: View,
@@ -131,6 +133,8 @@ pub struct Pilot {
     member: member::observed::Observed,
     learning: member::learning::Learning,
     local: member::local::Local,
+    backoff: member::backoff::Backoff,
+    sick_volume: member::sick_volume::SickVolume,
     hand_over_attempt: Option<member::hand_over::Attempt>,
     /// The named call that the driver is making, as the local action with this ID.
     named_call: Option<(u64, protocol::named_call::NamedCall)>,
@@ -155,6 +159,7 @@ impl Pilot {
             calls: calls::Calls::new(),
             reporting: report::Reporting::default(),
             admin: admin_reports::Reports::default(),
+            health: health::Health::default(),
             view: View::default(),
             glance: view::Glance::default(),
             discovery: discovery::Discovery::default(),
@@ -167,6 +172,8 @@ impl Pilot {
             member: member::observed::Observed::new(),
             learning: member::learning::Learning::default(),
             local: member::local::Local::default(),
+            backoff: member::backoff::Backoff::default(),
+            sick_volume: member::sick_volume::SickVolume::default(),
             hand_over_attempt: None,
             named_call: None,
             jobs: member::jobs::Jobs::default(),
@@ -235,8 +242,10 @@ impl Pilot {
         self.member.mute.watch(now, self.phase());
         self.mind_namesake(now);
         self.learn(now);
+        self.review_health(now);
         self.care(now);
         self.review_hand_over(now);
+        self.respond_to_sick_volume(now);
         self.elect(now);
         self.coordinate(now);
         self.run_jobs(now);

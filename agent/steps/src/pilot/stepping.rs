@@ -21,7 +21,8 @@ impl Pilot {
             }
         };
         let effects = self.handle(now, event);
-        effects.into_iter().map(|effect| self.complete(effect)).collect()
+        let kill = self.sick_volume.take_kill().map(|pid| Output::KillDatabase { pid });
+        effects.into_iter().map(|effect| self.complete(effect)).chain(kill).collect()
     }
 
     /// Adds what the released form of an effect has no place for.

@@ -2,6 +2,7 @@
 
 mod admin;
 mod adoption;
+mod backoff;
 mod coordinating;
 mod database;
 mod discovery;

@@ -32,6 +32,7 @@ impl Pilot {
         let pilots = self.pilot_facts(now);
         let mut database = DatabaseFacts::new(self.traits);
         database.admin = self.admin_reports(now);
+        database.health = self.health_reports(now);
         let leadership = self.leadership.as_mut()?;
         if seen.record.as_ref().is_some_and(|facts| facts.record.intent.is_some()) {
             leadership.quiet_since = now;

@@ -184,7 +184,9 @@ impl Pilot {
     /// Who would coordinate if this pilot and one more did not. One whose process has ended does not, though gossip still holds it live:
     /// streams that were kept to it instead would be missed by whoever does.
     pub(crate) fn next_in_line(&self, but: Option<&PilotId>) -> Option<PilotId> {
-        next_candidate(&self.standing(), &self.view, |id| but == Some(id) || self.mesh.found_ended(id))
+        next_candidate(&self.standing(), &self.view, |id| {
+            but == Some(id) || self.mesh.found_ended(id) || self.is_sidelined(&id.name)
+        })
     }
 
     /// The lives this pilot holds silent.

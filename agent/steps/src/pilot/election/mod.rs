@@ -122,6 +122,7 @@ impl Pilot {
         if self.leaving
             || self.member.pod_ends
             || self.is_replaced()
+            || self.is_sidelined(self.own())
             || listening
             || self.view.woken
             || !self.learning.floor_known
@@ -145,7 +146,7 @@ impl Pilot {
         let place = if self.mesh.named {
             Some(0)
         } else {
-            line.iter().filter(|c| !self.mesh.found_ended(c)).position(|c| *c == id)
+            line.iter().filter(|c| !self.mesh.found_ended(c) && !self.is_sidelined(&c.name)).position(|c| *c == id)
         };
         let Some(place) = place.and_then(|p| u32::try_from(p).ok()) else {
             return;

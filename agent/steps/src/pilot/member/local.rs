@@ -250,6 +250,7 @@ impl Pilot {
             self.care_held(now);
             self.retry_join(now);
             self.care_crashed(now);
+            self.shorten_backoff(now);
             self.care_unseen(now);
             self.renew_stored_programs(now);
         }

@@ -2,6 +2,7 @@
 
 pub(super) mod admin;
 pub(super) mod adoption;
+pub(super) mod backoff;
 pub(super) mod backups;
 pub(super) mod hand_over;
 pub(super) mod jobs;
@@ -12,5 +13,6 @@ pub(super) mod memory;
 pub mod mute;
 pub(super) mod observed;
 pub(super) mod returning;
+pub(super) mod sick_volume;
 mod stop;
 mod upgrade_pause;

@@ -149,7 +149,8 @@ impl Pilot {
         }
         let report = self.report(now);
         let admin = self.admin_report(now);
-        if self.reporting.published.as_ref() == Some(&report) && self.admin.published == admin {
+        let health_changed = self.update_published_health(now);
+        if self.reporting.published.as_ref() == Some(&report) && self.admin.published == admin && !health_changed {
             return;
         }
         self.admin.published = admin;

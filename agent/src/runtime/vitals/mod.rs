@@ -1,0 +1,100 @@
+//! Measures the member's volume and commits for the state machine.
+//!
+//! Measurements carry their own time and wait in a queue until the next event, so they do not wake an idle pilot.
+
+mod commits;
+mod device;
+mod flush;
+mod kill;
+
+pub(super) use kill::kill_database;
+
+use super::member::Watched;
+use crate::driver::Driver;
+use crate::machine::SharedClock;
+use crate::pilot::Pilot;
+use device::Device;
+use protocol::internal::health::HealthReports;
+use protocol::time::{Millis, Timestamp};
+use std::net::IpAddr;
+use std::path::Path;
+use std::sync::{Arc, mpsc};
+use steps::internal::health::{self, Measurement};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+/// The receiving end of the probes. They stop when it is dropped.
+pub(super) struct Vitals {
+    queue: mpsc::Receiver<(Timestamp, Measurement)>,
+    recorder: Recorder,
+    device: Option<Device>,
+    /// What the driver was given last.
+    told_driver: HealthReports,
+}
+
+/// A probe's end of the queue.
+#[derive(Clone)]
+struct Recorder {
+    queue: mpsc::Sender<(Timestamp, Measurement)>,
+    clock: SharedClock,
+}
+
+impl Recorder {
+    /// Returns false once the pilot has stopped.
+    fn record(&self, measurement: Measurement) -> bool {
+        let now = Timestamp::from_millis(Millis::from(self.clock.boot()).0);
+        self.queue.send((now, measurement)).is_ok()
+    }
+}
+
+impl Vitals {
+    pub(super) fn new(clock: SharedClock) -> Self {
+        let (sender, queue) = mpsc::channel();
+        Self { queue, recorder: Recorder { queue: sender, clock }, device: None, told_driver: HealthReports::new() }
+    }
+
+    /// Starts measuring the volume that holds the pilot's state directory.
+    pub(super) fn watch_volume(&mut self, state_dir: &Path) {
+        self.device = Device::of(state_dir);
+        if let Err(error) = flush::spawn(state_dir, self.recorder.clone()) {
+            tracing::error!(%error, "cannot start the volume probe, so a sick volume will go unnoticed");
+        }
+    }
+
+    /// Starts checking for commits, if the driver can.
+    pub(super) fn watch_commits(
+        &self,
+        driver: &Arc<dyn Driver>,
+        runtime: &Handle,
+        address: IpAddr,
+        member: watch::Receiver<Watched>,
+    ) {
+        if driver.health().is_some() {
+            tokio::spawn(commits::run(driver.clone(), runtime.clone(), address, member, self.recorder.clone()));
+        }
+    }
+
+    /// Gives the pilot all that was measured since the last call.
+    pub(super) fn deliver(&mut self, pilot: &mut Pilot, now: Timestamp) {
+        for (at, measurement) in self.queue.try_iter() {
+            health::measure(pilot, at, measurement);
+        }
+        if let Some(counters) = self.device.as_mut().and_then(|device| device.read_if_due(now)) {
+            health::measure(pilot, now, Measurement::Device(counters));
+        }
+    }
+
+    /// Gives the driver the members' health, if that has changed.
+    pub(super) fn update_driver(&mut self, driver: &dyn Driver, pilot: &Pilot, now: Timestamp) {
+        let Some(driver) = driver.health() else { return };
+        let Some(own) = health::published(pilot) else { return };
+        let name = &pilot.id().name;
+        let mut reports = health::reports(pilot, now);
+        reports.insert(name.clone(), own.clone());
+        if reports != self.told_driver {
+            self.told_driver.clone_from(&reports);
+            reports.remove(name);
+            driver.set_health(own, &reports);
+        }
+    }
+}

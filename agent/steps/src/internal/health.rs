@@ -1,0 +1,32 @@
+//! Passes measurements of the volume and of commits to a [`Pilot`], and reads its health reports.
+
+use crate::pilot::Pilot;
+use protocol::internal::health::{HealthReports, MemberHealth};
+use protocol::time::Timestamp;
+
+pub use crate::pilot::health::Measurement;
+
+/// Takes a measurement that was made at `at`. The pilot acts on it with its next step.
+pub fn measure(pilot: &mut Pilot, at: Timestamp, measurement: Measurement) {
+    pilot.take_measurement(at, measurement);
+}
+
+/// Takes the reports that the peers gossip. Call it before the step that passes their view.
+pub fn set_peers(pilot: &mut Pilot, now: Timestamp, reports: HealthReports) {
+    pilot.take_health_of_peers(now, reports);
+}
+
+/// The reports of this member and of its reachable peers.
+pub fn reports(pilot: &Pilot, now: Timestamp) -> HealthReports {
+    pilot.health_reports(now)
+}
+
+/// The report to gossip beside the one that the pilot has published last.
+pub fn published(pilot: &Pilot) -> Option<&MemberHealth> {
+    pilot.published_health()
+}
+
+/// Whether the member's volume takes no writes while those of a majority do. Clients should then use the others.
+pub fn is_sidelined(pilot: &Pilot) -> bool {
+    pilot.is_sidelined(&pilot.id().name)
+}

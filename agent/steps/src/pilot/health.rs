@@ -1,0 +1,148 @@
+//! The health of this pilot's member and of its peers: their volumes, and whether they commit.
+
+use super::Pilot;
+use policies::internal::health::{CommitMonitor, DeviceCounters, FlushError, Space, VolumeMonitor, settings};
+use policies::plan::{Reason, Rule, Verdict};
+use protocol::id::PilotName;
+use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, VolumeCondition, is_news};
+use protocol::time::{Millis, Timestamp};
+
+/// Something that the pilot's probes have measured.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Measurement {
+    /// A small write and flush has begun.
+    FlushStarted,
+    /// It has returned.
+    FlushEnded(Result<Space, FlushError>),
+    /// A reading of the volume's block device.
+    Device(DeviceCounters),
+    /// A check for commits has ended.
+    Commit(CommitProbe),
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Health {
+    pub(super) volume: VolumeMonitor,
+    pub(super) commits: CommitMonitor,
+    /// The volume's condition as of the last step.
+    pub(super) condition: VolumeCondition,
+    /// False until the first measurement. Until then, nothing is reported.
+    pub(super) is_measured: bool,
+    peers: HealthReports,
+    /// What was gossiped last.
+    published: Option<MemberHealth>,
+}
+
+impl Pilot {
+    pub(crate) fn take_measurement(&mut self, at: Timestamp, measurement: Measurement) {
+        self.health.is_measured = true;
+        match measurement {
+            Measurement::FlushStarted => self.health.volume.flush_started(at),
+            Measurement::FlushEnded(result) => {
+                let capacity = self.health.volume.capacity();
+                self.health.volume.flush_ended(at, result, settings(&self.setup.rules.policy));
+                // The capacity of some file systems wavers with their pool.
+                let grown = capacity.map(|before| before + before / 100);
+                if grown.is_some() && self.health.volume.capacity() > grown {
+                    self.backoff.reset();
+                }
+            }
+            Measurement::Device(counters) => self.health.volume.record_device(at, counters),
+            Measurement::Commit(result) => self.health.commits.record(at, result),
+        }
+    }
+
+    pub(crate) fn take_health_of_peers(&mut self, now: Timestamp, reports: HealthReports) {
+        let has_news = reports.iter().any(|(name, new)| is_news(self.health.peers.get(name), Some(new)));
+        self.health.peers = reports;
+        if has_news {
+            self.poke(now);
+        }
+    }
+
+    /// Follows the volume's condition, and leaves the coordinator's work to others while no vote can be persisted.
+    pub(super) fn review_health(&mut self, now: Timestamp) {
+        if !self.runs() {
+            self.health.commits.interrupt();
+        }
+        let condition = self.health.volume.condition(now, settings(&self.setup.rules.policy));
+        let before = std::mem::replace(&mut self.health.condition, condition);
+        if before.is_sick() && condition == VolumeCondition::Ok {
+            self.backoff.reset();
+            self.log_health(now, Verdict::Done, format!("its volume is no longer {before}"));
+        } else if condition.is_sick() && condition != before {
+            self.log_health(now, Verdict::Wait, format!("its volume is {condition}"));
+        }
+        if self.leadership.is_some() && self.is_sidelined(self.own()) {
+            self.hand_over(now, &format!("its volume is {condition}"));
+        }
+    }
+
+    pub(super) fn log_health(&mut self, now: Timestamp, verdict: Verdict, fact: String) {
+        let reason = Reason { verdict, subject: self.own().to_string(), rule: Rule::ClusterHealth, fact };
+        self.tell(now, self.durable.floor, vec![reason]);
+    }
+
+    /// Whether this member's volume takes no writes while those of a majority do.
+    pub(crate) fn is_sidelined(&self, name: &PilotName) -> bool {
+        if !self.volume_of(name).is_some_and(VolumeCondition::is_unwritable) {
+            return false;
+        }
+        let roster = &self.durable.roster;
+        let volumes = roster.iter().filter_map(|voter| self.volume_of(&voter.name));
+        volumes.filter(|volume| !volume.is_unwritable()).count() * 2 > roster.len()
+    }
+
+    fn volume_of(&self, name: &PilotName) -> Option<VolumeCondition> {
+        if name == self.own() {
+            return Some(self.health.condition);
+        }
+        self.health_of_peer(name).map(|health| health.volume)
+    }
+
+    /// The report of a reachable peer.
+    pub(super) fn health_of_peer(&self, name: &PilotName) -> Option<&MemberHealth> {
+        let health = self.health.peers.get(name)?;
+        self.view.hears(name).then_some(health)
+    }
+
+    pub(super) fn own_health(&self, now: Timestamp) -> Option<MemberHealth> {
+        let Health { volume, commits, condition, is_measured, .. } = &self.health;
+        let policy = settings(&self.setup.rules.policy);
+        is_measured.then(|| MemberHealth {
+            volume: *condition,
+            volume_error: volume.error().map(|error| error.message.clone()),
+            flush_millis: volume.latency(now, policy).map(|latency| Millis::from(latency).0),
+            nearly_full: volume.is_nearly_full(),
+            commits: commits.state(now),
+            commit_age_seconds: commits.age(now).map(|age| age.as_secs()),
+            commit_error: commits.stall(now).map(str::to_owned),
+            response: self.sick_volume.response(),
+            resigned: self.sick_volume.resigned_within(now, policy.cooldown),
+        })
+    }
+
+    pub(crate) fn health_reports(&self, now: Timestamp) -> HealthReports {
+        let mut reports = self.health.peers.clone();
+        reports.retain(|name, _| self.view.hears(name));
+        reports.extend(self.own_health(now).map(|own| (self.own().clone(), own)));
+        reports
+    }
+
+    pub(crate) fn published_health(&self) -> Option<&MemberHealth> {
+        self.health.published.as_ref()
+    }
+
+    /// Updates the report to gossip, and returns whether it has changed.
+    pub(super) fn update_published_health(&mut self, now: Timestamp) -> bool {
+        let health = self.own_health(now).map(MemberHealth::for_gossip);
+        if health == self.health.published {
+            return false;
+        }
+        if let Some(leadership) = &mut self.leadership {
+            leadership.poked |= is_news(self.health.published.as_ref(), health.as_ref());
+        }
+        self.health.published = health;
+        true
+    }
+}

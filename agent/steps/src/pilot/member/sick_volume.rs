@@ -1,0 +1,194 @@
+//! Gathers the facts for [`respond`], and carries out its decision. Nothing here waits for a write to the volume.
+
+use crate::pilot::Pilot;
+use policies::database::Quorum;
+use policies::internal::health::{Peer, Response, SickMember, respond, settings};
+use policies::plan::Verdict;
+use protocol::admin::{AdminReport, MemberRole};
+use protocol::database::DatabasePhase;
+use protocol::id::PilotName;
+use protocol::internal::health::{VolumeCondition, hand_over_operation};
+use protocol::launcher::ProcessState;
+use protocol::time::Timestamp;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A secondary cannot tell its lag behind a primary that hangs, so its last word counts for this long.
+const CAUGHT_UP_LASTS: Duration = Duration::from_secs(30);
+/// The pause before a server that still runs is killed again.
+const KILL_AGAIN_AFTER: Duration = Duration::from_secs(5);
+
+/// What the pilot remembers for its response to a sick volume.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct SickVolume {
+    /// `None` until the running server has served. One that starts, replays or copies holds up no other member.
+    server: Option<Server>,
+    /// When each peer last reported that it had caught up.
+    caught_up: BTreeMap<PilotName, Timestamp>,
+    response: Option<Response>,
+    handing_over_since: Option<Timestamp>,
+    resigned: Option<(Timestamp, VolumeCondition)>,
+    /// The process group to kill after this step.
+    kill: Option<u32>,
+}
+
+/// What the running server last said about itself. On a hung volume it may stop answering.
+#[derive(Debug, Clone, Default)]
+struct Server {
+    pid: u32,
+    is_primary: bool,
+    term: Option<u64>,
+    is_voter: bool,
+    is_dispensable: bool,
+    killed_at: Option<Timestamp>,
+}
+
+impl SickVolume {
+    pub(crate) fn response(&self) -> Option<String> {
+        self.response.as_ref().map(ToString::to_string)
+    }
+
+    pub(crate) fn resigned_within(&self, now: Timestamp, period: Duration) -> Option<VolumeCondition> {
+        let (at, condition) = self.resigned?;
+        (now.since(at) < period).then_some(condition)
+    }
+
+    pub(crate) fn take_kill(&mut self) -> Option<u32> {
+        self.kill.take()
+    }
+}
+
+impl Pilot {
+    /// Hands over or kills the server, if its sick volume holds up the cluster.
+    pub(crate) fn respond_to_sick_volume(&mut self, now: Timestamp) {
+        // Without voters, no write waits for a particular member.
+        if !self.health.is_measured || self.traits.quorum != Quorum::Voters {
+            return;
+        }
+        self.remember_server();
+        self.remember_caught_up_peers(now);
+        let condition = self.health.condition;
+        if !condition.is_sick() {
+            self.sick_volume.response = None;
+            self.sick_volume.handing_over_since = None;
+            return;
+        }
+        let Some(server) = self.sick_volume.server.clone() else {
+            self.sick_volume.response.take_if(|response| *response != Response::Stop);
+            self.sick_volume.handing_over_since = None;
+            return;
+        };
+        let is_primary = server.is_primary && !self.is_deposed(server.term);
+        if !is_primary {
+            self.sick_volume.handing_over_since = None;
+        }
+        let Some(response) = self.decide_response(now, &server, is_primary) else { return };
+        match &response {
+            // A killed process stays until its last write has returned.
+            Response::Report(_) | Response::HandOver(_) if server.killed_at.is_some() => return,
+            Response::Report(_) => {}
+            Response::HandOver(successor) => {
+                self.sick_volume.handing_over_since.get_or_insert(now);
+                let call = self.begin_hand_over(now, &hand_over_operation(successor));
+                self.out.extend(call);
+            }
+            Response::Stop => self.kill_server(now),
+        }
+        let acts = !matches!(response, Response::Report(_));
+        if acts && is_primary {
+            self.sick_volume.resigned = Some((now, condition));
+        }
+        if self.sick_volume.response.as_ref() != Some(&response) {
+            let verdict = if acts { Verdict::Act } else { Verdict::Wait };
+            self.log_health(now, verdict, format!("its volume is {condition}: {response}"));
+            self.sick_volume.response = Some(response);
+        }
+    }
+
+    /// `None` while this pilot's view of its peers is outdated.
+    fn decide_response(&self, now: Timestamp, server: &Server, is_primary: bool) -> Option<Response> {
+        if self.view.woken {
+            return None;
+        }
+        let derived = AdminReport::derived_facts(&self.report(now).database);
+        let own = SickMember {
+            health: &self.own_health(now)?,
+            is_primary,
+            is_voter: derived.map_or(server.is_voter, |admin| admin.voter),
+            is_dispensable: server.is_dispensable,
+            is_busy: self.health.volume.is_busy(),
+            commits_are_overdue: self.health.commits.is_overdue(now),
+            handing_over_for: self.sick_volume.handing_over_since.map(|since| now.since(since)),
+        };
+        let names = self.durable.roster.iter().map(|voter| &voter.name);
+        let peers: Vec<Peer<'_>> =
+            names.filter(|name| *name != self.own()).map(|name| self.describe_peer(now, name)).collect();
+        Some(respond(&own, &peers, settings(&self.setup.rules.policy)))
+    }
+
+    fn describe_peer<'a>(&'a self, now: Timestamp, name: &'a PilotName) -> Peer<'a> {
+        let database = self.view.live_report(name).map(|report| &report.database);
+        let derived = database.and_then(AdminReport::derived_facts);
+        let admin = self.admin.of_peers().get(name).map(AsRef::as_ref).or(derived.as_ref());
+        let is_serving =
+            database.is_some_and(|database| database.phase == DatabasePhase::Serving && !database.terminating);
+        let caught_up_at = self.sick_volume.caught_up.get(name);
+        let has_failed = self.hand_over_status().is_some_and(|status| status.failed.contains(name));
+        Peer {
+            name,
+            health: if self.view.lonely { None } else { self.health_of_peer(name) },
+            is_serving,
+            is_voter: !is_serving || admin.is_none_or(|admin| admin.voter),
+            is_caught_up: caught_up_at.is_some_and(|at| now.since(*at) < CAUGHT_UP_LASTS),
+            is_last_resort: has_failed || caught_up_at != Some(&now),
+        }
+    }
+
+    /// Whether a peer is the primary of a later term.
+    fn is_deposed(&self, term: Option<u64>) -> bool {
+        let mut reachable = self.admin.of_peers().iter().filter(|(name, _)| self.view.hears(name));
+        reachable.any(|(_, admin)| admin.role == Some(MemberRole::Primary) && admin.term > term)
+    }
+
+    fn kill_server(&mut self, now: Timestamp) {
+        let Some(server) = &mut self.sick_volume.server else { return };
+        if server.killed_at.is_none_or(|at| now.since(at) >= KILL_AGAIN_AFTER) {
+            server.killed_at = Some(now);
+            self.sick_volume.kill = Some(server.pid);
+        }
+    }
+
+    fn remember_server(&mut self) {
+        let pid = match self.member.launcher.as_ref().map(|status| &status.process) {
+            Some(
+                ProcessState::Running { pid, .. } | ProcessState::Draining { pid } | ProcessState::Stopping { pid },
+            ) => Some(*pid),
+            Some(ProcessState::Held | ProcessState::Backoff { .. } | ProcessState::Stopped) | None => None,
+        };
+        self.sick_volume.server.take_if(|server| Some(server.pid) != pid);
+        let Some(pid) = pid else { return };
+        if self.phase() == DatabasePhase::Serving {
+            self.sick_volume.server.get_or_insert(Server { pid, is_voter: true, ..Server::default() });
+        }
+        let Some(server) = &mut self.sick_volume.server else { return };
+        if !self.traits.has_primary {
+            server.is_dispensable = self.member.database.dispensable.unwrap_or(server.is_dispensable);
+        } else if let Some(admin) = self.admin.of_driver().filter(|admin| admin.role.is_some()) {
+            server.is_primary = admin.role == Some(MemberRole::Primary);
+            server.term = admin.term;
+            server.is_voter = admin.voter;
+            server.is_dispensable = true;
+        }
+    }
+
+    fn remember_caught_up_peers(&mut self, now: Timestamp) {
+        let peers = self.admin.of_peers();
+        self.sick_volume.caught_up.retain(|name, _| peers.contains_key(name));
+        for (name, admin) in peers {
+            let is_secondary = admin.role == Some(MemberRole::Secondary) && !admin.holds_no_data;
+            if is_secondary && admin.lag.is_some_and(|lag| lag.caught_up) {
+                self.sick_volume.caught_up.insert(name.clone(), now);
+            }
+        }
+    }
+}

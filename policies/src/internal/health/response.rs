@@ -1,0 +1,185 @@
+//! What a pilot does about its own sick volume.
+//!
+//! It needs no coordinator and no vote, which it might be unable to persist. It only gives up its own role or kills its own server,
+//! and the database survives both as it survives a crash. So a wrong decision costs availability, and never a durable commit.
+
+use crate::policy::health::{FailoverMode, HealthPolicy};
+use protocol::id::PilotName;
+use protocol::internal::health::{CommitState, MemberHealth, VolumeCondition};
+use std::fmt;
+use std::time::Duration;
+
+/// How long a hand-over gets on a volume that takes no more writes.
+const URGENT_HAND_OVER: Duration = Duration::from_secs(3);
+/// How long it gets on a slow volume.
+const SLOW_HAND_OVER: Duration = Duration::from_secs(20);
+/// A peer must flush this many times faster to be better than a slow volume.
+const MUCH_FASTER: u32 = 4;
+
+/// The member whose pilot decides.
+#[derive(Debug, Clone)]
+pub struct SickMember<'a> {
+    /// Its own report.
+    pub health: &'a MemberHealth,
+    /// Whether it is the primary, as far as is known.
+    pub is_primary: bool,
+    /// Whether it votes in the database's elections.
+    pub is_voter: bool,
+    /// Whether the others have all of its data.
+    pub is_dispensable: bool,
+    /// Whether its device completes enough work to explain slow flushes.
+    pub is_busy: bool,
+    /// Whether its last check for commits has failed or is late.
+    pub commits_are_overdue: bool,
+    /// The time since it first tried to hand over because of this volume.
+    pub handing_over_for: Option<Duration>,
+}
+
+/// Another member of the cluster.
+#[derive(Debug, Clone)]
+pub struct Peer<'a> {
+    /// Its pod.
+    pub name: &'a PilotName,
+    /// Its report. `None` if its pilot is unreachable or too old to send one.
+    pub health: Option<&'a MemberHealth>,
+    /// Whether its server serves, and is not about to stop.
+    pub is_serving: bool,
+    /// False only if it is known not to vote.
+    pub is_voter: bool,
+    /// Whether it is a secondary that had caught up a moment ago.
+    pub is_caught_up: bool,
+    /// Whether another successor is better, for example because a hand-over to this one has failed.
+    pub is_last_resort: bool,
+}
+
+/// What to do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Response {
+    /// Only report.
+    Report(Obstacle),
+    /// Make this member the primary.
+    HandOver(PilotName),
+    /// Kill the server, so that the others go on without it.
+    Stop,
+}
+
+/// Why a pilot only reports its sick volume.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Obstacle {
+    /// The member is not the primary, and the others commit.
+    NotInTheWay,
+    /// The policy forbids acting.
+    Manual,
+    /// The load explains the slow flushes.
+    Busy,
+    /// The role has moved recently.
+    Cooldown,
+    /// The others could not commit without this member, or would be no better.
+    NoHealthyMajority,
+    /// No healthy member has the primary's recent writes.
+    NoSuccessor,
+    /// The member may have the only copy of some data.
+    Indispensable,
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NotInTheWay => "it does not hold up the other members",
+            Self::Manual => "the policy's `health.failover` is manual",
+            Self::Busy => "the disk is under heavy load, which would follow the primary role",
+            Self::Cooldown => "the primary role has already moved within `health.cooldown`",
+            Self::NoHealthyMajority => "the members that serve on better volumes are no majority",
+            Self::NoSuccessor => "no member on a better volume has caught up",
+            Self::Indispensable => "the other members may not have all of its data",
+        })
+    }
+}
+
+impl fmt::Display for Response {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Report(obstacle) => write!(f, "its pilot leaves the server running, because {obstacle}"),
+            Self::HandOver(successor) => write!(f, "its pilot is handing the primary role to {successor}"),
+            Self::Stop => f.write_str("its pilot has killed the server, so that the other members go on without it"),
+        }
+    }
+}
+
+/// Decides for a running member whose volume is sick. `peers` are all other members, reachable or not.
+pub fn respond(own: &SickMember<'_>, peers: &[Peer<'_>], policy: &HealthPolicy) -> Response {
+    let better: Vec<&Peer<'_>> = peers.iter().filter(|peer| is_better(peer, own, policy)).collect();
+    if let Some(obstacle) = obstacle(own, peers, &better, policy) {
+        return Response::Report(obstacle);
+    }
+    if !own.is_primary {
+        return Response::Stop;
+    }
+    let candidates = better.iter().filter(|peer| peer.is_voter && peer.is_caught_up);
+    let Some(successor) = candidates.min_by_key(|peer| (peer.is_last_resort, peer.name.ordinal())) else {
+        return Response::Report(Obstacle::NoSuccessor);
+    };
+    if must_stop(own) { Response::Stop } else { Response::HandOver(successor.name.clone()) }
+}
+
+fn obstacle(own: &SickMember<'_>, peers: &[Peer<'_>], better: &[&Peer<'_>], policy: &HealthPolicy) -> Option<Obstacle> {
+    let is_stalled = |health: &MemberHealth| health.commits == CommitState::Stalled;
+    if !own.is_primary && !better.iter().filter_map(|peer| peer.health).any(is_stalled) {
+        return Some(Obstacle::NotInTheWay);
+    }
+    if policy.failover == FailoverMode::Manual {
+        return Some(Obstacle::Manual);
+    }
+    let voters = peers.iter().filter(|peer| peer.is_voter).count() + usize::from(own.is_voter);
+    if better.iter().filter(|peer| peer.is_voter).count() * 2 <= voters {
+        return Some(Obstacle::NoHealthyMajority);
+    }
+    if !own.is_dispensable {
+        return Some(Obstacle::Indispensable);
+    }
+    if own.health.volume != VolumeCondition::Slow {
+        return None;
+    }
+    if own.is_busy && !is_stalled(own.health) {
+        return Some(Obstacle::Busy);
+    }
+    let mut reports = peers.iter().filter_map(|peer| peer.health).chain([own.health]);
+    let is_new_move = own.is_primary && own.handing_over_for.is_none();
+    (is_new_move && reports.any(|health| health.resigned.is_some())).then_some(Obstacle::Cooldown)
+}
+
+/// Whether this peer serves on a much better volume.
+fn is_better(peer: &Peer<'_>, own: &SickMember<'_>, policy: &HealthPolicy) -> bool {
+    let Some(health) = peer.health else { return false };
+    if !peer.is_serving || !matches!(health.volume, VolumeCondition::Ok | VolumeCondition::Slow) {
+        return false;
+    }
+    // A fault of shared storage shows in a peer's latency some seconds before it changes the peer's condition.
+    let latency = |health: &MemberHealth| Duration::from_millis(health.flush_millis.unwrap_or(0));
+    let is_responsive = latency(health) < policy.hung_after / 2;
+    match own.health.volume {
+        VolumeCondition::Slow => {
+            let is_faster = latency(health) <= latency(own.health).max(policy.slow_flush) / MUCH_FASTER;
+            health.volume == VolumeCondition::Ok && is_faster && !health.nearly_full
+        }
+        VolumeCondition::Full => is_responsive && !health.nearly_full,
+        VolumeCondition::Hung | VolumeCondition::ReadOnly | VolumeCondition::Failing => is_responsive,
+        VolumeCondition::Ok | VolumeCondition::Unknown => false,
+    }
+}
+
+/// Whether a primary cannot hand over, or has tried for long enough.
+fn must_stop(own: &SickMember<'_>) -> bool {
+    let has_tried_for = |time: Duration| own.handing_over_for.is_some_and(|tried| tried >= time);
+    match own.health.volume {
+        VolumeCondition::Hung | VolumeCondition::ReadOnly | VolumeCondition::Failing => {
+            own.commits_are_overdue || has_tried_for(URGENT_HAND_OVER)
+        }
+        VolumeCondition::Full => own.commits_are_overdue && has_tried_for(URGENT_HAND_OVER),
+        VolumeCondition::Slow => !own.is_busy && has_tried_for(SLOW_HAND_OVER),
+        VolumeCondition::Ok | VolumeCondition::Unknown => false,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,83 @@
+//! The `health` section of a policy.
+
+use super::setting::{Bounds, Field, Kind, Section, Setting, section};
+use super::text::Syntax;
+use std::time::Duration;
+
+const HUNG_AFTER: Bounds<Duration> =
+    Bounds { min: Duration::from_secs(5), default: Duration::from_secs(7), max: Duration::from_mins(10) };
+const SLOW_FLUSH: Bounds<Duration> =
+    Bounds { min: Duration::from_millis(50), default: Duration::from_millis(500), max: Duration::from_secs(5) };
+const SLOW_FOR: Bounds<Duration> =
+    Bounds { min: Duration::from_secs(10), default: Duration::from_secs(20), max: Duration::from_hours(1) };
+const COOLDOWN: Bounds<Duration> =
+    Bounds { min: Duration::from_secs(10), default: Duration::from_mins(10), max: Duration::from_hours(24) };
+
+section! {
+    /// When a member's volume counts as sick, and whether its pilot acts on that.
+    HealthPolicy at "spec.health" in (p => p.health), with {}
+    text {
+        /// With `automatic`, a pilot moves the primary role off its sick volume, and stops its server if it must. With `manual`,
+        /// it only reports. A primary that crashes or stops answering is replaced in either case.
+        "failover" failover: FailoverMode,
+    }
+
+    /// How long a small write and flush may take before the volume counts as hung.
+    ///
+    /// Raising it lengthens the outage after a primary's volume hangs. Keep it above the longest freeze for a volume snapshot.
+    ///
+    /// Source: it tolerates a freeze of 5s, and leaves time for an election within 20s.
+    "hungAfter" hung_after: Duration = HUNG_AFTER,
+
+    /// A flush that takes at least this long is slow.
+    ///
+    /// Raising it keeps the primary on a slower volume.
+    ///
+    /// Source: at this latency a session commits twice a second at most.
+    "slowFlush" slow_flush: Duration = SLOW_FLUSH,
+
+    /// How long flushes must keep being slow before the volume counts as slow.
+    ///
+    /// Raising it rides out longer bursts, and keeps the primary on a slow volume for longer.
+    ///
+    /// Source: it leaves time for a failed hand-over and an election within a minute.
+    "slowFor" slow_for: Duration = SLOW_FOR,
+
+    /// After the primary role has left a sick volume, it does not leave a slow one for this long. It still leaves one that is
+    /// hung, full, read-only or failing.
+    ///
+    /// Raising it may keep the primary on a slow volume. Lowering it moves the role more often if the load is what slows it.
+    ///
+    /// Source: at most six such hand-overs an hour.
+    "cooldown" cooldown: Duration = COOLDOWN,
+}
+
+/// Whether a pilot acts on its sick volume.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum FailoverMode {
+    /// It hands the primary role over, or stops its server.
+    #[default]
+    Automatic,
+    /// It only reports.
+    Manual,
+}
+
+impl Syntax for FailoverMode {
+    const NAME: &str = "failover mode";
+    const EXAMPLE: &str = "manual";
+
+    fn read(text: &str) -> Result<Self, String> {
+        match text {
+            "automatic" => Ok(Self::Automatic),
+            "manual" => Ok(Self::Manual),
+            _ => Err("write \"automatic\" or \"manual\"".to_owned()),
+        }
+    }
+
+    fn write(&self) -> String {
+        match self {
+            Self::Automatic => "automatic".to_owned(),
+            Self::Manual => "manual".to_owned(),
+        }
+    }
+}

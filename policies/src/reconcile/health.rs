@@ -1,0 +1,37 @@
+//! The conditions for sick volumes and stalled commits.
+
+use crate::world::Context;
+use protocol::internal::health::CommitState;
+
+/// A condition names at most this many members.
+const MAX_NAMED: usize = 3;
+
+/// Each condition's type, with its message if it applies. The messages have no figures, because each change is a write.
+pub(super) fn conditions<L>(cx: &Context<'_, L>) -> [(&'static str, Option<String>); 2] {
+    [("VolumeUnhealthy", sick_volumes(cx)), ("CommitsStalled", stalled_commits(cx))]
+}
+
+fn sick_volumes<L>(cx: &Context<'_, L>) -> Option<String> {
+    let sentences = cx.world.pilots.keys().filter_map(|name| {
+        let volume = cx.world.health(name)?.volume;
+        let remedy = volume.remedy()?;
+        Some(format!("the volume of {name} is {volume}: {remedy}"))
+    });
+    join(sentences.collect(), "; ")
+}
+
+fn stalled_commits<L>(cx: &Context<'_, L>) -> Option<String> {
+    let members = cx.record.members.keys();
+    let stalled =
+        members.filter(|name| cx.world.health(name).is_some_and(|health| health.commits == CommitState::Stalled));
+    let names = join(stalled.map(ToString::to_string).collect(), ", ")?;
+    Some(format!("clients cannot commit through {names}: run `pilot status` for the database's reason"))
+}
+
+fn join(mut parts: Vec<String>, separator: &str) -> Option<String> {
+    if parts.len() > MAX_NAMED {
+        let more = parts.split_off(MAX_NAMED).len();
+        parts.push(format!("and {more} more"));
+    }
+    (!parts.is_empty()).then(|| parts.join(separator))
+}
