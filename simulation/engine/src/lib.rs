@@ -2,5 +2,10 @@
 //!
 //! A package of its own, so that what is built around it (sandbox, stories, benchmarks) need not be.
 
+/// Items that only pilotmesh's own tests use. **Unstable:** any release may change them.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::world::fault::volumes::{break_volume, coordinator, measure_health, primary};
+}
 pub mod kubernetes;
 pub mod world;

@@ -22,6 +22,7 @@ use protocol::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use steps::effect::{Effect, JoinCleanup, LocalAct, StartAs};
 use steps::event::{CallId, Event};
+use steps::internal::health;
 use steps::kubernetes::call::{Answer, Call, Failure};
 use steps::pilot::durable::Durable;
 use steps::pilot::{Pilot, Setup};
@@ -72,7 +73,8 @@ pub(crate) struct Agent {
     /// What its driver has told of versions.
     pub(super) versions: Option<Versions>,
     /// The admin report of its driver's last probe.
-    admin: Option<AdminReport>,
+    pub(super) admin: Option<AdminReport>,
+    pub(super) probes: super::fault::volumes::Probes,
     /// Only planted bugs keep anything here.
     pub(crate) kept: planted::Kept,
 }
@@ -161,6 +163,7 @@ impl World {
             declared: Sizes([u32::MAX; 4]),
             versions: None,
             admin: None,
+            probes: Default::default(),
             kept: planted::Kept::default(),
         };
         self.agents.insert(life, agent);
@@ -185,6 +188,7 @@ impl World {
         let Some(agent) = self.agents.get(&life) else { return };
         let wait = self.clock(agent.place()).wait(TICK) + planted::happens_to_be(self.options.planted);
         self.watch(life);
+        self.run_health_probes(life);
         self.hear(life, Event::Tick);
         self.after(wait, Happening::Tick(life));
     }
@@ -227,6 +231,9 @@ impl World {
         let wall = self.clock(&place).wall(now);
         let Some(agent) = self.agents.get_mut(&life) else { return };
         agent.pilot.set_clock(wall / 1_000);
+        if matches!(event, Event::View(_)) {
+            health::set_peers(&mut agent.pilot, local, agent.gossip.health_reports());
+        }
         let input = agent.input(event);
         let outputs = agent.pilot.step(local, input);
         let leads = agent.pilot.believes_it_coordinates(local).map(|e| e.0);
@@ -268,6 +275,7 @@ impl World {
                 self.model.call_named(self, &pod, life, id, &call);
                 self.step(life, Step::MemberAsked);
             }
+            Output::KillDatabase { .. } => self.kill_on_sick_volume(life),
             unknown => self.oracle.broken(Rule::Local, format!("the simulator cannot perform {unknown:?}")),
         }
     }
@@ -275,9 +283,9 @@ impl World {
     fn publish(&mut self, life: Life, report: Report, admin: Option<AdminReport>) {
         let Some(agent) = self.agents.get_mut(&life) else { return };
         if agent.place.machine().is_some_and(|ordinal| self.older.contains(&ordinal)) {
-            agent.gossip.publish(older::as_said(report), None);
+            agent.gossip.publish(older::as_said(report), None, None);
         } else {
-            agent.gossip.publish(report, admin);
+            agent.gossip.publish(report, admin, health::published(&agent.pilot).cloned());
         }
     }
 
@@ -311,7 +319,12 @@ impl World {
                     self.after(0, Happening::Hear(life, Box::new(Event::Kept(number))));
                 }
                 let Some(agent) = self.agents.get_mut(&life) else { return };
-                agent.disk_busy = agent.disk_busy.max(self.now) + wait;
+                let Some(start) = self.sick_volumes.write_starts(&agent.place, self.now) else {
+                    let failed = Event::NotKept(number, "input/output error".to_owned());
+                    let at = agent.disk_busy.max(self.now) + 1;
+                    return self.at(at, Happening::Hear(life, Box::new(failed)));
+                };
+                agent.disk_busy = agent.disk_busy.max(start) + wait;
                 let at = agent.disk_busy;
                 self.at(at, Happening::Disk(life, number, durable));
             }

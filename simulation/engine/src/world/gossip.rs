@@ -3,6 +3,7 @@
 use protocol::admin::{AdminReport, AdminReports};
 use protocol::database::DatabasePhase;
 use protocol::id::{Generation, PilotId, PilotName, Uid};
+use protocol::internal::health::{HealthReports, MemberHealth};
 use protocol::report::Report;
 use protocol::view::{Liveness, Peer, View};
 use std::collections::BTreeMap;
@@ -72,6 +73,7 @@ struct Told {
     name: PilotName,
     report: Option<Arc<Report>>,
     admin: Option<Arc<AdminReport>>,
+    health: Option<Arc<MemberHealth>>,
 }
 
 /// A pilot that tells of itself.
@@ -89,6 +91,7 @@ pub(crate) struct Gossip {
     namesake: Option<(Generation, u64)>,
     own: Option<Arc<Report>>,
     own_admin: Option<Arc<AdminReport>>,
+    own_health: Option<Arc<MemberHealth>>,
     version: u64,
     beat: u64,
     pulses: Vec<Pulse>,
@@ -128,9 +131,10 @@ impl Gossip {
         self.namesake.map(|(_, at)| at)
     }
 
-    pub(crate) fn publish(&mut self, report: Report, admin: Option<AdminReport>) {
+    pub(crate) fn publish(&mut self, report: Report, admin: Option<AdminReport>, health: Option<MemberHealth>) {
         self.own = Some(Arc::new(report));
         self.own_admin = admin.map(Arc::new);
+        self.own_health = health.map(Arc::new);
         self.version += 1;
     }
 
@@ -171,7 +175,15 @@ impl Gossip {
     pub(crate) fn tells(&self, id: &PilotId, departed: bool) -> Teller {
         let (version, beat) = (self.version, self.beat);
         let pulse = Pulse { generation: id.generation, version, beat, departed, known: true, ..Pulse::NONE };
-        Teller { pulse, told: Told { name: id.name.clone(), report: self.own.clone(), admin: self.own_admin.clone() } }
+        Teller {
+            pulse,
+            told: Told {
+                name: id.name.clone(),
+                report: self.own.clone(),
+                admin: self.own_admin.clone(),
+                health: self.own_health.clone(),
+            },
+        }
     }
 
     /// Hears what another says of itself and of the others.
@@ -211,6 +223,7 @@ impl Gossip {
                 if let (Some(Some(told)), Some(theirs)) = (self.told.get_mut(at), says()) {
                     told.report.clone_from(&theirs.report);
                     told.admin.clone_from(&theirs.admin);
+                    told.health.clone_from(&theirs.health);
                 }
             }
             mine.hear_beat(now, theirs.beat);
@@ -283,6 +296,12 @@ impl Gossip {
             }
         }
         reports
+    }
+
+    /// The health reports of the peers that send one.
+    pub(crate) fn health_reports(&self) -> HealthReports {
+        let senders = self.told.iter().flatten();
+        senders.filter_map(|told| told.health.as_deref().map(|health| (told.name.clone(), health.clone()))).collect()
     }
 
     /// Whom it does not hold live, as it has seen them last.

@@ -109,7 +109,11 @@ impl World {
         match effect {
             Effect::Remember { sequence, memory } => {
                 let wait = self.chances.disk.between(1, 12);
-                self.after(wait, Happening::LauncherDisk(name.clone(), life, sequence, memory));
+                let Some(start) = self.sick_volumes.write_starts(name, self.now) else {
+                    let result = Err("input/output error".to_owned());
+                    return self.after(wait, at_once(machine::Event::Remembered { sequence, result }));
+                };
+                self.at(start + wait, Happening::LauncherDisk(name.clone(), life, sequence, memory));
             }
             Effect::Account(accounts) => {
                 if let Some(volume) = self.pods.get(name).and_then(|p| self.volumes.get_mut(&p.claim)) {

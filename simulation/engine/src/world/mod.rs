@@ -10,7 +10,7 @@ pub mod chance;
 pub mod clock;
 pub mod cluster;
 pub mod database;
-mod fault;
+pub(crate) mod fault;
 mod gossip;
 mod invariant;
 mod launchers;
@@ -243,6 +243,7 @@ pub struct World {
     states: database::registry::States,
     broken: Broken,
     nodes: fault::nodes::Nodes,
+    sick_volumes: fault::volumes::SickVolumes,
     strays: fault::strays::Strays,
     /// Pods whose sidecar has the image of the build before.
     older: BTreeSet<u32>,
@@ -329,6 +330,7 @@ impl World {
             states: database::registry::States::default(),
             broken: Broken::default(),
             nodes: fault::nodes::Nodes::default(),
+            sick_volumes: fault::volumes::SickVolumes::default(),
             strays: fault::strays::Strays::default(),
             older: BTreeSet::new(),
             next: 0,

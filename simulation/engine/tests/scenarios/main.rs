@@ -25,6 +25,7 @@ mod pools;
 mod postgresql;
 mod racks;
 mod searching;
+mod sick_volumes;
 mod slow_api;
 mod support;
 mod topology_lock;

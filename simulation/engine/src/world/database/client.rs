@@ -78,6 +78,9 @@ impl World {
             self.approve();
             self.model.restore_lost_data(self);
         }
+        if self.primary_cannot_write() {
+            return self.rows.registers(false);
+        }
         self.model.write(self);
     }
 

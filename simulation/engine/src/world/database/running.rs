@@ -34,6 +34,9 @@ impl World {
             let why = format!("a database starts in the pod {name}, whose pilot has not said that it may");
             self.oracle.broken(crate::world::invariant::oracle::Rule::Local, why);
         }
+        if self.sick_volumes.stops_commits(name, self.now) {
+            return self.refuse_start(name, "its volume takes no writes");
+        }
         if let Some(why) = self.model.refuses_start(self, name, &claim, &start) {
             return self.refuse_start(name, &why);
         }
@@ -131,6 +134,7 @@ impl World {
         self.watch_members();
         self.judge_strays();
         self.follow_templates();
+        self.end_killed_servers();
         self.model.turn(self);
     }
 

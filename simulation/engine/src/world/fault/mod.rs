@@ -8,3 +8,4 @@ pub mod plan;
 pub mod planted;
 pub mod schedule;
 pub(super) mod strays;
+pub(crate) mod volumes;

@@ -1,0 +1,152 @@
+//! Volumes that hang, crawl, fill up or fail under a database with a primary.
+
+use crate::support::{at_rest, pass, seeds, sound, until};
+use VolumeCondition::{Failing, Full, Hung, ReadOnly, Slow};
+use engine::internal::{break_volume, coordinator, measure_health, primary};
+use engine::world::World;
+use engine::world::chance::Chance;
+use engine::world::database::Model;
+use engine::world::run::Options;
+use engine::world::schedule::{Action, Whom};
+use protocol::internal::health::VolumeCondition;
+
+const MODELS: [&str; 4] = ["etcd", "mongodb", "mysql", "postgresql"];
+
+fn rested(model: &str, seed: u64) -> World {
+    println!("model {model}");
+    let options = Options { aloud: std::env::var_os("ALOUD").is_some(), ..Options::calm(seed, 3) };
+    let mut world = World::with_model(options, Model::named(model).expect("a registered model"));
+    measure_health(&mut world);
+    at_rest(&mut world, 600_000);
+    world
+}
+
+fn has_condition(world: &World, kind: &str) -> bool {
+    world.kubernetes().record().is_some_and(|record| record.condition(kind).is_some())
+}
+
+fn all_run(world: &World) -> bool {
+    (0..3).all(|ordinal| world.database_runs(&format!("db-{ordinal}")))
+}
+
+/// Breaks the primary's volume, and waits until another member commits.
+#[track_caller]
+fn fails_over(world: &mut World, condition: VolumeCondition, length: u64) {
+    let sick = primary(world).expect("a primary");
+    break_volume(world, sick, condition, length);
+    let within = if condition == Slow { 60_000 } else { 25_000 };
+    let what = format!("the role leaves the {condition} volume");
+    until(world, within, &what, |world| primary(world).is_some_and(|primary| primary != sick));
+    let rows = world.rows();
+    until(world, 5_000, "writes resume", |world| world.rows() > rows);
+}
+
+#[test]
+fn role_leaves_a_sick_volume_and_the_member_returns() {
+    for model in MODELS {
+        let healthy = rested(model, 1);
+        for condition in [Hung, Slow, Full, Failing] {
+            let mut world = healthy.clone();
+            fails_over(&mut world, condition, 60_000);
+            until(&mut world, 10_000, "it is reported", |world| has_condition(world, "VolumeUnhealthy"));
+            until(&mut world, 80_000, "it recovers", |world| !has_condition(world, "VolumeUnhealthy"));
+            at_rest(&mut world, 120_000);
+        }
+    }
+}
+
+#[test]
+fn short_freeze_moves_nothing() {
+    let mut world = rested("mongodb", 1);
+    let first = primary(&world).expect("a primary");
+    for _ in 0..5 {
+        break_volume(&mut world, first, Hung, 5_000);
+        assert!(!world.run_while_not(20_300, |world| primary(world) != Some(first)));
+    }
+}
+
+#[test]
+fn fault_of_all_volumes_is_only_reported() {
+    let healthy = rested("mongodb", 1);
+    for condition in [Hung, Slow, Full] {
+        let mut world = healthy.clone();
+        let first = primary(&world);
+        for ordinal in 0..3 {
+            break_volume(&mut world, ordinal, condition, 60_000);
+        }
+        assert!(!world.run_while_not(50_000, |world| primary(world) != first || !all_run(world)), "{condition}");
+        assert!(has_condition(&world, "VolumeUnhealthy"), "{condition}");
+        assert_eq!(has_condition(&world, "CommitsStalled"), condition != Slow, "{condition}");
+        assert!(!world.run_while_not(40_000, |world| primary(world) != first), "{condition} has ended");
+    }
+}
+
+#[test]
+fn sick_coordinator_is_replaced_without_its_vote() {
+    let mut world = rested("mongodb", 1);
+    let sick = coordinator(&world).expect("a coordinator");
+    break_volume(&mut world, sick, Hung, 90_000);
+    until(&mut world, 12_000, "another coordinates", |world| coordinator(world).is_some_and(|new| new != sick));
+    until(&mut world, 10_000, "it writes", |world| has_condition(world, "VolumeUnhealthy"));
+}
+
+#[test]
+fn role_leaves_a_second_slow_volume_only_after_the_cooldown() {
+    let mut world = rested("mongodb", 1);
+    fails_over(&mut world, Slow, 40_000);
+    let second = primary(&world).expect("a primary");
+    break_volume(&mut world, second, Slow, 900_000);
+    assert!(!world.run_while_not(560_000, |world| primary(world) != Some(second)));
+    until(&mut world, 80_000, "it moves", |world| primary(world) != Some(second));
+}
+
+#[test]
+fn rollout_takes_no_healthy_member_down_beside_a_hung_one() {
+    let mut world = rested("mongodb", 1);
+    let sick = u32::from(primary(&world) == Some(0));
+    break_volume(&mut world, sick, Hung, 120_000);
+    pass(&mut world, 15_000);
+    world.act(&Action::Template(1));
+    let is_down = |world: &World| (0..3).any(|other| other != sick && !world.database_runs(&format!("db-{other}")));
+    assert!(!world.run_while_not(100_000, is_down));
+    at_rest(&mut world, 600_000);
+}
+
+#[test]
+fn member_starts_at_once_after_its_volume_is_repaired() {
+    let mut world = rested("etcd", 1);
+    let end = world.now() + 300_000;
+    fails_over(&mut world, Failing, 300_000);
+    world.run_until(end);
+    until(&mut world, 5_000, "it starts", all_run);
+}
+
+#[test]
+fn sick_volumes_among_other_faults_lose_no_write() {
+    for seed in seeds(2) {
+        for model in MODELS {
+            let mut world = rested(model, seed);
+            let mut chance = Chance::of(seed, model);
+            for _ in 0..8 {
+                let ordinal = *chance.pick(&[0, 1, 2]).expect("one");
+                let victim = if chance.happens(500) { primary(&world).unwrap_or(ordinal) } else { ordinal };
+                let condition = *chance.pick(&[Hung, Slow, Full, ReadOnly, Failing]).expect("one");
+                break_volume(&mut world, victim, condition, chance.between(2_000, 50_000));
+                pass(&mut world, chance.between(0, 15_000));
+                let others = [
+                    Action::KillAgent(Whom::Coordinator),
+                    Action::KillDatabase(ordinal),
+                    Action::DeletePod(ordinal),
+                    Action::Cut(vec![ordinal], 15_000),
+                    Action::LoseNode(ordinal, 20_000),
+                    Action::Template(ordinal),
+                ];
+                world.act(chance.pick(&others).expect("one"));
+                pass(&mut world, chance.between(0, 40_000));
+            }
+            world.heal();
+            world.settle(900_000);
+            sound(&world);
+        }
+    }
+}
