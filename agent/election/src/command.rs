@@ -47,6 +47,9 @@ pub struct Status {
     pub term: Term,
     /// What the server is in that term.
     pub role: Role,
+    /// Whether the gate takes a primary from one voter to two. An older one needs an election for that.
+    #[serde(default)]
+    pub adds_second_voter: bool,
 }
 
 /// What a server is in one term.

@@ -19,7 +19,6 @@ pub(crate) enum Guard {
     FreshFollowers,
     AddBeforeRemove,
     NarrowBeforeLowering,
-    ElectSecondVoter,
     RefuseLateCommand,
     RefuseLateQuorum,
     PromoteOnce,

@@ -26,6 +26,8 @@ pub enum Action {
     Narrow(Voters),
     /// Reload [`Voters::synchronous_standby_names`], and reconnect each WAL sender. Ends as [`Outcome::Done`] once every
     /// sender from before the reload has exited.
+    ///
+    /// If the list had one voter, a commit must first have been seen to wait. A reload alone does not ensure that.
     Reconfigure(Voters),
     /// Stream through [`VoterId::slot_name`], as [`VoterId::standby_name`]. Ends as [`Outcome::Done`] once configured.
     Connect(Upstream),

@@ -157,7 +157,7 @@ impl Gate {
                 Role::Unavailable
             }
         };
-        Status { term: self.memory.term, role }
+        Status { term: self.memory.term, role, adds_second_voter: true }
     }
 
     fn accept(&mut self, command: Command) {

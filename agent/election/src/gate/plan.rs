@@ -78,9 +78,7 @@ impl Gate {
 
     fn reconfigure(&self, current: &Voters) -> Option<Action> {
         let voters = self.orders.reconfigure.as_ref()?;
-        // A primary without synchronous standbys may go on not waiting after a reload.
-        let waits = Guard::ElectSecondVoter.allows(current.standbys_needed() > 0);
-        if !waits || voters == current {
+        if voters == current {
             return None;
         }
         // Each WAL sender reloads by itself. One that already has the lower number would still count the removed standby,

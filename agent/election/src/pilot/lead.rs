@@ -114,10 +114,10 @@ impl Pilot {
         self.committing_under() == Some(voters) && self.is_stored() && probed
     }
 
-    /// A reload does not reliably make a primary wait that had no synchronous standby, whereas a restart does.
+    /// An older gate makes a primary wait for its first synchronous standby only by restarting it.
     fn needs_election_to_wait(&self) -> bool {
         let alone = self.committing_under().is_some_and(|voters| voters.standbys_needed() == 0);
-        alone && self.memory.voters.standbys_needed() > 0 && Guard::ElectSecondVoter.applies()
+        alone && self.memory.voters.standbys_needed() > 0 && !self.status.adds_second_voter
     }
 
     /// The first single change towards the goal that is safe now.

@@ -121,9 +121,11 @@ impl World {
 
     fn reconfigure(&mut self, node: usize, voters: &Voters, needed: usize) -> Outcome {
         self.reload_partly(node, voters, needed);
+        let starts_waiting = !self.is(Flaw::ReloadWithoutWaiting);
         let Mode::Primary(primary) = &mut self.node(node).server.mode else {
             return Outcome::Failed;
         };
+        primary.waits |= primary.needed == 0 && starts_waiting;
         primary.counted = members(voters);
         primary.needed = needed;
         primary.waits &= needed > 0;

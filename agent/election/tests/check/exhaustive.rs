@@ -53,6 +53,11 @@ fn grow_from_one_with_a_fault() {
 }
 
 #[test]
+fn grow_from_one_during_an_election() {
+    explore(&formed(1, 2, None), &towards(&[0, 1], Budget { proposals: 1, writes: 1, ..NONE }), &[Grow]);
+}
+
+#[test]
 #[ignore = "slow: cargo e2e --shard election"]
 fn grow_from_two_during_an_election() {
     explore(&formed(2, 3, None), &towards(&[0, 1, 2], Budget { proposals: 1, ..NONE }), &[Grow, Failover]);

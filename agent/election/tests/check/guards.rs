@@ -84,7 +84,6 @@ counterexamples! {
     fresh_followers: Without(FreshFollowers), (3, 3), Script(shrink_after_a_lost_volume) => Stuck;
     add_before_remove: Without(AddBeforeRemove), (3, 5), Script(replacements_are_slow) => Unreplicated;
     narrow_before_lowering: Without(NarrowBeforeLowering), (4, 4), Script(reload_counts_removed_standby) => LostCommit;
-    elect_second_voter: Without(ElectSecondVoter), (3, 3), Walks => NoCopyLeft;
     refuse_late_command: Without(RefuseLateCommand), (3, 3), Script(late_follow) => LostCommit;
     refuse_late_quorum: Without(RefuseLateQuorum), (3, 5), Script(late_reconfiguration) => LostCommit;
     promote_once: Without(PromoteOnce), (3, 3), Walks => TwoPrimariesOnOneTimeline;
@@ -101,6 +100,7 @@ counterexamples! {
     remove_unreached_timeline: With(KeepUnreachedTimeline), (3, 3), Walks => NoCopyLeft;
     replay_before_seal: With(SealBeforeReplay), (3, 3), Script(unreplayed_commit) => LostCommit;
     start_with_unmatched_name: With(StartWithEmptyNames), (5, 5), Walks => NoCopyLeft;
+    see_a_commit_wait: With(ReloadWithoutWaiting), (3, 3), Walks => NoCopyLeft;
     stream_through_slot: With(NoSlots), (5, 5), Walks => NoCopyLeft;
     slot_names_upstream: With(SameSlotEverywhere), (3, 3), Script(standby_reaches_deposed_primary) => NoCopyLeft;
     standby_names_term: With(NamesWithoutTerm), (5, 5), Script(standby_misses_two_terms) => LostCommit;

@@ -29,6 +29,7 @@ pub(super) enum Flaw {
     KeepUnreachedTimeline,
     SealBeforeReplay,
     StartWithEmptyNames,
+    ReloadWithoutWaiting,
     NoSlots,
     SameSlotEverywhere,
     NamesWithoutTerm,
@@ -72,7 +73,7 @@ pub(super) struct Primary {
     /// The standbys that count, and how many of them a commit waits for.
     pub(super) counted: Nodes,
     pub(super) needed: usize,
-    /// False if the names were empty when the checkpointer last looked. In the model it never looks again.
+    /// False if the names were empty when the checkpointer last looked. It looks again only if an action waits for that.
     pub(super) waits: bool,
     /// What each standby last reported. A WAL sender may linger, so this outlives the connection.
     pub(super) flushed: [u8; MAX_NODES],

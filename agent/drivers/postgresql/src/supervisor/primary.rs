@@ -25,6 +25,7 @@ const STOP_WITHIN: Duration = Duration::from_secs(30);
 const WRITTEN_SEGMENT: &str = "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_walfile_name(pg_current_wal_lsn()) END";
 /// The senders that any list may count.
 const STANDBY_SENDERS: &str = "SELECT pid FROM pg_stat_replication WHERE application_name ~* '^v[0-9a-f]{16}_t[0-9]+$'";
+const COMMIT_WAITS: &str = "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep')";
 /// A shutdown would wait until each consumer has confirmed all changes.
 const END_LOGICAL_SENDERS: &str =
     "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_type = 'logical' AND active";
@@ -60,6 +61,10 @@ pub(super) async fn promote(server: &Server, term: Term, voters: &Voters) -> Res
 
 /// See [`election::gate::Action::Reconfigure`].
 pub(super) async fn reconfigure(server: &Server, names: String) -> Result<(), TaskError> {
+    let is_alone = server.voters().is_some_and(|voters| voters.standbys_needed() == 0);
+    if is_alone && !names.is_empty() {
+        start_waiting(server, &names).await?;
+    }
     server.configure(|intent| intent.standby_names = Some(names.clone())).await?;
     let pace = Pace::new();
     loop {
@@ -71,6 +76,39 @@ pub(super) async fn reconfigure(server: &Server, names: String) -> Result<(), Ta
         }
         pace.pause().await;
     }
+}
+
+/// Returns once the commits of a single voter wait for standbys.
+///
+/// They do so only after the checkpointer has reloaded (`SyncRepUpdateSyncStandbysDefined`), which no view shows. So the
+/// primary briefly names a standby that does not exist, until one commit is seen to wait.
+async fn start_waiting(server: &Server, names: &str) -> Result<(), TaskError> {
+    loop {
+        server.running()?;
+        match see_a_commit_wait(server).await {
+            Err(TaskError::Sql(error)) if is_temporary(&error) => {
+                tracing::info!(%error, "cannot check yet that commits wait for the second voter");
+            }
+            result => return result,
+        }
+        // Clients must not wait for a standby that does not exist meanwhile.
+        server.configure(|intent| intent.standby_names = Some(names.to_owned())).await?;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+}
+
+async fn see_a_commit_wait(server: &Server) -> Result<(), TaskError> {
+    // It is opened first, because clients whose commits wait may take every connection.
+    let mut session = Session::new(&server.launch.access);
+    session.connection().await?;
+    server.configure(|intent| intent.standby_names = None).await?;
+    let pace = Pace::new();
+    while !session.row(COMMIT_WAITS).await?.flag(0) {
+        // The heartbeat commits at once.
+        server.probe_requested.notify_one();
+        pace.pause().await;
+    }
+    Ok(())
 }
 
 /// Returns once every WAL sender has these names.

@@ -2,6 +2,7 @@
 
 use super::Outcome;
 use super::rig::{A, B, C, D, E, Lead, MARKS, Pilots, Rig, THREE, throughout, until};
+use crate::database::postgresql::sql::PATIENT;
 use crate::scenario::sandbox::must;
 use election::command::{Order, Role};
 use election::pilot::{Event, Goal};
@@ -47,6 +48,31 @@ pub(super) async fn new_primary_waits_without_its_checkpointer(rig: &mut Rig) ->
     commit.acknowledged().await?;
     rig.check_marks(&lead, &[A, B], "alone x").await?;
     Ok("the checkpointer was suspended from before the promotion".to_owned())
+}
+
+/// Schedule 5 without an election. The change of voters must not end while the checkpointer is stalled.
+pub(super) async fn second_voter_needs_no_restart(rig: &mut Rig) -> Outcome<String> {
+    let lead = rig.found(&[A, B], &[A]).await?;
+    let client = rig[A].client().await?;
+    let alone = rig[A].role(2)?;
+    let checkpointer = rig[A].freeze("backend_type = 'checkpointer'", "CheckpointerMain").await?;
+    let voters = lead.next_voters(&[A, B]);
+    rig[A].order(2, Order::Reconfigure(voters.clone()))?;
+    rig[A].await_value("SELECT current_setting('synchronous_standby_names') <> ''", "t").await?;
+    rig.wire(B, A).hold();
+    rig[A].commit("alone").await?;
+    throughout(async || rig[A].must_be(2, &alone)).await?;
+
+    drop(checkpointer);
+    let grown = Role::Primary { voters, history: lead.source.history.clone() };
+    until("the list of two", async || rig[A].must_be(2, &grown)).await?;
+    let commit = rig[A].begin_commit("x").await?;
+    commit.stays_unacknowledged().await?;
+    rig.wire(B, A).release();
+    commit.acknowledged().await?;
+    client.run(MARKS, PATIENT).await?;
+    rig.check_marks(&lead, &[A, B], "alone x").await?;
+    Ok("a commit did not wait, although the server had reloaded its standby names".to_owned())
 }
 
 /// Schedule 6. A commit needs two standbys. B reconnects while its old WAL sender lingers.

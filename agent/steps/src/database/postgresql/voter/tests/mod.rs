@@ -381,3 +381,8 @@ fn member_of_another_lineage_is_ignored() {
     assert_eq!(terms, [Term(2), Term(41)]);
     assert_eq!(cluster.nodes[0].voter.address_of(id(1)), None);
 }
+
+#[test]
+fn growing_from_one_voter_keeps_the_term() {
+    assert_eq!(Cluster::of(3).term(), Cluster::of(1).term());
+}
