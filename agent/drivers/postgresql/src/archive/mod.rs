@@ -10,6 +10,7 @@ mod entry;
 mod error;
 mod extent;
 mod feed;
+mod first_segment;
 mod forks;
 mod rebuild;
 mod records;

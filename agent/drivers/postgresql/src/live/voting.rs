@@ -303,6 +303,7 @@ impl Voting<'_> {
 fn read_stored(files: &Files, id: VoterId, claim: Option<&Uid>) -> Result<Stored, Abstention> {
     let member = files.member()?.filter(|member| member.id == id).ok_or(Abstention::OtherVoter)?;
     claim::bind(files, claim)?;
+    files.flush_state()?;
     Ok(Stored { memory: files.pilot_memory()?, lineage: member.lineage, has_left: files.note(LEFT)?.is_some() })
 }
 

@@ -83,6 +83,7 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let Some(member) = files.member().map_err(failed("read the identity in", &files.root))? else {
         return Err(refused("the volume has lost its identity: replace this member"));
     };
+    files.flush_state().map_err(failed("flush the state files in", &files.root))?;
     let memory = files.gate_memory().map_err(failed("read the gate's state in", &files.root))?;
     tracing::info!(voter = %format!("{:016x}", member.id.0), ?memory, "supervising the server");
 

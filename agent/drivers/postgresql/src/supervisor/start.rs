@@ -66,11 +66,16 @@ impl Prepared {
         let control = binaries.control(data).await?;
         let checkpoint = control.timeline().ok_or_else(unreadable_control)?;
         let consistent = control.number(CONSISTENT_ON).map(Term).ok_or_else(unreadable_control)?;
+        let redo = control.lsn(REDO).ok_or_else(unreadable_control)?;
         let prepare = move |files: &Files| -> Result<(Option<Label>, Term), TaskError> {
             files.clear_staging(CLONE).map_err(failed("remove", &files.staging_dir(CLONE)))?;
             let label = Label::read(files, &files.data_dir)?;
             let labelled = label.as_ref().and_then(|label| label.timeline).unwrap_or_default();
-            let timeline = timelines::remove_unreached(files, checkpoint.max(consistent).max(labelled))?;
+            let named = checkpoint.max(consistent).max(labelled);
+            let timeline = timelines::remove_unreached(files, named)?;
+            if timeline > named {
+                timelines::repair_fork(files, timeline, label.as_ref().map_or(redo, |label| label.start))?;
+            }
             make_standby(files)?;
             Ok((label, timeline))
         };

@@ -84,6 +84,13 @@ pub(super) fn remove_unreached(files: &Files, named: Term) -> Result<Term, TaskE
     Ok(reached)
 }
 
+/// Fills the holes that a power cut has left before the fork of a reached timeline. Recovery starts at `redo`.
+pub(super) fn repair_fork(files: &Files, timeline: Term, redo: Lsn) -> Result<(), TaskError> {
+    let Some(fork) = history(files, timeline)?.forks.pop() else { return Ok(()) };
+    let parent = wal(files, fork.timeline)?;
+    wal(files, timeline)?.repair_first_segment(&parent, redo, fork.lsn).map_err(refused)
+}
+
 /// Gives every timeline below `term` a history file, so that a promotion takes that number.
 ///
 /// A standby fetches the file of every timeline above its own. A clone has only the newest, so those of its ancestors are
@@ -100,7 +107,7 @@ pub(super) fn fill_below(files: &Files, term: Term) -> Result<(), TaskError> {
         let path = history_path(files, *timeline);
         let written = match forks.iter().position(|fork| fork.timeline == *timeline) {
             Some(index) => files.volume().replace(&path, forks_text(&forks[..index]).as_bytes(), PRIVATE),
-            // A power cut may leave it empty, which means the same.
+            // A power cut may leave it empty or full of zeros, which means the same.
             None => files.volume().create(&path, PRIVATE).and_then(|mut file| file.write_all(PLACEHOLDER.as_bytes())),
         };
         written.map_err(failed("write", &path))?;
@@ -110,7 +117,7 @@ pub(super) fn fill_below(files: &Files, term: Term) -> Result<(), TaskError> {
 
 fn parse_forks(text: &str) -> Option<Vec<Position>> {
     let mut forks = Vec::new();
-    for line in text.lines() {
+    for line in text.trim_matches('\0').lines() {
         let mut words = line.split_whitespace();
         let Some(first) = words.next().filter(|word| !word.starts_with('#')) else { continue };
         forks.push(Position { timeline: Term(first.parse().ok()?), lsn: parse_lsn(words.next()?)? });
@@ -174,7 +181,7 @@ mod tests {
 
     #[test]
     fn timeline_without_a_record_at_its_fork_is_removed() {
-        let histories = [(2, PLACEHOLDER), (3, "1\t0/100028\n"), (4, PLACEHOLDER), (5, OF_FIVE), (6, PLACEHOLDER)];
+        let histories = [(2, PLACEHOLDER), (3, "1\t0/100028\n"), (4, PLACEHOLDER), (5, OF_FIVE), (6, "\0\0\0")];
         let (_root, files) = volume(&histories, &["000000030000000000000001", "000000050000000000000001"]);
         assert_eq!(remove_unreached(&files, Term(3)).unwrap(), Term(3));
         let kept = ["00000002.history", "00000003.history", "000000030000000000000001", "archive_status"];

@@ -3,6 +3,7 @@
 use super::state_file::{self, if_whole};
 use super::{COMPANIONS, Files};
 use driver_core::layout;
+use driver_core::volume::if_found;
 use election::{Term, VoterId, gate, pilot};
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -27,6 +28,18 @@ impl Files {
         let Some(member) = stored else { return Ok(None) };
         let has_promise = if_whole(self.pilot_memory())?.is_some_and(|memory| memory.id == member.id);
         if has_promise && if_whole(self.gate_memory())?.is_some() { Ok(Some(member)) } else { Ok(None) }
+    }
+
+    /// Flushes what a killed process has written or renamed. Otherwise a power cut could undo it after its successor has
+    /// acted on it.
+    pub(crate) fn flush_state(&self) -> io::Result<()> {
+        for name in [MEMBER, GATE, PILOT] {
+            self.volume().open(&self.root.join(name))?.sync_data()?;
+        }
+        for parent in self.data_dir.ancestors().skip(1).take_while(|parent| parent.starts_with(&self.root)) {
+            if_found(self.volume().sync_directory(parent))?;
+        }
+        Ok(())
     }
 
     /// Stores a joiner's lineage.

@@ -50,6 +50,7 @@ pub const SCHEDULES: &[Scenario<Stage, Result<(), ScenarioError>>] = schedules![
     torn::follower_with_a_torn_segment_skips_no_commit on 3,
     torn::follower_with_a_hole_stops_at_the_fork on 3,
     torn::reconnected_follower_skips_no_hole on 3,
+    torn::hole_before_the_fork_is_repaired on 3,
     quorum::new_primary_waits_without_its_checkpointer on 2,
     quorum::second_voter_needs_no_restart on 2,
     quorum::reconnected_standby_counts_once on 3,

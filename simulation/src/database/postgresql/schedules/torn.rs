@@ -166,6 +166,33 @@ pub(super) async fn reconnected_follower_skips_no_hole(rig: &mut Rig) -> Outcome
     Ok("C's connection broke between two holes".to_owned())
 }
 
+/// Schedule 15. A power cut keeps the records after the fork in a follower's copy of the new timeline's first segment, but
+/// loses an earlier block. The server would stop there, before a commit that it has acknowledged.
+pub(super) async fn hole_before_the_fork_is_repaired(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    let hole = Lsn(rig[A].flushed().await?.0.next_multiple_of(BLOCK) + 4 * BLOCK);
+    rig[A].write_record(16 * BLOCK).await?;
+    rig[A].commit("x").await?;
+    await_all_wal(rig, C).await?;
+    rig.kill(A).await?;
+    let sealed = rig.seal(3, &[B, C]).await?;
+    let (winner, follower) = if sealed[&B] >= sealed[&C] { (B, C) } else { (C, B) };
+    rig.promote(3, winner, THREE).await?;
+    rig.kill(winner).await?;
+    rig.kill(follower).await?;
+    for name in ["00000003.history".to_owned(), segment_name(2, hole), segment_name(3, hole)] {
+        fs::copy(rig[winner].wal_file(&name), rig[follower].wal_file(&name)).map_err(failed)?;
+    }
+    let copy = fs::File::options().write(true).open(rig[follower].wal_file(&segment_name(3, hole))).map_err(failed)?;
+    copy.write_all_at(&[0; BLOCK as usize], hole.0 % SEGMENT).map_err(failed)?;
+
+    rig[follower].start().await?;
+    let position = rig.seal(4, &[follower]).await?[&follower];
+    must(position > sealed[&winner], format!("the follower reports {position:?}"))?;
+    rig[follower].must_return(MARKS, "x").await?;
+    Ok("the new timeline's segment had a hole before the fork, and a record after it".to_owned())
+}
+
 /// Waits until a standby has flushed what A has now.
 async fn await_all_wal(rig: &Rig, id: VoterId) -> Outcome {
     let flushed = rig[A].flushed().await?;
