@@ -68,6 +68,9 @@ pub struct AdminReport {
     /// removed without a hand-over.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub cannot_hand_over: bool,
+    /// What would be lost if this member became the primary, and the remedy. A planned hand-over to it is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unfit_successor: Option<String>,
     /// The hand-over that this member was last commanded to make. Its pilot fills this in, not its driver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hand_over: Option<HandOverStatus>,

@@ -75,6 +75,20 @@ pub(crate) fn why_ineligible(cx: &Context<'_>, name: &PilotName) -> Option<&'sta
     None
 }
 
+/// What a hand-over to this member would lose, as a sentence. A terminating primary hands over all the same.
+pub(crate) fn loss(cx: &Context<'_>, name: &PilotName) -> Option<String> {
+    let why = cx.world.admin(name)?.unfit_successor.as_ref()?;
+    if current(cx).is_some_and(|primary| is_terminating(cx, primary)) {
+        return None;
+    }
+    Some(format!("a hand-over to {name} {why}"))
+}
+
+/// The [`loss`] that rules out a member that could otherwise take over.
+pub(crate) fn any_loss(cx: &Context<'_>) -> Option<String> {
+    cx.record.members.keys().filter(|name| why_ineligible(cx, name).is_none()).find_map(|name| loss(cx, name))
+}
+
 /// Whether a member besides this one could ever be elected.
 pub(crate) fn has_other_voter(cx: &Context<'_>, primary: &PilotName) -> bool {
     let mut others = cx.record.members.keys().filter(|name| *name != primary);
@@ -85,11 +99,12 @@ pub(crate) fn has_other_voter(cx: &Context<'_>, primary: &PilotName) -> bool {
 pub(crate) fn successor<'a>(cx: &Context<'a>, excluded: &[PilotName]) -> Option<&'a PilotName> {
     let wanted = size::wanted(cx);
     let is_candidate = |name: &&PilotName| !excluded.contains(name) && why_ineligible(cx, name).is_none();
-    cx.record.members.keys().filter(is_candidate).min_by_key(|name| {
+    cx.record.members.keys().filter(is_candidate).filter(|name| loss(cx, name).is_none()).min_by_key(|name| {
+        let is_unfit = cx.world.admin(name).is_some_and(|report| report.unfit_successor.is_some());
         // A member that is removed or restarted next would have to hand over again.
         let is_scaled_in = wanted.exclude(cx.world, name);
         let is_outdated = cx.world.pods.get(*name).is_some_and(|pod| cx.world.is_outdated(pod));
         let lag = cx.world.admin(name).and_then(|report| report.lag).map(|lag| lag.behind);
-        (is_scaled_in, is_outdated, lag, name.ordinal())
+        (is_unfit, is_scaled_in, is_outdated, lag, name.ordinal())
     })
 }

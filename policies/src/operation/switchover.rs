@@ -111,10 +111,13 @@ fn successor<'a>(
     }
     let Some(to) = &request.to else {
         let none = || "no other member serves, votes and has caught up: check `pilot status`".to_owned();
-        return primary::successor(cx, &[]).ok_or_else(none);
+        return primary::successor(cx, &[]).ok_or_else(|| primary::any_loss(cx).unwrap_or_else(none));
     };
     if let Some(why) = primary::why_ineligible(cx, to) {
         return Err(format!("{to} {why}"));
+    }
+    if let Some(loss) = primary::loss(cx, to) {
+        return Err(loss);
     }
     if size::wanted(cx).exclude(cx.world, to) {
         return Err(format!("{to} is being scaled in: choose another member"));

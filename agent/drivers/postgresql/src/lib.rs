@@ -27,6 +27,7 @@ pub use entry::POSTGRESQL;
 pub use settings::{Settings, Tls};
 
 use access::Access;
+use driver_core::internal::HealthDriver;
 use driver_core::mesh::MeshDriver;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
@@ -171,6 +172,10 @@ impl Driver for Postgresql {
     }
 
     fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
+    fn health(&self) -> Option<&dyn HealthDriver> {
         Some(self)
     }
 

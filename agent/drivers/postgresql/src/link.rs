@@ -36,6 +36,8 @@ pub(crate) enum Request {
     Retention(Retention),
     /// The next step of a major upgrade.
     Upgrade(Step),
+    /// Whether the volume is sick. Sent before each order to resign.
+    SickVolume(bool),
 }
 
 /// From the supervisor to the pilot. A new connection first gets the voter, the status and an observation.

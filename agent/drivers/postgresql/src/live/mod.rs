@@ -8,6 +8,7 @@ mod checks;
 mod claim;
 mod departure;
 mod figures;
+mod health;
 mod link_client;
 mod probe;
 mod recall;
@@ -57,6 +58,10 @@ struct Shared {
     abstention: Option<String>,
     /// The report of the last probe.
     report: AdminReport,
+    /// Whether this member's volume is sick.
+    is_sick: bool,
+    /// The heartbeat that the last check for commits has found.
+    probed_commit: Option<Timestamp>,
     statistics: Statistics,
     /// The checks that look into the users' databases. Empty unless this member is the primary.
     table_checks: BTreeMap<String, Option<String>>,

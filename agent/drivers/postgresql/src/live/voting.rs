@@ -9,7 +9,7 @@ use crate::volume::{Files, LEFT, Member, identity};
 use bootstrap::database::postgresql::PORT;
 use driver_core::mesh::{Mesh, MeshEvent};
 use election::VoterId;
-use election::command::Status;
+use election::command::{Order, Status};
 use election::pilot::Memory;
 use protocol::id::{PilotName, Uid};
 use protocol::time::Timestamp;
@@ -120,6 +120,10 @@ impl Voting<'_> {
         self.driver.live.read(|voter| Some(voter.memory().id))
     }
 
+    fn is_sick(&self) -> bool {
+        self.driver.live.shared().is_sick
+    }
+
     fn now(&self) -> Timestamp {
         Timestamp::from_millis(u64::try_from(self.origin.elapsed().as_millis()).unwrap_or(u64::MAX))
     }
@@ -213,6 +217,7 @@ impl Voting<'_> {
         self.driver.live.set_voter(Some(voter), None);
 
         self.step(Input::Archiving(self.driver.backups.is_some())).await;
+        self.step(Input::SickVolume(self.is_sick())).await;
         if stored.has_left {
             self.step(Input::Request(Request::Leave)).await;
         }
@@ -263,7 +268,12 @@ impl Voting<'_> {
                 tracing::debug!(term, took = ?began.elapsed(), "stored the election's state");
             }
             Output::Peers(peers) => self.request(link::Request::Peers(peers.into_iter().map(on_link).collect())),
-            Output::Command(command) => self.request(link::Request::Command(command)),
+            Output::Command(command) => {
+                if command.order == Order::Resign {
+                    self.request(link::Request::SickVolume(self.is_sick()));
+                }
+                self.request(link::Request::Command(command));
+            }
             Output::Probe(stamp) => self.request(link::Request::Probe(stamp)),
             Output::Retention(retention) => self.request(link::Request::Retention(retention)),
             Output::Upgrade(step) => self.request(link::Request::Upgrade(step)),

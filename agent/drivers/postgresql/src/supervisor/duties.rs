@@ -147,7 +147,9 @@ async fn slot_conditions(
     let peers = server.standbys(server.voters().as_ref());
     let retention = server.retention();
     let is_admitted = server.seen().admitted;
-    let member = Member { me: server.me, peers: &peers, retention: retention.as_ref(), is_admitted };
+    let fork = server.followed.borrow().as_ref().and_then(|(_, history)| history.forks.last().map(|fork| fork.lsn));
+    let member = Member { me: server.me, peers: &peers, retention: retention.as_ref(), is_admitted, fork };
     let survey = slots::upkeep(session.connection().await?, &member).await?;
+    server.observe(|seen| seen.failover_slots = Some(survey.failover_slots()));
     Ok(alarms.conditions(&survey, Instant::now()))
 }

@@ -39,6 +39,7 @@ use failures::Failures;
 use server::Server;
 use std::fmt::Display;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use steps::database::postgresql::observation::Receiver;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -152,6 +153,7 @@ impl Supervisor {
             Input::Request(Request::Probe(stamp)) => self.server.request_probe(stamp),
             Input::Request(Request::Retention(retention)) => self.server.set_retention(retention),
             Input::Request(Request::Upgrade(step)) => return self.take_upgrade_step(step).await,
+            Input::Request(Request::SickVolume(is_sick)) => self.server.is_sick.store(is_sick, Ordering::Relaxed),
             Input::Converted => {
                 self.upgrade.is_converting = false;
                 self.retry_at = Instant::now();
@@ -241,6 +243,8 @@ impl Supervisor {
                 seen.receiver = Receiver::Idle;
                 seen.flushed = None;
                 seen.acknowledged = None;
+                seen.overdue = false;
+                seen.failover_slots = None;
                 seen.senders.clear();
                 seen.checks.clear();
                 if duty != Duty::Wait {

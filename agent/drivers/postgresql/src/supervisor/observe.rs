@@ -8,6 +8,7 @@ use bootstrap::database::postgresql::PORT;
 use election::{Term, VoterId};
 use std::convert::Infallible;
 use std::io::ErrorKind;
+use std::pin::pin;
 use std::time::{Duration, Instant};
 use steps::database::postgresql::observation::{Receiver, Sender};
 use tokio::net::TcpStream;
@@ -17,6 +18,7 @@ const EVERY: Duration = Duration::from_millis(200);
 const WITHOUT_STREAM_EVERY: Duration = Duration::from_millis(100);
 /// The exit of the WAL receiver is the first sign of a primary's death.
 const RECEIVER_EVERY: Duration = Duration::from_millis(25);
+const OVERDUE_AFTER: Duration = Duration::from_secs(2);
 const SIZE_EVERY: Duration = Duration::from_secs(30);
 
 const STANDBY: &str = "SELECT pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), \
@@ -70,11 +72,20 @@ pub(super) async fn standby(server: &Server) -> Infallible {
 pub(super) async fn primary(server: &Server, term: Term) -> Infallible {
     let mut session = Session::new(&server.launch.access);
     loop {
-        let rows = session.rows(PRIMARY).await.unwrap_or_default();
+        let mut query = pin!(session.rows(PRIMARY));
+        let answer = match timeout(OVERDUE_AFTER, &mut query).await {
+            Ok(answer) => answer,
+            Err(_) => {
+                server.observe(|seen| seen.overdue = true);
+                query.await
+            }
+        };
+        let rows = answer.unwrap_or_default();
         let mut senders: Vec<Sender> = rows.iter().filter_map(|row| sender(row, term)).collect();
         senders.sort_by_key(|sender| sender.standby);
         server.observe(|seen| {
             seen.answers = !rows.is_empty();
+            seen.overdue = false;
             seen.flushed = rows.first().and_then(|row| row.lsn(0));
             seen.senders = senders;
         });

@@ -12,6 +12,7 @@ use crate::volume::Files;
 use election::gate::Outcome;
 use election::{Term, VoterId, Voters};
 use rustix::process::Signal;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 const STANDBY_NAMES: &str = "synchronous_standby_names";
@@ -21,6 +22,8 @@ const BUSY_FOR: Duration = Duration::from_secs(300);
 /// Clients keep working during the checkpoint, which only makes the shutdown shorter.
 const CHECKPOINT_WITHIN: Duration = Duration::from_secs(120);
 const STOP_WITHIN: Duration = Duration::from_secs(30);
+/// On a sick volume, a checkpoint may take minutes or fail. The standbys have every acknowledged commit without it.
+const SICK_STOP_WITHIN: Duration = Duration::from_secs(1);
 
 const WRITTEN_SEGMENT: &str = "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_walfile_name(pg_current_wal_lsn()) END";
 /// The senders that any list may count.
@@ -133,6 +136,9 @@ async fn replace_senders(server: &Server, names: &str) -> Result<(), TaskError> 
 
 /// See [`election::gate::Action::Stop`].
 pub(super) async fn resign(server: &Server) {
+    if server.is_sick.load(Ordering::Relaxed) {
+        return server.stop(SICK_STOP_WITHIN).await;
+    }
     let mut session = Session::with_deadline(&server.launch.access, CHECKPOINT_WITHIN);
     let prepare = async {
         for statement in ["CHECKPOINT", END_LOGICAL_SENDERS] {

@@ -16,6 +16,7 @@ use election::{History, Position, Stamp, Term, VoterId, Voters};
 use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use steps::database::postgresql::observation::Observation;
@@ -68,6 +69,8 @@ pub(super) struct Server {
     /// The term of the last order to follow, and the history of its primary.
     pub(super) followed: watch::Sender<Option<(Term, History)>>,
     pub(super) probe_requested: Notify,
+    /// Whether the pilot finds the volume sick.
+    pub(super) is_sick: AtomicBool,
     probe: Mutex<Option<Stamp>>,
     retention: Mutex<Option<Retention>>,
     postmaster: Mutex<Option<Postmaster>>,
@@ -100,6 +103,7 @@ impl Server {
             sealed: watch::Sender::new(None),
             followed: watch::Sender::new(None),
             probe_requested: Notify::new(),
+            is_sick: AtomicBool::new(false),
             probe: Mutex::new(None),
             retention: Mutex::new(None),
             postmaster: Mutex::new(None),

@@ -4,7 +4,7 @@ use super::upgrade::Upgrade;
 use election::gate::Action;
 use election::{Lsn, Position, VoterId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// One look at the server. It decides when an election is tried and what is reported, and never whether a commit is safe.
@@ -26,6 +26,8 @@ pub struct Observation {
     pub stopping: bool,
     /// Whether the server has answered a query in the last few seconds.
     pub answers: bool,
+    /// On a primary, whether the current query has had no answer for two seconds.
+    pub overdue: bool,
     /// Whether `pg_hba.conf` admits clients, or would unless a major upgrade held them.
     pub admitted: bool,
     /// On a standby, the end of the WAL that it has received and flushed.
@@ -40,6 +42,8 @@ pub struct Observation {
     pub acknowledged: Option<Position>,
     /// On a primary, its WAL senders to members.
     pub senders: Vec<Sender>,
+    /// The logical failover slots that are usable here, or would be after a promotion. `None` if they are not known.
+    pub failover_slots: Option<BTreeSet<String>>,
     /// The size of all databases, in bytes.
     pub size: Option<u64>,
     /// The conditions that the supervisor raises, by type.

@@ -7,6 +7,7 @@ use election::command::Source;
 use election::message::Message;
 use election::{Lsn, Term, VoterId, Voters};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// Sent to all other pods twice a second, and at once when there is news. It may be lost, repeated or late.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +45,8 @@ pub struct PeerStatus {
     pub serves: bool,
     /// Whether it is a standby that is close behind a working primary.
     pub caught_up: bool,
+    /// How well it would do as the primary.
+    pub fitness: Fitness,
     /// Changes whenever its gate gets further.
     pub progress: u64,
     /// The end of its durable WAL, if it leads or follows.
@@ -86,6 +89,7 @@ impl PeerStatus {
             || self.resigns != sent.resigns
             || self.serves != sent.serves
             || self.caught_up != sent.caught_up
+            || self.fitness != sent.fitness
             || self.wish != sent.wish
             || self.roster != sent.roster
             || self.failed_upgrades != sent.failed_upgrades
@@ -111,6 +115,25 @@ pub struct PrimaryStatus {
     pub archived: Option<Lsn>,
     /// Its WAL senders.
     pub senders: Vec<Sender>,
+    /// Whether its server answers queries without delay, even if its commits wait.
+    pub responsive: bool,
+    /// Its logical failover slots, if they are known.
+    pub slots: Option<BTreeSet<String>>,
+}
+
+/// How well a member would do as the primary, from best to worst.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Fitness {
+    /// Nothing is known against it.
+    #[default]
+    Fit,
+    /// Its promotion would lose a logical failover slot.
+    LacksSlots,
+    /// Its volume is sick, or it has a problem that this build does not know.
+    #[serde(other)]
+    Sick,
 }
 
 /// What a member's server is in the member's promised term.

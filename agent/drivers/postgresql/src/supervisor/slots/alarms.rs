@@ -23,6 +23,7 @@ enum Problem {
     ArchiveBehind,
     PeerBehind,
     ConsumerBehind,
+    Stranded,
     Invalidated,
     Unsynchronized,
     NoFailover,
@@ -53,6 +54,10 @@ impl Problem {
         } else if kept > cap / 2 {
             problems.push(if is_own { Self::PeerBehind } else { Self::ConsumerBehind });
         }
+        let predates_primary = slot.restart.is_some() && slot.restart <= survey.fork;
+        if survey.is_standby && predates_primary && slot.holds_rows && !slot.is_active {
+            problems.push(Self::Stranded);
+        }
         if slot.is_logical && !slot.is_failover && !survey.is_standby && has_peers && !copies_table(&slot.name) {
             problems.push(Self::NoFailover);
         }
@@ -63,14 +68,16 @@ impl Problem {
         match self {
             Self::Invalidated => Duration::ZERO,
             Self::Unsynchronized => SYNCHRONIZED_WITHIN,
-            Self::ArchiveBehind | Self::PeerBehind | Self::ConsumerBehind | Self::NoFailover => RAISE_AFTER,
+            Self::ArchiveBehind | Self::PeerBehind | Self::ConsumerBehind | Self::Stranded | Self::NoFailover => {
+                RAISE_AFTER
+            }
         }
     }
 
     fn condition(self) -> &'static str {
         match self {
             Self::ArchiveBehind => ARCHIVE_FALLING_BEHIND,
-            Self::PeerBehind | Self::ConsumerBehind => SLOT_RETAINS_WAL,
+            Self::PeerBehind | Self::ConsumerBehind | Self::Stranded => SLOT_RETAINS_WAL,
             Self::Invalidated => SLOT_INVALIDATED,
             Self::Unsynchronized | Self::NoFailover => LOGICAL_SLOT_UNPROTECTED,
         }
@@ -90,6 +97,10 @@ impl Problem {
             Self::ConsumerBehind => format!(
                 "over half of max_slot_wal_keep_size is kept for {slots}, and at that limit a slot is invalidated: start \
                  its consumer, or drop it with pg_drop_replication_slot()"
+            ),
+            Self::Stranded => format!(
+                "this standby has {slots}, unread since the primary changed, which keeps WAL and holds back the primary's \
+                 VACUUM: run pg_drop_replication_slot() on this standby, or connect the consumer to it"
             ),
             Self::Invalidated => format!(
                 "PostgreSQL has invalidated {slots}, so a consumer has missed changes: drop the slot with \
@@ -224,6 +235,15 @@ mod tests {
         let slots =
             vec![logical("a"), protected, logical("pg_16390_sync_16385_7"), logical("b"), logical("c"), peer(0)];
         assert!(after(60, &primary(slots))[LOGICAL_SLOT_UNPROTECTED].contains("slots a, b and others"));
+    }
+
+    #[test]
+    fn slot_left_on_a_former_primary_is_named_until_it_is_read() {
+        let mut survey = standby(vec![Listed { holds_rows: true, ..logical("orders") }]);
+        survey.fork = Some(Lsn(CAP));
+        assert!(after(60, &survey)[SLOT_RETAINS_WAL].contains("slot orders, unread"));
+        survey.fork = Some(Lsn(CAP - 1));
+        assert!(after(60, &survey).is_empty());
     }
 
     #[test]

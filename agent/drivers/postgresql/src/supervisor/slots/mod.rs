@@ -9,7 +9,7 @@ pub(super) use alarms::Alarms;
 pub(super) use survey::Survey;
 
 use crate::sql::{Connection, SqlError, literal, lsn_text};
-use election::{VoterId, Voters};
+use election::{Lsn, VoterId, Voters};
 use std::time::Instant;
 use steps::database::postgresql::observation::Sender;
 use steps::database::postgresql::slots::{self, Change, Retention};
@@ -17,6 +17,12 @@ use survey::Listed;
 
 const DUPLICATE_OBJECT: &str = "42710";
 const OBJECT_IN_USE: &str = "55006";
+/// A checkpoint terminates the sender of a slot that exceeds the cap, and waits for it. If the client does not read, the sender
+/// blocks on its last message. A second signal makes it exit without one.
+const END_BLOCKED_SENDERS: &str = "SELECT slot_name, pg_terminate_backend(pid) \
+    FROM pg_replication_slots JOIN pg_stat_activity ON pid = active_pid \
+    WHERE wal_status IN ('unreserved', 'lost') AND wait_event = 'ClientWrite' AND EXISTS \
+    (SELECT FROM pg_stat_activity WHERE backend_type = 'checkpointer' AND wait_event = 'ReplicationSlotDrop')";
 
 /// What the supervisor knows about its member.
 #[derive(Debug, Clone, Copy)]
@@ -27,6 +33,8 @@ pub(super) struct Member<'a> {
     pub(super) retention: Option<&'a Retention>,
     /// Whether it leads or follows an opened term.
     pub(super) is_admitted: bool,
+    /// Where the timeline begins that it has last followed.
+    pub(super) fork: Option<Lsn>,
 }
 
 /// Creates the peers' slots that are missing or invalidated.
@@ -51,7 +59,13 @@ pub(super) async fn ensure(connection: &Connection, me: VoterId, peers: &[VoterI
 /// Creates, advances and drops slots, and returns them as they were before. A change that the server refuses is logged, and
 /// tried again by the next call.
 pub(super) async fn upkeep(connection: &Connection, member: &Member<'_>) -> Result<Survey, SqlError> {
-    let survey = Survey::read(connection, member.me, member.peers).await?;
+    let mut survey = Survey::read(connection, member.me, member.peers).await?;
+    survey.fork = member.fork;
+    if survey.slots.iter().any(|slot| slot.is_active && slot.exceeds_cap) {
+        for row in connection.rows(END_BLOCKED_SENDERS).await? {
+            tracing::warn!(slot = row.text(0), "ended a WAL sender that blocked checkpoints, because its client is frozen");
+        }
+    }
     let leftovers = survey.leftovers(member.is_admitted);
     let mut physical = Listed::physical(&survey.slots);
     physical.retain(|slot| !leftovers.contains(&slot.name.as_str()));

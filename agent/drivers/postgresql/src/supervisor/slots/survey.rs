@@ -2,6 +2,7 @@
 
 use crate::sql::{Connection, Row, SqlError};
 use election::{Lsn, VoterId};
+use std::collections::BTreeSet;
 use steps::database::postgresql::slots::Slot;
 
 const SERVER: &str = "SELECT pg_is_in_recovery(), \
@@ -10,7 +11,8 @@ const SERVER: &str = "SELECT pg_is_in_recovery(), \
     EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')";
 const SLOTS: &str = "SELECT slot_name, slot_type = 'logical', active, temporary, restart_lsn, \
     wal_status = 'lost' OR invalidation_reason IS NOT NULL, failover, synced, \
-    xmin IS NOT NULL OR catalog_xmin IS NOT NULL FROM pg_replication_slots ORDER BY slot_name";
+    xmin IS NOT NULL OR catalog_xmin IS NOT NULL, wal_status IN ('unreserved', 'lost') \
+    FROM pg_replication_slots ORDER BY slot_name";
 
 /// A row of `pg_replication_slots`.
 #[derive(Debug, Clone, Default)]
@@ -26,6 +28,8 @@ pub(super) struct Listed {
     pub(super) is_synced: bool,
     /// Whether it keeps vacuum from removing rows.
     pub(super) holds_rows: bool,
+    /// Whether it needs more WAL than `max_slot_wal_keep_size` allows.
+    pub(super) exceeds_cap: bool,
     /// Whether it is the slot of a peer.
     pub(super) is_for_peer: bool,
 }
@@ -43,6 +47,7 @@ impl Listed {
             is_failover: row.flag(6),
             is_synced: row.flag(7),
             holds_rows: row.flag(8),
+            exceeds_cap: row.flag(9),
             is_for_peer: of_peers.iter().any(|name| name == row.text(0)),
         };
         Ok(connection.rows(SLOTS).await?.iter().map(slot).collect())
@@ -72,6 +77,8 @@ pub(crate) struct Survey {
     pub(super) cap: Option<u64>,
     pub(super) is_streaming: bool,
     pub(super) slots: Vec<Listed>,
+    /// On a standby, where its primary's timeline begins.
+    pub(super) fork: Option<Lsn>,
 }
 
 impl Survey {
@@ -84,7 +91,14 @@ impl Survey {
             cap: server.number(2),
             is_streaming: server.flag(3),
             slots,
+            fork: None,
         })
+    }
+
+    /// The logical failover slots that are usable here, or would be after a promotion.
+    pub(crate) fn failover_slots(&self) -> BTreeSet<String> {
+        let usable = self.slots.iter().filter(|slot| slot.is_failover && !slot.is_temporary && !slot.is_invalidated);
+        usable.filter(|slot| slot.is_synced || !self.is_standby).map(|slot| slot.name.clone()).collect()
     }
 
     /// The slots that remain from this standby's time as the primary, and do harm.

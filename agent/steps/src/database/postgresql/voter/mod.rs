@@ -3,6 +3,8 @@
 //! The election keeps commits safe whatever this module does. What is decided here is when to try one, and which change of
 //! voters to ask for.
 
+mod failover_slots;
+mod fitness;
 mod goal;
 mod heard;
 mod output;
@@ -26,6 +28,7 @@ use election::command::{Role, Status};
 use election::message::{Body, Message};
 use election::pilot::{Effect, Event, Memory, Pilot};
 use election::{Lsn, Stamp, Term, VoterId};
+use failover_slots::FailoverSlots;
 use goal::Requests;
 use heard::Heard;
 use output::Sent;
@@ -71,6 +74,8 @@ pub enum Input {
     Maintain(String),
     /// This member's server has been found to be the primary still. It is ignored unless [`Voter::can_recall`] holds.
     Recalled(Box<KnownPrimary>),
+    /// Whether this member's volume is hung, slow, full or failing.
+    SickVolume(bool),
 }
 
 /// The state machine in a member's pilot. It does no IO and reads no clock.
@@ -88,6 +93,10 @@ pub struct Voter {
     timer: Timer,
     requests: Requests,
     upgrading: Upgrading,
+    failover_slots: FailoverSlots,
+    is_sick: bool,
+    /// The election has not been given the position of the sealed server.
+    withholds_position: bool,
     archiving: Option<bool>,
     archived: Option<Lsn>,
     /// When the server last admitted clients.
@@ -118,6 +127,9 @@ impl Voter {
             recalled: None,
             requests: Requests::default(),
             upgrading: Upgrading::default(),
+            failover_slots: FailoverSlots::default(),
+            is_sick: false,
+            withholds_position: false,
             archiving: None,
             archived: None,
             served: None,
@@ -134,6 +146,10 @@ impl Voter {
         let lineage = self.lineage;
         self.advance_clock(now);
         self.take(input);
+        if self.withholds_position {
+            self.feed_status();
+        }
+        self.compare_slots();
         self.watch();
         self.pursue_goal();
         if self.serves() {
@@ -262,6 +278,7 @@ impl Voter {
             Input::FailoverTimeout(timeout) => self.timer.set_timeout(timeout),
             Input::Maintain(name) => self.maintain(&name),
             Input::Recalled(known) => self.recall(*known),
+            Input::SickVolume(is_sick) => self.is_sick = is_sick,
         }
     }
 
@@ -271,7 +288,7 @@ impl Voter {
             self.sent.relink();
         }
         let changed = self.server.report(self.now, &status);
-        self.feed(Event::Status(status));
+        self.feed_status();
         self.count_own_progress(changed && !self.retries_in_vain());
     }
 
@@ -304,10 +321,10 @@ impl Voter {
         }
     }
 
-    /// Two members that agree with each other would both propose, and split the vote. So the higher ID gives way at first.
+    /// Two members that agree with each other would both propose, and split the vote. So one of them gives way at first.
     fn deliver(&mut self, message: Message) {
         // A learner times out too, but never proposes.
-        let is_rival = message.from < self.id() && self.members().contains(&message.from);
+        let is_rival = self.goes_first(message.from);
         if matches!(message.body, Body::Canvass(_)) && is_rival && message.term == self.term() {
             self.timer.give_way();
         }

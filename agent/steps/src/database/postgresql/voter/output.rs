@@ -173,6 +173,7 @@ impl Voter {
             resigns: self.pilot.is_resigning(),
             serves: self.serves(),
             caught_up: self.is_caught_up(),
+            fitness: self.fitness(),
             progress: self.server.progress,
             flushed: self.flushed(),
             wish: self.requests.wish(),
@@ -187,6 +188,8 @@ impl Voter {
                 settled: self.pilot.settled_voters().cloned(),
                 archived: self.archived,
                 senders: self.senders().to_vec(),
+                responsive: self.is_primary_responsive(),
+                slots: self.observation().and_then(|seen| seen.failover_slots.clone()),
             });
         }
         status

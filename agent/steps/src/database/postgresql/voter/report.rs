@@ -55,6 +55,7 @@ impl Voter {
         let mut report = AdminReport::default();
         let Some(seen) = self.server.current(self.now) else { return report };
         self.add_findings(seen, &mut report);
+        self.failover_slots.report(&mut report);
         self.report_upgrade(&mut report);
         report.lag = self.lag();
         // A recovery waits for every recorded member, and one that is leaving may have lost its vote already.

@@ -13,6 +13,12 @@ const CONFIRMATION: Duration = Duration::from_millis(300);
 const MOST_DOUBLINGS: u32 = 4;
 /// How long a member leaves the proposal to one with a lower ID.
 const GIVING_WAY: Duration = Duration::from_secs(1);
+/// The least timeout for a primary that still answers queries. It outlasts a volume's freeze of five seconds.
+const RESPONSIVE_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long after the timeout an outage counts as long.
+const LONG_OUTAGE: Duration = Duration::from_secs(15);
+/// How long a term counts as new.
+const NEW_TERM: Duration = Duration::from_secs(2);
 
 /// A sign that the term has no primary, and will get none by waiting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +45,9 @@ pub(super) struct Timer {
     timeout: Duration,
     /// The number of terms entered since a primary last worked.
     attempts: u32,
+    /// When a primary last worked, and when the term was entered.
+    worked: Timestamp,
+    entered: Timestamp,
     current: Current,
 }
 
@@ -75,7 +84,8 @@ impl Mark {
 
 impl Timer {
     pub(super) fn new(now: Timestamp, term: Term, timeout: Duration) -> Self {
-        Self { timeout, attempts: 0, current: Current { term, quiet_since: now, ..Current::default() } }
+        let current = Current { term, quiet_since: now, ..Current::default() };
+        Self { timeout, attempts: 0, worked: now, entered: now, current }
     }
 
     pub(super) fn set_timeout(&mut self, timeout: Duration) {
@@ -86,6 +96,7 @@ impl Timer {
     pub(super) fn enter(&mut self, now: Timestamp, term: Term) {
         if term != self.current.term {
             self.attempts = self.attempts.saturating_add(1);
+            self.entered = now;
             self.current = Current { term, quiet_since: now, ..Current::default() };
         }
     }
@@ -104,6 +115,7 @@ impl Timer {
     /// The primary has committed up to here.
     pub(super) fn acknowledge(&mut self, now: Timestamp, lsn: Lsn) {
         if self.current.acknowledged.raise(now, lsn) {
+            self.worked = now;
             self.attempts = 0;
             self.restart(now);
         }
@@ -112,6 +124,7 @@ impl Timer {
     /// This standby has received WAL up to here.
     pub(super) fn receive(&mut self, now: Timestamp, lsn: Lsn) {
         if self.current.received.raise(now, lsn) {
+            self.worked = now;
             self.attempts = 0;
             self.restart(now);
         }
@@ -131,9 +144,18 @@ impl Timer {
         self.current.evidence = evidence.map(|evidence| (evidence, since));
     }
 
+    pub(super) fn is_long_outage(&self, now: Timestamp) -> bool {
+        now.since(self.worked) > self.timeout + LONG_OUTAGE
+    }
+
+    pub(super) fn is_new_term(&self, now: Timestamp) -> bool {
+        now.since(self.entered) < NEW_TERM
+    }
+
     /// When the term is given up.
-    pub(super) fn deadline(&self) -> Timestamp {
-        let patience = doubled(self.timeout.max(SHORTEST_TIMEOUT), self.attempts.saturating_sub(1));
+    pub(super) fn deadline(&self, is_primary_responsive: bool) -> Timestamp {
+        let shortest = if is_primary_responsive { RESPONSIVE_TIMEOUT } else { SHORTEST_TIMEOUT };
+        let patience = doubled(self.timeout.max(shortest), self.attempts.saturating_sub(1));
         let silent = self.current.quiet_since.plus(patience);
         match self.current.evidence {
             Some((Evidence::Retired | Evidence::Alone, since)) if self.attempts == 0 => since,

@@ -35,6 +35,9 @@ impl Voter {
             self.feed(Event::Timeout);
         } else if is_due && !self.pilot.is_canvassing() {
             let reason = self.timer.expire(self.now);
+            if self.has_fitter_peer() {
+                self.timer.give_way();
+            }
             self.log.push(format!("term {term} has timed out: {reason}"));
             self.feed(Event::Timeout);
         } else if is_due && self.has_retired() && self.pilot.memory().won {
@@ -47,12 +50,32 @@ impl Voter {
     }
 
     pub(super) fn deadline(&self) -> Timestamp {
-        let deadline = self.timer.deadline();
+        let deadline = self.timer.deadline(self.is_primary_responsive());
         if self.has_retired() {
             return deadline;
         }
         let rank = self.members().range(..self.id()).count();
         deadline.plus(STAGGER.saturating_mul(u32::try_from(rank).unwrap_or(u32::MAX)))
+    }
+
+    /// Whether the primary answers queries and is connected, so that its commits may only be waiting for a volume.
+    pub(super) fn is_primary_responsive(&self) -> bool {
+        if self.leads() {
+            return self.serves() && self.observation().is_some_and(|seen| !seen.overdue);
+        }
+        let primary = self.leader().and_then(|leader| leader.primary.as_ref());
+        self.server.is_streaming() && primary.is_some_and(|primary| primary.responsive)
+    }
+
+    /// When this member learned of the primary's last heartbeat, if that was a moment ago.
+    pub fn recent_commit(&self) -> Option<Timestamp> {
+        self.timer.last_acknowledged().filter(|at| self.now.since(*at) <= RECENT)
+    }
+
+    /// Whether the voters that this pilot does not reach are too few to elect a primary without its knowledge.
+    pub fn is_in_touch(&self) -> bool {
+        let is_unreachable = |voter| voter != self.id() && self.heard.fresh(self.now, voter).is_none();
+        !self.memory().voters.majority(is_unreachable)
     }
 
     /// The status of the promised term's primary, if that is another member and its pilot is up.
@@ -161,6 +184,9 @@ impl Voter {
             return true;
         }
         if self.server.work() == Some(Work::Upgrade) || (self.is_alone() && self.leads()) {
+            return true;
+        }
+        if self.stands_back() && !self.pilot.awaits_successor() {
             return true;
         }
         // A new term would make a crash recovery start over, which may take longer than any timeout.

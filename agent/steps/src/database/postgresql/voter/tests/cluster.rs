@@ -13,6 +13,7 @@ use election::{History, Lsn, Position, Stamp, Term, VoterId};
 use protocol::admin::Goal;
 use protocol::database::DatabasePhase;
 use protocol::time::Timestamp;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 const STEP: u64 = 10;
@@ -22,6 +23,9 @@ pub(super) struct Node {
     pub(super) voter: Voter,
     pub(super) pilot_runs: bool,
     pub(super) is_frozen: bool,
+    /// Its server answers, but commits nothing.
+    pub(super) has_frozen_volume: bool,
+    pub(super) slots: BTreeSet<String>,
     /// Its seals last until this time.
     pub(super) replays_until: u64,
     /// The major versions of its data and its image.
@@ -95,6 +99,8 @@ impl Cluster {
             voter: Voter::new(Timestamp::from_millis(self.now), memory, lineage, Address::default(), TIMEOUT),
             pilot_runs: true,
             is_frozen: false,
+            has_frozen_volume: false,
+            slots: BTreeSet::new(),
             replays_until: 0,
             major: 17,
             image: 17,
@@ -249,6 +255,7 @@ impl Cluster {
             node.seen.upgrade.verdict = Verdict::Passed;
         }
         node.seen.answers = true;
+        node.seen.failover_slots = Some(node.slots.clone());
         node.seen.activity = node.action.as_ref().map(|action| Activity::new(Work::from(action)));
         node.seen.flushed = Some(node.end.lsn);
         node.seen.received = Some(node.end.lsn);
@@ -350,7 +357,7 @@ impl Cluster {
             return;
         }
         let node = &mut self.nodes[index];
-        if self.now.is_multiple_of(1_000) {
+        if self.now.is_multiple_of(1_000) && !node.has_frozen_volume {
             node.end.lsn.0 += 64;
             node.seen.acknowledged = Some(node.end);
         }

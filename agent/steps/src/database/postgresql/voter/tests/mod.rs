@@ -1,6 +1,7 @@
 //! Whole clusters in simulated time.
 
 mod cluster;
+mod fitness;
 mod upgrade;
 
 use super::{Input, Refusal, Request, Voter};
