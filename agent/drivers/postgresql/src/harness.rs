@@ -15,6 +15,7 @@ use election::{Lsn, Stamp, Term, VoterId};
 use protocol::launcher::Program;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use std::{fs, io};
 use steps::database::postgresql::Lineage;
 use steps::database::postgresql::slots::Retention;
@@ -191,10 +192,15 @@ async fn collect(stream: OwnedReadHalf, reports: watch::Sender<Reports>) -> io::
 }
 
 async fn forward(mut requests: mpsc::UnboundedReceiver<Request>, mut stream: OwnedWriteHalf) -> io::Result<()> {
-    while let Some(request) = requests.recv().await {
+    let mut ticks = tokio::time::interval(Duration::from_millis(250));
+    loop {
+        let request = tokio::select! {
+            request = requests.recv() => request,
+            _ = ticks.tick() => Some(Request::InTouch),
+        };
+        let Some(request) = request else { return Ok(()) };
         link::send(&mut stream, &request).await?;
     }
-    Ok(())
 }
 
 impl Reports {

@@ -8,6 +8,8 @@ use crate::{History, Position, Term, VoterId, Voters};
 pub enum Action {
     /// Fence any running server, remove the files of unreached timelines, and start a disconnected standby that admits
     /// no clients and whose `synchronous_standby_names` matches no standby. Ends as [`Action::Disconnect`] does.
+    ///
+    /// After a clean shutdown, the position may be read from the WAL instead. The next action then starts the server.
     Restart,
     /// Close client connections, end replication and replay all WAL. Restart instead if the standby refuses connections
     /// or has a history file above its replayed timeline. Ends as [`Outcome::Sealed`] or [`Outcome::Inconsistent`].
@@ -34,7 +36,7 @@ pub enum Action {
     /// Stop cleanly and run `pg_rewind`, connecting with `target_session_attrs=primary`.
     /// Ends as [`Outcome::Copied`] or [`Outcome::Untouched`].
     Rewind(Upstream),
-    /// Start the rewound server, admitting no clients and connected as by [`Action::Connect`].
+    /// Start the rewound server, connected as by [`Action::Connect`]. Either may admit clients if the term is open.
     /// Ends as [`Outcome::Done`] once it is consistent.
     CatchUp(Upstream),
     /// Copy a base backup with its WAL **beside** the data directory, connecting with `target_session_attrs=primary`.

@@ -277,7 +277,12 @@ impl Voting<'_> {
             Output::Probe(stamp) => self.request(link::Request::Probe(stamp)),
             Output::Retention(retention) => self.request(link::Request::Retention(retention)),
             Output::Upgrade(step) => self.request(link::Request::Upgrade(step)),
-            Output::Broadcast(envelope) => self.broadcast(serde_json::to_vec(&envelope)?),
+            Output::Broadcast(envelope) => {
+                self.broadcast(serde_json::to_vec(&envelope)?);
+                if self.driver.live.read(|voter| Some(voter.is_in_touch())) == Some(true) {
+                    self.request(link::Request::InTouch);
+                }
+            }
             Output::Log(text) => tracing::info!("{text}"),
         }
         Ok(())

@@ -93,6 +93,7 @@ async fn dispatch(server: &Server, action: &Action, interrupt: &Interrupt) -> Re
         Action::Admit => {
             server.running()?;
             server.configure(|intent| intent.admitted = true).await?;
+            server.closed().has_tried_rules = false;
         }
         Action::Stop => primary::resign(server).await,
         unknown => return Err(refused(format!("the supervisor cannot perform {unknown:?}"))),

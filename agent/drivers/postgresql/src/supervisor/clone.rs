@@ -4,7 +4,7 @@ use super::server::Server;
 use super::start::Label;
 use super::upstream::Source;
 use super::waiting::Interrupt;
-use super::{refused, tool};
+use super::{refused, seal, tool};
 use crate::archive;
 use crate::container::binaries::Binaries;
 use crate::container::{TaskError, failed};
@@ -26,10 +26,13 @@ pub(super) async fn stage(
     interrupt: &Interrupt,
 ) -> Result<Outcome, TaskError> {
     let binaries = Binaries::installed(&server.launch).await?;
-    let source = Source::find(server, upstream).await?;
+    // A running server would answer clients with an error that ends their search for the primary.
     if discard {
         server.fence().await;
+    } else {
+        server.stop(seal::STOP_WITHIN).await;
     }
+    let source = Source::find(server, upstream).await?;
     let target = server.on_volume(move |files| make_room(files, discard)).await?;
     let conninfo = server.primary_conninfo(source.address).await;
     let mut command = binaries.command("pg_basebackup");

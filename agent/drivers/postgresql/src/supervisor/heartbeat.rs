@@ -6,6 +6,7 @@ use super::session::Session;
 use crate::container::TaskError;
 use crate::sql::UNLIMITED;
 use election::{Lsn, Position, Term};
+use rustix::process::Signal;
 use std::convert::Infallible;
 use std::time::Duration;
 use steps::database::postgresql::observation::Observation;
@@ -77,6 +78,15 @@ pub(super) async fn guard_clients(server: &Server) -> Infallible {
         }
         let has_standbys = server.voters().is_some_and(|voters| voters.standbys_needed() > 0);
         let is_stalled = stall.look(&server.seen(), has_standbys);
+        if is_stalled
+            && may_be_deposed(server)
+            && let Some(postmaster) = server.postmaster()
+        {
+            tracing::warn!("killing the server, because it cannot commit and another member may be the primary");
+            // After any other signal it writes to the volume, which may hang, before it closes its port.
+            postmaster.signal(Signal::KILL);
+            continue;
+        }
         if is_stalled == is_closed {
             continue;
         }
@@ -90,6 +100,12 @@ pub(super) async fn guard_clients(server: &Server) -> Infallible {
         }
         is_closed = is_stalled;
     }
+}
+
+/// Whether the other voters can elect a primary, and this member's pilot would not learn of it.
+fn may_be_deposed(server: &Server) -> bool {
+    let can_elect = server.voters().is_some_and(|voters| voters.majority(|voter| voter != server.me));
+    can_elect && server.closed().is_cut_off()
 }
 
 async fn set_stalled(server: &Server, session: &mut Session<'_>, is_stalled: bool) -> Result<(), TaskError> {

@@ -4,6 +4,7 @@
 
 mod action;
 mod clone;
+mod closed;
 mod database;
 mod duties;
 mod failures;
@@ -33,7 +34,7 @@ use crate::link::Request;
 use action::Running;
 use duties::{Duties, Duty};
 use election::Term;
-use election::command::{Order, Status};
+use election::command::{Order, Role, Status};
 use election::gate::{Action, Effect, Event, Gate, Memory, Outcome};
 use failures::Failures;
 use server::Server;
@@ -147,6 +148,9 @@ impl Supervisor {
                 {
                     self.server.followed.send_replace(Some((command.term, source.history.clone())));
                 }
+                if command.order == Order::Open && command.term >= self.gate.status().term {
+                    self.server.closed().opened = Some(command.term);
+                }
                 return self.handle(Event::Command(command)).await;
             }
             Input::Request(Request::Peers(peers)) => self.server.set_peers(&peers),
@@ -154,6 +158,7 @@ impl Supervisor {
             Input::Request(Request::Retention(retention)) => self.server.set_retention(retention),
             Input::Request(Request::Upgrade(step)) => return self.take_upgrade_step(step).await,
             Input::Request(Request::SickVolume(is_sick)) => self.server.is_sick.store(is_sick, Ordering::Relaxed),
+            Input::Request(Request::InTouch) => self.server.closed().in_touch = std::time::Instant::now(),
             Input::Converted => {
                 self.upgrade.is_converting = false;
                 self.retry_at = Instant::now();
@@ -167,10 +172,23 @@ impl Supervisor {
                     self.failures.note_uptime(postmaster.uptime(), self.duty != Duty::Wait);
                     self.server.observe(|seen| seen.crashes = self.failures.crashes());
                 }
+                self.stop_if_cut_off().await?;
                 return self.handle(Event::Retry).await;
             }
         }
         Ok(())
+    }
+
+    /// Has the gate seal an idle server again, which takes it off the network. See [`closed`].
+    async fn stop_if_cut_off(&mut self) -> Result<(), TaskError> {
+        let is_sealed = matches!(self.gate.status().role, Role::Sealed(_) | Role::Retired);
+        let is_idle = self.running.is_none() && !self.upgrade.is_converting;
+        if !is_sealed || !is_idle || !self.server.has_port() || !self.server.closed().is_cut_off() {
+            return Ok(());
+        }
+        tracing::info!("stopping the server until its pilot reaches a majority, so that clients try other members");
+        self.server.closed().clean_state = Some(closed::STOPPED_STANDBY);
+        self.handle(Event::Exited).await
     }
 
     /// A running action watches the server by itself, and may have stopped it on purpose.

@@ -1,5 +1,6 @@
 //! One run of the server.
 
+use super::closed::Reach;
 use super::processes::{self, Startup};
 use super::{Input, refused};
 use crate::container::binaries::Binaries;
@@ -10,6 +11,9 @@ use std::time::{Duration, Instant};
 use tokio::process::Command;
 use tokio::sync::{mpsc, watch};
 
+/// A label in the control file.
+pub(super) const SYSTEM_IDENTIFIER: &str = "Database system identifier";
+
 /// A postmaster that runs, or has exited.
 #[derive(Clone)]
 pub(super) struct Postmaster {
@@ -18,6 +22,7 @@ pub(super) struct Postmaster {
     pub(super) system_identifier: u64,
     /// `wal_segment_size`, in bytes.
     pub(super) segment_size: u64,
+    pub(super) reach: Reach,
     started: Instant,
     /// How it ended.
     exit: watch::Receiver<Option<String>>,
@@ -29,9 +34,10 @@ impl Postmaster {
         mut command: Command,
         binaries: Binaries,
         control: &Control,
+        reach: Reach,
         inputs: mpsc::UnboundedSender<Input>,
     ) -> Result<Self, TaskError> {
-        let system_identifier = control.number("Database system identifier").ok_or_else(unreadable_control)?;
+        let system_identifier = control.number(SYSTEM_IDENTIFIER).ok_or_else(unreadable_control)?;
         let segment_size = control.number("Bytes per WAL segment").ok_or_else(unreadable_control)?;
         let mut child = command.spawn().map_err(failed("run", &binaries.path("postgres")))?;
         let pid = child.id().ok_or_else(|| refused("the server has no process ID"))?;
@@ -44,7 +50,7 @@ impl Postmaster {
             // This fails only while the supervisor exits.
             let _ = inputs.send(Input::Exited);
         });
-        Ok(Self { pid, binaries, system_identifier, segment_size, started: Instant::now(), exit })
+        Ok(Self { pid, binaries, system_identifier, segment_size, reach, started: Instant::now(), exit })
     }
 
     pub(super) fn uptime(&self) -> Duration {

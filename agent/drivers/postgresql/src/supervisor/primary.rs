@@ -1,7 +1,8 @@
 //! The actions of a primary: promotion, a change of its voters, and the stop for a switchover.
 
+use super::closed::{Reach, STOPPED_PRIMARY};
 use super::postmaster::Postmaster;
-use super::seal::{answers, confirm};
+use super::seal::{answers, confirm, resume};
 use super::server::Server;
 use super::session::{Session, is_temporary, lacks_database};
 use super::waiting::{Pace, Unchanged};
@@ -38,6 +39,9 @@ const END_LOGICAL_SENDERS: &str =
 /// A standby that refuses connections gets its slots afterwards. If it has not reloaded the names by then, it has the
 /// unmatched one, and acknowledges nothing.
 pub(super) async fn promote(server: &Server, term: Term, voters: &Voters) -> Result<Outcome, TaskError> {
+    if !server.has_port() {
+        resume(server, Reach::Members).await?;
+    }
     let postmaster = server.running()?;
     let names = voters.synchronous_standby_names(server.me, term);
     let standbys = server.standbys(Some(voters));
@@ -158,6 +162,7 @@ pub(super) async fn resign(server: &Server) {
         () = show_progress => {}
     }
     server.stop(STOP_WITHIN).await;
+    server.closed().clean_state = Some(STOPPED_PRIMARY);
 }
 
 /// The upkeep tries again, and no commit is acknowledged until enough standbys have their slots.

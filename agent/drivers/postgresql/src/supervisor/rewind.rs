@@ -1,12 +1,13 @@
 //! Rewinds a diverged standby, and streams until it is consistent again.
 
+use super::closed::Reach;
 use super::postmaster::unreadable_control;
 use super::server::Server;
 use super::session::is_temporary;
 use super::start::{CONSISTENT_ON, Prepared};
-use super::tool;
 use super::upstream::{self, Source};
 use super::waiting::{Interrupt, Pace, Unchanged};
+use super::{seal, tool};
 use crate::container::TaskError;
 use crate::container::binaries::Binaries;
 use election::Term;
@@ -37,7 +38,8 @@ pub(super) async fn run(server: &Server, upstream: Upstream, interrupt: &Interru
 
 /// See [`election::gate::Action::CatchUp`].
 pub(super) async fn catch_up(server: &Server, upstream: Upstream) -> Result<(), TaskError> {
-    let postmaster = Prepared::new(server).await?.start(server, Some(upstream)).await?;
+    let reach = server.closed().begin_following(upstream.term);
+    let postmaster = Prepared::new(server).await?.start(server, Some(upstream), reach).await?;
     let consistent = async {
         let pace = Pace::new();
         let mut progress = Unchanged::new();
@@ -69,9 +71,12 @@ async fn rewind(
     let data = &server.launch.files.data_dir;
     let binaries = Binaries::for_data(&server.launch, data).await?;
     let stop = async {
-        let source = Source::find(server, upstream).await?;
+        // `pg_rewind` takes the end of the WAL from the control file, which has only what was replayed.
+        if server.postmaster().is_none() {
+            seal::resume(server, Reach::Pod).await?;
+        }
         server.stop(STOP_WITHIN).await;
-        Ok::<Source, TaskError>(source)
+        Source::find(server, upstream).await
     };
     let source = interrupt.unless(stop).await?;
     let conninfo = server.primary_conninfo(source.address).await;

@@ -1,5 +1,6 @@
 //! Makes the server a disconnected standby that has replayed all its WAL, and finds where that ends.
 
+use super::closed::Reach;
 use super::postmaster::{Postmaster, unreadable_control};
 use super::server::{CLUSTER_STATE, Intent, Server};
 use super::session::{Session, is_temporary};
@@ -17,9 +18,11 @@ use std::time::Duration;
 
 /// Replay may pause for each limit that the primary has raised.
 const MOST_STARTS: usize = 5;
+/// A clean shutdown only shortens the next start.
+pub(super) const STOP_WITHIN: Duration = Duration::from_secs(30);
 const RELOAD_WITHIN: Duration = Duration::from_secs(5);
 /// A server that refuses connections, and has been at one segment for this long, is sealed without SQL.
-const REFUSING_FOR: Duration = Duration::from_secs(1);
+pub(super) const REFUSING_FOR: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// A running server whose replay does no work for this long is restarted. One of its processes may be frozen.
 const STUCK_FOR: Duration = Duration::from_secs(5);
@@ -61,13 +64,41 @@ impl Replay {
 
 /// See [`election::gate::Action::Restart`].
 pub(super) async fn restart(server: &Server) -> Result<Outcome, TaskError> {
+    let clean_state = server.closed().clean_state;
+    if let Some(state) = clean_state {
+        server.stop(STOP_WITHIN).await;
+        if let Some(position) = Prepared::new(server).await?.clean_end(server, state).await?
+            && !erase_torn_record(server, position).await?
+        {
+            return Ok(Outcome::Sealed(position));
+        }
+    }
+    let reach = || {
+        let followed = server.followed.borrow().as_ref().map(|(term, _)| *term);
+        server.closed().to_seal(followed.filter(|term| *term == server.term()))
+    };
+    start_sealed(server, reach).await
+}
+
+/// Starts a sealed member whose server is stopped or has no port. It fails unless replay ends at the reported position.
+pub(super) async fn resume(server: &Server, reach: Reach) -> Result<(), TaskError> {
+    let reported = *server.sealed.borrow();
+    server.stop(STOP_WITHIN).await;
+    let outcome = start_sealed(server, || reach).await?;
+    if reported.map(Outcome::Sealed).as_ref() != Some(&outcome) {
+        return Err(refused(format!("the member was sealed at {reported:?}, but its start ended as {outcome:?}")));
+    }
+    Ok(())
+}
+
+async fn start_sealed(server: &Server, reach: impl Fn() -> Reach) -> Result<Outcome, TaskError> {
     for _ in 0..MOST_STARTS {
         let prepared = Prepared::new(server).await?;
         if prepared.is_inconsistent(server).await? {
             return Ok(Outcome::Inconsistent);
         }
         let timeline = prepared.timeline;
-        let postmaster = prepared.start(server, None).await?;
+        let postmaster = prepared.start(server, None, reach()).await?;
         if let Some(position) = seal_started(server, &postmaster, timeline).await?
             && !erase_torn_record(server, position).await?
         {

@@ -1,5 +1,6 @@
 //! The server, as the loop, the actions and the duties share it.
 
+use super::closed::{Closed, Reach};
 use super::postmaster::Postmaster;
 use super::{Input, processes, refused};
 use crate::container::binaries::Binaries;
@@ -71,6 +72,7 @@ pub(super) struct Server {
     pub(super) probe_requested: Notify,
     /// Whether the pilot finds the volume sick.
     pub(super) is_sick: AtomicBool,
+    closed: Mutex<Closed>,
     probe: Mutex<Option<Stamp>>,
     retention: Mutex<Option<Retention>>,
     postmaster: Mutex<Option<Postmaster>>,
@@ -104,12 +106,22 @@ impl Server {
             followed: watch::Sender::new(None),
             probe_requested: Notify::new(),
             is_sick: AtomicBool::new(false),
+            closed: Mutex::new(Closed::new()),
             probe: Mutex::new(None),
             retention: Mutex::new(None),
             postmaster: Mutex::new(None),
             settings: tokio::sync::Mutex::new(settings),
             volume: Arc::default(),
         })
+    }
+
+    pub(super) fn closed(&self) -> MutexGuard<'_, Closed> {
+        lock(&self.closed)
+    }
+
+    /// Whether a server runs, and has its TCP port.
+    pub(super) fn has_port(&self) -> bool {
+        self.postmaster().is_some_and(|postmaster| postmaster.reach != Reach::Pod)
     }
 
     pub(super) fn term(&self) -> Term {
@@ -267,24 +279,29 @@ impl Server {
         settings.config.is_outgrown(&postmaster.binaries).await
     }
 
-    /// Starts a postmaster that admits no clients and counts no standby. None may be running.
+    /// Starts a postmaster that counts no standby. None may be running.
     pub(super) async fn spawn(
         &self,
         binaries: Binaries,
         control: &Control,
         upstream: Option<Upstream>,
+        reach: Reach,
     ) -> Result<Postmaster, TaskError> {
+        self.closed().clean_state = None;
         let mut settings = self.settings.lock().await;
         let socket = self.launch.access.socket();
         if_found(std::fs::remove_file(&socket)).map_err(failed("remove", &socket))?;
         settings.has_streamed = upstream.is_some();
-        settings.intent = Intent { upstream, ..Intent::default() };
+        settings.intent = Intent { upstream, admitted: reach == Reach::Clients, ..Intent::default() };
         settings.must_reload = false;
         let wanted = self.wanted(&settings.intent);
         let mut command = settings.config.start(&binaries, &wanted).await?;
         // The startup process's title shows the progress of a server that refuses connections.
         command.arg("--update_process_title=on");
-        let postmaster = Postmaster::spawn(command, binaries, control, self.inputs.clone())?;
+        if reach == Reach::Pod {
+            command.arg("--listen_addresses=");
+        }
+        let postmaster = Postmaster::spawn(command, binaries, control, reach, self.inputs.clone())?;
         *lock(&self.postmaster) = Some(postmaster.clone());
         self.observe(|seen| {
             seen.version = Some(postmaster.binaries.version.to_string());

@@ -1,7 +1,8 @@
 //! Starts the server. Every start is as a standby.
 
-use super::postmaster::{Postmaster, unreadable_control};
-use super::server::Server;
+use super::closed::Reach;
+use super::postmaster::{Postmaster, SYSTEM_IDENTIFIER, unreadable_control};
+use super::server::{CLUSTER_STATE, Server};
 use super::{refused, tablespaces, timelines};
 use crate::access::PRIVATE;
 use crate::container::binaries::Binaries;
@@ -11,7 +12,7 @@ use crate::sql::parse_lsn;
 use crate::volume::{CLONE, Files};
 use driver_core::volume::if_found;
 use election::gate::Upstream;
-use election::{Lsn, Term};
+use election::{Lsn, Position, Term};
 use std::path::Path;
 
 /// Labels in the control file.
@@ -102,8 +103,36 @@ impl Prepared {
         Ok(end < needed)
     }
 
-    pub(super) async fn start(self, server: &Server, upstream: Option<Upstream>) -> Result<Postmaster, TaskError> {
-        server.spawn(self.binaries, &self.control, upstream).await
+    /// Where the WAL ends, if the control file has this state of a clean shutdown. That WAL is durable.
+    ///
+    /// `None` in any doubt, which a start resolves.
+    pub(super) async fn clean_end(&self, server: &Server, state: &str) -> Result<Option<Position>, TaskError> {
+        let lsn = |label: &str| self.control.lsn(label).ok_or_else(unreadable_control);
+        if self.control.text(CLUSTER_STATE) != Some(state) || self.label.is_some() || lsn(BACKUP_START)? != Lsn(0) {
+            return Ok(None);
+        }
+        let timeline = self.timeline;
+        let redo = lsn(REDO)?;
+        let end = end_of_wal(server, timeline, redo).await?;
+        let history = server.on_volume(move |files| timelines::history(files, timeline)).await?;
+        let fork = history.forks.last().map_or(Lsn(0), |fork| fork.lsn);
+        if end < lsn(CONSISTENT_AT)? || end <= redo.max(fork) {
+            return Ok(None);
+        }
+        server.observe(|seen| {
+            seen.version = Some(self.binaries.version.to_string());
+            seen.system_identifier = self.control.number(SYSTEM_IDENTIFIER);
+        });
+        Ok(Some(Position { timeline, lsn: end }))
+    }
+
+    pub(super) async fn start(
+        self,
+        server: &Server,
+        upstream: Option<Upstream>,
+        reach: Reach,
+    ) -> Result<Postmaster, TaskError> {
+        server.spawn(self.binaries, &self.control, upstream, reach).await
     }
 }
 

@@ -1,19 +1,22 @@
 //! How a standby connects to its term's primary, and what it finds out about that server.
 
-use super::seal::Replay;
+use super::seal::{self, Replay};
 use super::server::Server;
 use super::session::{Session, is_temporary, lacks_connections};
+use super::start::Prepared;
 use super::timelines::{self, Segment};
 use super::waiting::{Pace, Unchanged};
 use super::{Input, refused};
 use crate::container::TaskError;
 use crate::sql::literal;
 use crate::volume::Files;
+use election::Position;
 use election::gate::Upstream;
 use rustix::process::Signal;
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::time::Duration;
+use steps::database::postgresql::observation::{Activity, Work};
 
 const FOUND_WITHIN: Duration = Duration::from_secs(30);
 /// The same for a primary without a free connection. A rewind that gives up becomes a clone.
@@ -76,14 +79,19 @@ impl Source {
 /// What a power cut has left after the seal is erased too. After a broken connection, replay would read on into it. At a record
 /// with a hole that crosses a segment's end, it would stream from the next segment, and acknowledge what follows the hole.
 pub(super) async fn connect(server: &Server, upstream: Upstream) -> Result<(), TaskError> {
-    server.running()?;
     let sealed = *server.sealed.borrow();
     let followed = server.followed.borrow().clone();
     let sealed = sealed.ok_or_else(|| refused("the server has not been sealed"))?;
     let Some((_, history)) = followed.filter(|(term, _)| *term == upstream.term) else {
         return Err(refused("the primary's history is not known"));
     };
-    let has_streamed = server.has_streamed().await;
+    let mut stopped = None;
+    if !server.has_port() {
+        server.observe(|seen| seen.activity = Some(Activity::new(Work::Seal)));
+        server.stop(seal::STOP_WITHIN).await;
+        stopped = Some(Prepared::new(server).await?);
+    }
+    let has_streamed = stopped.is_none() && server.has_streamed().await;
     let end_wal = move |files: &Files| -> Result<(), TaskError> {
         let wal = timelines::wal(files, sealed.timeline)?;
         if !has_streamed {
@@ -92,7 +100,31 @@ pub(super) async fn connect(server: &Server, upstream: Upstream) -> Result<(), T
         wal.end_at_forks(&history, sealed).map_err(refused)
     };
     server.on_volume(end_wal).await?;
-    server.configure(|intent| intent.upstream = Some(upstream)).await
+    let Some(prepared) = stopped else {
+        return server.configure(|intent| intent.upstream = Some(upstream)).await;
+    };
+    let reach = server.closed().begin_following(upstream.term);
+    prepared.start(server, Some(upstream), reach).await?;
+    await_replay(server, sealed).await
+}
+
+/// Waits until a server that has just started answers, or has replayed its own WAL and needs the primary's for that.
+async fn await_replay(server: &Server, sealed: Position) -> Result<(), TaskError> {
+    let pace = Pace::new();
+    let mut progress = Unchanged::new();
+    let mut at_end = Unchanged::new();
+    while !seal::answers(server).await? {
+        let postmaster = server.running()?;
+        let startup = postmaster.startup();
+        server.progress(startup.progress(), None);
+        progress.require_progress(startup)?;
+        let is_at_end = startup.segment >= Some(Segment::of(sealed.lsn, postmaster.segment_size));
+        if at_end.note(is_at_end) > seal::REFUSING_FOR && is_at_end {
+            break;
+        }
+        pace.pause().await;
+    }
+    Ok(())
 }
 
 /// Watches a connected standby's replay. It reports WAL that the primary cannot send, and restarts an outgrown server.

@@ -1,11 +1,14 @@
 //! `psql` and `pgbench` as the application's user, with a connection string that lists all members.
 
 use super::failover::kill_primary;
-use super::user;
+use super::{Postgres, address, user};
 use crate::database::postgresql::plain::run_client;
 use crate::database::postgresql::servers::{APPLICATION, APPLICATION_DATABASE};
 use crate::database::postgresql::sql::Target;
-use crate::scenario::sandbox::voters::{contacts, eventually};
+use crate::sandbox::process::Signal;
+use crate::sandbox::process_tree;
+use crate::scenario::sandbox::voters::faults::server_process;
+use crate::scenario::sandbox::voters::{HELD_FOR, Inspector, contacts, eventually, secondaries};
 use crate::scenario::sandbox::{Stage, StoryError, must};
 
 /// The transactions that `pgbench` has recorded, and whether the balances agree with them.
@@ -37,5 +40,25 @@ pub(super) async fn pgbench_spans_a_failover(stage: &mut Stage) -> Result<(), St
     run_client(&stage.sandbox, "pgbench", &run, &application(stage)?).await?;
     psql(stage, BOOKS, "400|t").await?;
     stage.evidence.fact("pgbench around a failover", "all 400 transactions, and balances that agree with them", true);
+    Ok(())
+}
+
+/// libpq tries no further host after an authentication error, so a sealed member must not answer with one.
+pub(super) async fn libpq_passes_a_closed_member(stage: &mut Stage) -> Result<(), StoryError> {
+    let before = Postgres::await_clean(stage).await?;
+    let leader = Postgres::leader(stage).await?;
+    let closed = secondaries::<Postgres>(stage).await?.remove(0);
+    let hosts = [address(stage, &closed)?, address(stage, &leader)?];
+    let target = Target::primary(&hosts, &user(stage, APPLICATION)?).in_database(APPLICATION_DATABASE);
+    // Without its pilot, the restarted member stays sealed.
+    must(stage.sandbox.signal(&closed, "pilot", Signal::Stop), format!("{closed} runs no pilot"))?;
+    process_tree::kill([server_process(&before, &closed)?]);
+    stage.killed += 1;
+    tokio::time::sleep(2 * HELD_FOR).await;
+    let connected = run_client(&stage.sandbox, "psql", &["--no-psqlrc", "--command", "SELECT 1"], &target).await;
+    stage.sandbox.signal(&closed, "pilot", Signal::Continue);
+    connected?;
+    Postgres::await_clean(stage).await?;
+    stage.evidence.fact("psql with a closed member as its first host", "it reached the primary", true);
     Ok(())
 }

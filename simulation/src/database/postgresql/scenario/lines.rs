@@ -45,6 +45,7 @@ pub const FAILOVER: &[Story] = &[
     (Members(3), "thawed_server_commits_nothing", |s| Box::pin(failover::freeze_server(s))),
     FREEZE,
     (Members(3), "cut_off_primary_commits_nothing", |s| Box::pin(failover::cut_off_primary(s))),
+    (Members(3), "libpq_passes_a_closed_member", |s| Box::pin(clients::libpq_passes_a_closed_member(s))),
     (Members(3), "dead_pilot_causes_no_election", |s| Box::pin(failover::dead_pilot_is_no_reason(s))),
     (Members(3), "standby_needs_no_primary_pilot", |s| Box::pin(restarts::standby_needs_no_primary_pilot(s))),
     EPOCHS,

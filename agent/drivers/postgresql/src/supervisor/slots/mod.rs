@@ -63,7 +63,10 @@ pub(super) async fn upkeep(connection: &Connection, member: &Member<'_>) -> Resu
     survey.fork = member.fork;
     if survey.slots.iter().any(|slot| slot.is_active && slot.exceeds_cap) {
         for row in connection.rows(END_BLOCKED_SENDERS).await? {
-            tracing::warn!(slot = row.text(0), "ended a WAL sender that blocked checkpoints, because its client is frozen");
+            tracing::warn!(
+                slot = row.text(0),
+                "ended a WAL sender that blocked checkpoints, because its client is frozen"
+            );
         }
     }
     let leftovers = survey.leftovers(member.is_admitted);

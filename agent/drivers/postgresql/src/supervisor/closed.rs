@@ -1,0 +1,79 @@
+//! Keeps a member that admits no clients off the network.
+//!
+//! `pg_hba.conf` refuses a client with an authentication error, after which libpq tries no further host. It does go on if the
+//! connection is refused, or the server is starting or stopping. So while another member may be the primary, a sealed server is
+//! stopped or has no TCP port, and it returns with its clients' rules in place.
+
+use election::Term;
+use std::time::{Duration, Instant};
+
+/// The states of the control file after a clean shutdown.
+pub(super) const STOPPED_STANDBY: &str = "shut down in recovery";
+pub(super) const STOPPED_PRIMARY: &str = "shut down";
+
+/// The pilot repeats twice a second that it is in touch.
+const IN_TOUCH_FOR: Duration = Duration::from_millis(1_500);
+
+/// Who can reach a server when it starts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    /// Only its own pod, because it has no TCP port.
+    Pod,
+    /// The other members. `pg_hba.conf` refuses clients.
+    Members,
+    /// Clients too, once it is consistent.
+    Clients,
+}
+
+/// What decides how the next server starts. No commit depends on it.
+#[derive(Debug)]
+pub(super) struct Closed {
+    /// If the control file has this state, the data is sealed without a start. Any start clears it.
+    pub(super) clean_state: Option<&'static str>,
+    /// The last term that the pilot has declared open.
+    pub(super) opened: Option<Term>,
+    /// A start with the clients' rules has not led to an admission. A faulty rule fails a start, but not a reload.
+    pub(super) has_tried_rules: bool,
+    /// When the pilot last reached enough voters to know of any election.
+    pub(super) in_touch: Instant,
+}
+
+impl Closed {
+    pub(super) fn new() -> Self {
+        Self { clean_state: Some(STOPPED_STANDBY), opened: None, has_tried_rules: false, in_touch: Instant::now() }
+    }
+
+    /// Whether the others may have elected a primary without this member's knowledge.
+    pub(super) fn is_cut_off(&self) -> bool {
+        self.in_touch.elapsed() > IN_TOUCH_FOR
+    }
+
+    /// How to start in order to seal. Getting the port takes a second start, so a member that may soon be elected keeps it.
+    pub(super) fn to_seal(&self, followed: Option<Term>) -> Reach {
+        let has_primary = followed.is_some() && followed == self.opened;
+        if has_primary || self.is_cut_off() { Reach::Pod } else { Reach::Members }
+    }
+
+    /// How to start as a standby whose WAL is in the history of this term.
+    pub(super) fn begin_following(&mut self, term: Term) -> Reach {
+        if self.opened != Some(term) || self.has_tried_rules {
+            return Reach::Members;
+        }
+        self.has_tried_rules = true;
+        Reach::Clients
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_rules_are_tried_once_and_only_in_an_open_term() {
+        let mut closed = Closed::new();
+        closed.opened = Some(Term(3));
+        assert_eq!(closed.begin_following(Term(4)), Reach::Members);
+        assert_eq!(closed.begin_following(Term(3)), Reach::Clients);
+        assert_eq!(closed.begin_following(Term(3)), Reach::Members);
+    }
+}
