@@ -86,6 +86,11 @@ fn in_old_pod<'a>(cx: &Context<'a>, name: &PilotName, pod: &'a PodFacts) -> Stag
         return Stage::PodNotFenced(pod);
     }
     if !broken && let Err(blocked) = budget::within_budget(cx, name) {
+        // The election unsettles the members for a moment. Postponing the restart for that would cost another `rollout.settle`.
+        let status = world.admin(name).and_then(|report| report.hand_over.as_ref());
+        if status.is_some_and(|status| status.has_cause(hand_over::RESTART) && status.error.is_none()) {
+            return Stage::HandingOver(hand_over::Progress::Running);
+        }
         return Stage::Postponed(blocked);
     }
     if !broken && let Err(blocked) = hand_over::not_stalled(cx, name, hand_over::RESTART, Rule::RollInBudget) {

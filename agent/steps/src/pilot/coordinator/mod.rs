@@ -80,6 +80,8 @@ impl Pilot {
         };
         match &leading.step {
             Step::Idle => {
+                // The last pass may have waited only for the previous coordinator's commands to expire.
+                leading.poked |= leading.is_patient(leading.looked_at) && !leading.is_patient(now);
                 let waited = now.since(leading.looked_at);
                 let is_due = waited >= leading.rest && (leading.poked || resyncs);
                 let is_urgent = leading.poked && !leading.backs_off;

@@ -30,6 +30,10 @@ const AGAIN: Duration = Duration::from_millis(300);
 /// Lease of before, no try will do.
 const AGAIN_AT_LEAST_EVERY: Duration = Duration::from_millis(2400);
 
+/// A coordinator's goodbye can arrive before its release of the Lease. The Lease is then read this often, for this long.
+const RELEASE_POLL: Duration = Duration::from_millis(30);
+const RELEASED_WITHIN: Duration = Duration::from_millis(300);
+
 /// What a candidate knows.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Election {
@@ -311,6 +315,9 @@ impl Pilot {
         let roster = record.map_or(self.durable.roster.as_slice(), |r| r.roster.as_slice());
         if self.is_held_lost(now, holder, roster) {
             return Some((TakeOver::Early, Some(holder.clone())));
+        }
+        if self.election.has_left(holder, lease.content.epoch) && unchanged < RELEASED_WITHIN {
+            self.election.next_try = now.plus(RELEASE_POLL);
         }
         self.election.waits_for = Some((holder.clone(), roster.to_vec()));
         None

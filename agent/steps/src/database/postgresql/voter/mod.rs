@@ -23,7 +23,7 @@ pub use output::Output;
 use super::Lineage;
 use super::members::Address;
 use super::observation::Observation;
-use super::peer::{Envelope, KnownPrimary};
+use super::peer::{Envelope, KnownPrimary, Standing};
 use election::command::{Role, Status};
 use election::message::{Body, Message};
 use election::pilot::{Effect, Event, Memory, Pilot};
@@ -341,7 +341,8 @@ impl Voter {
 
     fn retry_at(&self) -> Timestamp {
         let is_steady = self.serves() && (self.leads() || self.server.is_streaming()) && !self.list_is_changing();
-        let is_calm = !self.is_linked() || (is_steady && !self.pilot.is_canvassing());
+        let is_awaited = self.leads() && self.heard.live(self.now).any(|(_, peer)| peer.standing == Standing::Sealed);
+        let is_calm = !self.is_linked() || (is_steady && !is_awaited && !self.pilot.is_canvassing());
         let interval = if is_calm { CALM } else { HURRIED };
         self.sent.retried.map_or(self.now, |retried| retried.plus(interval))
     }
