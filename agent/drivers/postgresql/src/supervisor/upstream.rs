@@ -1,5 +1,6 @@
 //! How a standby connects to its term's primary, and what it finds out about that server.
 
+use super::closed::Reach;
 use super::seal::{self, Replay};
 use super::server::Server;
 use super::session::{Session, is_temporary, lacks_connections};
@@ -105,16 +106,21 @@ pub(super) async fn connect(server: &Server, upstream: Upstream) -> Result<(), T
     };
     let reach = server.closed().begin_following(upstream.term);
     prepared.start(server, Some(upstream), reach).await?;
-    await_replay(server, sealed).await
+    await_replay(server, upstream, sealed).await
 }
 
 /// Waits until a server that has just started answers, or has replayed its own WAL and needs the primary's for that.
-async fn await_replay(server: &Server, sealed: Position) -> Result<(), TaskError> {
+async fn await_replay(server: &Server, upstream: Upstream, sealed: Position) -> Result<(), TaskError> {
     let pace = Pace::new();
     let mut progress = Unchanged::new();
     let mut at_end = Unchanged::new();
     while !seal::answers(server).await? {
         let postmaster = server.running()?;
+        // The term may have opened since the start. Only a server that listens can reload.
+        let can_reload = server.launch.access.socket().exists();
+        if can_reload && server.closed().begin_following(upstream.term) == Reach::Clients {
+            server.configure(|intent| intent.admitted = true).await?;
+        }
         let startup = postmaster.startup();
         server.progress(startup.progress(), None);
         progress.require_progress(startup)?;

@@ -122,8 +122,10 @@ pub const SLOTS: &[Story] = &[
     FORM,
     WRITE,
     (Members(3), "logical_slot_survives_failovers", |s| Box::pin(slots::logical_slot_survives_failovers(s))),
+    (Members(3), "switchover_loses_no_slot", |s| Box::pin(slots::switchover_loses_no_slot(s))),
     (Members(3), "slot_without_failover_is_reported", |s| Box::pin(slots::unprotected_slot_is_reported(s))),
     (Members(3), "retained_wal_is_bounded", |s| Box::pin(slots::retained_wal_is_bounded(s))),
+    (Members(3), "frozen_receiver_blocks_nothing", |s| Box::pin(slots::frozen_receiver_blocks_no_checkpoint(s))),
     READ,
 ];
 

@@ -4,10 +4,13 @@ use super::failover::kill_primary;
 use super::settings::set_overrides;
 use super::{Postgres, await_on_all, member, primary, switch_segments};
 use crate::database::postgresql::client::{ROWS, create_table};
+use crate::sandbox::process_tree::Frozen;
+use crate::scenario::sandbox::command::pilot;
+use crate::scenario::sandbox::voters::operations::switch_to;
 use crate::scenario::sandbox::voters::{
     Inspector, await_condition, await_no_condition, eventually, faults, secondaries,
 };
-use crate::scenario::sandbox::{Stage, StoryError, must};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use crate::scenario::steps as shared;
 use policies::database::postgresql::{LOGICAL_SLOT_UNPROTECTED, SLOT_INVALIDATED};
 use std::collections::BTreeSet;
@@ -35,6 +38,28 @@ pub(super) async fn logical_slot_survives_failovers(stage: &mut Stage) -> Result
     primary(stage)?.execute("SELECT pg_drop_replication_slot('consumer')").await?;
     await_on_all(stage, "SELECT count(*) FROM pg_replication_slots WHERE slot_type = 'logical'", "0").await?;
     stage.evidence.fact("a logical slot across two failovers", "it delivered all 40 commits", true);
+    Ok(())
+}
+
+/// The former primary cannot synchronize a slot whose consumer is behind, so a switchover back to it is refused.
+pub(super) async fn switchover_loses_no_slot(stage: &mut Stage) -> Result<(), StoryError> {
+    Postgres::await_clean(stage).await?;
+    let first = Postgres::leader(stage).await?;
+    let create = "SELECT pg_create_logical_replication_slot('consumer', 'test_decoding', failover => true)";
+    primary(stage)?.execute(create).await?;
+    await_synchronized(stage).await?;
+    let second = secondaries::<Postgres>(stage).await?.remove(0);
+    eventually(async || switch_to::<Postgres>(stage, &second).await).await?;
+    Postgres::await_clean(stage).await?;
+    eventually(async || {
+        let refusal = pilot(stage, &format!("switchover {first}")).await.err().map(|error| error.to_string());
+        must(refusal.as_ref().is_some_and(|why| why.contains("slot consumer")), format!("the refusal is {refusal:?}"))
+    })
+    .await?;
+    await_synchronized(stage).await?;
+    eventually(async || switch_to::<Postgres>(stage, &first).await).await?;
+    primary(stage)?.execute("SELECT pg_drop_replication_slot('consumer')").await?;
+    stage.evidence.fact("a switchover to a member without a slot", "refused until the slot was synchronized", true);
     Ok(())
 }
 
@@ -112,5 +137,23 @@ pub(super) async fn retained_wal_is_bounded(stage: &mut Stage) -> Result<(), Sto
     await_no_condition(stage, SLOT_INVALIDATED).await?;
     set_overrides(stage, &[])?;
     stage.evidence.step("a standby returns after its WAL was removed", begun.elapsed(), None, message);
+    Ok(())
+}
+
+/// A checkpoint waits for the sender of a slot that exceeds the cap, which cannot send its last message to a frozen receiver.
+pub(super) async fn frozen_receiver_blocks_no_checkpoint(stage: &mut Stage) -> Result<(), StoryError> {
+    Postgres::await_clean(stage).await?;
+    set_overrides(stage, &["max_slot_wal_keep_size = 32MB", "wal_keep_size = 0"])?;
+    await_on_all(stage, "SHOW max_slot_wal_keep_size", "32MB").await?;
+    let standby = secondaries::<Postgres>(stage).await?.remove(0);
+    let receiver = member(stage, &standby)?.text("SELECT pid FROM pg_stat_wal_receiver").await?;
+    let frozen = Frozen::new([receiver.parse::<u32>().map_err(failed)?]);
+    let begun = Instant::now();
+    switch_segments(stage, 6).await?;
+    let took = begun.elapsed();
+    drop(frozen);
+    set_overrides(stage, &[])?;
+    Postgres::await_clean(stage).await?;
+    stage.evidence.step("checkpoints beside a frozen WAL receiver", took, None, "all six have ended");
     Ok(())
 }
