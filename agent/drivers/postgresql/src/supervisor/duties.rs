@@ -112,7 +112,7 @@ async fn keep_accounts(server: Arc<Server>) -> Infallible {
 async fn keep_slots(server: &Server) -> Infallible {
     let mut peers = server.peers.subscribe();
     let mut session = Session::new(&server.launch.access);
-    let mut alarms = Alarms::default();
+    let mut alarms = Alarms::of(&server.launch.name);
     let mut synchronized = Synchronized::default();
     loop {
         // Before the pilot has named the peers, their slots would look like leftovers.

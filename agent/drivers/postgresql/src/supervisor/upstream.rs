@@ -126,10 +126,11 @@ async fn await_replay(server: &Server, upstream: Upstream, sealed: Position) -> 
         progress.require_progress(startup)?;
         let is_at_end = startup.segment >= Some(Segment::of(sealed.lsn, postmaster.segment_size));
         if at_end.note(is_at_end) > seal::REFUSING_FOR && is_at_end {
-            break;
+            return Ok(());
         }
         pace.pause().await;
     }
+    server.observe(|seen| seen.answers = true);
     Ok(())
 }
 

@@ -132,6 +132,7 @@ impl Pilot {
         let admin = self.admin.of_peers().get(name).map(AsRef::as_ref).or(derived.as_ref());
         let is_serving =
             database.is_some_and(|database| database.phase == DatabasePhase::Serving && !database.terminating);
+        let is_unfit = admin.is_some_and(|admin| admin.unfit_successor.is_some());
         let caught_up_at = self.sick_volume.caught_up.get(name);
         let has_failed = self.hand_over_status().is_some_and(|status| status.failed.contains(name));
         Peer {
@@ -140,7 +141,7 @@ impl Pilot {
             is_serving,
             is_voter: !is_serving || admin.is_none_or(|admin| admin.voter),
             is_caught_up: caught_up_at.is_some_and(|at| now.since(*at) < CAUGHT_UP_LASTS),
-            is_last_resort: has_failed || caught_up_at != Some(&now),
+            is_last_resort: has_failed || is_unfit || caught_up_at != Some(&now),
         }
     }
 

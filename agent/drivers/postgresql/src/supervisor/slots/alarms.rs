@@ -83,7 +83,7 @@ impl Problem {
         }
     }
 
-    fn message(self, slots: &str) -> String {
+    fn message(self, member: &str, slots: &str) -> String {
         match self {
             Self::ArchiveBehind => {
                 "the WAL that is not archived exceeds a quarter of max_slot_wal_keep_size, and at that \
@@ -99,15 +99,15 @@ impl Problem {
                  its consumer, or drop it with pg_drop_replication_slot()"
             ),
             Self::Stranded => format!(
-                "this standby has {slots}, unread since the primary changed, which keeps WAL and holds back the primary's \
-                 VACUUM: run pg_drop_replication_slot() on this standby, or connect the consumer to it"
+                "{member} has {slots}, unread since the primary changed, which keeps WAL and holds back the primary's \
+                 VACUUM: run pg_drop_replication_slot() on that standby, or connect the consumer to it"
             ),
             Self::Invalidated => format!(
                 "PostgreSQL has invalidated {slots}, so a consumer has missed changes: drop the slot with \
                  pg_drop_replication_slot(), and initialize the consumer again"
             ),
             Self::Unsynchronized => format!(
-                "a failover to this standby would lose logical {slots}: it is synchronized only once the consumer makes \
+                "a failover to {member} would lose logical {slots}: it is synchronized only once the consumer makes \
                  progress, so check that the consumer runs"
             ),
             Self::NoFailover => format!(
@@ -126,11 +126,17 @@ fn copies_table(name: &str) -> bool {
 /// Raises the problems that last.
 #[derive(Debug, Default)]
 pub(crate) struct Alarms {
+    /// The pod's name.
+    member: String,
     /// When each slot's problem was first seen.
     since: BTreeMap<(Problem, String), Instant>,
 }
 
 impl Alarms {
+    pub(crate) fn of(member: &str) -> Self {
+        Self { member: member.to_owned(), ..Self::default() }
+    }
+
     /// The messages of all slot conditions that hold, by type.
     pub(crate) fn conditions(&mut self, survey: &Survey, now: Instant) -> BTreeMap<String, String> {
         let before = std::mem::take(&mut self.since);
@@ -147,7 +153,7 @@ impl Alarms {
         }
         let mut conditions = BTreeMap::new();
         for (problem, names) in lasting {
-            conditions.insert(problem.condition().to_owned(), problem.message(&list(&names)));
+            conditions.insert(problem.condition().to_owned(), problem.message(&self.member, &list(&names)));
         }
         conditions
     }
