@@ -94,12 +94,15 @@ pub struct Successor {
     pub identity: DatabaseIdentity,
     /// The address of its database.
     pub address: IpAddr,
+    /// Whether the primary stops even if the hand-over is refused. Unstable, like all of [`crate::internal`].
+    #[doc(hidden)]
+    pub is_urgent: bool,
 }
 
 impl Successor {
     /// The member with this pod name, ID and address.
     pub fn new(name: PilotName, identity: DatabaseIdentity, address: IpAddr) -> Self {
-        Self { name, identity, address }
+        Self { name, identity, address, is_urgent: false }
     }
 }
 

@@ -24,6 +24,7 @@ pub use entry::MYSQL;
 pub use settings::{Settings, Tls};
 
 use access::Access;
+use driver_core::internal::HealthDriver;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
     UpgradeDriver, VolumeError, member, task,
@@ -39,9 +40,12 @@ use protocol::launcher::DatabaseProgram;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tokio::sync::Semaphore;
 use volume::Files;
 
 const NAME: &str = "mysql";
+/// How many threads may wait for the volume. A cancelled call keeps its thread for as long as the volume hangs.
+const VOLUME_THREADS: usize = 8;
 
 /// The driver of one member. Clones share its state.
 #[derive(Clone)]
@@ -56,6 +60,7 @@ struct Mysql {
     backups: Option<Arc<backup::Backups>>,
     live: Arc<live::Live>,
     starts: Arc<Mutex<Starts>>,
+    volume_threads: Arc<Semaphore>,
 }
 
 /// What one start leaves for the next.
@@ -85,6 +90,7 @@ impl Mysql {
             backups: None,
             live: Arc::default(),
             starts: Arc::default(),
+            volume_threads: Arc::new(Semaphore::new(VOLUME_THREADS)),
         }
     }
 
@@ -102,7 +108,8 @@ impl Mysql {
         &self,
         work: impl FnOnce(&Files) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        member::unblocked(self.files.clone(), work).await
+        let permit = self.volume_threads.clone().acquire_owned().await.map_err(io::Error::other)?;
+        member::unblocked((self.files.clone(), permit), |(files, _)| work(files)).await
     }
 }
 
@@ -168,6 +175,10 @@ impl Driver for Mysql {
     }
 
     fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
+    fn health(&self) -> Option<&dyn HealthDriver> {
         Some(self)
     }
 

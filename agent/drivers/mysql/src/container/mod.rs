@@ -9,6 +9,7 @@ mod private;
 pub(crate) mod replay;
 mod restore;
 mod start;
+mod unflushed;
 
 use crate::access::PRIVATE;
 use crate::launch::{Launch, Progress, VARIABLE};

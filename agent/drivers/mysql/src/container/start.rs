@@ -1,7 +1,7 @@
 //! Starts the server, closed to clients and in no group. Only its pilot bootstraps or joins one.
 
 use super::config::{self, INIT_FILE, OPTION_FILE};
-use super::{TaskError, accounts, clone, failed, form, persisted, program, write_private};
+use super::{TaskError, accounts, clone, failed, form, persisted, program, unflushed, write_private};
 use crate::access::SOCKET;
 use crate::launch::{Launch, MAY_CLONE, MAY_FORM, Progress};
 use crate::volume::{FORM, JOIN, TLS};
@@ -24,6 +24,7 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let files = &launch.files;
     provide_data(launch).await?;
     let member = files.member().map_err(failed("inspect", &files.data_dir))?;
+    unflushed::set_aside_empty(files).map_err(failed("write to", &files.data_dir))?;
     persisted::remove_owned(files)?;
     files.write_note(TLS, launch.tls_note()).map_err(failed("write to", &files.root))?;
     write_accounts(launch)?;

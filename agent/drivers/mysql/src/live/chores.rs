@@ -2,16 +2,21 @@
 
 use super::accounts::Accounts;
 use super::certificate::Renewal;
+use super::events::Events;
 use super::process::{Duty, Process};
 use super::repair::Repair;
 use super::schema::Findings;
-use super::{Task, figures, read};
+use super::standing::{self, Fitness};
+use super::{Task, channels, figures, read};
 use crate::Mysql;
 use crate::sql::{Connection, SqlError};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
+
+/// The check of `pilot doctor` for inbound replication channels.
+pub(super) const CHANNELS: &str = "channels";
 
 /// Between two reads of the group's members. An election is noticed within this time.
 const MEMBERS_EVERY: Duration = Duration::from_millis(100);
@@ -53,20 +58,32 @@ async fn repeat(chore: Chore, mysql: Mysql, process: Arc<Process>) {
 async fn run(chore: Chore, mysql: &Mysql, process: &Process) -> Result<Infallible, SqlError> {
     let mut connection = mysql.access.local().await?;
     match chore {
-        Chore::WatchMembers => watch_members(mysql, &mut connection).await,
+        Chore::WatchMembers => watch_members(mysql, process, &mut connection).await,
         Chore::Upkeep => keep_up(mysql, process, &mut connection).await,
         Chore::Inspect => inspect(mysql, process, &mut connection).await,
     }
 }
 
 /// Wakes the probe when a member's state or role changes. That is far cheaper than probing as often.
-async fn watch_members(mysql: &Mysql, connection: &mut Connection) -> Result<Infallible, SqlError> {
+///
+/// It also sets the election weight, because it is the only chore that never waits for the volume.
+async fn watch_members(mysql: &Mysql, process: &Process, connection: &mut Connection) -> Result<Infallible, SqlError> {
     let mut last = Vec::new();
+    let mut applied = None;
     loop {
         let members = read::members(connection).await?;
         if members != last {
             mysql.live.changed.notify_one();
             last = members;
+        }
+        let by_lag = if process.facts().is_lagging { Fitness::Impaired } else { Fitness::Fit };
+        let fitness = mysql.live.shared().fitness.max(by_lag);
+        if applied != Some(fitness) {
+            applied = None;
+            match standing::apply(&mysql.access.config, connection, fitness).await {
+                Ok(()) => applied = Some(fitness),
+                Err(error) => tracing::debug!(%error, "cannot set the election weight"),
+            }
         }
         sleep(MEMBERS_EVERY).await;
     }
@@ -75,6 +92,7 @@ async fn watch_members(mysql: &Mysql, connection: &mut Connection) -> Result<Inf
 async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) -> Result<Infallible, SqlError> {
     let mut renewal = Renewal::default();
     let mut accounts = Accounts::default();
+    let mut events = Events::default();
     loop {
         let mut figures = match figures::read(connection).await {
             Err(error) if connection.is_broken() => return Err(error),
@@ -90,6 +108,20 @@ async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) 
         let duty = process.facts().duty;
         let followed = accounts.follow(mysql, duty, connection).await;
         record(process, "accounts", followed.err().map(|error| error.to_string()));
+        let mut problem = None;
+        if duty == Duty::Writes && !process.facts().is_standalone {
+            let followed = events.follow(mysql, connection).await;
+            problem = followed.err().map(|error| format!("the events cannot follow the primary: {error}"));
+        } else {
+            events = Events::default();
+        }
+        record(process, "events", problem);
+        if duty != Duty::None {
+            match channels::check(&mysql.access, connection).await {
+                Ok(problem) => record(process, CHANNELS, problem),
+                Err(error) => tracing::debug!(%error, "cannot check the replication channels"),
+            }
+        }
         sleep(UPKEEP_EVERY).await;
     }
 }

@@ -20,15 +20,34 @@ const PRIMARY: &str = "primary";
 
 /// Sessions over the socket did not come through a Service.
 const IS_REMOTE: &str = "CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS')";
+const IS_CLIENT: &str = "(CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS', 'Socket') OR NAME = 'thread/sql/event_worker')";
 /// Error 1290 is the refusal of a write on a read-only server.
 const REFUSED_WRITES: &str =
     "SELECT SUM_ERROR_RAISED FROM performance_schema.events_errors_summary_global_by_error WHERE ERROR_NUMBER = 1290";
 const HAS_TRIED_TO_WRITE: &str = "THREAD_ID IN (SELECT THREAD_ID FROM \
     performance_schema.events_errors_summary_by_thread_by_error WHERE ERROR_NUMBER = 1290 AND SUM_ERROR_RAISED > 0)";
 
-/// Closes the connections of all clients, including administrators, which `offline_mode` spares.
+/// Closes the connections of all clients, including administrators, which `offline_mode` spares. Also ends running events.
 pub(super) async fn disconnect(connection: &mut Connection) -> Result<(), SqlError> {
-    disconnect_if(connection, &format!("({IS_REMOTE} OR CONNECTION_TYPE = 'Socket')")).await
+    disconnect_if(connection, IS_CLIENT).await
+}
+
+/// Disconnects the clients of a new primary that hold any lock, which its backlog may be waiting for.
+pub(super) async fn release_backlog(connection: &mut Connection) -> Result<(), SqlError> {
+    disconnect_lock_holders(connection, "NOT OBJECT_SCHEMA <=> 'performance_schema'").await
+}
+
+/// Disconnects the clients of a new primary that have locked it or a table against writes, as a dump does.
+pub(super) async fn release_read_locks(connection: &mut Connection) -> Result<(), SqlError> {
+    let locks = "(LOCK_TYPE = 'SHARED_READ_ONLY' OR (OBJECT_TYPE = 'GLOBAL' AND LOCK_TYPE = 'SHARED'))";
+    disconnect_lock_holders(connection, locks).await
+}
+
+async fn disconnect_lock_holders(connection: &mut Connection, locks: &str) -> Result<(), SqlError> {
+    // Otherwise the server holds the pilot's statements too, until the backlog is applied.
+    connection.execute("SET SESSION group_replication_consistency = 'EVENTUAL'").await?;
+    let holders = format!("SELECT OWNER_THREAD_ID FROM performance_schema.metadata_locks WHERE {locks}");
+    disconnect_if(connection, &format!("{IS_CLIENT} AND THREAD_ID IN ({holders})")).await
 }
 
 /// Notes that this process is the primary, for a pilot that starts after it has lost that role.

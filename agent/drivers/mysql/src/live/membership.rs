@@ -5,6 +5,7 @@
 use super::notes::{self, Notes};
 use super::process::{Clients, Process};
 use super::read::{self, Server};
+use super::replication::RelayLog;
 use super::turn::Turn;
 use super::{LiveError, accounts, peers, replication, schema};
 use crate::Mysql;
@@ -120,8 +121,10 @@ impl Membership {
             return Ok(read::executed(connection).await?);
         }
         self.process.facts().waiting = Some("applying its backlog".to_owned());
-        let executed = replication::apply_backlog(connection).await?;
+        let end = replication::apply_backlog(connection).await?;
+        let executed = read::executed(connection).await?;
         let mut facts = self.process.facts();
+        facts.has_torn_relay_log = end == RelayLog::Torn;
         facts.is_drained = true;
         facts.waiting = None;
         Ok(executed)
@@ -165,6 +168,7 @@ impl Membership {
         };
         let account = self.mysql.access.replication()?;
         let _change = self.process.begin_change(Clients::Allowed);
+        self.discard_torn_relay_log().await?;
         ledger.last = Some(group.group());
         self.record_start(ledger).await?;
         tracing::info!(%group, "joining the group");
@@ -191,6 +195,18 @@ impl Membership {
             tracing::warn!("the group has purged binary logs that the member needs");
         }
         facts.obstacle = Some(obstacle);
+    }
+
+    /// A torn relay log is kept until the member's transactions have been compared with the others'.
+    async fn discard_torn_relay_log(&self) -> Result<(), LiveError> {
+        if self.process.facts().has_torn_relay_log {
+            tracing::warn!(
+                "the relay log is torn, as after a power cut: its readable part is applied, and it is deleted"
+            );
+            replication::discard_relay_logs(&self.mysql.access).await?;
+            self.process.facts().has_torn_relay_log = false;
+        }
+        Ok(())
     }
 
     /// Persists the group that replication is about to be started in.
@@ -277,6 +293,7 @@ impl Membership {
         let account = self.mysql.access.replication()?;
         let name = GroupName::of(group);
         let _change = self.process.begin_change(Clients::KeptOut);
+        self.discard_torn_relay_log().await?;
         self.record_start(ledger).await?;
         tracing::info!(group = %name, "bootstrapping the group");
         if let Err(error) = replication::bootstrap(&mut connection, &account, name).await {

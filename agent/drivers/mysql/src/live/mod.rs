@@ -5,10 +5,14 @@
 mod accounts;
 mod admin;
 mod certificate;
+mod channels;
 mod chores;
 mod clients;
+mod commits;
 mod consensus;
+pub(crate) mod events;
 mod figures;
+mod hand_over;
 pub(crate) mod local_account;
 mod membership;
 mod notes;
@@ -19,6 +23,7 @@ pub(crate) mod read;
 mod repair;
 pub(crate) mod replication;
 mod schema;
+mod standing;
 mod turn;
 
 use crate::Mysql;
@@ -26,6 +31,7 @@ use crate::sql::SqlError;
 use driver_core::{Figure, member};
 use process::Process;
 use protocol::admin::AdminReport;
+use protocol::internal::health::VolumeCondition;
 use protocol::regroup::Peer as Pod;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -41,6 +47,8 @@ pub(crate) struct Live {
     shared: Mutex<Shared>,
     /// Wakes the probe.
     changed: Notify,
+    /// Held while the status of the events is recorded.
+    event_record: tokio::sync::Mutex<()>,
 }
 
 /// What probes and admin calls share.
@@ -52,6 +60,9 @@ struct Shared {
     /// The other pods, as gossip shows them.
     pods: Vec<Pod>,
     process: Option<Arc<Process>>,
+    volume: VolumeCondition,
+    /// What follows from the volume alone.
+    fitness: standing::Fitness,
 }
 
 /// Why a probe or a step has failed.
@@ -111,7 +122,7 @@ impl Mysql {
         }
         let mut shared = self.live.shared();
         let pods = std::mem::take(&mut shared.pods);
-        *shared = Shared { pods, ..Shared::default() };
+        *shared = Shared { pods, volume: shared.volume, fitness: shared.fitness, ..Shared::default() };
     }
 
     pub(crate) fn last_figures(&self) -> Vec<Figure> {

@@ -31,6 +31,10 @@ const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
 const CONFIRM_EVERY: Duration = Duration::from_millis(30);
 /// Between two probes while the coordinator is likely to be waiting for this member.
 const BUSY_PROBE_EVERY: Duration = Duration::from_millis(200);
+/// A secondary with this delay lowers its election weight. That must happen before the group expels a dead primary.
+const LAGGING_AFTER: Duration = Duration::from_secs(2);
+/// For how long a probe waits for optional facts from the volume.
+const VOLUME_WITHIN: Duration = Duration::from_secs(1);
 
 /// The process that is being probed.
 pub(super) struct Watched {
@@ -84,6 +88,12 @@ impl Watched {
         let mut seen = observation(&server, notes, &facts, mysql.adopted);
         if server.state().votes() && !seen.claims_primary() {
             seen.delay = read::delay(&mut connection).await?;
+        }
+        if seen.claims_primary() && !self.was_primary {
+            clients::release_read_locks(&mut connection).await?;
+        }
+        if seen.is_read_only_primary() && read::delay(&mut connection).await?.is_some() {
+            clients::release_backlog(&mut connection).await?;
         }
         if server.state() == State::Online && !before.is_running() {
             self.consensus.follow(&mut connection).await?;
@@ -139,6 +149,9 @@ impl Watched {
         self.was_primary = is_primary;
         let takes_writes = server.is_writable && (seen.is_standalone || seen.is_confirmed_primary());
         let mut facts = self.process.facts();
+        facts.should_take_writes = seen.claims_primary() || seen.is_standalone;
+        facts.is_standalone = seen.is_standalone;
+        facts.is_lagging = seen.delay.is_some_and(|delay| delay > LAGGING_AFTER);
         facts.duty = match (seen.may_serve() && seen.is_open, takes_writes) {
             (false, _) => Duty::None,
             (true, false) => Duty::Reads,
@@ -251,7 +264,9 @@ impl Mysql {
                 self.publish_silence(&error, watched.has_served).await
             }
         };
-        state.disk = self.files.disk();
+        if let Ok(Ok(disk)) = timeout(VOLUME_WITHIN, self.on_volume(|files| Ok(files.disk()))).await {
+            state.disk = disk;
+        }
         watched.has_served |= state.phase == DatabasePhase::Serving;
         state
     }
@@ -287,6 +302,9 @@ impl Mysql {
         for (check, problem) in &facts.problems {
             report.checks.insert((*check).to_owned(), Some(problem.clone()));
         }
+        if facts.problems.contains_key(chores::CHANNELS) {
+            report.notes.push("a replication channel is stopped".to_owned());
+        }
         let is_settled = state.phase == DatabasePhase::Serving && report.role.is_some() && !seen.is_read_only_primary();
         let is_held = seen.has_left || seen.obstacle.is_some();
         let mut shared = self.live.shared();
@@ -307,7 +325,7 @@ impl Mysql {
         }
         if !has_served {
             report.notes.extend(self.progress().map(|progress| progress.to_string()));
-            if let Ok(Some(member)) = self.on_volume(joining_member).await {
+            if let Ok(Ok(Some(member))) = timeout(VOLUME_WITHIN, self.on_volume(joining_member)).await {
                 state.phase = DatabasePhase::Joining;
                 state.identity = Some(identity(&member));
                 report.role = Some(MemberRole::Learner);

@@ -1,5 +1,6 @@
 //! What the probe, the admin calls and the background tasks know about one server process.
 
+use super::commits::Check;
 use super::lock;
 use super::schema::Findings;
 use driver_core::Figure;
@@ -13,6 +14,7 @@ use steps::database::mysql::join::Obstacle;
 pub(super) struct Process {
     /// Held while replication is started or stopped, and while the ledger is changed.
     pub(super) membership: tokio::sync::Mutex<()>,
+    pub(super) commit_check: Mutex<Option<Check>>,
     facts: Mutex<Facts>,
 }
 
@@ -29,6 +31,12 @@ pub(super) enum Duty {
 #[derive(Default, Clone)]
 pub(super) struct Facts {
     pub(super) duty: Duty,
+    /// Whether it was the primary or served alone at the last probe that it answered.
+    pub(super) should_take_writes: bool,
+    pub(super) is_standalone: bool,
+    pub(super) is_lagging: bool,
+    /// Whether the backlog ended at a part of the relay log that cannot be read.
+    pub(super) has_torn_relay_log: bool,
     /// Whether the backlog was applied since replication last ran.
     pub(super) is_drained: bool,
     pub(super) obstacle: Option<Obstacle>,
@@ -38,7 +46,7 @@ pub(super) struct Facts {
     /// Why the last preparation for a regroup has failed, or the bootstrap after it.
     pub(super) failure: Option<String>,
     pub(super) findings: Option<Findings>,
-    /// The problems with Secrets, by the name of their check in `pilot doctor`.
+    /// The problems with Secrets, events and channels, by the name of their check in `pilot doctor`.
     pub(super) problems: BTreeMap<&'static str, String>,
     pub(super) figures: Vec<Figure>,
     pub(super) data_size: Option<u64>,

@@ -60,6 +60,11 @@ impl Server {
         })
     }
 
+    /// Whether it calls itself the primary.
+    pub(crate) fn is_primary(&self) -> bool {
+        self.peer.view.primary().is_some_and(|primary| primary.id == self.peer.id)
+    }
+
     /// Its own state.
     pub(crate) fn state(&self) -> State {
         self.peer.view.state_of(self.peer.id)
@@ -84,7 +89,7 @@ pub(super) async fn delay(connection: &mut Connection) -> Result<Option<Duration
     Ok(only_row(connection, DELAY).await?.number(0).map(Duration::from_micros))
 }
 
-async fn only_row(connection: &mut Connection, query: &str) -> Result<Row, SqlError> {
+pub(super) async fn only_row(connection: &mut Connection, query: &str) -> Result<Row, SqlError> {
     connection.row(query).await?.ok_or_else(|| SqlError::Unexpected(format!("`{query}` returned no row")))
 }
 

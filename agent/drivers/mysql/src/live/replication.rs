@@ -6,7 +6,6 @@ use crate::sql::{Connection, Row, SqlError, literal};
 use driver_core::credentials::Credentials;
 use std::time::Duration;
 use steps::database::mysql::group::GroupName;
-use steps::database::mysql::gtid::GtidSet;
 use steps::database::mysql::view::State;
 use tokio::time::sleep;
 
@@ -15,6 +14,10 @@ const CHANGE_WITHIN: Duration = Duration::from_secs(300);
 const CHECK_APPLIER_EVERY: Duration = Duration::from_millis(25);
 /// `ER_REPLICA_CHANNEL_DOES_NOT_EXIST`: the server has never been in a group.
 const NO_CHANNEL: u16 = 3074;
+/// `ER_REPLICA_AM_INIT_REPOSITORY`: a relay log lacks its first events, or its index is damaged.
+const CANNOT_OPEN_RELAY_LOG: u16 = 1872;
+/// `ER_REPLICA_RELAY_LOG_READ_FAILURE`.
+const CANNOT_READ_RELAY_LOG: u64 = 13121;
 
 const START_APPLIER: &str = "START REPLICA SQL_THREAD FOR CHANNEL 'group_replication_applier'";
 const STOP_APPLIER: &str = "STOP REPLICA SQL_THREAD FOR CHANNEL 'group_replication_applier'";
@@ -47,18 +50,53 @@ pub(crate) async fn stop(connection: &mut Connection) -> Result<(), SqlError> {
     connection.execute("SET GLOBAL super_read_only = ON").await
 }
 
-/// Applies the transactions that the server received before replication stopped, and returns its GTID set.
+/// How the relay log ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RelayLog {
+    Whole,
+    /// The server does not flush it, so a power cut or a disk error can leave an end that cannot be read.
+    Torn,
+}
+
+/// Applies the transactions that the server received before replication stopped, as far as they can be read.
 ///
-/// After a crash, this member's relay log may be the only copy of an acknowledged transaction.
-pub(super) async fn apply_backlog(connection: &mut Connection) -> Result<GtidSet, SqlError> {
+/// After a crash, this member's relay log may be the only copy of an acknowledged transaction that is within reach. What a torn one
+/// lacks is in the binary log of the primary, which flushed it before the acknowledgment.
+pub(super) async fn apply_backlog(connection: &mut Connection) -> Result<RelayLog, SqlError> {
+    loop {
+        let before = read::executed(connection).await?;
+        let end = run_applier(connection).await?;
+        // At a read error, the workers abandon the whole transactions in their queues.
+        if end == RelayLog::Whole || read::executed(connection).await? == before {
+            return Ok(end);
+        }
+    }
+}
+
+async fn run_applier(connection: &mut Connection) -> Result<RelayLog, SqlError> {
     match connection.execute(START_APPLIER).await {
-        Err(error) if error.code() == Some(NO_CHANNEL) => return read::executed(connection).await,
+        Err(error) if error.code() == Some(NO_CHANNEL) => return Ok(RelayLog::Whole),
+        Err(error) if error.code() == Some(CANNOT_OPEN_RELAY_LOG) => return Ok(RelayLog::Torn),
         started => started?,
     }
-    let drained = wait_for_applier(connection).await;
+    let end = wait_for_applier(connection).await;
     let stopped = connection.execute(STOP_APPLIER).await;
-    drained.and(stopped)?;
-    read::executed(connection).await
+    let end = end?;
+    stopped.map(|()| end)
+}
+
+/// Deletes the group's relay logs. Replication does not start on a torn one.
+pub(super) async fn discard_relay_logs(access: &Access) -> Result<(), SqlError> {
+    let mut admin = super::local_account::connect(&access.config).await?;
+    admin.set_deadline(CHANGE_WITHIN);
+    for channel in ["group_replication_applier", "group_replication_recovery"] {
+        match admin.execute(&format!("RESET REPLICA ALL FOR CHANNEL '{channel}'")).await {
+            Err(error) if error.code() == Some(NO_CHANNEL) => {}
+            reset => reset?,
+        }
+    }
+    admin.close().await;
+    Ok(())
 }
 
 /// The errors that have ended the last backlog and the last recovery. The server keeps them until it restarts.
@@ -67,13 +105,14 @@ pub(super) async fn last_errors(connection: &mut Connection) -> Result<Vec<u64>,
 }
 
 /// `RECEIVED_TRANSACTION_SET` is incomplete after a crash, so the threads' states must show the end.
-async fn wait_for_applier(connection: &mut Connection) -> Result<(), SqlError> {
+async fn wait_for_applier(connection: &mut Connection) -> Result<RelayLog, SqlError> {
     let mut idle_at = None;
     loop {
         let rows = connection.rows(APPLIER_THREADS).await?;
         let threads: Vec<Thread<'_>> = rows.iter().map(Thread::of).collect();
         match Applier::of(&threads) {
             Applier::Busy => idle_at = None,
+            Applier::Failed(CANNOT_READ_RELAY_LOG) => return Ok(RelayLog::Torn),
             Applier::Failed(code) => {
                 let why = format!("the backlog cannot be applied (error {code}): see the server's log");
                 return Err(SqlError::Unexpected(why));
@@ -82,7 +121,7 @@ async fn wait_for_applier(connection: &mut Connection) -> Result<(), SqlError> {
                 // A worker that was just given a transaction still looks idle.
                 let executed = Some(read::executed(connection).await?);
                 if idle_at == executed {
-                    return Ok(());
+                    return Ok(RelayLog::Whole);
                 }
                 idle_at = executed;
             }

@@ -46,7 +46,7 @@ impl Findings {
         let tables = list(&self.tables)
             .map(|names| format!("Group Replication refuses writes to {names}: use InnoDB, and add a primary key"));
         let events = list(&self.events).map(|names| {
-            format!("the primary does not run {names}, from another member: use `ALTER EVENT ... ENABLE` or `DISABLE`")
+            format!("the primary does not run {names}, from another member: use `ALTER DEFINER = ... EVENT ... ENABLE`")
         });
         BTreeMap::from([("tables".to_owned(), tables), ("events".to_owned(), events)])
     }

@@ -6,6 +6,7 @@ use crate::effect::{Effect, LocalAct};
 use crate::pilot::Pilot;
 use protocol::admin::MemberRole;
 use protocol::id::{OperationId, PilotName};
+use protocol::internal::hand_over::TERMINATION;
 use protocol::primary::{HandOver, HandOverStatus, Successor};
 use protocol::time::Timestamp;
 use std::time::Duration;
@@ -69,7 +70,9 @@ impl Pilot {
     fn find_successor(&self, command: &HandOver) -> Option<Successor> {
         let report = self.view.peers.get(&command.successor)?.report.as_ref()?;
         let identity = report.database.identity.clone()?;
-        Some(Successor::new(command.successor.clone(), identity, report.about.database))
+        let mut successor = Successor::new(command.successor.clone(), identity, report.about.database);
+        successor.is_urgent = command.cause() == TERMINATION;
+        Some(successor)
     }
 
     /// The member that the local action with this ID hands over to, if it is a hand-over.

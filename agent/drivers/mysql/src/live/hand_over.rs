@@ -1,0 +1,129 @@
+//! Moves the primary role beside the clients' sessions.
+//!
+//! From the call until the election, MySQL refuses every new transaction, and waits without a limit for running statements.
+
+use super::read::Server;
+use super::{LiveError, channels, clients, events};
+use crate::Mysql;
+use crate::sql::{Connection, Endpoint, SqlError, literal, within};
+use protocol::primary::Successor;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The pilot cancels a hand-over after 30 seconds, which must leave time to undo it.
+const ELECT_WITHIN: Duration = Duration::from_secs(15);
+const SCHEMA_CHANGE_WITHIN: Duration = Duration::from_secs(3);
+const RECORD_WITHIN: Duration = Duration::from_secs(1);
+/// For how long running statements may delay the election.
+const STATEMENTS_WITHIN: Duration = Duration::from_millis(500);
+const CHECK_EVERY: Duration = Duration::from_millis(100);
+
+/// `ALTER TABLE`, `CREATE INDEX` and `OPTIMIZE TABLE` hold one of these locks while they work.
+const SCHEMA_CHANGE: &str = "SELECT t.PROCESSLIST_ID, l.OBJECT_SCHEMA, l.OBJECT_NAME \
+    FROM performance_schema.metadata_locks l JOIN performance_schema.threads t ON t.THREAD_ID = l.OWNER_THREAD_ID \
+    WHERE l.OBJECT_TYPE = 'TABLE' AND l.LOCK_TYPE IN ('SHARED_UPGRADABLE', 'SHARED_NO_WRITE') AND l.LOCK_STATUS = 'GRANTED'";
+
+/// Returns once the successor takes writes.
+pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), LiveError> {
+    let id = successor.identity.as_str();
+    let mut local = mysql.access.local().await?;
+    let view = Server::read_without_statistics(&mut local).await?.peer.view;
+    if view.primary().is_some_and(|primary| primary.id.to_string() == id) {
+        return Ok(());
+    }
+    if !view.successors().any(|member| member.id.to_string() == id) {
+        let why = "it is not ONLINE, or runs a newer version than another member: choose another one";
+        return Err(LiveError::Refused(why.to_owned()));
+    }
+    let endpoint = Endpoint::member(successor.address);
+    let channels = channels::running(&mut local).await?;
+    let is_sick = mysql.live.shared().volume.is_sick();
+    if !is_sick {
+        if !successor.is_urgent {
+            channels::require_on(&mysql.access, &endpoint, &channels).await?;
+            await_schema_changes(&mut local).await?;
+        }
+        if let Err(error) = within(RECORD_WITHIN, events::record(mysql)).await {
+            tracing::warn!(%error, "cannot record which events are enabled");
+        }
+    }
+    let result = match channels::stop(&mut local, &channels).await {
+        Ok(()) => elect(mysql, id, &endpoint).await,
+        Err(error) => Err(error.into()),
+    };
+    local.close().await;
+    if let Err(error) = channels::resume_on_primary(&mysql.access, &channels).await {
+        tracing::warn!(%error, "cannot resume the inbound replication channels: see `pilot doctor`");
+    }
+    result
+}
+
+/// A schema change may have run for hours, and cannot commit after the election.
+async fn await_schema_changes(connection: &mut Connection) -> Result<(), LiveError> {
+    let deadline = Instant::now() + SCHEMA_CHANGE_WITHIN;
+    while let Some(row) = connection.row(SCHEMA_CHANGE).await? {
+        if Instant::now() >= deadline {
+            let session = row.text(0);
+            let table = format!("{}.{}", row.text(1), row.text(2));
+            return Err(LiveError::Refused(format!(
+                "session {session} is altering {}: wait for it, or run `KILL {session}` on the primary",
+                table.escape_debug()
+            )));
+        }
+        sleep(CHECK_EVERY).await;
+    }
+    Ok(())
+}
+
+async fn elect(mysql: &Mysql, id: &str, successor: &Endpoint) -> Result<(), LiveError> {
+    let mut caller = mysql.access.local().await?;
+    caller.set_deadline(2 * ELECT_WITHIN);
+    let session = caller.id();
+    let statement = format!("SELECT group_replication_set_as_primary({}, 0)", literal(id));
+    let call = async {
+        match caller.execute(&statement).await {
+            // The election goes on without its caller.
+            Err(SqlError::Unreachable(_)) => std::future::pending().await,
+            result => result,
+        }
+    };
+    let elected = tokio::select! {
+        result = call => Ok(result?),
+        result = timeout(ELECT_WITHIN, clear_the_way(mysql, successor)) => result,
+    };
+    caller.close().await;
+    if elected.is_ok() {
+        return Ok(());
+    }
+    let mut local = mysql.access.local().await?;
+    if !Server::read_without_statistics(&mut local).await?.is_primary() {
+        return Err(LiveError::Refused("it takes no writes yet: check its backlog with `pilot status`".to_owned()));
+    }
+    local.execute(&format!("KILL QUERY {session}")).await?;
+    Err(LiveError::Refused("the election did not finish, and was cancelled: see the server's log".to_owned()))
+}
+
+/// Ends the sessions that delay the election, until the successor takes writes. The call itself also waits for the slowest member.
+async fn clear_the_way(mysql: &Mysql, successor: &Endpoint) {
+    loop {
+        sleep(STATEMENTS_WITHIN).await;
+        match advance(mysql, successor).await {
+            Ok(true) => return,
+            Ok(false) => {}
+            Err(error) => tracing::debug!(%error, "cannot follow the election"),
+        }
+    }
+}
+
+/// Returns whether the successor takes writes.
+async fn advance(mysql: &Mysql, successor: &Endpoint) -> Result<bool, SqlError> {
+    let mut local = mysql.access.local().await?;
+    if !Server::read_without_statistics(&mut local).await?.is_protected {
+        clients::disconnect(&mut local).await?;
+    }
+    local.close().await;
+    let mut remote = mysql.access.connect(successor).await?;
+    let server = Server::read_without_statistics(&mut remote).await?;
+    remote.close().await;
+    Ok(server.is_primary() && server.is_writable)
+}
