@@ -5,9 +5,9 @@ use super::figures::{Figure, load};
 use super::mesh::{BenchError, Mesh};
 use super::notice::{self, Fault};
 use super::takeover::{self, Way};
-use super::{idle, scaling, serf, suspicions, table::table};
+use super::{idle, scaling, serf, sick_disks, suspicions, table::table};
 use crate::database;
-use crate::sandbox::multicall;
+use crate::sandbox::{disk, multicall};
 use crate::sandbox::stop::Stop;
 use clap::{CommandFactory, FromArgMatches, Parser, ValueEnum};
 use serde_json::json;
@@ -59,6 +59,8 @@ struct Cli {
     /// Output format.
     #[arg(short, long, display_order = 25, value_enum, default_value_t = Output::Table)]
     output: Output,
+    #[command(flatten)]
+    sick_disks: sick_disks::Flags,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -89,6 +91,12 @@ pub fn main() -> ExitCode {
         return code;
     }
     let (cli, selection) = parse(std::env::args_os()).unwrap_or_else(|error| error.exit());
+    if selection.as_ref().is_some_and(Selection::needs_disks)
+        && let Err(error) = disk::enter_namespace()
+    {
+        eprintln!("bench: sick disks need root: {error}");
+        return ExitCode::FAILURE;
+    }
     let runtime = match tokio::runtime::Runtime::new() {
         Ok(runtime) => runtime,
         Err(error) => {
@@ -101,7 +109,14 @@ pub fn main() -> ExitCode {
 
 fn parse(words: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<(Cli, Option<Selection>), clap::Error> {
     let matches = family::add_flags(Cli::command()).try_get_matches_from(words)?;
-    Ok((Cli::from_arg_matches(&matches)?, family::select(&matches)?))
+    let cli = Cli::from_arg_matches(&matches)?;
+    match (cli.sick_disks.select(), family::select(&matches)?) {
+        (Some(_), Some(_)) => {
+            let message = "--sick-disks cannot be used with another database's benchmark";
+            Err(Cli::command().error(clap::error::ErrorKind::ArgumentConflict, message))
+        }
+        (sick_disks, of_family) => Ok((cli, sick_disks.or(of_family))),
+    }
 }
 
 /// What came of everything.
@@ -142,7 +157,7 @@ async fn run(cli: &Cli, selection: Option<Selection>) -> ExitCode {
 
 async fn pilots(cli: &Cli, selection: &Selection, size: usize, stop: &Stop, results: &mut Results) {
     eprintln!("{size} pilots: starting the cluster (load {:.1})", load().unwrap_or(f64::NAN));
-    let mesh = match Mesh::start(selection.database, size, cli.pilot.as_ref(), cli.gossip_interval, cli.adopt).await {
+    let mesh = match Mesh::start(selection, size, cli.pilot.as_ref(), cli.gossip_interval, cli.adopt).await {
         Ok(mesh) => mesh,
         Err(error) => return results.faults.push(format!("{size} pilots: {error}")),
     };
@@ -273,6 +288,10 @@ mod tests {
         assert_eq!(selected("bench --cassandra --measure idle"), Some(("cassandra", None)));
         assert_eq!(selected("bench --backup 10"), Some(("cassandra", Some(1))));
         assert_eq!(selected("bench --search elasticsearch"), Some(("elasticsearch", Some(3))));
+        assert_eq!(selected("bench --sick-disks etcd --load-minutes 1"), Some(("etcd", Some(3))));
+        for line in ["bench --sick-disks cassandra", "bench --sick-disks etcd --etcd 10", "bench --load-minutes 1"] {
+            assert!(parse(line.split(' ')).is_err(), "{line}");
+        }
         for line in ["bench --adopt --cassandra", "bench --measure idle --backup 10", "bench --search opensearch --backup 10"] {
             assert!(parse(line.split(' ')).is_err(), "{line}");
         }

@@ -2,6 +2,7 @@
 
 use super::figures::Figure;
 use super::mesh::{BenchError, Mesh};
+use super::sick_disks::StartPeer;
 use crate::database::{self, Entry};
 use async_trait::async_trait;
 use clap::{ArgMatches, Command};
@@ -14,6 +15,8 @@ pub(crate) struct Benchmarks {
     pub(crate) add_flags: fn(Command) -> Command,
     /// What its flags ask for. `None` if none was given.
     pub(crate) select: fn(&ArgMatches) -> Result<Option<Selection>, clap::Error>,
+    /// What `--sick-disks` compares with. Only a database with a primary has it.
+    pub(crate) start_peer: Option<StartPeer>,
 }
 
 /// What to measure.
@@ -23,11 +26,22 @@ pub(crate) struct Selection {
     pub(crate) benchmark: Option<Box<dyn Benchmark>>,
 }
 
+impl Selection {
+    pub(super) fn needs_disks(&self) -> bool {
+        self.benchmark.as_ref().is_some_and(|benchmark| benchmark.needs_disks())
+    }
+}
+
 /// A measurement that only one family has.
 #[async_trait(?Send)]
 pub(crate) trait Benchmark {
     /// The size of the cluster that it needs.
     fn members(&self) -> usize;
+
+    /// Whether each volume must be a file system of its own.
+    fn needs_disks(&self) -> bool {
+        false
+    }
 
     /// Adds figures as they are measured, so that a failure does not lose them. `repeat` and `idle` are the flags of those names.
     async fn measure(

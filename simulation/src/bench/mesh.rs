@@ -1,9 +1,11 @@
 //! A mesh to be measured: a sandbox of pilots, in a folder of its own.
 
+use super::family::Selection;
 use super::figures::{Figure, Load, Subject};
-use crate::database::{Entry, Server};
+use crate::database::Server;
+use crate::sandbox::disk::{DiskError, Machines};
 use crate::sandbox::distribution::Progress;
-use crate::sandbox::engine::{Database, Options, PodView, Sandbox, SandboxError};
+use crate::sandbox::engine::{Database, Options, Pace, PodView, Sandbox, SandboxError};
 use crate::sandbox::home::{Home, HomeError, Wish, processes_of};
 use crate::sandbox::manifests::{CLAIM, NAMESPACE, set_name};
 use crate::sandbox::process::{self, Signal};
@@ -49,6 +51,9 @@ pub(crate) enum BenchError {
     /// The sandbox.
     #[error(transparent)]
     Sandbox(#[from] SandboxError),
+    /// A disk of its own.
+    #[error(transparent)]
+    Disk(#[from] DiskError),
     /// It did not come to rest.
     #[error(transparent)]
     Story(#[from] StoryError),
@@ -71,6 +76,7 @@ pub(crate) struct Mesh {
     pub(crate) sandbox: Sandbox,
     /// Its pilots.
     pub(crate) size: usize,
+    machines: Option<Machines>,
     home: Home,
     folder: tempfile::TempDir,
 }
@@ -109,12 +115,13 @@ async fn start_adopting(mut options: Options, database: Arc<dyn Server>) -> Resu
 impl Mesh {
     /// Starts the pilots, of this build where one is named; they form the mesh by themselves.
     pub(crate) async fn start(
-        entry: &'static Entry,
+        selection: &Selection,
         size: usize,
         pilot: Option<&PathBuf>,
         gossip_ms: u32,
         adopt: bool,
     ) -> Result<Self, BenchError> {
+        let entry = selection.database;
         let folder = tempfile::Builder::new()
             .prefix("pilotmesh-bench-")
             .tempdir()
@@ -137,12 +144,21 @@ impl Mesh {
             streaming: None,
             images: Vec::new(),
         };
+        let mut machines = None;
         let sandbox = if adopt {
             start_adopting(options, database).await?
+        } else if selection.needs_disks() {
+            machines = Some(Machines::create(&home.layout, set_name(entry.name), size)?);
+            Sandbox::start_with_pace(options, database, Pace::FAULTS, |_| {}).await?
         } else {
             Sandbox::start_with_server(options, database).await?
         };
-        Ok(Self { sandbox, size, home, folder })
+        Ok(Self { sandbox, size, machines, home, folder })
+    }
+
+    /// The pods' disks, for a benchmark that needs them.
+    pub(crate) fn machines(&self) -> Result<&Machines, BenchError> {
+        self.machines.as_ref().ok_or_else(|| BenchError::Ended("the volumes are plain directories".to_owned()))
     }
 
     /// Waits until every member serves, every pilot holds every other live, and all name one coordinator; and then
@@ -230,7 +246,7 @@ impl Mesh {
 
     /// Ends every process. Returns those that had to be killed.
     pub(crate) async fn end(self) -> Vec<String> {
-        let Self { sandbox, home, folder, .. } = self;
+        let Self { sandbox, machines, home, folder, .. } = self;
         sandbox.shutdown().await;
         let begun = Instant::now();
         let mut killed = Vec::new();
@@ -245,6 +261,7 @@ impl Mesh {
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
+        drop(machines);
         drop(home);
         if let Err(error) = folder.close() {
             eprintln!("bench: the temporary folder stays behind: {error}");

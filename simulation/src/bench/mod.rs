@@ -11,6 +11,7 @@ mod notice;
 pub(crate) mod process;
 mod scaling;
 mod serf;
+pub(crate) mod sick_disks;
 mod suspicions;
 mod table;
 mod takeover;

@@ -2,12 +2,13 @@
 
 use super::history::{Call, Caller, Connection, History, Outcome, Reply};
 use super::workload::{ACCOUNTS, CasPromise, REQUEST_TIMEOUT, Workload};
+use crate::sandbox::routing::Routing;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -19,8 +20,9 @@ const CLIENTS: usize = super::cluster::MOST_MEMBERS;
 const PAUSE_MS: std::ops::Range<u64> = 50..350;
 /// The clients move to a new register after this many updates, which keeps each history short enough to check.
 const UPDATES_PER_REGISTER: u64 = 25;
-/// A client reconnects after this many errors in a row.
+/// A client reconnects after this many errors in a row, or after one timeout.
 const MOST_ERRORS: u32 = 3;
+const SERVICE_PAUSE: Duration = Duration::from_millis(250);
 
 /// The running clients.
 pub(super) struct Clients {
@@ -44,6 +46,7 @@ impl Clients {
         workload: Arc<dyn Workload>,
         history: Arc<History>,
         members: watch::Receiver<Vec<SocketAddr>>,
+        routing: Routing,
         seed: u64,
     ) -> Self {
         let has_registers = workload.promises().compare_and_set != CasPromise::Unsupported;
@@ -75,6 +78,9 @@ impl Clients {
             for number in 0..CLIENTS {
                 tasks.spawn(use_accounts(session(2 * CLIENTS + number)));
             }
+        }
+        if shared.workload.has_write_service() {
+            tasks.spawn(use_service(Arc::clone(&shared), routing));
         }
         Self { shared, tasks }
     }
@@ -144,6 +150,27 @@ async fn use_accounts(mut session: Session) {
     }
 }
 
+/// Writes rows through the write Service. A label decides only where a new connection goes, so the client stays until an error.
+async fn use_service(shared: Arc<Shared>, routing: Routing) {
+    let mut current = None;
+    while !shared.is_stopping.load(Ordering::Relaxed) {
+        sleep(SERVICE_PAUSE).await;
+        if shared.history.is_paused() {
+            continue;
+        }
+        if let Some(connection) = &current {
+            let call = Call::Write { key: shared.next_row.fetch_add(1, Ordering::Relaxed) };
+            if shared.history.call(Caller::Service, connection, call).await != Outcome::Ok(Reply::Applied) {
+                current = None;
+            }
+        } else if let Some(member) = routing.endpoint()
+            && let Ok(Ok(client)) = timeout(REQUEST_TIMEOUT, shared.workload.connect_directly(member)).await
+        {
+            current = Some(Connection { member: member.ip(), client });
+        }
+    }
+}
+
 /// One client's connection, which follows its member to new addresses.
 struct Session {
     shared: Arc<Shared>,
@@ -160,6 +187,9 @@ impl Session {
             sleep(Duration::from_millis(self.random.random_range(PAUSE_MS))).await;
             if self.shared.is_stopping.load(Ordering::Relaxed) {
                 return false;
+            }
+            if self.shared.history.is_paused() {
+                continue;
             }
             let Some(member) = self.member() else { continue };
             let is_current = self.connection.as_ref().is_some_and(|connection| connection.member == member.ip());
@@ -182,13 +212,14 @@ impl Session {
 
     async fn call(&mut self, call: Call) -> Option<Reply> {
         let connection = self.connection.as_ref()?;
+        let began = Instant::now();
         match self.shared.history.call(Caller::Client(self.number), connection, call).await {
             Outcome::Ok(reply) => {
                 self.errors = 0;
                 Some(reply)
             }
             Outcome::Fail(_) | Outcome::Unknown(_) => {
-                self.errors += 1;
+                self.errors += if began.elapsed() < REQUEST_TIMEOUT { 1 } else { MOST_ERRORS };
                 None
             }
         }

@@ -1,6 +1,7 @@
 //! Waits for the cluster under test to converge.
 
 use super::workload::Workload;
+use crate::sandbox::disk::Machines;
 use crate::scenario::sandbox::Stage;
 use crate::scenario::{ScenarioError, Snapshot};
 use std::net::SocketAddr;
@@ -14,12 +15,14 @@ pub(super) const MOST_MEMBERS: usize = MEMBERS + 1;
 /// How long the cluster may take to converge after a fault. A repair and replacement on a busy machine needs much of it.
 pub(super) const CONVERGE_WITHIN: Duration = Duration::from_secs(15 * 60);
 /// The cluster must look healthy for this long, because the pilots' reports lag behind a fault.
-const STABLE_FOR: Duration = Duration::from_secs(5);
+pub(super) const STABLE_FOR: Duration = Duration::from_secs(5);
 
 /// A running sandbox and its database's workload.
 pub(super) struct Cluster {
     pub(super) stage: Stage,
     pub(super) workload: Arc<dyn Workload>,
+    /// `None` if the volumes are plain directories.
+    pub(super) machines: Option<Machines>,
 }
 
 impl Cluster {
@@ -38,16 +41,16 @@ impl Cluster {
             }
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
-        self.converge(MEMBERS).await
+        self.converge(MEMBERS, STABLE_FOR).await
     }
 
     /// Waits until this many members serve, no operation is outstanding, and the data is fully replicated.
-    pub(super) async fn converge(&self, members: usize) -> Result<(), ScenarioError> {
+    pub(super) async fn converge(&self, members: usize, stable_for: Duration) -> Result<(), ScenarioError> {
         let began = Instant::now();
         let mut healthy_since = None;
         loop {
             match self.obstacle(members).await {
-                None if healthy_since.get_or_insert_with(Instant::now).elapsed() >= STABLE_FOR => return Ok(()),
+                None if healthy_since.get_or_insert_with(Instant::now).elapsed() >= stable_for => return Ok(()),
                 None => {}
                 Some(seen) if began.elapsed() > CONVERGE_WITHIN => {
                     let what = format!("{members} healthy members");
@@ -55,7 +58,7 @@ impl Cluster {
                 }
                 Some(_) => healthy_since = None,
             }
-            tokio::time::sleep(Duration::from_millis(500)).await;
+            tokio::time::sleep(Duration::from_secs(1)).await;
         }
     }
 

@@ -1,7 +1,7 @@
 //! The command line of `sandbox chaos`, and the sandbox and the files around a run.
 
 use super::check::Verdict;
-use super::cluster::{Cluster, MEMBERS};
+use super::cluster::{Cluster, MEMBERS, MOST_MEMBERS};
 use super::console::Console;
 use super::history::Operation;
 use super::partition::Firewall;
@@ -10,11 +10,14 @@ use super::run::{self, Plan};
 use super::schedule::FaultKind;
 use super::workload::{Replacement, Workload};
 use crate::database::{self, Entry, Server};
+use crate::sandbox::disk::{self, Machines};
 use crate::sandbox::distribution::Progress;
-use crate::sandbox::engine::{DATABASE_SETTINGS, Database, Options, Sandbox};
+use crate::sandbox::engine::{DATABASE_SETTINGS, Database, Options, Pace, Sandbox};
 use crate::sandbox::home::{Home, Wish};
+use crate::sandbox::manifests::set_name;
 use crate::sandbox::running::{self, POLICY, RunError};
 use crate::sandbox::stop::Stop;
+use crate::scenario::observer::Observer;
 use crate::scenario::sandbox::Stage;
 use clap::ValueEnum;
 use serde_json::json;
@@ -27,6 +30,8 @@ use std::time::Duration;
 
 /// The pods' grace period in seconds. A decommission must fit into it, also on a busy machine.
 const GRACE: u64 = 600;
+/// Reading the pilots' state more often would take CPU time from the databases.
+const OBSERVE_EVERY: Duration = Duration::from_secs(1);
 
 /// The flags of `sandbox chaos`.
 #[derive(Debug, clap::Args)]
@@ -37,6 +42,9 @@ pub(crate) struct Arguments {
     /// How long to start new faults, from 0.1 to 240. The last fault is always completed.
     #[arg(long, value_name = "N", default_value = "5", value_parser = parse_minutes)]
     minutes: f64,
+    /// Inject only power cuts, in quick succession, until there have been this many.
+    #[arg(long, value_name = "N", conflicts_with = "minutes", value_parser = clap::value_parser!(u32).range(1..=2000))]
+    power_cuts: Option<u32>,
     /// Selects the faults, their order and their victims. Default: random.
     #[arg(long, value_name = "S")]
     seed: Option<u64>,
@@ -49,6 +57,12 @@ pub(crate) struct Arguments {
     /// Where to write the HTML report. Default: chaos-DATABASE-SEED.html.
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
+    /// The `pilot` binary to test. Default: the pilot built into this program.
+    #[arg(long, value_name = "PATH", value_parser = |path: &str| fs::canonicalize(path))]
+    pilot: Option<PathBuf>,
+    /// A policy file. Default: the balanced preset with a short `health.cooldown`.
+    #[arg(long, value_name = "FILE")]
+    policy: Option<PathBuf>,
 }
 
 /// The flags that all commands of `sandbox` have.
@@ -69,6 +83,8 @@ pub(crate) enum ChaosError {
     NoRepair(&'static str),
     #[error("--skip-repair has no effect unless --faults includes wipe-volume")]
     NoWipe,
+    #[error("--power-cuts allows only power cuts in --faults, and {0} is none")]
+    NoPowerCut(String),
     #[error("cannot inject the fault {kind}: {reason}")]
     Unavailable { kind: String, reason: String },
     #[error("{} already contains a sandbox, and a chaos run needs a new one: choose another directory with --dir", .0.display())]
@@ -80,7 +96,7 @@ pub(crate) enum ChaosError {
 impl ChaosError {
     /// Whether the flags contradict each other.
     pub(crate) fn is_usage(&self) -> bool {
-        matches!(self, Self::NoRepair(_) | Self::NoWipe)
+        matches!(self, Self::NoRepair(_) | Self::NoWipe | Self::NoPowerCut(_))
     }
 }
 
@@ -96,6 +112,12 @@ pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitC
     let console = Console { json: globals.json };
     let name = arguments.database.name;
     let mut plan = plan(&arguments)?;
+    // This restarts the program, so it precedes all output.
+    let namespace = plan.kinds.iter().any(|kind| kind.needs_disks()).then(disk::enter_namespace);
+    let policy = match &arguments.policy {
+        Some(path) => running::read_policy(path)?,
+        None => POLICY.to_owned(),
+    };
     let server = arguments.database.fetch(if globals.json { Progress::Silent } else { Progress::Shown }).await?;
     let workload = server.chaos_workload().ok_or(ChaosError::NoWorkload(name))?;
     let replacement = workload.promises().replacement;
@@ -103,10 +125,9 @@ pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitC
         return Err(ChaosError::NoRepair(name));
     }
     let mut usual = FaultKind::value_variants().to_vec();
-    if !workload.kills_all_members() {
-        let reason = format!("the workload of {name} keeps a majority of the members running");
-        leave_out(FaultKind::KillAll, reason, &arguments, &mut plan)?;
-        usual.retain(|kind| *kind != FaultKind::KillAll);
+    for (kind, reason) in unsupported(workload.as_ref()) {
+        leave_out(kind, format!("the workload of {name} {reason}"), &arguments, &mut plan)?;
+        usual.retain(|other| *other != kind);
     }
 
     let stop = Stop::listen().map_err(|source| RunError::System { doing: "install signal handlers", source })?;
@@ -124,6 +145,13 @@ pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitC
         let reason = "this database has no repair, so it may lose writes (--skip-repair accepts that)".to_owned();
         notes.push(leave_out(FaultKind::WipeVolume, reason, &arguments, &mut plan)?);
     }
+    let mut machines = None;
+    if let Some(entered) = namespace {
+        match entered.and_then(|()| Machines::create(&home.layout, set_name(name), MOST_MEMBERS)) {
+            Ok(created) => machines = Some(created),
+            Err(error) => notes.push(leave_out_disks(&error, &arguments, &mut plan)?),
+        }
+    }
     if plan.skip_repair {
         notes.push("Replacements are approved without their repair, so acknowledged writes may be lost.".to_owned());
     }
@@ -137,11 +165,13 @@ pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitC
         console.note(note);
     }
     console.note(&format!("Starting {MEMBERS} members of {} in {}", server.title(), directory.display()));
-    let sandbox = start_sandbox(&home, &server, workload.as_ref()).await?;
+    let sandbox = start_sandbox(&home, &server, workload.as_ref(), policy, arguments.pilot.clone()).await?;
     if let Some(temporary) = &mut temporary {
         temporary.disable_cleanup(true);
     }
-    let cluster = Cluster { stage: Stage::new(sandbox), workload };
+    let mut stage = Stage::new(sandbox);
+    stage.observer = Observer::with_interval(stage.sandbox.api().clone(), stage.sandbox.pods_reader(), OBSERVE_EVERY);
+    let cluster = Cluster { stage, workload, machines };
     let findings = run::run(&cluster, &plan, firewall, console, &stop).await;
 
     let usage = cluster.workload.promises().usage;
@@ -164,6 +194,12 @@ pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitC
         temporary.disable_cleanup(false);
         kept = None;
     }
+    if let Some(machines) = cluster.machines
+        && kept.is_some()
+        && let Err(error) = machines.keep_files().await
+    {
+        console.note(&format!("The members' data is not kept: {error}"));
+    }
     console.result(&findings.verdicts, &report, kept);
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -173,6 +209,12 @@ fn plan(arguments: &Arguments) -> Result<Plan, ChaosError> {
     if !arguments.faults.is_empty() {
         kinds.retain(|kind| arguments.faults.contains(kind));
     }
+    if arguments.power_cuts.is_some() {
+        if let Some(other) = arguments.faults.iter().find(|kind| !kind.is_power_cut()) {
+            return Err(ChaosError::NoPowerCut(other.name()));
+        }
+        kinds.retain(|kind| kind.is_power_cut());
+    }
     if arguments.skip_repair && !kinds.contains(&FaultKind::WipeVolume) {
         return Err(ChaosError::NoWipe);
     }
@@ -181,7 +223,37 @@ fn plan(arguments: &Arguments) -> Result<Plan, ChaosError> {
         duration: Duration::from_secs_f64(arguments.minutes * 60.0),
         kinds,
         skip_repair: arguments.skip_repair,
+        power_cuts: arguments.power_cuts,
     })
+}
+
+/// The kinds of fault that a workload never gets, each with the reason.
+fn unsupported(workload: &dyn Workload) -> Vec<(FaultKind, &'static str)> {
+    let mut kinds = Vec::new();
+    if !workload.kills_all_members() {
+        kinds.push((FaultKind::KillAll, "stops all members only with power-cut-all"));
+    }
+    if workload.recovery(&[]).is_none() {
+        kinds.push((FaultKind::PowerCutInElection, "does not observe elections"));
+        kinds.push((FaultKind::PowerCutInRewind, "does not observe rewinds"));
+    }
+    if !workload.has_backups() {
+        kinds.push((FaultKind::DiskInBackup, "has no backups"));
+        kinds.push((FaultKind::DiskInRestore, "has no backups"));
+    }
+    kinds
+}
+
+/// As [`leave_out`], for all power cuts and disk faults.
+fn leave_out_disks(error: &disk::DiskError, arguments: &Arguments, plan: &mut Plan) -> Result<String, ChaosError> {
+    let reason = format!("power cuts and disk faults need root, loop devices and e2fsprogs ({error})");
+    let names: Vec<String> = plan.kinds.iter().filter(|kind| kind.needs_disks()).map(|kind| kind.name()).collect();
+    let names = names.join(", ");
+    if !arguments.faults.is_empty() || arguments.power_cuts.is_some() {
+        return Err(ChaosError::Unavailable { kind: names, reason });
+    }
+    plan.kinds.retain(|kind| !kind.needs_disks());
+    Ok(format!("This run leaves out the faults {names}: {reason}."))
 }
 
 /// Removes a kind of fault from the plan, and returns a note that says why. It is an error if the user asked for that kind.
@@ -196,13 +268,22 @@ fn leave_out(kind: FaultKind, reason: String, arguments: &Arguments, plan: &mut 
 /// The command that draws the same faults on any machine. `usual` are the kinds that the database gets without `--faults`.
 fn command_line(arguments: &Arguments, plan: &Plan, usual: &[FaultKind]) -> String {
     let Arguments { database, minutes, .. } = arguments;
-    let mut line = format!("sandbox chaos --database {} --minutes {minutes} --seed {}", database.name, plan.seed);
+    let length = match plan.power_cuts {
+        Some(cuts) => format!("--power-cuts {cuts}"),
+        None => format!("--minutes {minutes}"),
+    };
+    let mut line = format!("sandbox chaos --database {} {length} --seed {}", database.name, plan.seed);
     if plan.kinds != usual {
         let names: Vec<String> = plan.kinds.iter().map(|kind| kind.name()).collect();
         line.push_str(&format!(" --faults {}", names.join(",")));
     }
     if plan.skip_repair {
         line.push_str(" --skip-repair");
+    }
+    for (flag, path) in [("--pilot", &arguments.pilot), ("--policy", &arguments.policy)] {
+        if let Some(path) = path {
+            line.push_str(&format!(" {flag} {}", path.display()));
+        }
     }
     line
 }
@@ -238,21 +319,27 @@ fn open_firewall(workload: &dyn Workload, octet: u8) -> Result<Firewall, String>
     Ok(firewall)
 }
 
-async fn start_sandbox(home: &Home, server: &Arc<dyn Server>, workload: &dyn Workload) -> Result<Sandbox, RunError> {
+async fn start_sandbox(
+    home: &Home,
+    server: &Arc<dyn Server>,
+    workload: &dyn Workload,
+    policy: String,
+    pilot: Option<PathBuf>,
+) -> Result<Sandbox, RunError> {
     running::log_to(&home.layout.own_log(), server.muted_log_targets())?;
     let options = Options {
         layout: home.layout.clone(),
         replicas: MEMBERS as u32,
         database: Database::of(server.as_ref()),
-        policy: POLICY.to_owned(),
-        pilot: None,
+        policy,
+        pilot,
         stock_timing: false,
         grace: GRACE,
         octet: home.made.octet,
         streaming: None,
         images: Vec::new(),
     };
-    let sandbox = Sandbox::start_with_template(options, Arc::clone(server), |pod| {
+    let sandbox = Sandbox::start_with_pace(options, Arc::clone(server), Pace::FAULTS, |pod| {
         if let Some(settings) = workload.server_settings()
             && let Some(env) = pod["containers"][0]["env"].as_array_mut()
         {

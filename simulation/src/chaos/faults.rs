@@ -1,10 +1,20 @@
 //! Injects faults into the sandbox, and records when each began and ended.
 
-use super::cluster::{CONVERGE_WITHIN, Cluster, MEMBERS, MOST_MEMBERS, awaited_approval};
+mod disks;
+mod operations;
+mod power;
+mod sessions;
+
+pub(super) use power::PowerCuts;
+
+use super::check::availability::WriteGap;
+use super::cluster::{CONVERGE_WITHIN, Cluster, MEMBERS, MOST_MEMBERS, STABLE_FOR, awaited_approval};
 use super::console::Console;
 use super::history::History;
 use super::partition::{Firewall, PartitionError};
+use super::run::Plan;
 use super::schedule::{Fault, FaultKind, Step};
+use crate::sandbox::disk::{DiskError, Sickness};
 use crate::sandbox::engine::{PodView, SandboxError};
 use crate::sandbox::process::{self, Signal};
 use crate::sandbox::process_tree::{self, Frozen};
@@ -24,6 +34,8 @@ pub(super) enum FaultError {
     Sandbox(#[from] SandboxError),
     #[error(transparent)]
     Partition(#[from] PartitionError),
+    #[error(transparent)]
+    Disk(#[from] DiskError),
 }
 
 /// A fault that was injected. Times are on the history's clock.
@@ -36,6 +48,14 @@ pub(super) struct Injected {
     pub(super) ended: Option<Duration>,
     /// When the cluster was found healthy again.
     pub(super) converged: Option<Duration>,
+    /// What the clients saw of a sick disk.
+    pub(super) gap: Option<WriteGap>,
+}
+
+impl Injected {
+    pub(super) fn new(kind: FaultKind, description: String, began: Duration) -> Self {
+        Self { kind, description, began, ended: None, converged: None, gap: None }
+    }
 }
 
 /// Carries out the steps of a schedule.
@@ -44,8 +64,10 @@ pub(super) struct Injector<'a> {
     history: &'a History,
     console: Console,
     firewall: Option<&'a Firewall>,
-    skip_repair: bool,
+    plan: &'a Plan,
     members: Cell<usize>,
+    without_power: Cell<usize>,
+    power_cuts: Cell<PowerCuts>,
     injected: RefCell<Vec<Injected>>,
 }
 
@@ -55,10 +77,24 @@ impl<'a> Injector<'a> {
         history: &'a History,
         console: Console,
         firewall: Option<&'a Firewall>,
-        skip_repair: bool,
+        plan: &'a Plan,
     ) -> Self {
         let members = Cell::new(MEMBERS);
-        Self { cluster, history, console, firewall, skip_repair, members, injected: RefCell::default() }
+        Self {
+            cluster,
+            history,
+            console,
+            firewall,
+            plan,
+            members,
+            without_power: Cell::new(0),
+            power_cuts: Cell::default(),
+            injected: RefCell::default(),
+        }
+    }
+
+    pub(super) fn power_cuts(&self) -> PowerCuts {
+        self.power_cuts.get()
     }
 
     pub(super) fn into_injected(self) -> Vec<Injected> {
@@ -77,12 +113,20 @@ impl<'a> Injector<'a> {
             sleep(delay).await;
             self.inject(fault).await
         };
+        let sessions = match step.sessions {
+            Some(readers) if self.plan.power_cuts.is_none() => self.open_sessions(readers).await,
+            Some(_) | None => sessions::Sessions::new(),
+        };
         tokio::try_join!(self.inject(step.fault), overlap)?;
+        self.close_sessions(sessions).await;
         self.converge().await
     }
 
     async fn converge(&self) -> Result<(), FaultError> {
-        self.cluster.converge(self.members.get()).await?;
+        // No report outlives a power cut, so a run of only those need not wait for stale ones.
+        let stable_for = if self.plan.power_cuts.is_some() { Duration::ZERO } else { STABLE_FOR };
+        self.cluster.converge(self.members.get(), stable_for).await?;
+        self.await_commit().await?;
         let now = self.history.now();
         for fault in self.injected.borrow_mut().iter_mut() {
             fault.converged.get_or_insert(now);
@@ -103,6 +147,17 @@ impl<'a> Injector<'a> {
             FaultKind::FreezePilot => self.freeze_pilot(fault).await,
             FaultKind::StopApi => self.stop_api(fault).await,
             FaultKind::KillAll => self.kill_all(fault).await,
+            FaultKind::PowerCut => self.power_cut(fault, self.victim(fault), "").await,
+            FaultKind::PowerCutAll => self.power_cut_of_all(fault).await,
+            FaultKind::PowerCutInElection => self.power_cut_in_election(fault).await,
+            FaultKind::PowerCutInRewind => self.power_cut_in_rewind(fault).await,
+            FaultKind::HungDisk => self.sick_disk(fault, Sickness::Hung).await,
+            FaultKind::SlowDisk => self.sick_disk(fault, Sickness::Slow).await,
+            FaultKind::FullDisk => self.sick_disk(fault, Sickness::Full).await,
+            FaultKind::FailingDisk => self.sick_disk(fault, Sickness::Failing).await,
+            FaultKind::DiskInJoin => self.during_join(fault).await,
+            FaultKind::DiskInBackup => self.during_backup(fault).await,
+            FaultKind::DiskInRestore => self.during_restore(fault).await,
         }
     }
 
@@ -231,7 +286,7 @@ impl<'a> Injector<'a> {
                 return Err(ScenarioError::Late { what, waited: began.elapsed(), seen: seen.describe() }.into());
             }
             if let Some(mut operation) = awaited_approval(&seen) {
-                if self.skip_repair {
+                if self.plan.skip_repair {
                     operation = with_repairs_done(&operation).unwrap_or(operation);
                 }
                 // An approval fails while the API is stopped, and is then tried again.
@@ -275,12 +330,16 @@ impl<'a> Injector<'a> {
         select(&seen).ok_or_else(|| ScenarioError::Wrong(format!("cannot find {what}")))
     }
 
+    fn note(&self, text: &str) {
+        self.console.note_at(self.history.now(), text);
+    }
+
     /// Records the start of a fault, and returns the index of its entry.
     fn begin(&self, kind: FaultKind, description: String) -> usize {
         let began = self.history.now();
         self.console.note_at(began, &description);
         let mut injected = self.injected.borrow_mut();
-        injected.push(Injected { kind, description, began, ended: None, converged: None });
+        injected.push(Injected::new(kind, description, began));
         injected.len() - 1
     }
 

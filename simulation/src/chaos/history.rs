@@ -52,6 +52,8 @@ pub(super) enum Outcome {
 pub(super) enum Caller {
     /// One of the clients that run during the faults.
     Client(usize),
+    /// The client that follows the role label, as one of the write Service does.
+    Service,
     /// The reader that runs after the cluster has converged and the clients have stopped.
     ReadBack,
 }
@@ -92,11 +94,20 @@ pub(super) struct Connection {
 pub(super) struct History {
     began: Instant,
     operations: Mutex<Vec<Operation>>,
+    pauses: Mutex<Pauses>,
+}
+
+/// When the clients made no calls on purpose.
+#[derive(Default)]
+struct Pauses {
+    current_began: Option<Duration>,
+    last_ended: Duration,
+    completed: Duration,
 }
 
 impl History {
     pub(super) fn new() -> Self {
-        Self { began: Instant::now(), operations: Mutex::default() }
+        Self { began: Instant::now(), operations: Mutex::default(), pauses: Mutex::default() }
     }
 
     pub(super) fn now(&self) -> Duration {
@@ -112,10 +123,62 @@ impl History {
             Ok(Err(CallError::Unknown(reason))) => Outcome::Unknown(reason),
             Err(_) => Outcome::Unknown(format!("no answer within {} s", REQUEST_TIMEOUT.as_secs())),
         };
+        // The clock is read under the lock, which keeps the list in order of completion.
+        let mut operations = self.lock();
         let completed = self.now();
         let member = connection.member;
-        self.lock().push(Operation { invoked, completed, caller, member, call, outcome: outcome.clone() });
+        operations.push(Operation { invoked, completed, caller, member, call, outcome: outcome.clone() });
         outcome
+    }
+
+    /// The times of the acknowledged updates since this time, in order.
+    pub(super) fn commits(&self, since: Duration) -> Vec<Duration> {
+        self.commits_of(since, |_| true)
+    }
+
+    /// As [`Self::commits`], of the write Service's client.
+    pub(super) fn service_commits(&self, since: Duration) -> Vec<Duration> {
+        self.commits_of(since, |caller| caller == Caller::Service)
+    }
+
+    fn commits_of(&self, since: Duration, is_wanted: fn(Caller) -> bool) -> Vec<Duration> {
+        let operations = self.lock();
+        let recent = &operations[operations.partition_point(|operation| operation.completed < since)..];
+        let commits = recent.iter().filter(|operation| operation.is_acknowledged() && is_wanted(operation.caller));
+        commits.map(|operation| operation.completed).collect()
+    }
+
+    /// Since when the clients have tried in vain to commit.
+    pub(super) fn silent_since(&self) -> Duration {
+        if self.is_paused() {
+            return self.now();
+        }
+        let last = self.lock().iter().rfind(|operation| operation.is_acknowledged()).map(|commit| commit.completed);
+        last.unwrap_or_default().max(self.pauses().last_ended)
+    }
+
+    /// The clients begin no call until [`Self::resume`].
+    pub(super) fn pause(&self) {
+        self.pauses().current_began = Some(self.now());
+    }
+
+    pub(super) fn resume(&self) {
+        let completed = self.paused_for();
+        *self.pauses() = Pauses { current_began: None, last_ended: self.now(), completed };
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.pauses().current_began.is_some()
+    }
+
+    /// The length of all pauses so far.
+    pub(super) fn paused_for(&self) -> Duration {
+        let pauses = self.pauses();
+        pauses.completed + pauses.current_began.map_or(Duration::ZERO, |began| self.now() - began)
+    }
+
+    fn pauses(&self) -> MutexGuard<'_, Pauses> {
+        self.pauses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn counts(&self) -> Counts {
@@ -215,6 +278,7 @@ impl fmt::Display for Caller {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Client(number) => write!(f, "client {number}"),
+            Self::Service => f.write_str("Service client"),
             Self::ReadBack => f.write_str("read-back"),
         }
     }

@@ -8,16 +8,18 @@ mod cluster;
 mod command;
 mod console;
 mod faults;
+pub(crate) mod flow;
 mod history;
 pub(crate) mod partition;
 mod read_back;
 mod report;
 mod run;
 mod schedule;
+mod status;
 mod workload;
 
 pub(crate) use command::{Arguments, Globals, main};
 pub(crate) use workload::{
-    ACCOUNTS, CallError, CasPromise, CasResult, Client, OPENING_BALANCE, Promises, REQUEST_TIMEOUT, Replacement,
-    Workload,
+    ACCOUNTS, CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, OPENING_BALANCE, Promises,
+    REQUEST_TIMEOUT, Recovery, Replacement, Workload,
 };

@@ -4,11 +4,13 @@ use super::check::{self, Status, Verdict};
 use super::clients::Clients;
 use super::cluster::Cluster;
 use super::console::Console;
-use super::faults::{FaultError, Injected, Injector};
+use super::faults::{FaultError, Injected, Injector, PowerCuts};
 use super::history::{History, Operation};
 use super::partition::Firewall;
 use super::read_back::read_back;
 use super::schedule::{FaultKind, Schedule};
+use super::status;
+use crate::sandbox::routing::Routing;
 use crate::sandbox::stop::Stop;
 use crate::scenario::ScenarioError;
 use std::sync::Arc;
@@ -27,6 +29,8 @@ pub(super) struct Plan {
     pub(super) duration: Duration,
     pub(super) kinds: Vec<FaultKind>,
     pub(super) skip_repair: bool,
+    /// If set, the run ends after this many power cuts instead, and keeps each as short as it can.
+    pub(super) power_cuts: Option<u32>,
 }
 
 /// What a run did and found.
@@ -59,22 +63,27 @@ pub(super) async fn run(
 ) -> Findings {
     let prepare = async { cluster.prepare().await.map_err(Abort::NotStarted) };
     if let Err(abort) = unless_stopped(stop, prepare).await {
-        let verdicts = vec![convergence(&Err(abort), plan, &[])];
+        let verdicts = vec![convergence(&Err(abort), plan, &[], PowerCuts::default())];
         return Findings { operations: Vec::new(), faults: Vec::new(), duration: Duration::ZERO, verdicts };
     }
 
     let history = Arc::new(History::new());
     let members = cluster.stage.sandbox.contacts();
-    let clients = Clients::start(Arc::clone(&cluster.workload), Arc::clone(&history), members, plan.seed);
+    let routing = Routing::of(&cluster.stage.sandbox);
+    let clients = Clients::start(Arc::clone(&cluster.workload), Arc::clone(&history), members, routing, plan.seed);
     console.note_at(history.now(), "the cluster is ready, and the clients have started");
-    let injector = Injector::new(cluster, &history, console, firewall.as_ref(), plan.skip_repair);
+    let injector = Injector::new(cluster, &history, console, firewall.as_ref(), plan);
+    let mut readings = Vec::new();
     let mut result = tokio::select! {
         result = unless_stopped(stop, inject_faults(&injector, &history, plan)) => result,
         never = show_progress(cluster, &history, console) => match never {},
+        never = status::watch(&cluster.stage.sandbox, &history, &mut readings) => match never {},
     };
+    let power_cuts = injector.power_cuts();
     let faults = injector.into_injected();
     drop(firewall);
     let duration = history.now();
+    let paused = history.paused_for();
     clients.stop().await;
 
     let mut unread = 0;
@@ -94,11 +103,13 @@ pub(super) async fn run(
     console.note_at(history.now(), "checking the history");
     let operations = history.operations();
     let promises = cluster.workload.promises();
-    let mut verdicts = vec![convergence(&result, plan, &faults)];
-    verdicts.extend(tokio::task::block_in_place(|| check::all(&operations, promises, duration)));
+    let mut verdicts = vec![convergence(&result, plan, &faults, power_cuts)];
+    verdicts.extend(tokio::task::block_in_place(|| check::all(&operations, promises, duration, paused)));
     if cluster.workload.has_transfers() {
         verdicts.push(check::accounts::check(&operations));
     }
+    verdicts.push(check::truth::check(&readings, &history.commits(Duration::ZERO)));
+    verdicts.extend(check::availability::check(&faults));
     if unread > 0 {
         let detail = format!("{unread} final reads got no answer");
         verdicts.push(Verdict::new("Every member answers the final reads", Status::Undecided, detail));
@@ -110,7 +121,11 @@ async fn inject_faults(injector: &Injector<'_>, history: &History, plan: &Plan) 
     sleep(WARM_UP).await;
     for step in Schedule::new(plan.seed, &plan.kinds) {
         injector.run(step).await?;
-        if history.now() >= plan.duration {
+        let is_complete = match plan.power_cuts {
+            Some(wanted) => injector.power_cuts().total >= wanted,
+            None => history.now() >= plan.duration,
+        };
+        if is_complete {
             break;
         }
     }
@@ -135,8 +150,8 @@ async fn unless_stopped(stop: &Stop, work: impl Future<Output = Result<(), Abort
     }
 }
 
-fn convergence(result: &Result<(), Abort>, plan: &Plan, faults: &[Injected]) -> Verdict {
-    match result {
+fn convergence(result: &Result<(), Abort>, plan: &Plan, faults: &[Injected], power_cuts: PowerCuts) -> Verdict {
+    let mut verdict = match result {
         Ok(()) => Verdict::new(CONVERGES, Status::Passed, coverage(plan, faults)),
         Err(abort @ Abort::Fault(FaultError::Cluster(ScenarioError::Late { .. }))) => {
             Verdict::new(CONVERGES, Status::Violated, abort.to_string())
@@ -144,7 +159,11 @@ fn convergence(result: &Result<(), Abort>, plan: &Plan, faults: &[Injected]) -> 
         Err(abort @ (Abort::Interrupted | Abort::NotStarted(_) | Abort::Fault(_))) => {
             Verdict::new(CONVERGES, Status::Undecided, abort.to_string())
         }
+    };
+    if power_cuts.total > 0 {
+        verdict.detail.push_str(&format!("; {power_cuts}"));
     }
+    verdict
 }
 
 /// How many faults were injected, and which kinds the run was too short for.

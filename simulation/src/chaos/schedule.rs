@@ -1,5 +1,6 @@
 //! The sequence of faults, which depends only on the seed and the selected kinds.
 
+use crate::sandbox::disk::Sickness;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
@@ -28,6 +29,28 @@ pub(super) enum FaultKind {
     StopApi,
     /// Send SIGKILL to all databases at once, and sometimes to their pilots and launchers. Only some databases have it.
     KillAll,
+    /// Cut the power of one member: all its processes die, and its unflushed writes are lost.
+    PowerCut,
+    /// Cut the power of all members at once.
+    PowerCutAll,
+    /// Cut the power of the primary, and then of the members that elect its successor. Only some databases have it.
+    PowerCutInElection,
+    /// Cut the power while a former primary is rewound. Only some databases have it.
+    PowerCutInRewind,
+    /// Block all writes to a member's volume.
+    HungDisk,
+    /// Stall a member's volume for 2 s at a time.
+    SlowDisk,
+    /// Fill a member's volume.
+    FullDisk,
+    /// Make a member's volume return IO errors.
+    FailingDisk,
+    /// A sick disk or a power cut while a fourth member joins.
+    DiskInJoin,
+    /// A sick disk or a power cut during a backup.
+    DiskInBackup,
+    /// A sick disk or a power cut during a restore of the whole cluster.
+    DiskInRestore,
 }
 
 impl FaultKind {
@@ -35,6 +58,17 @@ impl FaultKind {
     pub(super) fn name(self) -> String {
         let value = clap::ValueEnum::to_possible_value(&self);
         value.map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
+
+    pub(super) fn is_power_cut(self) -> bool {
+        matches!(self, Self::PowerCut | Self::PowerCutAll | Self::PowerCutInElection | Self::PowerCutInRewind)
+    }
+
+    /// Whether each volume must be a file system of its own.
+    pub(super) fn needs_disks(self) -> bool {
+        self.is_power_cut()
+            || matches!(self, Self::HungDisk | Self::SlowDisk | Self::FullDisk | Self::FailingDisk)
+            || matches!(self, Self::DiskInJoin | Self::DiskInBackup | Self::DiskInRestore)
     }
 
     /// Whether it leaves all databases running. Only such a fault may overlap another, so that two never take members down.
@@ -50,9 +84,21 @@ pub(super) struct Fault {
     /// Selects the member, modulo the number of members.
     pub(super) member: usize,
     /// Whether a fault of a pilot hits the coordinator instead of that member, and whether `kill-all` hits the pilots too.
+    /// A fault of a disk then hits the primary, and a timed power cut all members.
     pub(super) hits_coordinator: bool,
     /// How long a freeze, a partition or an outage lasts.
     pub(super) lasts: Duration,
+    /// What happens to the disk during an operation. `None` is a power cut.
+    pub(super) sickness: Option<Sickness>,
+    /// How far into an operation the fault comes, in percent.
+    moment: u32,
+}
+
+impl Fault {
+    /// The time from the start of an operation to the fault.
+    pub(super) fn delay(self, at_most: Duration) -> Duration {
+        at_most * self.moment / 100
+    }
 }
 
 /// What happens between two states in which the cluster has converged.
@@ -61,28 +107,41 @@ pub(super) struct Step {
     pub(super) fault: Fault,
     /// A second fault, and how long after the first it begins.
     pub(super) overlap: Option<(Duration, Fault)>,
+    /// If clients hold sessions open meanwhile, the members with an idle transaction, as one bit for each ordinal.
+    pub(super) sessions: Option<u8>,
 }
 
 /// An endless sequence of steps. It goes through all kinds in shuffled rounds, so that a run of a few rounds misses none.
 pub(super) struct Schedule {
     random: StdRng,
+    /// Draws the sessions and the details of disk faults, so that these do not change which faults a seed selects.
+    details: StdRng,
     kinds: Vec<FaultKind>,
     round: Vec<FaultKind>,
 }
 
 impl Schedule {
     pub(super) fn new(seed: u64, kinds: &[FaultKind]) -> Self {
-        Self { random: StdRng::seed_from_u64(seed), kinds: kinds.to_vec(), round: Vec::new() }
+        Self {
+            random: StdRng::seed_from_u64(seed),
+            details: StdRng::seed_from_u64(!seed),
+            kinds: kinds.to_vec(),
+            round: Vec::new(),
+        }
     }
 
     fn draw(&mut self, kind: FaultKind) -> Fault {
+        // A sick disk stays until writes have resumed, so it can begin with less.
+        let seconds = if kind.needs_disks() { 10..=25 } else { 5..=45 };
         Fault {
             kind,
             // Divisible by both cluster sizes.
             member: self.random.random_range(0..12),
             hits_coordinator: self.random.random(),
             // The longer ones outlast the usual failure detectors, which take up to 30 s.
-            lasts: Duration::from_secs(self.random.random_range(5..=45)),
+            lasts: Duration::from_secs(self.random.random_range(seconds)),
+            sickness: Sickness::ALL.get(self.details.random_range(0..=Sickness::ALL.len())).copied(),
+            moment: self.details.random_range(0..=100),
         }
     }
 
@@ -108,9 +167,12 @@ impl Iterator for Schedule {
         }
         let kind = self.round.pop()?;
         let fault = self.draw(kind);
-        let overlaps = !kind.spares_databases() && self.random.random();
+        // The promise for a sick disk needs its pilot, and the Service needs the API.
+        let overlaps = !kind.spares_databases() && !kind.needs_disks() && self.random.random();
         let overlap = if overlaps { self.draw_overlap() } else { None };
-        Some(Step { fault, overlap })
+        let has_sessions = !kind.spares_databases() && kind != FaultKind::DiskInRestore && self.details.random();
+        let sessions = has_sessions.then(|| self.details.random_range(1..16));
+        Some(Step { fault, overlap, sessions })
     }
 }
 

@@ -11,6 +11,39 @@ pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) const ACCOUNTS: u64 = 8;
 /// What each account holds at first. A balance may become negative.
 pub(crate) const OPENING_BALANCE: u64 = 1000;
+/// How long a [`Habit::LongStatement`] runs.
+pub(crate) const LONG_STATEMENT: Duration = Duration::from_secs(40);
+
+/// What real sessions do that can hold up a hand-over. None of it locks what the history tracks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Habit {
+    /// A transaction or cursor that has read a table and stays open, on any member.
+    IdleTransaction,
+    /// A write that runs for a long time.
+    LongStatement,
+    /// DDL on the table that the idle transactions have read.
+    SchemaChange,
+}
+
+impl Habit {
+    pub(crate) const ALL: &[Self] = &[Self::IdleTransaction, Self::LongStatement, Self::SchemaChange];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::IdleTransaction => "an idle transaction",
+            Self::LongStatement => "a long statement",
+            Self::SchemaChange => "DDL",
+        }
+    }
+}
+
+/// What the members are doing at this moment to recover from a fault.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Recovery {
+    pub(crate) is_electing: bool,
+    /// Whether a former primary is discarding the writes that its successor lacks.
+    pub(crate) is_rewinding: bool,
+}
 
 /// What a database guarantees besides keeping acknowledged writes and deletes, which all must do.
 #[derive(Debug, Clone, Copy)]
@@ -113,6 +146,36 @@ pub trait Workload: Send + Sync {
         false
     }
 
+    /// Whether the pilots can back it up and restore it.
+    fn has_backups(&self) -> bool {
+        true
+    }
+
+    /// Whether a Service selects the primary by its label. [`Self::connect_directly`] then stands for that Service.
+    fn has_write_service(&self) -> bool {
+        false
+    }
+
+    /// The longest write gap that one sick disk may cause, given that of a database with a primary.
+    fn longest_gap(&self, with_primary: Duration) -> Duration {
+        with_primary
+    }
+
+    /// What the members in these pods are doing, if the workload can see that. It is called every few milliseconds.
+    fn recovery(&self, _pods: &[String]) -> Option<Recovery> {
+        None
+    }
+
+    /// What [`Self::hold`] supports, in the order in which the sessions begin.
+    fn habits(&self) -> &'static [Habit] {
+        &[]
+    }
+
+    /// Runs one such session on this member. An idle transaction lasts until the future is dropped.
+    async fn hold(&self, _habit: Habit, _member: SocketAddr) -> Result<(), CallError> {
+        Err(CallError::failed("this database has no sessions"))
+    }
+
     /// Server settings for the new cluster.
     fn server_settings(&self) -> Option<&'static str> {
         None
@@ -123,6 +186,11 @@ pub trait Workload: Send + Sync {
 
     /// Connects a client that sends every call to this member.
     async fn connect(&self, member: SocketAddr) -> Result<Box<dyn Client>, CallError>;
+
+    /// Connects a client that writes on this member, even if another one is the primary.
+    async fn connect_directly(&self, member: SocketAddr) -> Result<Box<dyn Client>, CallError> {
+        self.connect(member).await
+    }
 
     /// Checks that the data would survive the loss of a member, if the pilots' reports do not imply that.
     async fn check_redundancy(&self, _members: &[SocketAddr]) -> Result<(), CallError> {

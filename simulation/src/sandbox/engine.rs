@@ -31,6 +31,19 @@ const NODE: &str = "sandbox";
 /// Every process of a sandbox carries its folder in this variable, databases and tools included.
 pub const MARK: &str = "PILOTMESH_SANDBOX";
 
+/// The timing of a sandbox's controllers and kubelet.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Pace {
+    beat: Duration,
+    longest_backoff: Duration,
+}
+
+impl Pace {
+    const USUAL: Self = Self { beat: BEAT, longest_backoff: Duration::from_secs(30) };
+    /// For long runs of faults. It takes less CPU, and containers return promptly, as on a node that has rebooted.
+    pub(crate) const FAULTS: Self = Self { beat: Duration::from_millis(200), longest_backoff: Duration::from_secs(2) };
+}
+
 /// What a sandbox is started with.
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -220,6 +233,16 @@ impl Sandbox {
         database: Arc<dyn Server>,
         edit: impl FnOnce(&mut Value),
     ) -> Result<Self, SandboxError> {
+        Self::start_with_pace(options, database, Pace::USUAL, edit).await
+    }
+
+    /// As [`Self::start_with_template`], with another timing.
+    pub(crate) async fn start_with_pace(
+        options: Options,
+        database: Arc<dyn Server>,
+        pace: Pace,
+        edit: impl FnOnce(&mut Value),
+    ) -> Result<Self, SandboxError> {
         let layout = &options.layout;
         if let Some(more) = layout.too_long_by() {
             return Err(SandboxError::TooLong { dir: layout.root().to_owned(), more });
@@ -256,7 +279,7 @@ impl Sandbox {
         let pool = LoopbackPool::new(options.octet, restored.addresses);
         let settings = KubeletSettings {
             backoff_from: Duration::from_secs(2),
-            backoff_to: Duration::from_secs(30),
+            backoff_to: pace.longest_backoff,
             ..KubeletSettings::default()
         };
         let inner = Arc::new(Mutex::new(Inner {
@@ -270,7 +293,8 @@ impl Sandbox {
         }));
         let options = Arc::new(options);
         let (contacts, _) = watch::channel(Vec::new());
-        let beating = beat(options.clone(), database.clone(), api.clone(), inner.clone(), server.clone(), contacts.clone());
+        let beating =
+            beat(options.clone(), database.clone(), api.clone(), inner.clone(), server.clone(), contacts.clone(), pace.beat);
         let task = tokio::spawn(beating);
         let sandbox = Self { options, database, api, inner, server, task, contacts };
         let admin = sandbox.server.kubeconfig_for("admin");
@@ -463,6 +487,15 @@ impl Sandbox {
     /// Starts no container of these pods from now on, and what was held back of others: so that one may be alone.
     pub fn hold_pods(&self, names: &[String]) {
         lock(&self.inner).held_pods = names.iter().cloned().collect();
+    }
+
+    /// Starts no container of this pod until [`Self::release_pod`].
+    pub(crate) fn hold_pod(&self, name: &str) {
+        lock(&self.inner).held_pods.insert(name.to_owned());
+    }
+
+    pub(crate) fn release_pod(&self, name: &str) {
+        lock(&self.inner).held_pods.remove(name);
     }
 
     /// Cuts a pilot off from these peers, or heals it with an empty list.

@@ -115,9 +115,11 @@ pub(super) fn marked(variable: &str, value: &str) -> Vec<u32> {
 }
 
 /// Kills them, and what they start meanwhile, and returns when none runs any more.
-async fn kill_all_marked(variable: &str, value: &str) {
+async fn kill_all_marked(variable: &'static str, value: &str) {
     loop {
-        let left = marked(variable, value);
+        // Reading the environment of a process can block while that process waits for a hung disk.
+        let value = value.to_owned();
+        let left = tokio::task::spawn_blocking(move || marked(variable, &value)).await.unwrap_or_default();
         if left.is_empty() {
             return;
         }

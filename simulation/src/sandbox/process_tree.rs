@@ -17,6 +17,13 @@ impl Frozen {
         }
         Self(suspended)
     }
+
+    /// Sends SIGKILL to them, so that they never resume.
+    pub(crate) fn kill(&mut self) {
+        for pid in self.0.drain(..) {
+            signal(pid, Signal::Kill);
+        }
+    }
 }
 
 impl Drop for Frozen {
@@ -30,10 +37,7 @@ impl Drop for Frozen {
 
 /// Sends SIGKILL to these processes and their descendants. None of them sees another one exit.
 pub(crate) fn kill(roots: impl IntoIterator<Item = u32>) {
-    let mut frozen = Frozen::new(roots);
-    for pid in frozen.0.drain(..) {
-        signal(pid, Signal::Kill);
-    }
+    Frozen::new(roots).kill();
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::database::Pod;
 use std::fs::{self, Permissions};
 use std::io;
 use std::ops::RangeInclusive;
-use std::os::unix::fs::{PermissionsExt, chown, lchown};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, lchown};
 use std::path::{Path, PathBuf};
 
 /// The ID of the user `nobody`, and of its group.
@@ -97,7 +97,10 @@ pub(crate) fn container_command(pod: &Pod<'_>, mut command: Vec<String>) -> io::
         return Err(io::Error::other(format!("{} has no volume or no shared directory", pod.name)));
     };
     for directory in [volume, shared, &pod.data, &volume.join("pilot"), &volume.join("launcher")] {
-        lchown(directory, Some(NOBODY), None)?;
+        // On a frozen volume, even a call that changes nothing would block the kubelet.
+        if directory.symlink_metadata()?.uid() != NOBODY {
+            lchown(directory, Some(NOBODY), None)?;
+        }
     }
     let usual = pilot_command(pod.options)?;
     if command.starts_with(&usual) {

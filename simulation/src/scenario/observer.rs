@@ -220,6 +220,11 @@ pub struct Observer {
 impl Observer {
     /// Begins to look.
     pub fn start(api: Arc<Mutex<ModelApi>>, _contacts: watch::Receiver<Vec<SocketAddr>>, pods: PodsReader) -> Self {
+        Self::with_interval(api, pods, EVERY)
+    }
+
+    /// As [`Self::start`], with another pause between two observations.
+    pub(crate) fn with_interval(api: Arc<Mutex<ModelApi>>, pods: PodsReader, every: Duration) -> Self {
         let (to, seen) = watch::channel(Snapshot::default());
         let task = tokio::spawn(async move {
             let set = pods.set();
@@ -247,7 +252,7 @@ impl Observer {
                     let api = api.lock().unwrap_or_else(PoisonError::into_inner);
                     read_objects(&api, set)
                 };
-                let pause = EVERY * u32::try_from(pods.len() / MESH).unwrap_or(0).max(1);
+                let pause = every * u32::try_from(pods.len() / MESH).unwrap_or(0).max(1);
                 let snapshot = Snapshot {
                     pods,
                     states,

@@ -1,9 +1,11 @@
 //! Checks a history against a database's promises. Every function here expects the operations in order of invocation.
 
 pub(super) mod accounts;
+pub(super) mod availability;
 mod progress;
 mod registers;
 mod rows;
+pub(super) mod truth;
 
 use super::history::Operation;
 use super::workload::{CasPromise, Promises};
@@ -51,10 +53,10 @@ impl Verdict {
     }
 }
 
-/// Runs every check that applies. `duration` is how long the clients ran.
-pub(super) fn all(operations: &[Operation], promises: Promises, duration: Duration) -> Vec<Verdict> {
+/// Runs every check that applies. `duration` is how long the clients ran, including the time that they were `paused`.
+pub(super) fn all(operations: &[Operation], promises: Promises, duration: Duration, paused: Duration) -> Vec<Verdict> {
     let has_registers = promises.compare_and_set != CasPromise::Unsupported;
-    let mut verdicts = vec![progress::check(operations, has_registers, duration)];
+    let mut verdicts = vec![progress::check(operations, has_registers, duration, paused)];
     verdicts.extend(rows::check(operations, promises.current_reads));
     if has_registers {
         verdicts.push(registers::check(operations, promises.compare_and_set, registers::TIME_LIMIT));

@@ -82,9 +82,10 @@ fn violations(verdict: &Verdict) -> String {
 fn fault_table(faults: &[Injected]) -> String {
     let time = |time: Option<Duration>| time.map_or_else(|| "never".to_owned(), clock);
     let row = |fault: &Injected| {
-        vec![escape(&fault.description), clock(fault.began), time(fault.ended), time(fault.converged)]
+        let gap = fault.gap.map(|gap| gap.to_string()).unwrap_or_default();
+        vec![escape(&fault.description), clock(fault.began), time(fault.ended), time(fault.converged), gap]
     };
-    table("faults", &["Fault", "Began", "Ended", "Converged"], faults.iter().map(row))
+    table("faults", &["Fault", "Began", "Ended", "Converged", "Write gap"], faults.iter().map(row))
 }
 
 /// The cells are HTML.
@@ -129,6 +130,7 @@ mod tests {
             began: Duration::ZERO,
             ended: None,
             converged: None,
+            gap: None,
         };
         let findings = Findings {
             operations: vec![operation],

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 const WIDTH: f64 = 1200.0;
 /// The plot's edges. The labels are to its left.
-const LEFT: f64 = 120.0;
+const LEFT: f64 = 150.0;
 const RIGHT: f64 = WIDTH - 20.0;
 const LANE_HEIGHT: f64 = 20.0;
 /// The latency axis is logarithmic, with one label for each factor of ten.

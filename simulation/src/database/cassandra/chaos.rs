@@ -1,6 +1,6 @@
 //! Cassandra's workload for `sandbox chaos`: rows at `QUORUM`, and registers with lightweight transactions.
 
-use crate::chaos::{CallError, CasPromise, CasResult, Client, Promises, REQUEST_TIMEOUT, Replacement, Workload};
+use crate::chaos::{CallError, CasPromise, CasResult, Client, Habit, Promises, REQUEST_TIMEOUT, Replacement, Workload};
 use agent::driver::cassandra::Ports;
 use async_trait::async_trait;
 use scylla::client::execution_profile::ExecutionProfile;
@@ -15,6 +15,7 @@ use scylla::statement::{Consistency, SerialConsistency};
 use scylla::value::{CqlValue, Row};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 const SETTINGS: &str = "\
 # Only this variant repairs Paxos state when ranges move, which linearizability needs across joins and replacements.
@@ -25,9 +26,10 @@ hinted_handoff_enabled: false
 num_tokens: 4
 ";
 
-const SCHEMA: [&str; 3] = [
+const SCHEMA: [&str; 4] = [
     "CREATE KEYSPACE IF NOT EXISTS chaos WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 3}",
     "CREATE TABLE IF NOT EXISTS chaos.rows (id bigint PRIMARY KEY, value bigint)",
+    "CREATE TABLE IF NOT EXISTS chaos.reports (id bigint PRIMARY KEY)",
     // Plain writes never touch this table, because they would bypass Paxos.
     "CREATE TABLE IF NOT EXISTS chaos.registers (id bigint PRIMARY KEY, value bigint)",
 ];
@@ -52,6 +54,20 @@ impl Workload for CassandraWorkload {
 
     fn server_settings(&self) -> Option<&'static str> {
         Some(SETTINGS)
+    }
+
+    fn longest_gap(&self, _with_primary: Duration) -> Duration {
+        Duration::from_secs(60)
+    }
+
+    fn habits(&self) -> &'static [Habit] {
+        &[Habit::SchemaChange]
+    }
+
+    async fn hold(&self, _habit: Habit, member: SocketAddr) -> Result<(), CallError> {
+        let session = session_builder().known_node_addr(member).build().await.map_err(CallError::failed)?;
+        let statement = format!("ALTER TABLE chaos.reports WITH comment = '{}'", rand::random::<u32>());
+        session.query_unpaged(statement, &[]).await.map(drop).map_err(CallError::unknown)
     }
 
     async fn prepare(&self, members: &[SocketAddr]) -> Result<(), CallError> {

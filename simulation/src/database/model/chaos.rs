@@ -22,6 +22,10 @@ impl Workload for ModelWorkload {
         None
     }
 
+    fn has_backups(&self) -> bool {
+        false
+    }
+
     async fn prepare(&self, _members: &[SocketAddr]) -> Result<(), CallError> {
         Ok(())
     }

@@ -2,7 +2,9 @@
 
 use super::ENTRY;
 use super::pymongo::{Connection, PymongoError};
-use crate::chaos::{CallError, CasPromise, CasResult, Client, Promises, REQUEST_TIMEOUT, Replacement, Workload};
+use crate::chaos::{
+    CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, Promises, REQUEST_TIMEOUT, Replacement, Workload,
+};
 use crate::sandbox::addresses;
 use crate::sandbox::client::WriterSettings;
 use async_trait::async_trait;
@@ -14,6 +16,9 @@ use std::sync::{Mutex, PoisonError};
 const DATABASE: &str = "chaos";
 const ROWS: &str = "rows";
 const REGISTERS: &str = "registers";
+/// The collections of the idle transactions and of the long statements.
+const REPORTS: &str = "reports";
+const BATCHES: &str = "batches";
 /// The code of `NotWritablePrimary`.
 const NOT_PRIMARY: i64 = 10107;
 
@@ -61,13 +66,56 @@ impl Workload for MongoWorkload {
         true
     }
 
-    async fn prepare(&self, _members: &[SocketAddr]) -> Result<(), CallError> {
+    fn has_write_service(&self) -> bool {
+        true
+    }
+
+    fn habits(&self) -> &'static [Habit] {
+        Habit::ALL
+    }
+
+    async fn hold(&self, habit: Habit, member: SocketAddr) -> Result<(), CallError> {
+        let session = Connection::to_member(member, &WriterSettings::default());
+        let run = |name, body| run_patiently(&session, name, body);
+        match habit {
+            Habit::IdleTransaction => {
+                let mut find = json!({ "find": REPORTS, "batchSize": 0 });
+                // A secondary has no transactions, and keeps only the cursor.
+                if hello(member).await?["isWritablePrimary"] == true {
+                    find["txnNumber"] = json!({ "$numberLong": "1" });
+                    find["startTransaction"] = json!(true);
+                    find["autocommit"] = json!(false);
+                }
+                run("find", find).await?;
+                std::future::pending().await
+            }
+            Habit::LongStatement => {
+                let slow = json!({ "$where": format!("sleep({}) || true", LONG_STATEMENT.as_millis()) });
+                let update = json!({ "q": slow, "u": { "$inc": { "runs": 1 } } });
+                run("update", json!({ "update": BATCHES, "updates": [update] })).await
+            }
+            Habit::SchemaChange => {
+                let index = json!({ "key": { "day": 1 }, "name": "day" });
+                run("createIndexes", json!({ "createIndexes": REPORTS, "indexes": [index] })).await?;
+                run("dropIndexes", json!({ "dropIndexes": REPORTS, "index": "day" })).await
+            }
+        }
+    }
+
+    async fn prepare(&self, members: &[SocketAddr]) -> Result<(), CallError> {
+        let primary = Connection::to_primary(members, &WriterSettings::default());
+        for collection in [REPORTS, BATCHES] {
+            primary.insert(DATABASE, collection, vec![json!({})], REQUEST_TIMEOUT).await.map_err(CallError::unknown)?;
+        }
         Ok(())
     }
 
     async fn connect(&self, member: SocketAddr) -> Result<Box<dyn Client>, CallError> {
-        let primary = self.primary_of(member).await?;
-        Ok(Box::new(DocumentClient(Connection::to_member(primary, &WriterSettings::default()))))
+        self.connect_directly(self.primary_of(member).await?).await
+    }
+
+    async fn connect_directly(&self, member: SocketAddr) -> Result<Box<dyn Client>, CallError> {
+        Ok(Box::new(DocumentClient(Connection::to_member(member, &WriterSettings::default()))))
     }
 
     /// Every member acknowledges a write.
@@ -76,6 +124,10 @@ impl Workload for MongoWorkload {
         let connection = Connection::to_primary(members, &WriterSettings::default());
         connection.command(DATABASE, "insert", body, REQUEST_TIMEOUT).await.map(drop).map_err(CallError::failed)
     }
+}
+
+async fn run_patiently(session: &Connection, name: &'static str, body: Value) -> Result<(), CallError> {
+    session.command(DATABASE, name, body, 2 * LONG_STATEMENT).await.map(drop).map_err(CallError::unknown)
 }
 
 async fn hello(member: SocketAddr) -> Result<Value, CallError> {

@@ -5,8 +5,8 @@ use super::client::{ROWS, create_table};
 use super::pymysql::{Connection, PATIENT, code};
 use super::servers::{ROOT, log_in};
 use crate::chaos::{
-    ACCOUNTS, CallError, CasPromise, CasResult, Client, OPENING_BALANCE, Promises, REQUEST_TIMEOUT, Replacement,
-    Workload,
+    ACCOUNTS, CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, OPENING_BALANCE, Promises,
+    REQUEST_TIMEOUT, Replacement, Workload,
 };
 use crate::sandbox::addresses;
 use crate::sandbox::client::WriterSettings;
@@ -76,6 +76,29 @@ impl Workload for MySqlWorkload {
         addresses::peer(pod, pod_address).unwrap_or(pod_address)
     }
 
+    fn has_write_service(&self) -> bool {
+        true
+    }
+
+    fn habits(&self) -> &'static [Habit] {
+        Habit::ALL
+    }
+
+    async fn hold(&self, habit: Habit, member: SocketAddr) -> Result<(), CallError> {
+        let seconds = LONG_STATEMENT.as_secs();
+        let sql = match habit {
+            Habit::IdleTransaction => format!("BEGIN; SELECT * FROM {CHAOS}.reports"),
+            Habit::LongStatement => format!("INSERT INTO {CHAOS}.batches (value) VALUES (SLEEP({seconds}))"),
+            Habit::SchemaChange => format!("ALTER TABLE {CHAOS}.reports FORCE"),
+        };
+        let session = self.client(member);
+        session.run(&sql, 2 * LONG_STATEMENT).await.map_err(CallError::unknown)?;
+        if habit == Habit::IdleTransaction {
+            std::future::pending::<()>().await;
+        }
+        Ok(())
+    }
+
     async fn prepare(&self, members: &[SocketAddr]) -> Result<(), CallError> {
         let layout = self.layout.get().ok_or_else(|| CallError::failed("the sandbox has not started"))?;
         let root = log_in(layout, ROOT, WriterSettings::default()).map_err(CallError::failed)?;
@@ -84,9 +107,11 @@ impl Workload for MySqlWorkload {
             "{}; USE {CHAOS}; \
              CREATE TABLE IF NOT EXISTS registers (id BIGINT UNSIGNED PRIMARY KEY, value BIGINT UNSIGNED, calls BIGINT); \
              CREATE TABLE IF NOT EXISTS accounts (id BIGINT UNSIGNED PRIMARY KEY, balance BIGINT NOT NULL); \
+             CREATE TABLE IF NOT EXISTS reports (id SERIAL PRIMARY KEY); \
+             CREATE TABLE IF NOT EXISTS batches (id SERIAL PRIMARY KEY, value BIGINT); \
              INSERT IGNORE INTO accounts VALUES {}; \
              CREATE USER IF NOT EXISTS {CHAOS} IDENTIFIED BY '{}'; \
-             GRANT SELECT, INSERT, UPDATE, DELETE ON {CHAOS}.* TO {CHAOS}; \
+             GRANT SELECT, INSERT, UPDATE, DELETE, ALTER, CREATE ON {CHAOS}.* TO {CHAOS}; \
              GRANT SELECT ON {MEMBERS} TO {CHAOS}",
             create_table(CHAOS, ROWS),
             balances.join(", "),
@@ -106,6 +131,10 @@ impl Workload for MySqlWorkload {
             Some(primary) => Ok(Box::new(SqlClient { own, primary: self.client(*primary) })),
             None => Err(CallError::failed(format!("{member} knows no primary"))),
         }
+    }
+
+    async fn connect_directly(&self, member: SocketAddr) -> Result<Box<dyn Client>, CallError> {
+        Ok(Box::new(SqlClient { own: self.client(member), primary: self.client(member) }))
     }
 
     /// Every member has applied all commits, and sees all members online.

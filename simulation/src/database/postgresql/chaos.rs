@@ -1,19 +1,21 @@
 //! PostgreSQL's workload for `sandbox chaos`. Its clients have the application's account.
 
+mod recovery;
+
 use super::ENTRY;
 use super::client::{ROWS, create_table};
 use super::servers::{APPLICATION, APPLICATION_DATABASE};
 use super::sql::{PATIENT, Session, SqlError, Target, first};
 use crate::chaos::{
-    ACCOUNTS, CallError, CasPromise, CasResult, Client, OPENING_BALANCE, Promises, REQUEST_TIMEOUT, Replacement,
-    Workload,
+    ACCOUNTS, CallError, CasPromise, CasResult, Client, Habit, LONG_STATEMENT, OPENING_BALANCE, Promises,
+    REQUEST_TIMEOUT, Recovery, Replacement, Workload,
 };
 use crate::sandbox::client::WriterSettings;
 use crate::sandbox::layout::Layout;
 use crate::sandbox::{secrets, unprivileged};
 use async_trait::async_trait;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tokio_postgres::error::SqlState;
@@ -23,12 +25,13 @@ const REPLAY_POLL: Duration = Duration::from_millis(5);
 
 pub(super) struct PostgresWorkload {
     layout: Arc<OnceLock<Layout>>,
+    logs: Mutex<recovery::Logs>,
 }
 
 impl PostgresWorkload {
     /// The layout is set when the sandbox starts.
     pub(super) fn new(layout: Arc<OnceLock<Layout>>) -> Self {
-        Self { layout }
+        Self { layout, logs: Mutex::default() }
     }
 
     fn layout(&self) -> Result<&Layout, CallError> {
@@ -83,10 +86,43 @@ impl Workload for PostgresWorkload {
         true
     }
 
+    fn has_write_service(&self) -> bool {
+        true
+    }
+
+    fn habits(&self) -> &'static [Habit] {
+        Habit::ALL
+    }
+
+    fn recovery(&self, pods: &[String]) -> Option<Recovery> {
+        let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(layout) = self.layout.get() {
+            logs.read(layout, pods);
+        }
+        Some(logs.recovery())
+    }
+
+    async fn hold(&self, habit: Habit, member: SocketAddr) -> Result<(), CallError> {
+        let seconds = LONG_STATEMENT.as_secs();
+        let sql = match habit {
+            Habit::IdleTransaction => format!("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE {SCHEMA}.reports"),
+            Habit::LongStatement => format!("INSERT INTO {SCHEMA}.batches VALUES (1); SELECT pg_sleep({seconds})"),
+            Habit::SchemaChange => format!("ALTER TABLE {SCHEMA}.reports ALTER id TYPE bigint USING id + 1"),
+        };
+        let session = open(Target::member(member, &self.application()?)).await?;
+        session.run(&sql, 2 * LONG_STATEMENT).await.map_err(CallError::unknown)?;
+        if habit == Habit::IdleTransaction {
+            std::future::pending::<()>().await;
+        }
+        Ok(())
+    }
+
     async fn prepare(&self, members: &[SocketAddr]) -> Result<(), CallError> {
         let sql = format!(
             "{}; \
              CREATE TABLE IF NOT EXISTS {SCHEMA}.barriers (id bigint PRIMARY KEY); \
+             CREATE TABLE IF NOT EXISTS {SCHEMA}.reports (id bigint); \
+             CREATE TABLE IF NOT EXISTS {SCHEMA}.batches (id bigint); \
              CREATE TABLE IF NOT EXISTS {SCHEMA}.registers (id bigint PRIMARY KEY, value bigint); \
              CREATE TABLE IF NOT EXISTS {SCHEMA}.accounts (id bigint PRIMARY KEY, balance bigint NOT NULL); \
              INSERT INTO {SCHEMA}.accounts SELECT generate_series(0, {ACCOUNTS} - 1), {OPENING_BALANCE} \
@@ -101,6 +137,12 @@ impl Workload for PostgresWorkload {
         let settings = self.application()?;
         let own = open(Target::member(member, &settings)).await?;
         let primary = open(Target::primary(&self.hosts(member)?, &settings)).await?;
+        Ok(Box::new(SqlClient { own, primary }))
+    }
+
+    async fn connect_directly(&self, member: SocketAddr) -> Result<Box<dyn Client>, CallError> {
+        let target = Target::member(member, &self.application()?);
+        let (own, primary) = tokio::try_join!(open(target.clone()), open(target))?;
         Ok(Box::new(SqlClient { own, primary }))
     }
 

@@ -1,13 +1,14 @@
 //! The workload of OpenSearch and Elasticsearch for `sandbox chaos`. Rows and registers are documents.
 
 use super::client::Rest;
-use crate::chaos::{CallError, CasPromise, CasResult, Client, Promises, REQUEST_TIMEOUT, Replacement, Workload};
+use crate::chaos::{CallError, CasPromise, CasResult, Client, Habit, Promises, REQUEST_TIMEOUT, Replacement, Workload};
 use crate::sandbox::client::WriterSettings;
 use async_trait::async_trait;
 use bootstrap::database::search::TRANSPORT_PORT;
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
+use std::time::Duration;
 
 const INDEX: &str = "/chaos";
 /// The server stops waiting for a primary shard before the client stops waiting for the server.
@@ -29,6 +30,25 @@ impl Workload for SearchWorkload {
 
     fn peer_port(&self) -> Option<u16> {
         Some(TRANSPORT_PORT)
+    }
+
+    fn longest_gap(&self, _with_primary: Duration) -> Duration {
+        Duration::from_secs(60)
+    }
+
+    fn habits(&self) -> &'static [Habit] {
+        &[Habit::IdleTransaction, Habit::SchemaChange]
+    }
+
+    async fn hold(&self, habit: Habit, member: SocketAddr) -> Result<(), CallError> {
+        let rest = rest(&[member]);
+        if habit == Habit::IdleTransaction {
+            let scroll = format!("{INDEX}/_search?scroll=1m&preference=_local");
+            rest.ask(Method::POST, &scroll, json!({ "size": 1 })).await.map_err(CallError::failed)?;
+            return std::future::pending().await;
+        }
+        let mapping = json!({ "_meta": { "revision": rand::random::<u32>() } });
+        rest.ask(Method::PUT, &format!("{INDEX}/_mapping"), mapping).await.map(drop).map_err(CallError::unknown)
     }
 
     async fn prepare(&self, members: &[SocketAddr]) -> Result<(), CallError> {

@@ -1,6 +1,6 @@
 //! What a sandbox does many times a second, as controllers and a kubelet do.
 
-use super::{BEAT, Inner, MARK, Options, get, lock, pods, wall, write_objects};
+use super::{Inner, MARK, Options, get, lock, pods, wall, write_objects};
 use crate::database::{Pod, Server};
 use crate::kubernetes::kubelet::{ContainerEvent, ContainerRun, KubeletCommand, ProbeKind, StopSignal};
 use crate::kubernetes::server::ServerHandle;
@@ -26,10 +26,11 @@ pub(super) async fn beat(
     inner: Arc<Mutex<Inner>>,
     server: Arc<ServerHandle>,
     contacts: watch::Sender<Vec<SocketAddr>>,
+    every: Duration,
 ) {
     let (ended_to, mut ended) = mpsc::unbounded_channel::<Ended>();
     let (events_to, mut events) = mpsc::unbounded_channel::<ContainerEvent>();
-    let mut tick = tokio::time::interval(BEAT);
+    let mut tick = tokio::time::interval(every);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut last_write = tokio::time::Instant::now();
     loop {
@@ -171,7 +172,10 @@ fn launch(
     let volume = layout.volume(&format!("{}-{name}", manifests::CLAIM));
     let data = volume.join(database.entry().name);
     for path in [&shared, &volume, &volume.join("pilot"), &volume.join("launcher"), &data] {
-        std::fs::create_dir_all(path)?;
+        // On a frozen volume, `mkdir` blocks even if the directory exists.
+        if !path.is_dir() {
+            std::fs::create_dir_all(path)?;
+        }
     }
     let kubeconfig = layout.kubeconfig(name);
     std::fs::write(&kubeconfig, server.kubeconfig_for(name))?;

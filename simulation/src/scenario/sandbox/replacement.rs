@@ -89,7 +89,12 @@ pub(crate) async fn lose_volume(stage: &Stage, pod: &str) -> Result<PathBuf, Sto
             s.pods.iter().all(|p| p.name != pod || (p.uid != view.uid && p.processes.is_empty()))
         })
         .await?;
-    std::fs::remove_dir_all(&volume).map_err(|e| StoryError::Wrong(format!("{} stays: {e}", volume.display())))?;
+    // A mount point is emptied, and stays.
+    if let Err(error) = std::fs::remove_dir_all(&volume)
+        && error.kind() != std::io::ErrorKind::ResourceBusy
+    {
+        return Err(StoryError::Wrong(format!("{} stays: {error}", volume.display())));
+    }
     stage.sandbox.hold_pods(&[]);
     Ok(volume)
 }

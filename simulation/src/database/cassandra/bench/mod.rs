@@ -13,7 +13,7 @@ use clap::{ArgMatches, Args, FromArgMatches};
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub(super) const BENCHMARKS: Benchmarks = Benchmarks { add_flags: Flags::augment_args, select };
+pub(super) const BENCHMARKS: Benchmarks = Benchmarks { add_flags: Flags::augment_args, select, start_peer: None };
 
 #[derive(Args)]
 #[group(skip)]

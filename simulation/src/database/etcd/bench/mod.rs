@@ -2,6 +2,7 @@
 
 mod backup;
 mod gap;
+mod peer;
 
 use super::ENTRY;
 use super::gateway::{Gateway, RANGE, only};
@@ -15,7 +16,8 @@ use clap::{ArgMatches, Args, FromArgMatches};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-pub(super) const BENCHMARKS: Benchmarks = Benchmarks { add_flags: Flags::augment_args, select };
+pub(super) const BENCHMARKS: Benchmarks =
+    Benchmarks { add_flags: Flags::augment_args, select, start_peer: Some(|mesh| Box::pin(peer::start(mesh))) };
 
 #[derive(Args)]
 #[group(skip)]

@@ -3,6 +3,7 @@
 mod backup;
 mod dump;
 mod gap;
+mod peer;
 
 use super::ENTRY;
 use super::pymongo::Connection;
@@ -18,7 +19,8 @@ use driver_mongodb::wire::{Client, Endpoint, within};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-pub(super) const BENCHMARKS: Benchmarks = Benchmarks { add_flags: Flags::augment_args, select };
+pub(super) const BENCHMARKS: Benchmarks =
+    Benchmarks { add_flags: Flags::augment_args, select, start_peer: Some(|mesh| Box::pin(peer::start(mesh))) };
 
 #[derive(Args)]
 #[group(skip)]

@@ -32,11 +32,16 @@ pub(super) struct PlainGroup {
 }
 
 impl PlainGroup {
+    /// The name of a member, and of its volume.
+    pub(super) fn volume(number: u8) -> String {
+        format!("plain-{number}")
+    }
+
     pub(super) async fn form(sandbox: &Sandbox) -> Result<Self, StoryError> {
         let options = sandbox.options();
         let mut servers = Vec::new();
         for number in (0..).take(MEMBERS) {
-            let name = format!("plain-{number}");
+            let name = Self::volume(number);
             let address = addresses::spare(options.octet, number);
             servers.push(PlainServer::new(sandbox, &name, address, options.layout.volume(&name))?);
         }

@@ -3,6 +3,7 @@
 mod dump;
 mod gap;
 mod group;
+mod peer;
 mod writer;
 
 use super::ENTRY;
@@ -18,7 +19,8 @@ use clap::{ArgMatches, Args, FromArgMatches, ValueEnum};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-pub(super) const BENCHMARKS: Benchmarks = Benchmarks { add_flags: Flags::augment_args, select };
+pub(super) const BENCHMARKS: Benchmarks =
+    Benchmarks { add_flags: Flags::augment_args, select, start_peer: Some(|mesh| Box::pin(peer::start(mesh))) };
 
 const OWN_STATE: &str =
     "SELECT member_state FROM performance_schema.replication_group_members WHERE member_id = @@server_uuid";

@@ -4,6 +4,7 @@ mod backup;
 mod data;
 mod gap;
 mod patroni;
+mod peer;
 mod pgbackrest;
 mod throughput;
 mod writer;
@@ -22,7 +23,8 @@ use clap::{ArgMatches, Args, FromArgMatches, ValueEnum};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-pub(super) const BENCHMARKS: Benchmarks = Benchmarks { add_flags: Flags::augment_args, select };
+pub(super) const BENCHMARKS: Benchmarks =
+    Benchmarks { add_flags: Flags::augment_args, select, start_peer: Some(|mesh| Box::pin(peer::start(mesh))) };
 
 #[derive(Args)]
 #[group(skip)]

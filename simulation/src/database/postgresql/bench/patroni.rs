@@ -69,6 +69,11 @@ impl Member {
 }
 
 impl Patroni {
+    /// The members' data directories, as volumes of the sandbox.
+    pub(super) fn volumes() -> [String; 3] {
+        MEMBERS.map(|number| format!("patroni/member-{number}"))
+    }
+
     /// Returns once there is a primary. The standbys may still be cloning.
     pub(super) async fn start(sandbox: &Sandbox, superuser: &WriterSettings) -> Result<Self, StoryError> {
         let found = tokio::task::spawn_blocking(|| install(RELEASE, Progress::Shown)).await.map_err(failed)?;
@@ -137,7 +142,9 @@ fn spawn(layout: &Layout, name: &str, mut command: Command) -> Result<Child, Sto
 fn store_command(layout: &Layout, bin: &Path, directory: &Path, store: SocketAddr) -> Command {
     let peer = SocketAddr::new(store.ip(), STORE_PEER_PORT);
     let mut command = server_command(layout, &bin.join("etcd"));
-    command.arg("--data-dir").arg(directory.join("etcd")).args([
+    // An earlier cluster in this sandbox must not be resumed.
+    let data = directory.join(format!("etcd-{:08x}", rand::random::<u32>()));
+    command.arg("--data-dir").arg(data).args([
         format!("--listen-client-urls=http://{store}"),
         format!("--advertise-client-urls=http://{store}"),
         format!("--listen-peer-urls=http://{peer}"),

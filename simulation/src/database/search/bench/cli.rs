@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use clap::{ArgMatches, Args, FromArgMatches, ValueEnum};
 use std::time::Duration;
 
-pub(crate) const BENCHMARKS: Benchmarks = Benchmarks { add_flags: Flags::augment_args, select };
+pub(crate) const BENCHMARKS: Benchmarks = Benchmarks { add_flags: Flags::augment_args, select, start_peer: None };
 
 #[derive(Args)]
 #[group(skip)]
