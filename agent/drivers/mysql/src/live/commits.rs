@@ -22,7 +22,9 @@ const EMPTY_TRANSACTION: [&str; 2] = ["START TRANSACTION READ WRITE", "COMMIT AN
 const GLOBAL_LOCK: &str = "SELECT t.PROCESSLIST_ID FROM performance_schema.metadata_locks l \
     JOIN performance_schema.threads t ON t.THREAD_ID = l.OWNER_THREAD_ID \
     WHERE l.OBJECT_TYPE = 'GLOBAL' AND l.LOCK_TYPE = 'SHARED'";
+/// The server's own threads keep this state after their commit.
 const COMMITTING: &str = "SELECT THREAD_ID FROM performance_schema.threads WHERE PROCESSLIST_TIME >= 2 \
+    AND CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS', 'Socket') AND PROCESSLIST_COMMAND IN ('Query', 'Execute') \
     AND PROCESSLIST_STATE IN ('waiting for handler commit', 'Waiting for disk space')";
 
 /// What one check leaves for the next.
@@ -67,7 +69,7 @@ impl Check {
 
     /// What stops a write, but not an empty transaction.
     async fn obstacle(&mut self, volume: VolumeCondition) -> Result<Option<String>, SqlError> {
-        if volume.is_unwritable() || volume == VolumeCondition::Full {
+        if volume.is_unwritable() {
             return Ok(Some(format!("the primary's volume is {volume}")));
         }
         if let Some(session) = self.connection.value(GLOBAL_LOCK).await? {
