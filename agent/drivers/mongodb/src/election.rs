@@ -1,6 +1,7 @@
 //! Moves the primary role: in a hand-over, and when the primary's process has died. The election is always MongoDB's.
 
 use crate::access::Access;
+use crate::probe::is_locked;
 use crate::view::{View, is_set};
 use crate::volume::identity;
 use crate::wire::{Client, Endpoint, WireError, code, within};
@@ -19,6 +20,8 @@ const STAND_WITHIN: Duration = Duration::from_secs(3);
 /// For how long candidacies are repeated. Soon after that, MongoDB elects by itself.
 const TRY_FOR: Duration = Duration::from_secs(6);
 const TRY_EVERY: Duration = Duration::from_millis(50);
+/// How long a new primary may wait for the other members' positions.
+const HEARTBEATS_WITHIN: Duration = Duration::from_millis(500);
 /// How long writes may block while a secondary catches up. The primary keeps its role if none does.
 const CATCH_UP_SECONDS: i32 = 5;
 const STEP_DOWN_WITHIN: Duration = Duration::from_secs(8);
@@ -51,6 +54,13 @@ pub(crate) async fn hand_over(
     if its_view.own_id().map(identity).as_ref() != Some(successor) {
         return Err(WireError::Unsafe("another member answers at its address".to_owned()));
     }
+    // A locked member can store neither a new term nor a vote, so the set would be left without a primary.
+    for (client, member) in [(&mut primary, "the primary"), (&mut next, "it")] {
+        if within(ASK_WITHIN, is_locked(client)).await? {
+            let why = format!("{member} is locked: wait for the backup, or run `db.fsyncUnlock()` on it");
+            return Err(WireError::Unsafe(why));
+        }
+    }
     freeze(&mut next, 0).await?;
     let mut freezing = Vec::new();
     for rival in members.iter().filter(|member| member.id != *successor && is_candidate(member)) {
@@ -58,6 +68,10 @@ pub(crate) async fn hand_over(
     }
     let mut frozen: Vec<Client> = join_all(freezing).await.into_iter().filter_map(Result::ok).collect();
     let result = step_down_for(&mut primary, &mut next).await;
+    // The step-down has waited until the successor had every write.
+    if result.is_ok() {
+        end_catch_up(&mut next).await;
+    }
     // With a higher priority, it would take the role back before its restart.
     let is_preferred = own_id.is_some_and(|id| view.priority_of(&id) > view.priority_of(successor));
     if result.is_err() || !is_preferred {
@@ -100,9 +114,14 @@ pub(crate) async fn fail_over(access: Access, dead: DatabaseIdentity, mut member
             return;
         }
         for candidate in candidates {
-            let Some(voter) = voters.iter_mut().find(|voter| voter.id == candidate.id) else { continue };
+            let Some(voter) = voters.iter_mut().find(|voter| voter.id == candidate.id && !voter.is_locked) else {
+                continue;
+            };
             match stand(&mut voter.client).await {
                 Ok(()) => {
+                    if members.iter().all(|member| member.id == dead || member.applied <= candidate.applied) {
+                        end_catch_up(&mut voter.client).await;
+                    }
                     return tracing::info!(successor = %candidate.host, "a secondary has followed the dead primary");
                 }
                 // It has lost, or may not stand. After any other failure, an election may be running.
@@ -114,22 +133,38 @@ pub(crate) async fn fail_over(access: Access, dead: DatabaseIdentity, mut member
     }
 }
 
+/// Lets a new primary accept writes that no live member is ahead of. It would wait ten seconds for a silent member's position.
+async fn end_catch_up(primary: &mut Client) {
+    let deadline = Instant::now() + HEARTBEATS_WITHIN;
+    while Instant::now() < deadline {
+        match within(ASK_WITHIN, primary.admin(doc! { "hello": 1 })).await {
+            Ok(hello) if !is_set(&hello, "isWritablePrimary") => sleep(TRY_EVERY).await,
+            Ok(_) | Err(_) => return,
+        }
+    }
+    if let Err(error) = within(ASK_WITHIN, primary.admin(doc! { "replSetAbortPrimaryCatchUp": 1 })).await {
+        tracing::debug!(%error, "cannot end the new primary's catch-up");
+    }
+}
+
 /// A voter that has just answered.
 struct Voter {
     id: DatabaseIdentity,
     client: Client,
     knows_another_primary: bool,
+    is_locked: bool,
 }
 
 /// Updates a member with what it says of itself.
 async fn refresh(access: &Access, member: &mut Member, dead: &DatabaseIdentity) -> Option<Voter> {
     member.state = State::Down;
-    let (client, view) = ask(access, &Endpoint::Host(member.host.clone())).await.ok()?;
+    let (mut client, view) = ask(access, &Endpoint::Host(member.host.clone())).await.ok()?;
     let seen = view.members().ok()?;
     let itself = seen.iter().find(|other| other.id == member.id)?;
     *member = itself.clone();
     let knows_another_primary = seen.iter().any(|other| other.state == State::Primary && other.id != *dead);
-    Some(Voter { id: member.id.clone(), client, knows_another_primary })
+    let is_locked = within(ASK_WITHIN, is_locked(&mut client)).await.unwrap_or(false);
+    Some(Voter { id: member.id.clone(), client, knows_another_primary, is_locked })
 }
 
 async fn ask(access: &Access, server: &Endpoint) -> Result<(Client, View), WireError> {
@@ -155,7 +190,7 @@ async fn freeze_rival(access: &Access, server: Endpoint) -> Result<Client, WireE
 }
 
 /// Keeps a secondary from standing for so long. Zero lets it stand again.
-async fn freeze(client: &mut Client, seconds: i32) -> Result<(), WireError> {
+pub(crate) async fn freeze(client: &mut Client, seconds: i32) -> Result<(), WireError> {
     within(ASK_WITHIN, client.admin(doc! { "replSetFreeze": seconds })).await.map(drop)
 }
 

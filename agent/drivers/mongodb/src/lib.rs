@@ -8,6 +8,7 @@ mod admin;
 mod archive;
 mod backup;
 mod certificate;
+mod commits;
 mod container;
 mod details;
 mod election;
@@ -18,6 +19,7 @@ mod prepare;
 mod primary;
 mod probe;
 mod settings;
+mod steering;
 mod upgrade;
 mod users;
 mod view;
@@ -31,6 +33,7 @@ pub use settings::{Certificate, Settings, Tls};
 
 use access::Access;
 use bootstrap::database::mongodb::PORT;
+use driver_core::internal::HealthDriver;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
     UpgradeDriver, VolumeError, member, task,
@@ -68,6 +71,7 @@ struct Mongo {
     files: Files,
     backups: Option<Arc<backup::Backups>>,
     watched: Arc<tokio::sync::Mutex<Option<watch::Watched>>>,
+    commits: Arc<tokio::sync::Mutex<commits::Commits>>,
     shared: Arc<Mutex<Shared>>,
     /// Wakes the probe after an admin call.
     called: Arc<Notify>,
@@ -89,6 +93,7 @@ struct Shared {
     joins_as: Option<u32>,
     /// The recovery that this member has staged its data for, and the position of that data.
     staged: Option<(OperationId, u64)>,
+    steering: steering::Steering,
 }
 
 /// The port of the member at this address.
@@ -112,6 +117,7 @@ impl Mongo {
             settings,
             backups: None,
             watched: Arc::default(),
+            commits: Arc::default(),
             shared: Arc::default(),
             called: Arc::default(),
         }
@@ -203,6 +209,10 @@ impl Driver for Mongo {
 
     fn figures(&self) -> Vec<Figure> {
         self.shared().figures.clone()
+    }
+
+    fn health(&self) -> Option<&dyn HealthDriver> {
+        Some(self)
     }
 
     fn admin(&self) -> Option<&dyn AdminDriver> {

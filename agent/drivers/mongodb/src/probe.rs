@@ -163,8 +163,7 @@ impl Prober {
             self.version = Some(binary_version(client).await?);
         }
         if seen.own_state.is_readable() {
-            // No operation matches. The reply still says whether the server is locked.
-            seen.is_locked = is_set(&client.admin(doc! { "currentOp": 1, "opid": 0 }).await?, "fsyncLock");
+            seen.is_locked = is_locked(client).await?;
             seen.compatibility = Some(compatibility(client).await?);
         }
         Ok(())
@@ -220,6 +219,12 @@ async fn read_view(client: &mut Client, is_denied: bool) -> Result<View, WireErr
         (false, false) => State::Unknown,
     };
     Ok(View::bare(state))
+}
+
+/// Whether the server is under an `fsync` lock.
+pub(crate) async fn is_locked(client: &mut Client) -> Result<bool, WireError> {
+    // No operation matches. The reply still says whether the server is locked.
+    Ok(is_set(&client.admin(doc! { "currentOp": 1, "opid": 0 }).await?, "fsyncLock"))
 }
 
 pub(crate) async fn binary_version(client: &mut Client) -> Result<String, WireError> {

@@ -1,14 +1,16 @@
 //! What the driver makes of each probe: the reports, the notes on the volume, and the renewal of the certificate.
 
+use crate::backup::lock;
 use crate::certificate::Bundle;
 use crate::details::Details;
 use crate::probe::{ProbeError, Prober};
 use crate::volume::{COMPATIBILITY, KNOWN_AS};
 use crate::wire::WireError;
 use crate::{Mongo, election};
+use driver_core::internal::VolumeReading;
 use driver_core::{Driver, Look};
 use protocol::admin::AdminReport;
-use protocol::database::{DatabasePhase, DatabaseState};
+use protocol::database::{DatabasePhase, DatabaseState, Disk};
 use protocol::launcher::ProcessState;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -21,7 +23,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 
 /// Between two probes while the coordinator is likely to be waiting for this member.
-const BUSY_PROBE_EVERY: Duration = Duration::from_millis(200);
+const BUSY_PROBE_EVERY: Duration = Duration::from_millis(100);
 /// For how long after its start a member that does not serve is probed that often.
 const BUSY_FOR: Duration = Duration::from_secs(30);
 /// Between two reads of the details, and of the certificate's Secret.
@@ -44,6 +46,10 @@ pub(crate) struct Watched {
     noted: Option<Line>,
     notes_due: Instant,
     reload: Option<JoinHandle<()>>,
+    unlocking: Option<JoinHandle<()>>,
+    steering: Option<JoinHandle<()>>,
+    /// The volume's usage, and whether it has the note of a backup's lock.
+    volume: VolumeReading<(Option<Disk>, bool)>,
 }
 
 impl Watched {
@@ -58,6 +64,9 @@ impl Watched {
             noted: None,
             notes_due: Instant::now(),
             reload: None,
+            unlocking: None,
+            steering: None,
+            volume: VolumeReading::default(),
         }
     }
 }
@@ -74,7 +83,14 @@ impl Mongo {
             self.process_has_ended();
         }
         let watched = watched.get_or_insert_with(|| Watched::new(pid, look.address));
-        crate::backup::lock::release_abandoned(self, look.address).await;
+        let files = self.files.clone();
+        let (disk, may_be_locked) = watched.volume.refresh(move || (files.disk(), lock::is_noted(&files))).await;
+        if may_be_locked && watched.unlocking.as_ref().is_none_or(JoinHandle::is_finished) {
+            watched.unlocking = Some(tokio::spawn(lock::release_abandoned(self.clone(), look.address)));
+        }
+        if self.shared().steering.is_needed() && watched.steering.as_ref().is_none_or(JoinHandle::is_finished) {
+            watched.steering = Some(tokio::spawn(self.clone().steer(look.address)));
+        }
         let probed = timeout(look.deadline, self.observe(watched, look)).await;
         let mut state = match probed.unwrap_or(Err(ProbeError::Wire(WireError::TimedOut))) {
             Ok(seen) => self.publish(seen, &watched.details),
@@ -85,7 +101,7 @@ impl Mongo {
                 DatabaseState::bare(phase)
             }
         };
-        state.disk = self.files.disk();
+        state.disk = disk;
         watched.has_served |= state.phase == DatabasePhase::Serving;
         let is_awaited = state.phase != DatabasePhase::Serving && watched.since.elapsed() < BUSY_FOR;
         self.shared().early_probe = is_awaited.then(|| Instant::now() + BUSY_PROBE_EVERY);

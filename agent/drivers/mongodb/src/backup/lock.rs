@@ -14,7 +14,7 @@ use std::fs::File;
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 const NOTE: &str = "mongodb-locked";
 /// The code of the answer to `fsyncUnlock` from a server that is not locked.
@@ -25,7 +25,7 @@ const UNLOCK_WITHIN: Duration = Duration::from_secs(60);
 /// How often the holder asks whether the replica set needs the member.
 pub(super) const ASK_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// What a probe can spare.
+/// The limit for one attempt to release an abandoned lock.
 const ABANDONED_WITHIN: Duration = Duration::from_secs(1);
 
 /// Why the server was not locked all the time.
@@ -83,21 +83,27 @@ impl<'a> Lock<'a> {
     }
 }
 
-/// Unlocks the server if the lock's holder has gone. Without a note, it costs one look at the volume.
-pub(crate) async fn release_abandoned(mongo: &Mongo, address: IpAddr) {
-    if let Err(error) = try_release(mongo, address).await {
+/// Whether the volume has the note of a lock, or cannot be read.
+pub(crate) fn is_noted(files: &Files) -> bool {
+    files.volume().exists(&files.root.join(NOTE)).unwrap_or(true)
+}
+
+/// Unlocks the server if the lock's holder has gone.
+pub(crate) async fn release_abandoned(mongo: Mongo, address: IpAddr) {
+    if let Err(error) = try_release(&mongo, address).await {
         tracing::debug!(%error, "cannot release the lock of an interrupted copy yet");
     }
 }
 
+/// Takes the place of a holder that has gone. Returns its file lock, and the time of its note.
+fn succeed_holder(files: &Files) -> io::Result<Option<(File, SystemTime)>> {
+    let Some(holder) = try_lock_file(files.volume(), &holder_file(files))? else { return Ok(None) };
+    let written = files.volume().metadata(&files.root.join(NOTE))?.modified()?;
+    Ok(Some((holder, written)))
+}
+
 async fn try_release(mongo: &Mongo, address: IpAddr) -> Result<(), LockError> {
-    let files = &mongo.files;
-    let note = files.root.join(NOTE);
-    if !files.volume().exists(&note)? {
-        return Ok(());
-    }
-    let Some(_holder) = try_lock_file(files.volume(), &holder_file(files))? else { return Ok(()) };
-    let written = files.volume().metadata(&note)?.modified()?;
+    let Some((_holder, written)) = mongo.on_volume(succeed_holder).await? else { return Ok(()) };
     let release = async { unlock_all(&mut mongo.connect(address).await?).await };
     match within(ABANDONED_WITHIN, release).await {
         Ok(()) => tracing::info!("released the lock of an interrupted copy"),
@@ -108,7 +114,7 @@ async fn try_release(mongo: &Mongo, address: IpAddr) -> Result<(), LockError> {
         Err(error) if error.has_code(NOT_LOCKED) => {}
         Err(error) => return Err(LockError::Lost(error)),
     }
-    Ok(files.remove_note(NOTE)?)
+    Ok(mongo.on_volume(|files| files.remove_note(NOTE)).await?)
 }
 
 fn holder_file(files: &Files) -> PathBuf {
