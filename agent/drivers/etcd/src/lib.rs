@@ -6,6 +6,7 @@
 mod admin;
 mod alarms;
 mod backup;
+mod commits;
 mod container;
 mod entry;
 mod gateway;
@@ -30,6 +31,7 @@ pub use entry::ETCD;
 pub use settings::{Certificate, Settings, Tls};
 
 use bootstrap::database::etcd::{CLIENT_PORT, METRICS_PORT};
+use driver_core::internal::HealthDriver;
 use driver_core::layout::Layout;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
@@ -45,7 +47,7 @@ use policies::version::Version;
 use policies::world::Capabilities;
 use probe::Prober;
 use protocol::admin::AdminReport;
-use protocol::database::{DatabasePhase, DatabaseState, VolumeState};
+use protocol::database::{DatabasePhase, DatabaseState, Disk, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId};
 use protocol::launcher::DatabaseProgram;
 use settings::{Flags, Parsed};
@@ -79,6 +81,7 @@ struct Etcd {
     layout: Layout,
     backups: Option<Box<backup::Backups>>,
     watched: tokio::sync::Mutex<Option<watch::Watched>>,
+    commits: tokio::sync::Mutex<commits::Commits>,
     shared: Arc<Mutex<Shared>>,
     /// Wakes the probe after an admin call.
     called: Notify,
@@ -101,6 +104,9 @@ struct Shared {
     /// The recovery that this member has staged its data for, and the position of that data.
     staged: Option<(OperationId, u64)>,
     hashes: watch::HashCheck,
+    log: Option<commits::LogState>,
+    /// The volume's usage at the last probe.
+    disk: Option<Disk>,
 }
 
 fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
@@ -120,6 +126,7 @@ impl Etcd {
             settings: settings.clone(),
             backups: None,
             watched: tokio::sync::Mutex::default(),
+            commits: tokio::sync::Mutex::default(),
             shared: Arc::default(),
             called: Notify::new(),
         }
@@ -199,6 +206,10 @@ impl Driver for Etcd {
 
     fn figures(&self) -> Vec<Figure> {
         self.shared().figures.clone()
+    }
+
+    fn health(&self) -> Option<&dyn HealthDriver> {
+        Some(self)
     }
 
     fn admin(&self) -> Option<&dyn AdminDriver> {

@@ -1,12 +1,14 @@
 //! What the driver makes of each probe: the reports, the notes on the volume, and the periodic comparison of hashes.
 
+use crate::commits::LogState;
 use crate::probe::{Probe, Prober};
 use crate::volume::{CLUSTER_VERSION, PEER_URL};
 use crate::{Etcd, Shared, alarms, hashes, lock};
+use driver_core::internal::VolumeReading;
 use driver_core::{Driver, Look, notes};
 use policies::database::etcd::DATA_INCONSISTENT;
 use protocol::admin::{AdminReport, ClusterHealth, HealthLevel};
-use protocol::database::{DatabasePhase, DatabaseState};
+use protocol::database::{DatabasePhase, DatabaseState, Disk};
 use protocol::launcher::ProcessState;
 use std::time::Duration;
 use steps::database::etcd::hashes::Comparison;
@@ -19,7 +21,7 @@ const DEFRAGMENT_EVERY: Duration = Duration::from_secs(30);
 /// A member that has applied nothing for this long has replayed its log.
 const REPLAYED_AFTER: Duration = Duration::from_secs(2);
 /// Between two probes while the coordinator is likely to be waiting for this member.
-const BUSY_PROBE_EVERY: Duration = Duration::from_millis(200);
+const BUSY_PROBE_EVERY: Duration = Duration::from_millis(100);
 /// For how long after its start a member that does not serve is probed that often.
 const BUSY_FOR: Duration = Duration::from_secs(30);
 /// The longest time until a difference is checked again, or a new pilot of the leader compares for the first time.
@@ -34,6 +36,7 @@ pub(crate) struct Watched {
     applied: (u64, Instant),
     /// The values that were last written to the volume's notes.
     noted: [Option<String>; 2],
+    disk: VolumeReading<Option<Disk>>,
 }
 
 /// The state of the periodic comparison.
@@ -61,8 +64,12 @@ impl Etcd {
             prober: self.prober(look.address),
             applied: (0, Instant::now()),
             noted: [None, None],
+            disk: VolumeReading::default(),
         };
         let watched = watched.get_or_insert_with(new);
+        let files = self.files.clone();
+        let disk = watched.disk.refresh(move || files.disk()).await;
+        self.shared().disk = disk;
         let mut state = match crate::http::within(look.deadline, watched.prober.probe()).await {
             Ok(probe) => self.take_probe(probe, watched),
             Err(error) => {
@@ -72,7 +79,7 @@ impl Etcd {
                 DatabaseState::bare(if has_served { DatabasePhase::Unresponsive } else { DatabasePhase::Starting })
             }
         };
-        state.disk = self.files.disk();
+        state.disk = disk;
         let is_awaited = state.phase != DatabasePhase::Serving && watched.since.elapsed() < BUSY_FOR;
         self.shared().early_probe = is_awaited.then(|| Instant::now() + BUSY_PROBE_EVERY);
         state
@@ -82,12 +89,13 @@ impl Etcd {
         let mut shared = self.shared();
         shared.report = AdminReport::default();
         shared.figures.clear();
+        shared.log = None;
         shared.early_probe = None;
     }
 
     /// Adds what only the pilot knows about defragmenting.
     pub(crate) fn add_limits(&self, storage: &mut Storage) {
-        let has_room = self.files.disk().is_some_and(|disk| disk.total - disk.used > storage.in_use / 4 * 5);
+        let has_room = self.shared().disk.is_some_and(|disk| disk.total - disk.used > storage.in_use / 4 * 5);
         let shared = self.shared();
         storage.may_defragment = has_room && shared.defragmented.is_none_or(|at| at.elapsed() >= DEFRAGMENT_EVERY);
         storage.defragmented_at = shared.defragmented_at;
@@ -119,6 +127,7 @@ impl Etcd {
         shared.staged.take_if(|(_, position)| probe.seen.applied != *position);
         report.staged = shared.staged.as_ref().map(|(recovery, _)| recovery.clone());
         shared.report = report;
+        shared.log = Some(LogState::of(&probe));
         shared.figures = probe.metrics.figures();
         DatabaseState { version: probe.metrics.version, ..probe.seen.state() }
     }
