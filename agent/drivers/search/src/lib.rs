@@ -8,6 +8,7 @@ mod calls;
 mod client;
 mod cluster;
 mod cluster_settings;
+mod commits;
 mod container;
 mod entry;
 mod explain;
@@ -34,6 +35,7 @@ use client::{ApiError, Client};
 use cluster::Reader;
 use container::Security;
 use driver_core::backup::BackupSettings;
+use driver_core::internal::{HealthDriver, VolumeReading};
 use driver_core::{
     AdminDriver, AdminError, BackupDriver, BoxFuture, Driver, Figure, Look, MovedAside, RenderError, StartContext,
     ToolError, ToolRunner, UpgradeDriver, VolumeError, notes,
@@ -43,7 +45,7 @@ use hyper::StatusCode;
 use policies::version::{Version, VersionRules};
 use policies::world::Capabilities;
 use probe::{Contact, Prober};
-use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
+use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeState};
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program};
 use protocol::search::{Goal, SearchReport, holds_data};
@@ -76,6 +78,9 @@ pub struct Search {
     backups: Option<backup::Backups>,
     overrides: settings::Flat,
     prober: tokio::sync::Mutex<Option<Prober>>,
+    commits: tokio::sync::Mutex<Option<commits::Commits>>,
+    /// The volume's usage, and whether it records a granted decommission.
+    on_volume: tokio::sync::Mutex<VolumeReading<(Option<Disk>, bool)>>,
     shared: Arc<Mutex<Shared>>,
     called: Notify,
 }
@@ -91,6 +96,12 @@ struct Shared {
     early_probe: Option<Instant>,
     /// Whether the last probe left no error in the server's log.
     is_quiet: bool,
+    /// Whether the last probe found the node in a cluster with a manager.
+    is_in_cluster: bool,
+    /// The number of members whose volume is sick.
+    sick_volumes: usize,
+    /// Whether any member's volume is unwritable.
+    has_unwritable_volume: bool,
 }
 
 fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
@@ -104,8 +115,8 @@ impl Search {
     /// With every error in the settings, one per line.
     pub fn new(product: Product, member: Member, settings: Settings) -> Result<Self, String> {
         let overrides = settings.validate(member.adopted)?;
-        let (prober, shared, called) = Default::default();
-        Ok(Self { product, member, settings, backups: None, overrides, prober, shared, called })
+        let (prober, commits, on_volume, shared, called) = Default::default();
+        Ok(Self { product, member, settings, backups: None, overrides, prober, commits, on_volume, shared, called })
     }
 
     /// Adds backups, if there are settings for them.
@@ -130,15 +141,17 @@ impl Search {
         let mut prober = self.prober.lock().await;
         prober.take_if(|prober| prober.pid != pid);
         let prober = prober.get_or_insert_with(|| Prober::new(self.product, pid, self.endpoint(look.address)));
-        let disk = volume::disk(&self.settings.volume);
+        let path = self.settings.volume.clone();
+        let read = move || (volume::disk(&path), volume::is_decommissioned(&path));
+        let (disk, decommissioned) = self.on_volume.lock().await.refresh(read).await;
         let contact = prober.contact(look.deadline, disk).await;
-        let decommissioned = volume::is_decommissioned(&self.settings.volume);
         let mut shared = self.shared();
         let mut state = DatabaseState { disk, ..prober.state(contact, &mut shared.history, decommissioned) };
         let report = state.search.get_or_insert_default();
         report.roles.clone_from(&self.member.roles);
         report.awaits_data_node = contact == Contact::SecurityPending && !holds_data(&report.roles);
         shared.figures = figures::of(report);
+        shared.is_in_cluster = contact == Contact::InCluster;
         let is_busy = matches!(state.phase, DatabasePhase::Starting | DatabasePhase::Joining | DatabasePhase::Leaving)
             || (report.draining && report.drain_blocked.is_none());
         // OpenSearch logs an error for each request until its security index is available.
@@ -278,6 +291,7 @@ impl Driver for Search {
     fn stopped(&self) -> DatabaseState {
         let mut shared = self.shared();
         shared.early_probe = None;
+        shared.is_in_cluster = false;
         let (cluster_uuid, roles) = (shared.cluster_uuid.clone(), self.member.roles.clone());
         let report = SearchReport { cluster_uuid, roles, ..SearchReport::default() };
         DatabaseState { search: Some(Box::new(report)), ..DatabaseState::bare(DatabasePhase::Stopped) }
@@ -289,6 +303,10 @@ impl Driver for Search {
 
     fn reload_seeds(&self, context: &StartContext) -> Result<Program, RenderError> {
         self.command("seeds", &self.launch(context)?)
+    }
+
+    fn health(&self) -> Option<&dyn HealthDriver> {
+        Some(self)
     }
 
     fn admin(&self) -> Option<&dyn AdminDriver> {

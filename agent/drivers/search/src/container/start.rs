@@ -40,6 +40,7 @@ pub(super) fn prepare(launch: &Launch) -> Result<Command, String> {
     disable_mmap_if_needed(&mut settings);
     configure_security(launch, &mut settings)?;
     protect_system_indices(launch, &mut settings);
+    shorten_disk_check(launch, &mut settings);
     // The servers read an empty argument or variable as an unset one, which for `node.roles` means all roles.
     for name in settings.iter().filter(|(_, value)| value.as_array().is_some_and(Vec::is_empty)).map(|(name, _)| name) {
         files::append_once(&config.join(format!("{}.yml", launch.product.name())), "", &format!("{name}: []"))?;
@@ -145,12 +146,27 @@ fn protect_system_indices(launch: &Launch, settings: &mut Flat) {
     }
 }
 
-/// Turns a setting on, unless the settings, a variable or the configuration file have it.
+/// A node leaves the cluster while its own disk check fails. By default that takes minutes, during which writes wait for it.
+fn shorten_disk_check(launch: &Launch, settings: &mut Flat) {
+    let file = fs::read_to_string(launch.config().join(format!("{}.yml", launch.product.name()))).unwrap_or_default();
+    set_by_default("monitor.fs.health.refresh_interval", "2s".into(), &file, settings);
+    // Elasticsearch's check has no time limit.
+    if launch.product == Product::OpenSearch {
+        set_by_default("monitor.fs.health.healthy_timeout_threshold", "8s".into(), &file, settings);
+    }
+}
+
 fn enable_by_default(name: &str, file: &str, settings: &mut Flat) {
+    set_by_default(name, true.into(), file, settings);
+}
+
+/// Adds a setting, unless the settings, a variable or the configuration file have it.
+fn set_by_default(name: &str, value: Value, file: &str, settings: &mut Flat) {
     let mut configured = Flat::new();
     flatten("", serde_saphyr::from_str(file).unwrap_or_default(), &mut configured);
-    if !configured.contains_key(name) && env::var_os(name).is_none() {
-        settings.entry(name.to_owned()).or_insert(true.into());
+    let is_variable = env::vars_os().any(|(variable, _)| setting_of(&variable.to_string_lossy()) == name);
+    if !configured.contains_key(name) && !is_variable {
+        settings.entry(name.to_owned()).or_insert(value);
     }
 }
 
