@@ -1,4 +1,4 @@
-//! Keeps a new member from replaying the commit log of the member that it replaces.
+//! Keeps a member from replaying blank commit log segments, or those of the member that it replaces.
 //!
 //! A commit log or hints on a volume of their own outlive the data volume. Only the database container mounts them, so they are
 //! moved aside there, before Cassandra starts.
@@ -43,6 +43,23 @@ pub(super) fn without_foreign_files(settings: &Settings, context: &StartContext,
     Program { argv: check.into_iter().chain(server.argv).collect(), env: server.env }
 }
 
+/// A power cut or a full volume leaves files that were created but never written. Cassandra tolerates damage only in the last
+/// segment, so a blank one after a torn or another blank one stops every start. Only files with nothing but zeros are removed.
+const REMOVE_BLANK: &str = r#"
+for file in "$1"/commitlog/CommitLog-*.log "$1"/hints/*.hints; do
+  [ -f "$file" ] && size=$(wc -c < "$file") && cmp -s -n "$size" "$file" /dev/zero || continue
+  rm -f "$file" && echo "removed $file, which was never written"
+done
+shift
+exec "$@"
+"#;
+
+/// Runs `server` after removing those files. The launcher repeats that with every restart.
+pub(super) fn without_blank_files(settings: &Settings, server: Program) -> Program {
+    let removal = ["sh", "-c", REMOVE_BLANK, "cassandra", &text(&settings.volume)].map(str::to_owned);
+    Program { argv: removal.into_iter().chain(server.argv).collect(), env: server.env }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -85,6 +102,21 @@ mod tests {
     fn member_that_restarts_keeps_its_commit_log() {
         let volume = join(image(), &[SEGMENT, "data/system/local-1/nb-1-big-Data.db"]).expect("started");
         assert!(volume.path().join(SEGMENT).exists());
+    }
+
+    #[test]
+    fn only_segments_without_any_data_are_removed() {
+        let volume = tempfile::tempdir().expect("a directory");
+        let segment = volume.path().join(SEGMENT);
+        fs::create_dir(volume.path().join("commitlog")).expect("a directory");
+        let settings = Settings::new(image(), volume.path().into(), volume.path().into());
+        let server = Program { argv: vec!["true".to_owned()], env: [].into() };
+        let Program { argv, .. } = without_blank_files(&settings, server);
+        for (content, is_kept) in [("", false), ("\0\0\0", false), ("\0\0\n", true)] {
+            fs::write(&segment, content).expect("a file");
+            assert!(Command::new(&argv[0]).args(&argv[1..]).output().expect("a shell").status.success());
+            assert_eq!(segment.exists(), is_kept, "{content:?}");
+        }
     }
 
     #[test]

@@ -20,7 +20,7 @@ const REQUESTS: [(&str, &str); 3] = [
     ("write", "SELECT keyspace_name, count, p99th_ms FROM system_views.coordinator_write_latency"),
 ];
 /// Cassandra's own keyspaces. Most requests to them are the pilot's probes, several each second.
-const SYSTEM: [&str; 5] = ["system", "system_auth", "system_distributed", "system_schema", "system_traces"];
+pub(super) const SYSTEM: [&str; 5] = ["system", "system_auth", "system_distributed", "system_schema", "system_traces"];
 const POOLS: &str = "SELECT name, active_tasks, pending_tasks, blocked_tasks_all_time FROM system_views.thread_pools";
 const CACHES: &str = "SELECT name, hit_count, request_count FROM system_views.caches";
 const CLIENTS: &str = "SELECT port FROM system_views.clients";

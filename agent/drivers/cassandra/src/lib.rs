@@ -10,9 +10,11 @@ mod base;
 mod calls;
 mod certificates;
 mod commit_log;
+mod commits;
 mod connections;
 mod cql;
 mod datacenters;
+mod disk_failure;
 mod entry;
 mod facts;
 mod figures;
@@ -57,6 +59,7 @@ use certificates::Certificates;
 use cql::Node;
 use datacenters::Datacenters;
 use driver_core::backup::BackupSettings;
+use driver_core::internal::{HealthDriver, VolumeReading};
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, Figure, JobDriver, Look, MovedAside, RenderError, RingDriver,
     RingError, StartContext, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError,
@@ -65,7 +68,7 @@ use facts::Door;
 use modes::Modes;
 use policies::version::VersionRules;
 use policies::world::Capabilities;
-use protocol::database::{DatabasePhase, DatabaseState, Versions, VolumeState};
+use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeState};
 use protocol::datacenter::RingDetails;
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, Program};
@@ -97,6 +100,8 @@ pub struct Cassandra {
     datacenters: Datacenters,
     /// This member's part in the removal of its datacenter, if one is under way.
     removal: Mutex<Option<protocol::removal::RemovalReport>>,
+    health: Mutex<commits::Health>,
+    commits: AsyncMutex<Option<commits::Commits>>,
 }
 
 /// What one look leaves for the next.
@@ -122,6 +127,8 @@ struct Memory {
     /// When it was asked for its figures last.
     counted: Option<Instant>,
     meter: Arc<Mutex<driver_core::traffic::Meter>>,
+    disk: VolumeReading<Option<Disk>>,
+    disk_failure: disk_failure::DiskFailure,
 }
 
 impl Memory {
@@ -145,6 +152,8 @@ impl Memory {
             rollback: rollback::Watch::default(),
             counted: None,
             meter: Arc::default(),
+            disk: VolumeReading::default(),
+            disk_failure: disk_failure::DiskFailure::default(),
         }
     }
 
@@ -194,6 +203,8 @@ impl Cassandra {
             repair_timeouts: job::Timeouts::default(),
             datacenters: Datacenters::default(),
             removal: Mutex::default(),
+            health: Mutex::default(),
+            commits: AsyncMutex::default(),
         }
     }
 
@@ -251,6 +262,7 @@ impl Driver for Cassandra {
             settings.jvm_options.insert(0, option.to_owned());
         }
         let mut program = render::program(&settings, &self.base(), context)?;
+        program.run = commit_log::without_blank_files(&settings, program.run);
         if self.skips_paxos_repair() {
             program.run = tools::noting_skipped_paxos_repair(&settings, program.run);
         }
@@ -313,6 +325,10 @@ impl Driver for Cassandra {
 
     fn ring_details(&self) -> Option<RingDetails> {
         self.details()
+    }
+
+    fn health(&self) -> Option<&dyn HealthDriver> {
+        Some(self)
     }
 
     fn admin(&self) -> Option<&dyn AdminDriver> {

@@ -1,5 +1,6 @@
 //! One probe of the local node: its phase, the ring, and the checks that run with each probe.
 
+use crate::commits::Replicas;
 use crate::cql::Node;
 use crate::datacenters::View;
 use crate::facts::{self, Door, Signs, see};
@@ -7,7 +8,7 @@ use crate::modes::Modes;
 use crate::roles::Found;
 use crate::rows::Rows;
 use crate::wire::{Access, Connection};
-use crate::{Cassandra, Memory, access, figures, yaml};
+use crate::{Cassandra, Memory, access, disk_failure, figures, yaml};
 use driver_core::Look;
 use protocol::database::{DatabasePhase, DatabaseState, Disk};
 use protocol::id::DatabaseIdentity;
@@ -105,7 +106,14 @@ impl Cassandra {
         // The same process keeps its identity and version also while it answers nothing.
         state.identity.clone_from(&memory.identity);
         state.version.clone_from(&memory.version);
-        state.disk = disk(&self.settings.volume);
+        let volume = self.settings.volume.clone();
+        state.disk = memory.disk.refresh(move || disk(&volume)).await;
+        self.known_health().replicas = Replicas::of(&state);
+        if let ProcessState::Running { pid, .. } = look.process
+            && self.needs_restart(memory, door)
+        {
+            disk_failure::restart(look.tools.as_ref(), *pid).await;
+        }
         if state.phase == DatabasePhase::Serving {
             state.maintenance = memory.maintenance.latest(&self.settings, address);
             state.traffic =
@@ -113,6 +121,15 @@ impl Cassandra {
         }
         self.count(memory, address, state.phase == DatabasePhase::Serving);
         state
+    }
+
+    /// Whether a disk error has disabled the server, and the volume works again.
+    fn needs_restart(&self, memory: &mut Memory, door: Door) -> bool {
+        let health = self.known_health();
+        // A pilot that started after the error has never seen the port open.
+        let has_closed = door == Door::Closed && memory.modes.known() == Some(facts::Mode::Member);
+        let is_disabled = has_closed || health.is_stuck || memory.phase == DatabasePhase::Unresponsive;
+        memory.disk_failure.needs_restart(Instant::now(), health.volume, is_disabled)
     }
 
     /// Has the database's figures read now and then, beside the looks and in a session of their own.

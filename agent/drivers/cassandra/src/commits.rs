@@ -1,0 +1,166 @@
+//! Checks whether the clients' writes can reach a quorum. The pilot's role cannot write, so it follows the server's counters.
+
+use crate::cql::rows;
+use crate::figures::SYSTEM;
+use crate::wire::{Connection, CqlError};
+use crate::{Cassandra, access};
+use driver_core::BoxFuture;
+use driver_core::internal::HealthDriver;
+use protocol::database::{DatabasePhase, DatabaseState, RingStatus};
+use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, VolumeCondition};
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{MutexGuard, PoisonError};
+
+/// A write counts here once it is in the commit log.
+const WRITES: &str = "SELECT keyspace_name, count FROM system_views.local_write_latency";
+const RUNNING: &str = "SELECT active_tasks FROM system_views.thread_pools WHERE name = 'MutationStage'";
+
+/// What the regular probe, the commit check and the pilots' health reports tell each other.
+#[derive(Debug, Default)]
+pub(crate) struct Health {
+    /// `None` unless the member serves.
+    pub(crate) replicas: Option<Replicas>,
+    pub(crate) volume: VolumeCondition,
+    /// Whether the last check found that the server finishes no write.
+    pub(crate) is_stuck: bool,
+    unwritable_volumes: usize,
+}
+
+/// The members of this datacenter that own data.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Replicas {
+    all: usize,
+    down: usize,
+    factor: usize,
+}
+
+impl Replicas {
+    pub(crate) fn of(state: &DatabaseState) -> Option<Self> {
+        if state.phase != DatabasePhase::Serving {
+            return None;
+        }
+        let mut replicas = Self { all: 0, down: 0, factor: usize::try_from(state.replication.unwrap_or(1)).ok()? };
+        for member in state.ring.as_ref()?.iter() {
+            if matches!(member.status, RingStatus::Normal | RingStatus::Leaving | RingStatus::Shutdown) {
+                replicas.all += 1;
+                replicas.down += usize::from(member.up == Some(false));
+            }
+        }
+        Some(replicas)
+    }
+
+    /// Whether too few are left for a quorum in any token range. A member with an unwritable volume may also be down.
+    fn lack_quorum(self, unwritable_volumes: usize) -> bool {
+        let writable = self.all.saturating_sub(self.down.max(unwritable_volumes));
+        writable <= self.factor.min(self.all) / 2
+    }
+}
+
+/// The connection, and the counters at the last check.
+pub(crate) struct Commits {
+    connection: Connection,
+    last: Counters,
+}
+
+/// The local replica's writes.
+#[derive(Debug, Clone, Copy, Default)]
+struct Counters {
+    finished: i64,
+    finished_for_users: i64,
+    is_writing: bool,
+}
+
+impl Counters {
+    async fn read(connection: &mut Connection) -> Result<Self, CqlError> {
+        let mut counters = Self::default();
+        for (keyspace, count) in rows::<(String, Option<i64>)>(connection, WRITES).await? {
+            counters.finished += count.unwrap_or(0);
+            if !SYSTEM.contains(&keyspace.as_str()) {
+                counters.finished_for_users += count.unwrap_or(0);
+            }
+        }
+        let pools = rows::<(Option<i32>,)>(connection, RUNNING).await?;
+        counters.is_writing = pools.iter().any(|(active,)| active.unwrap_or(0) > 0);
+        Ok(counters)
+    }
+
+    fn since(self, before: Self) -> CommitProbe {
+        if self.finished_for_users > before.finished_for_users {
+            CommitProbe::Committed
+        } else if self.is_writing && before.is_writing && self.finished == before.finished {
+            CommitProbe::Failed("writes wait for this member's commit log or memtables".to_owned())
+        } else {
+            CommitProbe::Unknown
+        }
+    }
+}
+
+impl HealthDriver for Cassandra {
+    fn probe_commit(&self, address: IpAddr) -> BoxFuture<'_, CommitProbe> {
+        Box::pin(async move {
+            let replicas = self.known_health().replicas;
+            let Some(replicas) = replicas else {
+                self.known_health().is_stuck = false;
+                return CommitProbe::Unknown;
+            };
+            let local = self.check_local_writes(address).await.unwrap_or_else(|error| {
+                tracing::debug!(%error, "cannot check for commits");
+                CommitProbe::Unknown
+            });
+            let mut health = self.known_health();
+            health.is_stuck = matches!(local, CommitProbe::Failed(_));
+            if replicas.lack_quorum(health.unwritable_volumes) {
+                return CommitProbe::Failed("too few members are up and writable for a quorum".to_owned());
+            }
+            local
+        })
+    }
+
+    fn set_health(&self, own: &MemberHealth, peers: &HealthReports) {
+        let mut health = self.known_health();
+        health.volume = own.volume;
+        health.unwritable_volumes = peers.values().chain([own]).filter(|member| member.volume.is_unwritable()).count();
+    }
+}
+
+impl Cassandra {
+    pub(crate) fn known_health(&self) -> MutexGuard<'_, Health> {
+        self.health.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn check_local_writes(&self, address: IpAddr) -> Result<CommitProbe, CqlError> {
+        let mut kept = self.commits.lock().await;
+        let server = SocketAddr::new(address, self.settings.ports.native);
+        // Taken, so that a cancelled check closes its connection.
+        let (mut connection, before) = match kept.take() {
+            Some(Commits { connection, last }) => (connection, Some(last)),
+            None => (Connection::open(server, access(&self.settings, true)).await?, None),
+        };
+        let last = Counters::read(&mut connection).await?;
+        *kept = Some(Commits { connection, last });
+        Ok(before.map_or(CommitProbe::Unknown, |before| last.since(before)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quorum_survives_one_sick_member_of_three() {
+        let three = |down| Replicas { all: 3, down, factor: 3 };
+        assert!(!three(1).lack_quorum(1));
+        assert!(three(2).lack_quorum(0));
+        assert!(three(0).lack_quorum(2));
+        assert!(!Replicas { all: 1, down: 0, factor: 3 }.lack_quorum(0));
+    }
+
+    #[test]
+    fn write_is_stuck_only_if_it_spans_two_checks() {
+        let idle = Counters::default();
+        let writing = Counters { is_writing: true, ..idle };
+        assert_eq!(writing.since(idle), CommitProbe::Unknown);
+        assert!(matches!(writing.since(writing), CommitProbe::Failed(_)));
+        assert_eq!(Counters { finished: 1, finished_for_users: 1, ..writing }.since(writing), CommitProbe::Committed);
+    }
+}
