@@ -66,6 +66,23 @@ macro_rules! chaos {
     };
 }
 
+/// Power cuts in quick succession on one major version of PostgreSQL.
+macro_rules! power_cuts {
+    ($major:literal) => {
+        Suite {
+            name: concat!("power-cuts-", $major),
+            tier: Tier::E2e,
+            about: concat!("PostgreSQL ", $major, " loses no commit in 150 power cuts, also in elections and rewinds"),
+            inputs: REAL,
+            command: concat!(
+                "PILOT_POSTGRESQL=",
+                $major,
+                " cargo test --workspace --test chaos power_cuts_lose -- --ignored --nocapture"
+            ),
+        }
+    };
+}
+
 /// All suites, in the order in which they run.
 ///
 /// Commands use `--workspace` so that they share the build of `cargo test --workspace`. With `-p`, cargo resolves other features
@@ -360,12 +377,21 @@ pub(crate) const SUITES: &[Suite] = &[
     chaos!("mongodb", "real MongoDB under 20 minutes of faults: no lost write, and linearizable reads and updates"),
     chaos!("mysql", "real MySQL under 20 minutes of faults and complete outages: no lost write, and a constant total"),
     chaos!("postgresql", "real PostgreSQL under 20 minutes of faults and outages: no lost write, and a constant total"),
+    power_cuts!("17"),
+    power_cuts!("18"),
+    Suite {
+        name: "chaos-disks",
+        tier: Tier::E2e,
+        about: "`sandbox chaos` finds a hung primary that keeps its role, and passes if the pilots move the role",
+        inputs: REAL,
+        command: "cargo test --workspace --test chaos hung_primary -- --ignored --nocapture",
+    },
     Suite {
         name: "chaos-guard",
         tier: Tier::E2e,
         about: "`sandbox chaos` finds lost writes if real Cassandra is replaced without its repair, and none with it",
         inputs: OTHERS,
-        command: "cargo test --workspace --test chaos -- --ignored --nocapture",
+        command: "cargo test --workspace --test chaos replacement -- --ignored --nocapture",
     },
     Suite {
         name: "kubernetes-backup",

@@ -91,6 +91,7 @@ pub fn main() -> ExitCode {
         return code;
     }
     let (cli, selection) = parse(std::env::args_os()).unwrap_or_else(|error| error.exit());
+    // This restarts the program, so it precedes all output.
     if selection.as_ref().is_some_and(Selection::needs_disks)
         && let Err(error) = disk::enter_namespace()
     {

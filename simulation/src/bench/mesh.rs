@@ -3,7 +3,7 @@
 use super::family::Selection;
 use super::figures::{Figure, Load, Subject};
 use crate::database::Server;
-use crate::sandbox::disk::{DiskError, Machines};
+use crate::sandbox::disk::{DiskError, Machines, enter_namespace};
 use crate::sandbox::distribution::Progress;
 use crate::sandbox::engine::{Database, Options, Pace, PodView, Sandbox, SandboxError};
 use crate::sandbox::home::{Home, HomeError, Wish, processes_of};
@@ -128,7 +128,7 @@ impl Mesh {
             .map_err(|source| BenchError::System { doing: "make a temporary folder", source })?;
         let home = Home::take_for(folder.path(), Some(entry), Wish::default())?;
         let database = entry.fetch(Progress::Shown).await?;
-        let options = Options {
+        let mut options = Options {
             layout: home.layout.clone(),
             replicas: u32::try_from(size).unwrap_or(u32::MAX),
             database: Database::of(database.as_ref()),
@@ -148,7 +148,8 @@ impl Mesh {
         let sandbox = if adopt {
             start_adopting(options, database).await?
         } else if selection.needs_disks() {
-            machines = Some(Machines::create(&home.layout, set_name(entry.name), size)?);
+            options.policy.push_str("  health: { cooldown: 10s }\n");
+            machines = Some(Machines::create(enter_namespace()?, &home.layout, set_name(entry.name), size)?);
             Sandbox::start_with_pace(options, database, Pace::FAULTS, |_| {}).await?
         } else {
             Sandbox::start_with_server(options, database).await?

@@ -15,7 +15,7 @@ use crate::sandbox::distribution::Progress;
 use crate::sandbox::engine::{DATABASE_SETTINGS, Database, Options, Pace, Sandbox};
 use crate::sandbox::home::{Home, Wish};
 use crate::sandbox::manifests::set_name;
-use crate::sandbox::running::{self, POLICY, RunError};
+use crate::sandbox::running::{self, RunError};
 use crate::sandbox::stop::Stop;
 use crate::scenario::observer::Observer;
 use crate::scenario::sandbox::Stage;
@@ -30,6 +30,14 @@ use std::time::Duration;
 
 /// The pods' grace period in seconds. A decommission must fit into it, also on a busy machine.
 const GRACE: u64 = 600;
+/// Slow disks follow each other sooner than the default cooldown allows the primary to move.
+const POLICY: &str = "\
+apiVersion: pilotmesh.io/v1alpha1
+kind: ClusterPolicy
+metadata: { name: chaos }
+spec:
+  health: { cooldown: 10s }
+";
 /// Reading the pilots' state more often would take CPU time from the databases.
 const OBSERVE_EVERY: Duration = Duration::from_secs(1);
 
@@ -147,7 +155,7 @@ pub(crate) async fn main(arguments: Arguments, globals: Globals) -> Result<ExitC
     }
     let mut machines = None;
     if let Some(entered) = namespace {
-        match entered.and_then(|()| Machines::create(&home.layout, set_name(name), MOST_MEMBERS)) {
+        match entered.and_then(|namespace| Machines::create(namespace, &home.layout, set_name(name), MOST_MEMBERS)) {
             Ok(created) => machines = Some(created),
             Err(error) => notes.push(leave_out_disks(&error, &arguments, &mut plan)?),
         }

@@ -127,6 +127,9 @@ impl<'a> Injector<'a> {
         let stable_for = if self.plan.power_cuts.is_some() { Duration::ZERO } else { STABLE_FOR };
         self.cluster.converge(self.members.get(), stable_for).await?;
         self.await_commit().await?;
+        if self.plan.power_cuts.is_some() {
+            sleep(power::BETWEEN_CUTS).await;
+        }
         let now = self.history.now();
         for fault in self.injected.borrow_mut().iter_mut() {
             fault.converged.get_or_insert(now);

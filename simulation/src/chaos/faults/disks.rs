@@ -63,9 +63,13 @@ impl Injector<'_> {
         pod: &str,
         occasion: &str,
     ) -> Result<(), FaultError> {
-        let entry = self.begin(fault.kind, format!("{} disk on {}{occasion}", sickness.name(), self.title(pod)));
-        let watch = self.watch_writes(fault.lasts, self.cluster.workload.longest_gap(sickness.longest_gap()));
-        let gap = self.machines()?.while_sick(&self.cluster.stage.sandbox, pod, sickness, watch).await?;
+        let description = format!("{} disk on {}{occasion}", sickness.name(), self.title(pod));
+        let promised = self.cluster.workload.longest_gap(sickness.longest_gap());
+        let watch = async {
+            let entry = self.begin(fault.kind, description);
+            (entry, self.watch_writes(fault.lasts, promised).await)
+        };
+        let (entry, gap) = self.machines()?.while_sick(&self.cluster.stage.sandbox, pod, sickness, watch).await?;
         self.injected.borrow_mut()[entry].gap = gap;
         self.end(entry);
         match gap {

@@ -17,6 +17,8 @@ const INTO_ELECTION: Duration = Duration::from_millis(400);
 const INTO_REWIND: Duration = Duration::from_millis(200);
 /// Within this time, a client sends a write to a primary that has lost its peers.
 const DIVERGES_WITHIN: Duration = Duration::from_millis(700);
+/// All clients reconnect in this time, so that the next cut finds writes in flight.
+pub(super) const BETWEEN_CUTS: Duration = Duration::from_secs(1);
 
 /// The power cuts so far. One that hits several members at once counts once.
 #[derive(Debug, Clone, Copy, Default)]

@@ -5,6 +5,9 @@ use crate::model_database::Table;
 use async_trait::async_trait;
 use std::net::SocketAddr;
 
+/// The only server setting. Without it, acknowledged rows do not survive a power cut.
+pub(super) const FSYNC: &str = "fsync: true";
+
 pub(super) struct ModelWorkload;
 
 #[async_trait]
@@ -20,6 +23,10 @@ impl Workload for ModelWorkload {
 
     fn peer_port(&self) -> Option<u16> {
         None
+    }
+
+    fn server_settings(&self) -> Option<&'static str> {
+        Some(FSYNC)
     }
 
     fn has_backups(&self) -> bool {

@@ -74,6 +74,7 @@ impl Server for ModelServer {
         settings.behaviour = Behaviour {
             stream_bytes_per_second: limit,
             ballast_bytes: limit.unwrap_or(0) * BALLAST_SECONDS,
+            fsync: pod.overrides == Some(chaos::FSYNC),
             ..Behaviour::default()
         };
         // The databases' own gossip grows with the square of their number, and would leave no CPU for the pilots.

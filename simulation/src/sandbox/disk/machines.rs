@@ -1,5 +1,6 @@
 //! Each pod of a sandbox as a machine with its own disk and power supply.
 
+use super::namespace::{BootId, Namespace};
 use super::{Disk, DiskError, Sickness};
 use crate::sandbox::engine::Sandbox;
 use crate::sandbox::layout::Layout;
@@ -7,8 +8,13 @@ use crate::sandbox::manifests::CLAIM;
 use crate::sandbox::process_tree::{self, Frozen};
 use std::collections::BTreeMap;
 
-/// The disks, by the names of their pods.
-pub(crate) struct Machines(BTreeMap<String, Disk>);
+/// The machines of one sandbox.
+pub(crate) struct Machines {
+    /// By the names of their pods.
+    disks: BTreeMap<String, Disk>,
+    /// All pods share it, but a launcher reads it only when it starts.
+    boot: BootId,
+}
 
 /// Machines without power. Their processes are suspended, so their peers get no reset, as after a real power cut.
 pub(crate) struct Outage {
@@ -31,14 +37,14 @@ impl Drop for Outage {
 
 impl Machines {
     /// Creates the volumes of a StatefulSet's first pods, before the sandbox starts.
-    pub(crate) fn create(layout: &Layout, set: &str, pods: usize) -> Result<Self, DiskError> {
+    pub(crate) fn create(namespace: Namespace, layout: &Layout, set: &str, pods: usize) -> Result<Self, DiskError> {
         let mut disks = BTreeMap::new();
         for ordinal in 0..pods {
             let pod = format!("{set}-{ordinal}");
             let disk = Disk::create(layout, &format!("{CLAIM}-{pod}"))?;
             disks.insert(pod, disk);
         }
-        Ok(Self(disks))
+        Ok(Self { disks, boot: BootId::mount(namespace, &layout.root().join("boot-id"))? })
     }
 
     /// Keeps a pod's disk sick until `meanwhile` has ended. The repair of a failing disk restarts the machine.
@@ -74,6 +80,7 @@ impl Machines {
             // A container may have been starting during the cut.
             self.disk(pod)?.remount(|| process_tree::kill(containers(sandbox, pod))).await?;
         }
+        self.boot.renew()?;
         for pod in &outage.pods {
             sandbox.release_pod(pod);
         }
@@ -82,14 +89,14 @@ impl Machines {
 
     /// Turns the volumes of a stopped sandbox into plain directories.
     pub(crate) async fn keep_files(self) -> Result<(), DiskError> {
-        for disk in self.0.into_values() {
+        for disk in self.disks.into_values() {
             disk.into_directory().await?;
         }
         Ok(())
     }
 
     fn disk(&self, pod: &str) -> Result<&Disk, DiskError> {
-        self.0.get(pod).ok_or_else(|| DiskError::NoDisk(pod.to_owned()))
+        self.disks.get(pod).ok_or_else(|| DiskError::NoDisk(pod.to_owned()))
     }
 }
 
