@@ -141,7 +141,7 @@ fn hung_primary_stops_writes_only_without_the_failover() {
     let (code, _) = result(&chaos(directory.path(), flags).output().expect("it starts"));
     assert_eq!(code, Some(0));
 
-    let policy = simulation::sandbox::running::POLICY.replace("spec: {}", "spec: { health: { failover: false } }");
+    let policy = simulation::sandbox::running::POLICY.replace("spec: {}", "spec: { health: { failover: manual } }");
     std::fs::write(directory.path().join("policy.yaml"), policy).expect("a file");
     let (_, result) = result(&chaos(directory.path(), flags).arg("--policy=policy.yaml").output().expect("it starts"));
     assert_eq!(status(&result, "One sick member does not stop the cluster"), "violated");

@@ -12,6 +12,8 @@ use tokio::time::sleep;
 
 /// A fault ends after this time, even if short gaps keep coming.
 const LONGEST: Duration = Duration::from_secs(120);
+/// A primary may commit for a while from its buffers and preallocated files, so its fault lasts this long unless the role moves.
+const ON_PRIMARY: Duration = Duration::from_secs(65);
 const POLL: Duration = Duration::from_millis(500);
 
 impl Injector<'_> {
@@ -38,12 +40,14 @@ impl Injector<'_> {
         if fault.hits_coordinator { primary } else { others[fault.member % others.len()].clone() }
     }
 
+    fn is_primary(&self, pod: &str) -> bool {
+        Routing::of(&self.cluster.stage.sandbox).primary().is_some_and(|name| name == pod)
+    }
+
     /// A pod's name with its roles.
     pub(super) fn title(&self, pod: &str) -> String {
-        let stage = &self.cluster.stage;
-        let is_primary = Routing::of(&stage.sandbox).primary().is_some_and(|name| name == pod);
-        let is_coordinator = stage.seen().coordinator().is_some_and(|(name, _)| name == pod);
-        match (is_primary, is_coordinator) {
+        let is_coordinator = self.cluster.stage.seen().coordinator().is_some_and(|(name, _)| name == pod);
+        match (self.is_primary(pod), is_coordinator) {
             (true, true) => format!("{pod} (primary, coordinator)"),
             (true, false) => format!("{pod} (primary)"),
             (false, true) => format!("{pod} (coordinator)"),
@@ -67,7 +71,7 @@ impl Injector<'_> {
         let promised = self.cluster.workload.longest_gap(sickness.longest_gap());
         let watch = async {
             let entry = self.begin(fault.kind, description);
-            (entry, self.watch_writes(fault.lasts, promised).await)
+            (entry, self.watch_writes(pod, fault.lasts, promised).await)
         };
         let (entry, gap) = self.machines()?.while_sick(&self.cluster.stage.sandbox, pod, sickness, watch).await?;
         self.injected.borrow_mut()[entry].gap = gap;
@@ -80,7 +84,7 @@ impl Injector<'_> {
     }
 
     /// Waits until writes have resumed or are overdue, because an earlier repair would hide that they depend on it.
-    async fn watch_writes(&self, at_least: Duration, promised: Duration) -> Option<WriteGap> {
+    async fn watch_writes(&self, pod: &str, at_least: Duration, promised: Duration) -> Option<WriteGap> {
         let began = self.history.now();
         sleep(at_least).await;
         if self.history.is_paused() {
@@ -93,7 +97,8 @@ impl Injector<'_> {
             if self.cluster.workload.has_write_service() {
                 gap.service = Some(Flow::of(&self.history.service_commits(began), began..now));
             }
-            if gap.has_ended() || gap.is_too_long() || now - began > LONGEST {
+            let may_begin_later = self.is_primary(pod) && now - began < ON_PRIMARY;
+            if (gap.has_ended() && !may_begin_later) || gap.is_too_long() || now - began > LONGEST {
                 return Some(gap);
             }
             sleep(POLL).await;
