@@ -29,10 +29,10 @@ pub(super) fn check(operations: &[Operation], has_registers: bool, duration: Dur
     if has_registers {
         kinds.push(("compare-and-sets", count(|call| matches!(call, Call::CompareAndSet { .. }))));
     }
-    let intervals = intervals.saturating_sub(paused.as_secs().div_ceil(INTERVAL_SECONDS)).max(1);
+    let active = intervals.saturating_sub(paused.as_secs().div_ceil(INTERVAL_SECONDS)).max(1);
     let parts: Vec<String> = kinds.iter().map(|(name, count)| format!("{name} in {count}")).collect();
     let detail = format!("of {intervals} intervals of {INTERVAL_SECONDS} s, there were {}", parts.join(", "));
-    if kinds.iter().all(|(_, count)| 2 * count >= intervals) {
+    if kinds.iter().all(|(_, count)| 2 * count >= active) {
         Verdict::new(CHECK, Status::Passed, detail)
     } else {
         Verdict::new(CHECK, Status::Violated, format!("{detail}; each kind must succeed in at least half"))
