@@ -84,7 +84,7 @@ fn decide(world: &World, traits: &DatabaseTraits, database: Option<&DatabaseFact
         return plan;
     }
     let fact = format!(
-        "adopting the cluster: all {} members are serving and see exactly each other in the ring",
+        "adopting the cluster: all {} members are serving and see exactly each other",
         members.len()
     );
     note(&mut plan, Verdict::Act, set, fact);
@@ -135,7 +135,7 @@ fn serves<'w>(
         (phase, _) => return wait(format!("its database is {}", phase_word(phase))),
     }
     let (Some(identity), Some(ring)) = (&report.database.identity, report.ring.as_deref()) else {
-        return wait("its database has not reported its host ID and its view of the ring".to_owned());
+        return wait("its database has not reported its host ID and its view of the cluster".to_owned());
     };
     Ok((MemberRecord { claim: claim.object.uid.clone(), identity: identity.clone() }, report, ring))
 }
@@ -164,7 +164,7 @@ fn disagrees(
         return Some((
             Verdict::Refuse,
             format!(
-                "it sees host ID {} in the ring, which belongs to no pod of this StatefulSet. All members must be in \
+                "it sees host ID {} in the cluster, which belongs to no pod of this StatefulSet. All members must be in \
                  one StatefulSet: decommission that member, or {} if it is dead",
                 line.identity, traits.terms.drop_dead_member
             ),

@@ -70,7 +70,7 @@ fn who_does_not_serve_or_has_not_told_who_it_is_is_waited_for() {
     nothing_but(&world, Verdict::Wait, "c-1", "has not reported its host ID");
     let mut world = all_serve(3);
     report_of(&mut world, 1).ring = None;
-    nothing_but(&world, Verdict::Wait, "c-1", "its view of the ring");
+    nothing_but(&world, Verdict::Wait, "c-1", "its view of the cluster");
     let mut world = all_serve(3);
     world.pods.remove(&name(1));
     nothing_but(&world, Verdict::Wait, "c-1", "has no pod");
@@ -96,7 +96,7 @@ fn a_node_of_the_ring_that_is_in_no_pod_of_the_set_is_refused_by_its_name() {
     {
         let mut world = all_serve(3);
         ring_of(&mut world, 2, |ring| ring.push(RingMember { identity: identity(9), status, up }));
-        nothing_but(&world, Verdict::Refuse, "c-2", "sees host ID host-9 in the ring");
+        nothing_but(&world, Verdict::Refuse, "c-2", "sees host ID host-9 in the cluster");
     }
     // Who has left is told by a ring for days.
     let mut world = all_serve(3);

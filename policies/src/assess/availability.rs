@@ -33,7 +33,7 @@ pub(crate) fn not_all_serving(world: &World, record: &ClusterRecord, left_out: O
             }
             Some(report) => {
                 let Some(ring) = &report.ring else {
-                    return Some(format!("{name} has not reported its view of the ring"));
+                    return Some(format!("{name} has not reported its view of the cluster"));
                 };
                 for (other, member) in counted().filter(|(n, _)| *n != name) {
                     match line_of(ring, &member.identity) {
@@ -65,7 +65,7 @@ pub(crate) fn away(world: &World, record: &ClusterRecord, left_out: Option<&Pilo
                 format!("{name} is {}", phase_word(report.database.phase))
             }
             Some(report) => match &report.ring {
-                None => format!("{name} has not reported its view of the ring"),
+                None => format!("{name} has not reported its view of the cluster"),
                 Some(ring) => {
                     for (other, member) in counted().filter(|(n, _)| *n != name) {
                         let up = |l: &&RingMember| l.status == RingStatus::Normal && l.up == Some(true);

@@ -91,7 +91,7 @@ pub(crate) fn peers_say(
     let majority = others.len() / 2 + 1;
     if asked < majority {
         return PeersSay::Unsettled(format!(
-            "{asked} of {} other members have reported their view of the ring, {majority} are required",
+            "{asked} of {} other members have reported their view of the cluster, {majority} are required",
             others.len()
         ));
     }

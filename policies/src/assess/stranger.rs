@@ -32,7 +32,7 @@ pub(crate) fn one_owns_data(world: &Observed<'_>, record: &ClusterRecord) -> Opt
     if let Some(why) = datacenters::unlisted(world) {
         return Some(why);
     }
-    Some(format!("unknown host ID {identity} owns data in the ring: check `{}`", world.traits().terms.list_members))
+    Some(format!("unknown host ID {identity} owns data in the cluster: check `{}`", world.traits().terms.list_members))
 }
 
 /// The only stranger there is, where members see it own data and none sees it up, or cannot tell.

@@ -159,7 +159,7 @@ pub(crate) fn no_unknown_ring_member(cx: &Context<'_>) -> Check {
     let Some((identity, _)) = strangers(cx.world, cx.record).into_iter().next() else { return Ok(()) };
     Err(Blocked::wait(
         Rule::OneAtATime,
-        format!("the ring contains unknown host ID {identity}: check `{}`", cx.world.traits().terms.list_members),
+        format!("the cluster contains unknown host ID {identity}: check `{}`", cx.world.traits().terms.list_members),
     ))
 }
 

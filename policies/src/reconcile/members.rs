@@ -25,7 +25,7 @@ pub(crate) fn record_as_member(cx: &Context<'_>, plan: &Plan) -> Result<Option<P
     let (Some((name, claim)), None) = (claims.next(), claims.next()) else { return Ok(None) };
     let member = MemberRecord { claim: claim.clone(), identity: identity.clone() };
     let fact = format!(
-        "host ID {identity} owns data in the ring and can only be on the PVC of {name}: recording {name} as a member"
+        "host ID {identity} owns data in the cluster and can only be on the PVC of {name}: recording {name} as a member"
     );
     // Its pilot counts when it is heard.
     let change = |r: &mut ClusterRecord| {

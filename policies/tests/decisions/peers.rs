@@ -41,7 +41,7 @@ fn a_leave_is_believed_by_just_a_majority_of_the_others_where_all_who_are_asked_
     sized(&mut world);
     let one = plan(&world);
     assert!(one.reasons.iter().any(|reason| {
-        reason.fact.contains("1 of 3 other members have reported their view of the ring, 2 are required")
+        reason.fact.contains("1 of 3 other members have reported their view of the cluster, 2 are required")
     }));
 }
 

@@ -383,7 +383,7 @@ impl Pilot {
                 | DatabasePhase::Restarting
                 | DatabasePhase::CrashLooping
                 | DatabasePhase::Stopped
-                | DatabasePhase::JoinFailed => Err("the database is running and may rejoin the ring".to_owned()),
+                | DatabasePhase::JoinFailed => Err("the database is running and may rejoin the cluster".to_owned()),
                 DatabasePhase::Unknown
                 | DatabasePhase::Leaving
                 | DatabasePhase::Left

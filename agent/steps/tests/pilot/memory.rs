@@ -557,7 +557,7 @@ fn who_joined_and_was_not_recorded_yet_is_named_by_its_launcher_where_its_memory
             let told = story
                 .decisions()
                 .iter()
-                .filter(|fact| fact.contains("which the other members see in the ring"))
+                .filter(|fact| fact.contains("which the other members see in the cluster"))
                 .count();
             assert_eq!(told, usize::from(owns));
         }

@@ -86,7 +86,7 @@ pub(crate) fn begin(cx: &Context<'_>, mut plan: Plan) -> Decision {
                     with_voter(record, &Voter { name: name.clone(), claim: claim.clone() });
                 };
                 let fact = format!(
-                    "{name} is serving with host ID {identity} and owns data in the ring: it is recorded as a member"
+                    "{name} is serving with host ID {identity} and owns data in the cluster: it is recorded as a member"
                 );
                 return cx.write(plan, change, Rule::PeersDecide, fact);
             }
@@ -177,7 +177,7 @@ fn ring_is_recorded(cx: &Context<'_>) -> Check {
     let Some((identity, _)) = strangers(cx.world, cx.record).into_iter().next() else { return Ok(()) };
     Err(Blocked::wait(
         Rule::OneAtATime,
-        format!("the ring contains host ID {identity}, which is not a recorded member"),
+        format!("the cluster contains host ID {identity}, which is not a recorded member"),
     ))
 }
 

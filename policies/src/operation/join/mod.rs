@@ -51,7 +51,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, joining: Joining<'_>) -> Dec
             cx.write(plan, change, Rule::PeersDecide, fact)
         }
         Stage::ScaledInOutsideRing => {
-            let fact = format!("the join of {name} is cancelled: it was scaled in and is not in the ring");
+            let fact = format!("the join of {name} is cancelled: it was scaled in and is not in the cluster");
             cx.write(plan, |record| abandon(record, joiner), Rule::JoinByGrant, fact)
         }
         Stage::ScaledInOwningData(identity) => {
@@ -66,7 +66,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, joining: Joining<'_>) -> Dec
         }
         Stage::JoinHasNewPvc => {
             let fact = format!(
-                "the join of {name} is cancelled: it has a new PVC, and its earlier attempt is not in the ring"
+                "the join of {name} is cancelled: it has a new PVC, and its earlier attempt is not in the cluster"
             );
             cx.close_operation(plan, Rule::JoinByGrant, fact)
         }
@@ -77,7 +77,7 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, joining: Joining<'_>) -> Dec
             } else {
                 "holds that data: it is recorded as a member"
             };
-            let fact = format!("host ID {identity} owns data in the ring, and the volume of {name} {volume}");
+            let fact = format!("host ID {identity} owns data in the cluster, and the volume of {name} {volume}");
             let change = |record: &mut ClusterRecord| {
                 // A member without data is replaced, which has its own repair.
                 if volume_is_empty {

@@ -84,11 +84,11 @@ pub(super) fn of_a_joiner(
             Ok(Some(OldData::Of(identity.clone())))
         }
         Some(VolumeState::Holds(found)) if may_be_anothers => Err(format!(
-            "its pilot reports data of host ID {found}, but a different unrecorded host ID owns data in the ring"
+            "its pilot reports data of host ID {found}, but a different unrecorded host ID owns data in the cluster"
         )),
         // It may have been that one until it lost its disk, and is still seen up: once it is seen down it is a member that is replaced.
         Some(VolumeState::Empty) if may_be_anothers => {
-            Err("its volume is empty, and an unrecorded host ID that may have been this member owns data in the ring"
+            Err("its volume is empty, and an unrecorded host ID that may have been this member owns data in the cluster"
                 .to_owned())
         }
         // What it began is nothing that its present version can go on with.
@@ -98,10 +98,10 @@ pub(super) fn of_a_joiner(
             Ok(Some(OldData::BegunUnder(operation.clone())))
         }
         Some(VolumeState::Begun(operation)) if operation != joining.operation && may_be_anothers => Err(format!(
-            "its pilot reports data from operation {operation}, and an unrecorded host ID owns data in the ring"
+            "its pilot reports data from operation {operation}, and an unrecorded host ID owns data in the cluster"
         )),
         Some(VolumeState::HoldsUnknown) => {
-            Err("its volume holds data with an unknown host ID, and the ring contains an unrecorded host ID".to_owned())
+            Err("its volume holds data with an unknown host ID, and the cluster contains an unrecorded host ID".to_owned())
         }
         Some(VolumeState::Empty | VolumeState::Holds(_) | VolumeState::Begun(_) | VolumeState::Unreadable) | None => {
             Ok(joining.move_aside.cloned())

@@ -81,20 +81,20 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
         }
         Stage::LeftButRestarting(report) => {
             let fact =
-                "it has left the ring but its database keeps restarting: stopping it before its host ID is retired";
+                "it has left the cluster but its database keeps restarting: stopping it before its host ID is retired";
             Ok(plan.order((name, report), operation, OrderKind::EndAfterLeave, Rule::PeersDecide, fact))
         }
         Stage::Left if cx.record.members.len() == 1 => {
-            let fact = format!("{name}, the last member, has left the ring: retiring host ID {identity}");
+            let fact = format!("{name}, the last member, has left the cluster: retiring host ID {identity}");
             cx.write(plan, |record| retire(record, leaving), Rule::PeersDecide, fact)
         }
         Stage::Left => {
-            let fact = format!("the other members confirm that {name} has left the ring: retiring host ID {identity}");
+            let fact = format!("the other members confirm that {name} has left the cluster: retiring host ID {identity}");
             cx.write(plan, |record| retire(record, leaving), Rule::PeersDecide, fact)
         }
         Stage::PvcNotRetired { claim, annotations } => marks::annotate(plan, cx.world, name, claim, annotations),
         Stage::DecommissioningAgain => {
-            Ok(plan.wait(name, Rule::PeersDecide, "it reappeared in the ring and is decommissioning again"))
+            Ok(plan.wait(name, Rule::PeersDecide, "it reappeared in the cluster and is decommissioning again"))
         }
         Stage::DatabaseNotStopped(report) => {
             let fact = "decommissioned: stopping its database";

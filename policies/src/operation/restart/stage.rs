@@ -154,6 +154,6 @@ fn peers_objection(cx: &Context<'_>, name: &PilotName) -> Option<String> {
     match cx.record.members.get(name).map(|member| peers_say(cx.world, cx.record, name, &member.identity)) {
         Some(PeersSay::Normal) => None,
         Some(PeersSay::Unsettled(views)) => Some(format!(": {views}")),
-        Some(PeersSay::Gone) | None => Some(": the other members do not see it in the ring".to_owned()),
+        Some(PeersSay::Gone) | None => Some(": the other members do not see it in the cluster".to_owned()),
     }
 }

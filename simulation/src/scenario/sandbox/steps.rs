@@ -88,7 +88,7 @@ pub async fn scale(stage: &mut Stage, members: u32) -> Result<(), StoryError> {
                  (write {gone:?})"
             ),
         )?;
-        order.push(format!("{name} left the ring and was retired before its pod exited"));
+        order.push(format!("{name} left the cluster and was retired before its pod exited"));
     }
     let word = if members > from { "scale out" } else { "scale in" };
     stage.evidence.step(

@@ -75,7 +75,7 @@ impl Pilot {
         self.recalled(
             now,
             before,
-            &format!("the volume holds host ID {identity}, which the other members see in the ring"),
+            &format!("the volume holds host ID {identity}, which the other members see in the cluster"),
         );
     }
 
