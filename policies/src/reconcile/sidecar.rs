@@ -43,8 +43,7 @@ pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Ou
         {
             return Ok(Some(plan));
         }
-        let fact = format!("updating the pilot of {name} to image {wanted}: {why}; the other pilots wait");
-        plan.note(Verdict::Wait, name, Rule::PilotsInPlace, fact);
+        explain_absence(plan, world, name, sidecar, wanted, &why);
         return Ok(None);
     }
     for (name, pod, _) in sidecars(world) {
@@ -81,6 +80,22 @@ pub(crate) fn upgrade(plan: &mut Plan, world: &World) -> Result<Option<Plan>, Ou
         return Ok(None);
     }
     give(plan, world, next, wanted).map(Some)
+}
+
+/// Reports why a pilot does not run. An update is named only while one is under way.
+fn explain_absence(plan: &mut Plan, world: &World, name: &PilotName, sidecar: &SidecarFacts, wanted: &str, why: &str) {
+    // The annotation stays on the pod long after its update.
+    let is_being_updated = sidecar.given.as_ref().is_some_and(|given| life(world, name) <= given.life);
+    if is_being_updated {
+        let fact = format!("updating the pilot of {name} to image {wanted}: {why}; the other pilots wait");
+        plan.note(Verdict::Wait, name, Rule::PilotsInPlace, fact);
+    } else if behind(world, wanted).next().is_some() {
+        let fact = format!("the update to image {wanted} waits for the pilot of {name}: {why}");
+        plan.note(Verdict::Wait, name, Rule::PilotsInPlace, fact);
+    } else if let Some(reason) = &sidecar.waits {
+        let fact = format!("the pilot container of {name} is not running ({reason})");
+        plan.note(Verdict::Wait, name, Rule::UnknownHolds, fact);
+    }
 }
 
 /// The same for one that does not run: nothing is lost with it, and it may be what a majority lacks.

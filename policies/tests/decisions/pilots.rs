@@ -171,3 +171,14 @@ fn a_pod_whose_pilot_the_api_lets_have_no_other_image_keeps_nobody_else_waiting(
     world.set.pilot = Some("pilot:3".to_owned());
     assert_eq!(given(&world).map(|(to, _)| to), Some("c-2".to_owned()), "that was said of the other image");
 }
+
+#[test]
+fn pilot_that_cannot_start_is_not_blamed_on_a_past_or_absent_update() {
+    for given in [None, Some(GivenImage { image: "pilot:1".to_owned(), life: Generation(0) })] {
+        let mut world = with_pilots(&[0, 1, 2], "pilot:1", "pilot:1");
+        sidecar(&mut world, 2).given = given;
+        sidecar(&mut world, 2).waits = Some("CrashLoopBackOff".to_owned());
+        let facts: Vec<String> = plan(&world).reasons.into_iter().map(|reason| reason.fact).collect();
+        assert_eq!(facts, ["the pilot container of c-2 is not running (CrashLoopBackOff)"]);
+    }
+}

@@ -87,10 +87,10 @@ pub(super) fn of_a_joiner(
             "its pilot reports data of host ID {found}, but a different unrecorded host ID owns data in the cluster"
         )),
         // It may have been that one until it lost its disk, and is still seen up: once it is seen down it is a member that is replaced.
-        Some(VolumeState::Empty) if may_be_anothers => {
-            Err("its volume is empty, and an unrecorded host ID that may have been this member owns data in the cluster"
-                .to_owned())
-        }
+        Some(VolumeState::Empty) if may_be_anothers => Err(
+            "its volume is empty, and an unrecorded host ID that may have been this member owns data in the cluster"
+                .to_owned(),
+        ),
         // What it began is nothing that its present version can go on with.
         Some(VolumeState::Begun(operation))
             if strange.is_empty() && upgrade::refused(world, &joining.joiner.name).is_some() =>
@@ -101,7 +101,8 @@ pub(super) fn of_a_joiner(
             "its pilot reports data from operation {operation}, and an unrecorded host ID owns data in the cluster"
         )),
         Some(VolumeState::HoldsUnknown) => {
-            Err("its volume holds data with an unknown host ID, and the cluster contains an unrecorded host ID".to_owned())
+            Err("its volume holds data with an unknown host ID, and the cluster contains an unrecorded host ID"
+                .to_owned())
         }
         Some(VolumeState::Empty | VolumeState::Holds(_) | VolumeState::Begun(_) | VolumeState::Unreadable) | None => {
             Ok(joining.move_aside.cloned())

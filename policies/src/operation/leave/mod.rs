@@ -89,7 +89,8 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, leaving: Leaving<'_>) -> Dec
             cx.write(plan, |record| retire(record, leaving), Rule::PeersDecide, fact)
         }
         Stage::Left => {
-            let fact = format!("the other members confirm that {name} has left the cluster: retiring host ID {identity}");
+            let fact =
+                format!("the other members confirm that {name} has left the cluster: retiring host ID {identity}");
             cx.write(plan, |record| retire(record, leaving), Rule::PeersDecide, fact)
         }
         Stage::PvcNotRetired { claim, annotations } => marks::annotate(plan, cx.world, name, claim, annotations),

@@ -155,8 +155,24 @@ pub(super) fn sidecar(pod: &Value) -> Option<SidecarFacts> {
         given: given.and_then(|(life, image)| {
             Some(GivenImage { image: image.to_owned(), life: Generation(life.parse().ok()?) })
         }),
-        waits: waits.map(str::to_owned).or(ended),
+        waits: waits.map(str::to_owned).or(ended).map(|reason| with_cause(reason, status)),
     })
+}
+
+/// Adds the kubelet's explanation to the reason why a container does not run.
+fn with_cause(reason: String, status: &Value) -> String {
+    const LONGEST: usize = 200;
+    // The message of a crash loop only states the back-off.
+    let state = if reason == "CrashLoopBackOff" { &status["lastState"] } else { &status["state"] };
+    let exit = &state["terminated"];
+    let mut parts = vec![reason];
+    parts.extend(exit["reason"].as_str().map(str::to_owned));
+    parts.extend(exit["exitCode"].as_i64().map(|code| format!("exit code {code}")));
+    let message = exit["message"].as_str().or(state["waiting"]["message"].as_str());
+    if let Some(line) = message.and_then(|message| message.trim().lines().next_back()) {
+        parts.push(line.chars().take(LONGEST).collect());
+    }
+    parts.join(", ")
 }
 
 /// A digest of what a template says of a container. What the API server and its admission add to it in pods is left out: the mounted token,

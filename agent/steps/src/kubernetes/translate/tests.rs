@@ -599,3 +599,19 @@ fn a_neighbour_whose_name_could_be_that_of_a_rack_is_none() {
     let Ok(Answer::Pods(pods, _)) = listed(Call::ListPods, "-0") else { panic!("no pods") };
     assert!(pods.keys().map(PilotName::as_str).eq(["orders-0", "orders-b-0"]), "{pods:?}");
 }
+
+#[test]
+fn pilot_that_cannot_start_has_the_kubelets_explanation() {
+    for (reason, message, expected) in [
+        ("CrashLoopBackOff", "back-off 40s", "CrashLoopBackOff, OOMKilled, exit code 137"),
+        ("CreateContainerConfigError", "secret not found", "CreateContainerConfigError, secret not found"),
+    ] {
+        let mut pod = pod();
+        pod["status"] = json!({ "initContainerStatuses": [{
+            "name": "pilot",
+            "state": { "waiting": { "reason": reason, "message": message } },
+            "lastState": { "terminated": { "reason": "OOMKilled", "exitCode": 137 } },
+        }] });
+        assert_eq!(sidecar(&pod).and_then(|sidecar| sidecar.waits).as_deref(), Some(expected));
+    }
+}
