@@ -1,3 +1,4 @@
 //! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
 
 pub mod health;
+pub mod primary;

@@ -17,6 +17,7 @@ mod newest;
 mod news;
 mod orders;
 mod pause;
+pub(crate) mod primary;
 mod report;
 mod stepping;
 mod view;
@@ -41,7 +42,7 @@ pub mod durable {
 use crate::durable::Durable;
 use crate::effect::Effect;
 use crate::event::{CallId, Event};
-use crate::kubernetes::call::{Answer, Failure};
+use crate::kubernetes::call::{Answer, Call, Failure};
 use bootstrap::database::Profile;
 use calls::Purpose;
 use coordinator::leadership::Leadership;
@@ -124,6 +125,7 @@ pub struct Pilot {
     mesh: election::mesh::Mesh,
     election: election::Election,
     orders: orders::Orders,
+    primary: primary::Watch,
 
     // The work of a coordinator.
     leadership: Option<Leadership>,
@@ -167,6 +169,7 @@ impl Pilot {
             mesh: election::mesh::Mesh::default(),
             election: election::Election::default(),
             orders: orders::Orders::new(nonce),
+            primary: primary::Watch::default(),
             leadership: None,
             absences: coordinator::absences::Absences::default(),
             member: member::observed::Observed::new(),
@@ -253,6 +256,7 @@ impl Pilot {
         self.check_discovery(now);
         self.keep_streams();
         self.publish(now);
+        self.watch_primary(now);
         self.end_in_time(now);
     }
 
@@ -288,6 +292,7 @@ impl Pilot {
             Purpose::Whole => self.set_known(now, &result),
             Purpose::Drift => self.owned_read(now, &pending.call, result),
             Purpose::Outside => self.outside_told(now, &pending.call, result),
+            Purpose::Tell if matches!(pending.call, Call::GetSet) => self.post_primary_changes(now, &result),
             Purpose::Release | Purpose::Tell => {}
         }
     }

@@ -31,7 +31,7 @@ pub(super) struct Reporting {
     /// Summaries of other pilots' decisions, and when each arrived.
     heard: BTreeMap<Brief, Timestamp>,
     rack: Option<String>,
-    published: Option<Report>,
+    pub(super) published: Option<Report>,
     published_at: Timestamp,
 }
 
