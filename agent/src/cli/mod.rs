@@ -32,6 +32,8 @@ mod source;
 mod state;
 mod status;
 #[cfg(test)]
+mod status_health_tests;
+#[cfg(test)]
 mod status_ring_tests;
 mod switchover;
 mod table;

@@ -2,12 +2,15 @@
 
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::ring::RingOverview;
+use crate::http::summary::writes::Writes;
 use crate::pilot::state::StateDocument;
 use protocol::admin::{AdminReport, AdminReports};
 use protocol::id::PilotName;
+use protocol::internal::health::MemberHealth;
 use serde::Deserialize;
 use serde_json::Value;
 use std::sync::Arc;
+use steps::internal::primary::PrimaryStatus;
 
 /// The state document, and the admin reports that travel beside it.
 #[derive(Deserialize)]
@@ -16,24 +19,25 @@ pub(super) struct ClusterState {
     pub(super) document: StateDocument,
     pub(super) admin: AdminReports,
     pub(super) ring: Option<RingOverview>,
+    pub(super) writes: Writes,
 }
 
 impl ClusterState {
     pub(super) fn admin_view(&self) -> AdminView {
-        AdminView::with_ring(&self.document, &self.admin, self.ring.clone())
+        AdminView::with_ring(&self.document, &self.admin, self.ring.clone()).with_writes(self.writes.clone())
     }
 }
 
 impl From<StateDocument> for ClusterState {
     fn from(document: StateDocument) -> Self {
-        Self { document, admin: AdminReports::new(), ring: None }
+        Self { document, admin: AdminReports::new(), ring: None, writes: Writes::default() }
     }
 }
 
 impl TryFrom<Value> for ClusterState {
     type Error = serde_json::Error;
 
-    /// An admin report that this release cannot read is left out.
+    /// A report that this release cannot read is left out.
     fn try_from(json: Value) -> Result<Self, Self::Error> {
         let mut state = Self::from(StateDocument::deserialize(&json)?);
         for (name, report) in json["admin"].as_object().into_iter().flatten() {
@@ -44,6 +48,12 @@ impl TryFrom<Value> for ClusterState {
         if json["ring"].is_object() {
             state.ring = Some(RingOverview::deserialize(&json["ring"]).unwrap_or_default());
         }
+        for (name, report) in json["health"].as_object().into_iter().flatten() {
+            if let (Ok(name), Ok(report)) = (PilotName::parse(name), MemberHealth::deserialize(report)) {
+                state.writes.members.insert(name, report);
+            }
+        }
+        state.writes.primary = PrimaryStatus::deserialize(&json["primary"]).ok();
         Ok(state)
     }
 }

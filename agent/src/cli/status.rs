@@ -4,10 +4,11 @@ use super::paint::{Paint, Tone};
 use super::source::Source;
 use super::state::ClusterState;
 use super::table::{self, Cell};
-use super::text::{bytes, duration, quiet, since_unix};
+use super::text::{ago, bytes, duration, quiet, since_unix};
 use super::{DEGRADED, Done, Output, StatusArgs, document, fetch, say};
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::ring::RingOverview;
+use crate::http::summary::writes::Writes;
 use crate::http::summary::{self, Level, Summary, peers};
 use crate::pilot::state::{MemberState, StateDocument};
 use protocol::admin::HealthLevel;
@@ -93,6 +94,9 @@ fn header(state: &StateDocument, admin: &AdminView, summary: &Summary, paint: Pa
     }
     let desired = summary.desired.map(|desired| format!(", {desired} desired")).unwrap_or_default();
     line("members", Tone::Plain, format!("{} ready{desired}", summary.ready));
+    for (label, tone, text) in write_lines(state, &admin.writes) {
+        line(label, tone, text);
+    }
     for fact in admin.ring.iter().flat_map(RingOverview::lines) {
         line(fact.label, if fact.level == Level::Healthy { Tone::Plain } else { tone(fact.level) }, fact.text);
     }
@@ -109,7 +113,9 @@ fn header(state: &StateDocument, admin: &AdminView, summary: &Summary, paint: Pa
             }
         }
     }
-    if let Some((tone, text)) = health(admin) {
+    // A database may call itself healthy on a hung volume.
+    let is_sick = admin.writes.is_stalled() || admin.writes.lacks_primary() || !admin.writes.sick_volumes().is_empty();
+    if let Some((tone, text)) = health(admin).filter(|(tone, _)| !(is_sick && matches!(tone, Tone::Good))) {
         line("health", tone, text);
     }
     match &state.operation {
@@ -173,6 +179,29 @@ fn header(state: &StateDocument, admin: &AdminView, summary: &Summary, paint: Pa
         line("gossip", Tone::Busy, format!("{} was suspended: its view of the other pilots may be stale", me.name));
     }
     out
+}
+
+/// The lines about the primary, commits and sick volumes.
+fn write_lines(state: &StateDocument, writes: &Writes) -> Vec<(&'static str, Tone, String)> {
+    let mut lines = Vec::new();
+    if let Some(name) = writes.primary_name() {
+        let text = match writes.changes().last().filter(|change| change.is_failover() && change.to == *name) {
+            Some(change) => format!("{name}, since a failover {}", ago(state.me.now.since(change.at))),
+            None => name.to_string(),
+        };
+        lines.push(("primary", Tone::Plain, text));
+    } else if writes.lacks_primary() {
+        lines.push(("primary", Tone::Bad, "none reachable".to_owned()));
+    }
+    if let Some(commit) = writes.last_commit() {
+        let bound = if commit.exact { "" } else { "under " };
+        lines.push(("last commit", Tone::Plain, format!("{bound}{} ago", duration(commit.seconds))));
+    }
+    for finding in writes.sick_volumes().into_iter().chain(writes.stalled_commits()) {
+        lines.push(("problem", Tone::Bad, finding.message));
+        lines.push(("  to do", Tone::Plain, finding.action));
+    }
+    lines
 }
 
 /// The operation's step, for a line that has named its subject already.
@@ -349,6 +378,7 @@ pub(super) fn notes(state: &StateDocument, admin: &AdminView, member: &MemberSta
         Liveness::Departed => return vec!["shut down, showing its last report".to_owned()],
         Liveness::Silent | Liveness::Live => {}
     }
+    notes.extend(admin.writes.problems(&member.name));
     if let Some(report) = admin.report(&member.name) {
         notes.extend(report.notes.iter().cloned());
     }

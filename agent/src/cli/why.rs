@@ -64,8 +64,15 @@ pub(super) fn render(state: &ClusterState, decisions: &DecisionsDocument, args: 
     parts.extend(findings.map(|finding| answer(finding, meaning, paint)));
     let jobs = state.jobs.iter().filter(|job| concerns(&job.step));
     parts.extend(jobs.map(|job| format!("{}{}\n", paint.tone(Tone::Busy, "job       "), quiet(&job.step))));
+    // The label changes after a failover soon push it out of the table.
+    let failover = admin.writes.changes().last().filter(|change| change.is_failover());
+    if let Some(change) = failover.filter(|change| concerns(&change.to_string())) {
+        let age = ago(state.me.now.since(change.at));
+        parts.push(format!("{}{change} ({age})\n", paint.tone(Tone::Busy, "primary   ")));
+    }
 
     let mut events = timeline::decisions(decisions);
+    timeline::add_primary_changes(&mut events, admin.writes.changes());
     events.retain(|event| (concerns(&event.subject) || concerns(&event.message)) && (args.all || !event.is_internal()));
     if !args.all {
         events = timeline::fold(events);
@@ -201,7 +208,7 @@ fn meaning(rule: Rule) -> &'static str {
         Rule::JoinByGrant => "new members bootstrap one at a time, with the coordinator's permission",
         Rule::RetiredStaysOut => "the data of a retired host ID is moved aside, never started",
         Rule::UnknownDataStays => "data that may still be needed is never overwritten or discarded",
-        Rule::PeersDecide => "a member's ring status is taken from its peers, not from the member itself",
+        Rule::PeersDecide => "a member's status is taken from its peers, not from the member itself",
         Rule::OneOldLease => {
             "a new coordinator waits one Lease duration, as its predecessor's commands may still be running"
         }
@@ -222,7 +229,7 @@ fn meaning(rule: Rule) -> &'static str {
         }
         Rule::OneSetPerRack => "each rack has its own StatefulSet, kept in sync with the first",
         Rule::RacksBalanced => "members are spread evenly over racks, and joins come before decommissions",
-        Rule::DriftCorrected => "Services and the PodDisruptionBudget are kept as rendered",
+        Rule::DriftCorrected => "Services and the PodDisruptionBudget are kept as rendered, and role labels current",
         Rule::PodReplaced => "the database in a pod is stopped if a newer pod has taken the pod's name",
         Rule::PilotsInPlace => "a new pilot image is rolled out in place, one pod at a time",
         Rule::CleanupFirst => "members are cleaned up after a join, and before a decommission or replacement",

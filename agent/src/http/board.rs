@@ -4,6 +4,7 @@ use super::counters::{Counters, Task};
 use super::summary::admin::AdminView;
 use super::summary::ring::RingOverview;
 use super::summary::timeline::{self, Event};
+use super::summary::writes::Writes;
 use crate::driver::Figure;
 use crate::gossip::GossipCounters;
 use crate::kubernetes::call::Call;
@@ -15,6 +16,7 @@ use policies::database::{DatabaseTraits, Replacement};
 use policies::policy::Policy;
 use protocol::admin::AdminReports;
 use protocol::datacenter::RingDetails;
+use protocol::internal::health::HealthReports;
 use protocol::order::OrderName;
 use protocol::time::Timestamp;
 use schemars::JsonSchema;
@@ -22,6 +24,7 @@ use serde::Serialize;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
+use steps::internal::primary::PrimaryStatus;
 use tokio::sync::watch;
 
 /// How many changes of liveness and phase the status page can show.
@@ -57,6 +60,7 @@ pub(super) struct Published {
     /// The admin reports that pilots have sent.
     pub(super) admin: AdminReports,
     ring: Option<RingOverview>,
+    pub(super) writes: Writes,
     json: OnceLock<Result<Bytes, String>>,
 }
 
@@ -71,18 +75,26 @@ pub(super) struct StateBody<'a> {
     /// The ring's name and datacenters. Absent if the database has no datacenters, or nothing is known about them yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     ring: Option<&'a RingOverview>,
+    /// The state of each reachable member's volume and commits, by pod name. Older pilots report none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    health: Option<&'a HealthReports>,
+    /// The primary, and its recent failovers and hand-overs. Absent for a database without a primary.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    primary: Option<&'a PrimaryStatus>,
 }
 
 impl Published {
     /// What `/state` serves.
     pub(super) fn body(&self) -> StateBody<'_> {
         let admin = if self.admin.is_empty() { None } else { Some(&self.admin) };
-        StateBody { document: &self.document, admin, ring: self.ring.as_ref() }
+        let health = if self.writes.members.is_empty() { None } else { Some(&self.writes.members) };
+        let primary = self.writes.primary.as_ref();
+        StateBody { document: &self.document, admin, ring: self.ring.as_ref(), health, primary }
     }
 
     /// The admin reports and the ring, prepared for display.
     pub(super) fn admin_view(&self) -> AdminView {
-        AdminView::with_ring(&self.document, &self.admin, self.ring.clone())
+        AdminView::with_ring(&self.document, &self.admin, self.ring.clone()).with_writes(self.writes.clone())
     }
 
     /// The document as one line of JSON.
@@ -112,6 +124,7 @@ struct Rest {
     /// Whether the database is a token ring.
     is_ring: bool,
     ring_details: Option<Arc<RingDetails>>,
+    writes: Writes,
     beat: Option<Instant>,
 }
 
@@ -150,6 +163,7 @@ impl Board {
                 figures: Vec::new(),
                 is_ring: false,
                 ring_details: None,
+                writes: Writes::default(),
                 beat: None,
             }),
             counters: Mutex::new(Counters::default()),
@@ -174,7 +188,8 @@ impl Board {
         if ring.is_none() && !admin.is_empty() && self.is_ring() {
             ring = Some(RingOverview::default());
         }
-        let published = Arc::new(Published { document: state, admin, ring, json: OnceLock::new() });
+        let writes = lock(&self.0.rest).writes.clone();
+        let published = Arc::new(Published { document: state, admin, ring, writes, json: OnceLock::new() });
         let previous = lock(&self.0.latest).replace(published.clone());
         {
             let mut rest = lock(&self.0.rest);
@@ -193,6 +208,7 @@ impl Board {
             let same = shown.as_ref().is_some_and(|shown| {
                 shown.admin == published.admin
                     && shown.ring == published.ring
+                    && shown.writes.differs_in_times_only(&published.writes)
                     && differ_in_clocks_only(&shown.document, &published.document)
             });
             if !same {
@@ -200,6 +216,16 @@ impl Board {
             }
             !same
         });
+    }
+
+    /// Sets the health of this member and its reachable peers. It is published with the next state.
+    pub(crate) fn set_member_health(&self, reports: HealthReports) {
+        lock(&self.0.rest).writes.members = reports;
+    }
+
+    /// Sets what the pilot has seen of the primary role. It is published with the next state.
+    pub(crate) fn set_primary(&self, status: Option<PrimaryStatus>) {
+        lock(&self.0.rest).writes.primary = status;
     }
 
     /// Sets the policy that the status page shows.

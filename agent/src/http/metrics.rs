@@ -6,6 +6,7 @@
 mod datacenters;
 mod encode;
 mod health;
+mod writes;
 
 use super::board::Board;
 use super::counters::Counters;
@@ -32,6 +33,12 @@ pub(super) fn render(board: &Board) -> String {
         let own = published.admin.get(&published.document.me.name);
         log_archive(&mut metrics, own.and_then(|report| report.archive.as_ref()));
         health::render(&mut metrics, &published.document, &published.admin_view(), own.map(Arc::as_ref));
+        if let Some(health) = published.writes.members.get(&published.document.me.name) {
+            writes::member(&mut metrics, health);
+        }
+        if let Some(status) = &published.writes.primary {
+            writes::primary(&mut metrics, status);
+        }
         if let Some(report) = own.and_then(|report| report.datacenters.as_ref()) {
             datacenters::render(&mut metrics, &published.document, report);
         }

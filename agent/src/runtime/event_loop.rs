@@ -405,6 +405,8 @@ impl<M: Machine> Agent<M> {
         if let Some(own) = admin.get_mut(&state.me.name) {
             self.archive.add_status(Arc::make_mut(own));
         }
+        board.set_member_health(steps::internal::health::reports(&self.pilot, self.now()));
+        board.set_primary(steps::internal::primary::status(&self.pilot));
         board.set_with_admin(state, admin, self.pilot.decisions(), health);
     }
 

@@ -1,10 +1,11 @@
 //! The status page in a browser.
 
 use crate::browser::{Browser, ENTER, TAB};
-use crate::sandbox::Sandbox;
-use crate::{has, model_cluster};
+use crate::sandbox::{Sandbox, eventually};
+use crate::{SANDBOX, has, model_cluster};
 use agent::http::{Board, Health, serve};
 use serde_json::{Value, json};
+use std::path::Path;
 
 const COORDINATOR: &str = "#mesh [aria-label$=coordinator] .name";
 
@@ -42,6 +43,34 @@ fn page_follows_a_scale_out_a_failover_and_a_partition() {
     browser.screenshot("stale");
     sandbox.command(&format!("resume {follower}"));
     browser.shows("#link", "Live");
+}
+
+#[test]
+#[ignore = "needs Chromium and etcd: `cargo e2e --shard observe`"]
+fn page_marks_the_primary_and_lists_a_failover_of_etcd() {
+    const PRIMARY: &str = "#mesh [aria-label*=primary] .name";
+    if !has(&["chromedriver", "curl"]) {
+        return;
+    }
+    let sandbox = Sandbox::start(Path::new(SANDBOX), "--database etcd --replicas 3");
+    let browser = Browser::start();
+    browser.open(&sandbox.url("etcd-0"));
+    browser.shows("h1", "etcd is healthy");
+    let former = browser.shows(PRIMARY, "etcd-");
+    // A leader that restarts quickly may be elected again.
+    eventually("another member is the primary", || {
+        let primary = browser.shows(PRIMARY, "etcd-");
+        if primary != former {
+            return Ok(());
+        }
+        sandbox.command(&format!("kill database {former}"));
+        browser.shows("h1:not(:has(.healthy))", "");
+        browser.shows("h1", "etcd is healthy");
+        Err(primary)
+    });
+    browser.shows("#events", &format!("failover from {former} to {}", browser.shows(PRIMARY, "etcd-")));
+    browser.shows("#events", &format!("the database of {former} crashed"));
+    browser.screenshot("primary");
 }
 
 fn partition(sandbox: &Sandbox, browser: &Browser, follower: &str) {

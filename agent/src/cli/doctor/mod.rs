@@ -17,10 +17,12 @@ use super::state::ClusterState;
 use super::table::{self, Cell};
 use super::text::{quiet, since_unix};
 use super::{Done, FAILED, Output, document, say};
-use crate::http::summary::{Level, Summary};
+use crate::http::summary::writes::Writes;
+use crate::http::summary::{Finding, Level, Summary};
 use crate::pilot::state::StateDocument;
 use clap::Args;
 use protocol::datacenter::Statement;
+use protocol::internal::health::CommitState;
 use serde::Serialize;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -109,6 +111,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
     let health = state.as_ref().map_or_else(|error| Outcome::Failed(error.clone()), |s| health(s, &cluster.namespace));
     let mut reported = state.as_ref().map(database::checks).unwrap_or_default();
     if let (Ok(source), Ok(state)) = (&source, &state) {
+        reported.extend(write_checks(&state.writes));
         reported.extend(datacenters::checks(source, state).await);
     }
     let state = || state.as_ref().map(|state| &state.document).map_err(|_| "no pilot answered".to_owned());
@@ -129,9 +132,30 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
 fn health(state: &ClusterState, namespace: &str) -> Outcome {
     let Summary { level, headline, name, .. } = Summary::of(&state.document, &state.admin_view(), None);
     match level {
+        Level::Working if state.writes.lacks_primary() => {
+            Outcome::Warning(format!("{headline}. If it gets no primary, run `pilot why -n {namespace} {name}`"))
+        }
         Level::Healthy | Level::Working => Outcome::Ok(headline),
         Level::Attention => Outcome::Failed(format!("{headline}. Run `pilot why -n {namespace} {name}`")),
     }
+}
+
+/// The checks of the members' volumes and commits, as far as the pilots report them.
+fn write_checks(writes: &Writes) -> Vec<Check> {
+    let describe = |finding: &Finding| format!("{}. To do: {}", finding.message, finding.action);
+    let mut checks = Vec::new();
+    let sick: Vec<String> = writes.sick_volumes().iter().map(describe).collect();
+    if !sick.is_empty() {
+        checks.push(Check::new("volumes", Outcome::Failed(sick.join("; "))));
+    } else if !writes.members.is_empty() {
+        checks.push(Check::new("volumes", Outcome::Ok("no member reports a problem".to_owned())));
+    }
+    if let Some(finding) = writes.stalled_commits() {
+        checks.push(Check::new("commits", Outcome::Failed(describe(&finding))));
+    } else if writes.members.values().any(|health| health.commits == CommitState::Ok) {
+        checks.push(Check::new("commits", Outcome::Ok("a write was committed in the last 10 seconds".to_owned())));
+    }
+    checks
 }
 
 fn backup(state: Option<&StateDocument>, template: Template<'_>) -> Outcome {

@@ -35,7 +35,8 @@ pub(super) fn render(metrics: &mut Metrics, state: &StateDocument, admin: &Admin
         family.sample("", &[("status", word)], flag(summary.level == level));
     }
     let mut family = metrics.family("pilot_condition", Kind::Gauge, "", "1 for each condition that holds.");
-    for condition in summary.findings.iter().filter_map(|finding| finding.notice.as_ref()?.condition.as_deref()) {
+    let notices = summary::overview(state).into_iter().flat_map(|overview| &overview.notices);
+    for condition in notices.filter_map(|notice| notice.condition.as_deref()) {
         family.sample("", &[("condition", condition)], 1);
     }
     if let Some(report) = sent

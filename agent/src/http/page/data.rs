@@ -15,6 +15,7 @@ pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView) -> V
     events.extend(board.transitions());
     events.sort_by_key(|event| std::cmp::Reverse(event.at));
     let mut events = timeline::fold(events);
+    timeline::add_primary_changes(&mut events, admin.writes.changes());
     events.truncate(EVENTS);
     let mut data = json!({
         "summary": Summary::of(state, admin, std::env::var("POD_NAMESPACE").ok().as_deref()),
@@ -25,6 +26,12 @@ pub(crate) fn data(board: &Board, state: &StateDocument, admin: &AdminView) -> V
         "policy": { "hash": state.policy.hash, "differing": peers::with_other_policy(state) },
         "settings": board.policy().iter().flat_map(|policy| settings(policy)).collect::<Vec<_>>(),
     });
+    if let Some(primary) = &admin.writes.primary {
+        data["primary"] = json!({ "name": primary.name });
+    }
+    if let Some(commit) = admin.writes.last_commit() {
+        data["lastCommit"] = json!(commit);
+    }
     if admin.has_columns {
         let headings = admin.headings();
         let cells = |member: &MemberState| -> Vec<_> {
@@ -53,6 +60,7 @@ fn member(state: &StateDocument, admin: &AdminView, member: &MemberState) -> Val
         "disk": summary::disk_percent(member),
         "database": member.database,
         "suspects": suspects,
+        "problems": admin.writes.problems(&member.name),
         "removed": peers::is_removed(state, member),
     })
 }

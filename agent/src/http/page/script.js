@@ -53,16 +53,18 @@ function clock(millis) {
 }
 
 const withCode = text => text.split("`").map((part, index) => index % 2 ? html("code", "", part) : part);
-const tone = member => member.removed ? "dim"
+const tone = member => member.removed ? "dim" : member.problems.length ? "attention"
   : ({ silent: "attention", departed: "dim" })[member.liveness] ?? PHASE_TONES[member.phase] ?? "working";
 
 function showVerdict() {
-  const { summary, coordinator, self } = data;
+  const { summary, coordinator, self, primary, lastCommit } = data;
   document.title = summary.headline;
   fill("source", `pilotmesh ${self.version}, as seen by ${self.name}`);
   fill("headline", html("span", summary.level, summary.headline));
   const facts = [
     ["Members", `${summary.ready} ready, ${summary.desired ?? "unknown"} desired`],
+    ...primary ? [["Primary", primary.name ?? "none reachable"]] : [],
+    ...lastCommit ? [["Last commit", `${lastCommit.exact ? "" : "under "}${duration(lastCommit.seconds)} ago`]] : [],
     ["Coordinator", coordinator ? `${coordinator.pilot}, epoch ${coordinator.epoch}` : "none"],
     ...summary.maintenance.map(({ label, started }) =>
       [label, started == null ? "none" : `${duration(Math.max(0, Date.now() / 1000 - started))} ago`]),
@@ -103,8 +105,10 @@ function layOut(width) {
 
 function drawMember(member, [x, y]) {
   const leads = member.name === data.coordinator?.pilot;
-  const state = member.removed ? "removed" : { silent: "unreachable", departed: "shut down" }[member.liveness] ?? member.phase;
-  const label = `${member.name}, ${state}${leads ? ", coordinator" : ""}`;
+  const isPrimary = member.name === data.primary?.name;
+  const state = member.removed ? "removed"
+    : { silent: "unreachable", departed: "shut down" }[member.liveness] ?? member.problems[0] ?? member.phase;
+  const label = `${member.name}, ${state}${isPrimary ? ", primary" : ""}${leads ? ", coordinator" : ""}`;
   const element = svg("g", {
     id: `member-${member.name}`, class: `member ${tone(member)}`, transform: `translate(${x} ${y})`,
     tabindex: 0, role: "button", "aria-label": label, "aria-pressed": selected === member.name,
@@ -115,6 +119,9 @@ function drawMember(member, [x, y]) {
   svg("text", { class: "mark", y: 6 }, leads ? "★" : { healthy: "✓", attention: "!" }[tone(member)] ?? ""),
   svg("text", { class: "name", y: 42 }, member.name),
   svg("text", { y: 58 }, state));
+  if (isPrimary) {
+    element.append(svg("g", { class: "primary" }, svg("rect", { x: -31, y: -36, width: 62, height: 17, rx: 8 }), svg("text", { y: -24 }, "primary")));
+  }
   const toggle = event => {
     event.preventDefault();
     selected = selected === member.name ? null : member.name;
@@ -161,7 +168,7 @@ function showTimeline() {
   const concerns = event => !selected || `${event.subject} ${event.message}`.split(/[^\w-]/).includes(selected);
   const events = data.events.filter(concerns).map(({ at, verdict, subject, rule, message, count }) => html("li", "",
     html("span", "dim", at == null ? null : clock(clockOrigin + at)),
-    html("p", { refuses: "attention", waits: "dim" }[verdict] ?? "",
+    html("p", rule === "Failover" ? "working" : { refuses: "attention", waits: "dim" }[verdict] ?? "",
       html("b", "", verdict === "refuses" ? "Refused: " : "", message.startsWith(subject) ? "" : `${subject}: `), ...withCode(message),
       html("span", "dim", rule && ` · ${rule}`, count > 1 ? ` · ${count} times` : ""))));
   fill("timeline", selected ? `Timeline of ${selected}` : "Timeline");
@@ -177,7 +184,7 @@ function showTables() {
   head.append(...headings.map(name => html("th", "database", name.slice(0, 1) + name.slice(1).toLowerCase())));
   fill("members", ...data.members.map((member, index) => {
     const { load, version, identity, unintendedEnds } = member.database ?? {};
-    const lastPhase = member.liveness === "live" ? member.phase : `${member.phase} (last report)`;
+    const lastPhase = member.liveness === "live" ? [member.phase, ...member.problems].join(", ") : `${member.phase} (last report)`;
     const phase = html("span", tone(member), member.removed ? "removed" : lastPhase);
     return row(member.name, member.group, member.liveness, phase, member.disk == null ? null : `${member.disk}%`,
       bytes(load), version, identity?.slice(0, 8), unintendedEnds, member.suspects.join(", ") || null, ...rows[index] ?? []);

@@ -1,6 +1,7 @@
 //! The members' admin reports, prepared for display: roles, lag, drains and the cluster's health.
 
 use super::ring::RingOverview;
+use super::writes::Writes;
 use crate::pilot::state::StateDocument;
 use policies::database::DatabaseTraits;
 use protocol::admin::{AdminReport, AdminReports, ClusterHealth, Column, Drain, HealthLevel, Lag, MemberRole};
@@ -25,6 +26,7 @@ pub(crate) struct AdminView {
     pub(crate) has_columns: bool,
     /// Set if the members form a token ring. They then have no roles or lag, even if they send reports.
     pub(crate) ring: Option<RingOverview>,
+    pub(crate) writes: Writes,
 }
 
 impl AdminView {
@@ -55,7 +57,11 @@ impl AdminView {
         let has_leader = roles.any(|role| role == MemberRole::Primary);
         let healths = reachable.filter_map(|member| reports.get(&member.name)?.health.as_ref());
         let health = healths.max_by_key(|health| health.level).cloned();
-        Self { traits, reports, health, has_leader, has_columns: !sent.is_empty(), ring }
+        Self { traits, reports, health, has_leader, has_columns: !sent.is_empty(), ring, writes: Writes::default() }
+    }
+
+    pub(crate) fn with_writes(self, writes: Writes) -> Self {
+        Self { writes, ..self }
     }
 
     /// Whether any member has a report from which the cluster's health should follow.

@@ -1,6 +1,7 @@
 //! What stands between the cluster and good health, and what the user can do about it.
 
 use super::admin::AdminView;
+use super::writes;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::Terms;
@@ -14,6 +15,25 @@ use serde::Serialize;
 /// A volume this full, in percent, needs the user.
 const DISK_FULL: u64 = 90;
 const NOTHING: &str = "nothing: this ends by itself";
+/// The conditions that can be the reason why clients cannot write. In an outage, all others are listed last.
+const OUTAGE_CONDITIONS: [&str; 16] = [
+    "ClientsHeld",
+    "DataInconsistent",
+    "DataLost",
+    "DatacenterRemoval",
+    "DatacenterRemoved",
+    "DiskPressure",
+    "ForeignVolume",
+    "GroupDown",
+    "JoinFailing",
+    "NoClusterManager",
+    "QuotaExceeded",
+    "RestoreIncomplete",
+    "RingProblem",
+    "ServerFailing",
+    "ShardsUnavailable",
+    "VersionRefused",
+];
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Finding {
@@ -26,12 +46,18 @@ pub(crate) struct Finding {
 }
 
 impl Finding {
-    fn new(level: Level, message: impl Into<String>, action: impl Into<String>) -> Self {
+    pub(super) fn new(level: Level, message: impl Into<String>, action: impl Into<String>) -> Self {
         Self { level, message: message.into(), action: action.into(), notice: None }
     }
 
     pub(crate) fn first_sentence(&self) -> &str {
         self.message.split(". ").next().unwrap_or_default()
+    }
+
+    /// Whether this is a condition that cannot explain an outage, such as a backup that has failed.
+    fn is_background(&self) -> bool {
+        let condition = self.notice.as_ref().and_then(|notice| notice.condition.as_deref());
+        condition.is_some_and(|condition| !OUTAGE_CONDITIONS.contains(&condition))
     }
 
     pub(crate) fn awaits_approval(&self) -> bool {
@@ -43,17 +69,47 @@ impl Finding {
 pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&str>) -> Vec<Finding> {
     let namespace = namespace.map(|name| format!(" -n {name}")).unwrap_or_default();
     let notices = overview(state).into_iter().flat_map(|overview| &overview.notices);
-    let mut findings = mesh(state, &namespace);
+    let notices = notices.filter(|notice| !admin.writes.repeats(notice));
+    let failed_hand_over = writes::failed_hand_over(state, admin);
+    let is_blocked = failed_hand_over.as_ref().is_some_and(|finding| finding.level == Level::Attention);
+    let mut findings = admin.writes.sick_volumes();
+    findings.extend(mesh(state, &namespace));
+    findings.extend(failed_hand_over);
     findings.extend(notices.map(|notice| of_notice(state, notice, &admin.traits.terms, &namespace)));
+    if is_blocked {
+        // The pause between two attempts ends by itself, but the failure does not.
+        findings.retain(|finding| finding.action != NOTHING || finding.notice.as_ref().is_some_and(|it| it.approved));
+    }
+    findings.extend(admin.writes.stalled_commits());
     // An isolated pilot knows nothing about the others, and must not suggest replacing them.
     let is_isolated = is_isolated(state);
+    if !is_isolated {
+        findings.extend(writes::missing_primary(state, admin));
+    }
     let members = state.members.iter().filter(|member| !is_isolated || member.name == state.me.name);
+    // A sick volume explains whatever its database does.
+    let members = members.filter(|member| !admin.writes.has_sick_volume(&member.name));
     if !is_datacenter_removed(state) {
         findings.extend(members.filter_map(|member| of_member(state, member, &namespace)));
     }
     findings.extend(database_health(admin));
-    findings.sort_by_key(|finding| std::cmp::Reverse(finding.level));
+    // An open operation may stop all members, and a condition may then be why it does not finish.
+    let is_planned = state.operation.is_some() || state.backups.as_ref().is_some_and(|backups| backups.restoring);
+    let is_outage = is_outage(state, admin);
+    findings.sort_by_key(|finding| {
+        let is_last = is_outage && (finding.is_background() || finding.level == Level::Healthy);
+        (is_last && !is_planned, std::cmp::Reverse(finding.level), is_last)
+    });
     findings
+}
+
+/// Whether clients cannot write now.
+fn is_outage(state: &StateDocument, admin: &AdminView) -> bool {
+    let serves = |member: &MemberState| member.liveness == Liveness::Live && phase(member) == DatabasePhase::Serving;
+    !state.members.iter().any(serves)
+        || admin.writes.is_stalled()
+        || admin.writes.lacks_primary()
+        || admin.health.as_ref().is_some_and(|health| health.level == HealthLevel::Unavailable)
 }
 
 fn is_isolated(state: &StateDocument) -> bool {

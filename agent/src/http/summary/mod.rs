@@ -9,6 +9,7 @@ pub(crate) mod ring;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timeline;
+pub(crate) mod writes;
 
 pub(crate) use findings::Finding;
 
@@ -88,7 +89,9 @@ impl Summary {
             _ if is_paused => (Level::Working, format!("is paused: {count}")),
             (_, Some(task)) => (Level::Working, format!("is working: {}", task.title)),
             (Some(finding), None) => (Level::Working, format!("is waiting: {}", finding.first_sentence())),
-            (None, None) if ready != expected || ready == 0 => (Level::Working, format!("is working: {count}")),
+            (None, None) if ready != expected || ready == 0 || admin.writes.lacks_primary() => {
+                (Level::Working, format!("is working: {count}"))
+            }
             (None, None) => (Level::Healthy, format!("is healthy: {count}")),
         };
         Self {

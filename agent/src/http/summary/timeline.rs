@@ -6,6 +6,7 @@ use policies::plan::{Rule, Verdict};
 use protocol::time::Timestamp;
 use protocol::view::Liveness;
 use serde::Serialize;
+use steps::internal::primary::PrimaryChange;
 
 /// One line of the timeline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -78,6 +79,22 @@ pub(crate) fn decisions(decisions: &DecisionsDocument) -> Vec<Event> {
     let all_timed = decisions.heard_at.len() == decisions.heard.len();
     events.sort_by_key(|((at, epoch, number), _)| std::cmp::Reverse((at.filter(|_| all_timed), *epoch, *number)));
     events.into_iter().map(|(_, event)| event).collect()
+}
+
+/// Adds the failovers and hand-overs to a list that has the newest event first.
+pub(crate) fn add_primary_changes(events: &mut Vec<Event>, changes: &[PrimaryChange]) {
+    for change in changes {
+        let event = Event {
+            at: Some(change.at),
+            verdict: Verdict::Done.word().to_owned(),
+            subject: String::new(),
+            rule: change.reason().to_owned(),
+            message: change.to_string(),
+            count: 1,
+        };
+        let newer = events.iter().take_while(|other| other.at >= event.at).count();
+        events.insert(newer, event);
+    }
 }
 
 /// Splits `SUBJECT VERDICT [RULE] MESSAGE`.

@@ -1,0 +1,155 @@
+//! `pilot status`, `pilot why` and the metrics of a cluster with a sick volume, stalled commits or a change of primary.
+
+use super::paint::Paint;
+use super::state::ClusterState;
+use super::{Cli, Command, status, why};
+use crate::http::sample::{decisions, healthy, name, overview};
+use crate::http::{Board, Health, answer};
+use crate::pilot::state::StateDocument;
+use clap::Parser;
+use http_body_util::BodyExt;
+use protocol::database::DatabasePhase;
+use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
+use protocol::overview::Notice;
+use protocol::time::Timestamp;
+use steps::internal::primary::{ChangeCause, FailedHandOver, PrimaryChange, PrimaryStatus};
+
+/// What `orders-1` knows. At first the cluster is healthy, and `orders-0` is its primary.
+struct Cluster {
+    state: StateDocument,
+    health: HealthReports,
+    primary: PrimaryStatus,
+}
+
+impl Cluster {
+    fn new() -> Self {
+        let ok = MemberHealth { volume: VolumeCondition::Ok, commits: CommitState::Ok, ..MemberHealth::default() };
+        Self {
+            state: healthy(),
+            health: (0..3).map(|ordinal| (name(ordinal), ok.clone())).collect(),
+            primary: PrimaryStatus { name: Some(name(0)), ..PrimaryStatus::default() },
+        }
+    }
+
+    fn member(&mut self, ordinal: usize) -> &mut MemberHealth {
+        self.health.get_mut(&name(ordinal)).unwrap()
+    }
+
+    fn set_condition(&mut self, condition: &str, message: &str) {
+        let notice = Notice { condition: Some(condition.into()), message: message.into(), ..Notice::default() };
+        overview(&mut self.state).notices.push(notice);
+    }
+
+    async fn get(&self, path: &str) -> String {
+        let board = Board::new();
+        board.set_member_health(self.health.clone());
+        board.set_primary(Some(self.primary.clone()));
+        board.set(self.state.clone(), decisions(), Health { alive: Ok(()), started: true, ready: Vec::new() });
+        let response = answer(&board, &hyper::Request::get(path).body(()).unwrap());
+        String::from_utf8(response.into_body().collect().await.unwrap().to_bytes().to_vec()).unwrap()
+    }
+
+    async fn served(&self) -> ClusterState {
+        serde_json::from_str(&self.get("/state").await).unwrap()
+    }
+
+    async fn status(&self) -> String {
+        status::render(&self.served().await, None, Paint::Plain, false)
+    }
+
+    async fn headline(&self) -> String {
+        self.status().await.lines().next().unwrap().to_owned()
+    }
+
+    async fn why(&self) -> String {
+        let Command::Why(args) = Cli::parse_from(["pilot", "why"]).command else { panic!("another command") };
+        why::render(&self.served().await, &decisions(), &args, Paint::Plain)
+    }
+}
+
+#[track_caller]
+fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "{part:?} is not in\n{text}");
+}
+
+#[tokio::test]
+async fn head_names_the_primary_and_the_newest_commit() {
+    let mut cluster = Cluster::new();
+    cluster.member(1).commit_age_seconds = Some(40);
+    assert_has(&cluster.status().await, "primary      orders-0\nlast commit  under 10 s ago\n");
+    cluster.member(1).commit_age_seconds = Some(2);
+    assert_has(&cluster.status().await, "last commit  2 s ago\n");
+    assert_eq!(cluster.headline().await, "orders is healthy: 3 of 3 members ready");
+}
+
+#[tokio::test]
+async fn sick_volume_replaces_the_crash_loop_and_the_condition() {
+    let mut cluster = Cluster::new();
+    cluster.state.members[2].database.as_mut().unwrap().phase = DatabasePhase::CrashLooping;
+    cluster.member(2).volume = VolumeCondition::Failing;
+    cluster.member(2).volume_error = Some("Input/output error".into());
+    cluster.member(2).response = Some("its database was stopped".into());
+    cluster.set_condition("VolumeUnhealthy", "the same again");
+    assert_eq!(cluster.headline().await, "orders needs you: the volume of orders-2 is failing: Input/output error");
+    let why = cluster.why().await;
+    assert_has(&why, "its database was stopped");
+    assert_has(&why, VolumeCondition::Failing.remedy().unwrap());
+    assert_eq!(why.matches("\nproblem ").count(), 1, "{why}");
+    assert_has(&cluster.get("/metrics").await, "pilot_condition{condition=\"VolumeUnhealthy\"} 1");
+}
+
+#[tokio::test]
+async fn present_outage_comes_before_an_old_failure() {
+    let mut cluster = Cluster::new();
+    cluster.set_condition("RestoreFailed", "a restore failed");
+    assert_eq!(cluster.headline().await, "orders needs you: a restore failed");
+    cluster.member(0).commits = CommitState::Stalled;
+    assert_eq!(cluster.headline().await, "orders needs you: commits are stalled on orders-0");
+    cluster.member(0).commits = CommitState::Unknown;
+    cluster.primary.name = None;
+    cluster.primary.absent_since = Some(cluster.state.me.now);
+    assert_eq!(cluster.headline().await, "orders is waiting: no reachable member is the primary");
+    cluster.primary.absent_since = Some(Timestamp::default());
+    assert_eq!(cluster.headline().await, "orders needs you: no reachable member is the primary");
+    cluster.set_condition("DataLost", "two members have lost their data");
+    assert_eq!(cluster.headline().await, "orders needs you: two members have lost their data");
+}
+
+#[tokio::test]
+async fn failed_hand_over_leads_while_a_restart_waits_for_it() {
+    let mut cluster = Cluster::new();
+    cluster.primary.failed_hand_over = Some(FailedHandOver { to: name(2), error: "error 3910".into(), retried: true });
+    assert_has(&cluster.headline().await, "is healthy");
+    let pause = Notice { subject: Some("orders-0".into()), rule: "Settle".into(), ..Notice::default() };
+    overview(&mut cluster.state).notices.push(pause);
+    let why = cluster.why().await;
+    assert!(why.starts_with("orders needs you: the hand-over from orders-0 to orders-2 failed: error 3910\n"), "{why}");
+    assert!(!why.contains("ends by itself"), "{why}");
+}
+
+#[tokio::test]
+async fn failover_is_in_why_the_timeline_and_documented_metrics() {
+    let mut cluster = Cluster::new();
+    let at = Timestamp::from_millis(100_000);
+    let cause = ChangeCause::Crash;
+    cluster.primary.changes.push(PrimaryChange {
+        at,
+        from: name(2),
+        to: name(0),
+        cause,
+        volume: None,
+        seconds: Some(3),
+    });
+    cluster.primary.counts.insert(cause, 1);
+    cluster.member(1).flush_millis = Some(4);
+    let sentence = "failover from orders-2 to orders-0 in about 3 s: the database of orders-2 crashed";
+    assert_has(&cluster.why().await, &format!("primary   {sentence} (23 s ago)"));
+    assert_has(&cluster.get("/page.json").await, sentence);
+    let metrics = cluster.get("/metrics").await;
+    assert_has(&metrics, "pilot_failovers_total{cause=\"crash\"} 1\n");
+    assert_has(&metrics, "pilot_volume_state{state=\"ok\"} 1\n");
+    assert_has(&metrics, "pilot_volume_flush_seconds 0.004\n");
+    for family in metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next()) {
+        assert!(include_str!("../../../docs/reference/metrics.md").contains(&format!("\n| `{family}")), "{family}");
+    }
+}

@@ -1,0 +1,170 @@
+//! Whether clients can write: the primary, commits and the members' volumes.
+//!
+//! These findings come from the members' own reports and not from conditions, because the coordinator may be the sick member.
+
+use super::admin::AdminView;
+use super::{Finding, Level, overview};
+use crate::pilot::state::StateDocument;
+use protocol::id::PilotName;
+use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
+use protocol::overview::Notice;
+use protocol::view::Liveness;
+use serde::Serialize;
+use std::time::Duration;
+use steps::internal::primary::{PrimaryChange, PrimaryStatus};
+
+/// A peer whose commits are `Ok` has seen one within so many seconds.
+const RECENT_COMMIT_SECONDS: u64 = 10;
+/// An election that takes longer than this needs the user.
+const ELECTION_TIME: Duration = Duration::from_secs(30);
+
+/// The parts of `/state` that show whether clients can write. Older pilots serve neither.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Writes {
+    /// The reports of the answering pilot and its reachable peers.
+    pub(crate) members: HealthReports,
+    /// `None` for a database without a primary.
+    pub(crate) primary: Option<PrimaryStatus>,
+}
+
+/// The age of the newest commit that a member has seen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub(crate) struct LastCommit {
+    pub(crate) seconds: u64,
+    /// False if `seconds` is an upper bound.
+    pub(crate) exact: bool,
+}
+
+impl Writes {
+    pub(crate) fn last_commit(&self) -> Option<LastCommit> {
+        let age = |health: &MemberHealth| match (health.commit_age_seconds, health.commits) {
+            (Some(seconds), _) => Some(LastCommit { seconds, exact: true }),
+            (None, CommitState::Ok) => Some(LastCommit { seconds: RECENT_COMMIT_SECONDS, exact: false }),
+            (None, CommitState::Stalled | CommitState::Unknown) => None,
+        };
+        self.members.values().filter_map(age).min_by_key(|commit| commit.seconds)
+    }
+
+    pub(crate) fn primary_name(&self) -> Option<&PilotName> {
+        self.primary.as_ref()?.name.as_ref()
+    }
+
+    /// The recent failovers and hand-overs, oldest first.
+    pub(crate) fn changes(&self) -> &[PrimaryChange] {
+        self.primary.as_ref().map_or(&[], |primary| &primary.changes)
+    }
+
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.members.values().any(|health| health.commits == CommitState::Stalled)
+    }
+
+    pub(crate) fn lacks_primary(&self) -> bool {
+        self.primary.is_some() && self.primary_name().is_none()
+    }
+
+    pub(crate) fn has_sick_volume(&self, member: &PilotName) -> bool {
+        self.members.get(member).is_some_and(|health| health.volume.is_sick())
+    }
+
+    /// What is wrong with a member, in a few words each.
+    pub(crate) fn problems(&self, member: &PilotName) -> Vec<String> {
+        let mut problems = Vec::new();
+        let Some(health) = self.members.get(member) else { return problems };
+        if health.volume.is_sick() {
+            problems.push(format!("volume {}", health.volume));
+        }
+        if health.commits == CommitState::Stalled {
+            problems.push("commits stalled".to_owned());
+        }
+        problems
+    }
+
+    /// Whether the two are equal apart from the times that change with every probe.
+    pub(crate) fn differs_in_times_only(&self, other: &Self) -> bool {
+        let without_times =
+            |health: &MemberHealth| MemberHealth { flush_millis: None, commit_age_seconds: None, ..health.clone() };
+        self.primary == other.primary
+            && self.members.keys().eq(other.members.keys())
+            && self.members.values().map(without_times).eq(other.members.values().map(without_times))
+    }
+
+    /// Whether the members' reports say what this condition of the coordinator says.
+    pub(super) fn repeats(&self, notice: &Notice) -> bool {
+        !self.members.is_empty() && matches!(notice.condition.as_deref(), Some("VolumeUnhealthy" | "CommitsStalled"))
+    }
+
+    /// One finding for each sick volume.
+    pub(crate) fn sick_volumes(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for (name, health) in &self.members {
+            let Some(remedy) = health.volume.remedy() else { continue };
+            let mut message = format!("the volume of {name} is {}", health.volume);
+            if let Some(error) = &health.volume_error {
+                message.push_str(&format!(": {error}"));
+            } else if let Some(millis) = health.flush_millis.filter(|_| health.volume == VolumeCondition::Slow) {
+                message.push_str(&format!(": a flush takes about {millis} ms"));
+            }
+            if let Some(response) = &health.response {
+                message.push_str(&format!(". In response, {response}"));
+            }
+            findings.push(Finding::new(Level::Attention, message, remedy));
+        }
+        findings
+    }
+
+    /// One finding for all members whose commits are stalled.
+    pub(crate) fn stalled_commits(&self) -> Option<Finding> {
+        let mut stalled = self.members.iter().filter(|(_, health)| health.commits == CommitState::Stalled);
+        let (name, health) = stalled.next()?;
+        let mut message = match stalled.count() {
+            0 => format!("commits are stalled on {name}"),
+            others => format!("commits are stalled on {name} and {others} more"),
+        };
+        if let Some(error) = &health.commit_error {
+            message.push_str(&format!(": {error}"));
+        }
+        let action = format!(
+            "check that most members serve, reach each other and have healthy volumes, then read the log of {name}"
+        );
+        Some(Finding::new(Level::Attention, message, action))
+    }
+}
+
+/// The finding for an initialized cluster without a primary.
+pub(super) fn missing_primary(state: &StateDocument, admin: &AdminView) -> Option<Finding> {
+    let since = admin.writes.primary.as_ref()?.absent_since?;
+    if state.roster.is_empty() {
+        return None;
+    }
+    let reachable = state.members.iter().filter(|member| member.liveness == Liveness::Live);
+    let mut reports = reachable.filter_map(|member| admin.report(&member.name));
+    // A database that is available has a primary whose pilot cannot report it.
+    let is_explained = reports.any(|report| report.busy || report.available == Some(true));
+    let is_planned = state.operation.as_ref().is_some_and(|operation| match operation.kind.as_str() {
+        "form" | "regroup" => true,
+        "restart" => state.roster.len() < 3,
+        _ => false,
+    });
+    let is_overdue = state.me.now.since(since) >= ELECTION_TIME && !is_explained && !is_planned;
+    let level = if is_overdue { Level::Attention } else { Level::Working };
+    let action = "an election needs a majority of the members: bring back those that are down, with their volumes";
+    Some(Finding::new(level, "no reachable member is the primary", action))
+}
+
+/// The primary's failed hand-over, while it is recent or the coordinator has work that may wait for it.
+pub(super) fn failed_hand_over(state: &StateDocument, admin: &AdminView) -> Option<Finding> {
+    let primary = admin.writes.primary_name()?;
+    let failure = admin.writes.primary.as_ref()?.failed_hand_over.as_ref()?;
+    let is_recent = admin.report(primary).is_some_and(|report| report.hand_over.is_some());
+    let message = format!("the hand-over from {primary} to {} failed: {}", failure.to, failure.error);
+    if !failure.retried {
+        let action = "remove the cause, then run `pilot switchover` again";
+        return is_recent.then(|| Finding::new(Level::Healthy, message, action));
+    }
+    let is_subject = state.operation.as_ref().is_some_and(|operation| operation.subject == primary.as_str());
+    let mut notices = overview(state).into_iter().flat_map(|overview| &overview.notices);
+    let is_awaited = notices.any(|notice| notice.subject.as_deref() == Some(primary.as_str()));
+    let action =
+        format!("remove the cause: the hand-over is retried, and the work on {primary} waits until it succeeds");
+    (is_recent || is_subject || is_awaited).then(|| Finding::new(Level::Attention, message, action))
+}
