@@ -64,6 +64,35 @@ groups:
         annotations:
           summary: The volume of {{ $labels.instance }} is over 90% full.
           runbook_url: docs/troubleshooting/alerts/PilotmeshDiskFull.md
+      # These read the members and not the conditions, because the coordinator may be the sick member.
+      - alert: PilotmeshVolumeUnhealthy
+        expr: max by (job, instance) (pilot_volume_state{job="pilotmesh", state!~"ok|slow"}) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The volume of {{ $labels.instance }} is hung, full, read-only or failing.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshVolumeUnhealthy.md
+      - alert: PilotmeshVolumeSlow
+        expr: avg_over_time(pilot_volume_state{job="pilotmesh", state="slow"}[5m]) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The volume of {{ $labels.instance }} flushes slowly.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshVolumeSlow.md
+      - alert: PilotmeshCommitsStalled
+        expr: max by (job) (pilot_commits_stalled{job="pilotmesh"}) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: A member of {{ $labels.job }} should accept writes and commits none.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshCommitsStalled.md
+      # Every pilot counts each failover. increase() extrapolates, so two can come to a little more than 2.
+      - alert: PilotmeshFrequentFailovers
+        expr: max by (job) (sum by (job, instance) (increase(pilot_failovers_total{job="pilotmesh"}[1h]))) > 2.5
+        labels: { severity: warning }
+        annotations:
+          summary: Cluster {{ $labels.job }} has had three or more failovers in an hour.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshFrequentFailovers.md
       - alert: PilotmeshDataLost
         expr: max by (job, condition) (pilot_condition{job="pilotmesh", condition="DataLost"}) == 1
         for: 2m

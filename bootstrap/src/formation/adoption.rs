@@ -83,10 +83,7 @@ fn decide(world: &World, traits: &DatabaseTraits, database: Option<&DatabaseFact
     if !plan.reasons.is_empty() {
         return plan;
     }
-    let fact = format!(
-        "adopting the cluster: all {} members are serving and see exactly each other",
-        members.len()
-    );
+    let fact = format!("adopting the cluster: all {} members are serving and see exactly each other", members.len());
     note(&mut plan, Verdict::Act, set, fact);
     plan.act = Some(Act::CreateRecord(Box::new(ClusterRecord::of_members(mint.clone(), world.epoch, members))));
     plan

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// A healthy pilot's series, without their job and instance.
-const HEALTHY: [(&str, &str); 35] = [
+const HEALTHY: [(&str, &str); 40] = [
     ("up", "1"),
     ("pilot_coordinator_known", "1"),
     ("pilot_coordinator_degraded", "0"),
@@ -19,6 +19,11 @@ const HEALTHY: [(&str, &str); 35] = [
     ("pilot_database_unintended_ends_total", "7"),
     ("pilot_database_disk_used_bytes", "69"),
     ("pilot_database_disk_size_bytes", "100"),
+    ("pilot_volume_state state='ok'", "1"),
+    ("pilot_volume_state state='slow'", "0"),
+    ("pilot_volume_state state='hung'", "0"),
+    ("pilot_commits_stalled", "0"),
+    ("pilot_failovers_total cause='crash'", "7"),
     ("pilot_backup_age_seconds", "650000"),
     ("pilot_cluster_status status='attention'", "0"),
     ("pilot_datacenter_nodes datacenter='dc1',state='up'", "2"),
@@ -47,7 +52,7 @@ const HEALTHY: [(&str, &str); 35] = [
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 53] = [
+const CASES: [(&str, &str, &[&str]); 61] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -59,6 +64,14 @@ const CASES: [(&str, &str, &[&str]); 53] = [
     ("pilot_database_unintended_ends_total", "0+0.2", &["DatabaseCrashing"]),
     ("pilot_database_disk_used_bytes", "71", &["DiskFilling"]),
     ("pilot_database_disk_used_bytes", "91", &["DiskFilling", "DiskFull"]),
+    ("pilot_volume_state state='hung'", "1", &["VolumeUnhealthy"]),
+    ("pilot_volume_state state='full'", "1", &["VolumeUnhealthy"]),
+    ("pilot_volume_state state='read-only'", "1", &["VolumeUnhealthy"]),
+    ("pilot_volume_state state='failing'", "1", &["VolumeUnhealthy"]),
+    ("pilot_volume_state state='slow'", "1", &["VolumeSlow"]),
+    ("pilot_commits_stalled", "1", &["CommitsStalled"]),
+    ("pilot_failovers_total cause='crash'", "7 7 8 9", &[]),
+    ("pilot_failovers_total cause='crash'", "7 7 8 9 10", &["FrequentFailovers"]),
     ("pilot_condition condition='DataLost'", "1", &["DataLost"]),
     ("pilot_condition condition='Stalled'", "1", &["Stalled"]),
     ("pilot_condition condition='BackupOverdue'", "1", &["MaintenanceOverdue"]),

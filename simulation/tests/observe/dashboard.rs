@@ -101,7 +101,8 @@ fn datacenter_panels_query_documented_metrics() {
 }
 
 fn is_of_etcd(query: &str) -> bool {
-    query.contains("etcd_") || query.contains("database_member_")
+    let prefixes = ["etcd_", "database_member_", "pilot_commit", "pilot_failovers", "pilot_hand_overs"];
+    prefixes.iter().any(|prefix| query.contains(prefix))
 }
 
 #[test]
