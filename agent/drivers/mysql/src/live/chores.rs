@@ -13,6 +13,7 @@ use crate::sql::{Connection, SqlError};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
+use steps::database::mysql::view::State;
 use tokio::time::{Instant, sleep};
 
 /// The check of `pilot doctor` for inbound replication channels.
@@ -20,6 +21,8 @@ pub(super) const CHANNELS: &str = "channels";
 
 /// Between two reads of the group's members. An election is noticed within this time.
 const MEMBERS_EVERY: Duration = Duration::from_millis(100);
+/// The same while a member recovers. Its restart or join ends only when every pilot has seen it `ONLINE`.
+const RECOVERY_EVERY: Duration = Duration::from_millis(25);
 /// Between two reads of the Secrets and the metrics.
 const UPKEEP_EVERY: Duration = Duration::from_secs(3);
 /// The shortest time between two inspections of the tables.
@@ -85,7 +88,8 @@ async fn watch_members(mysql: &Mysql, process: &Process, connection: &mut Connec
                 Err(error) => tracing::debug!(%error, "cannot set the election weight"),
             }
         }
-        sleep(MEMBERS_EVERY).await;
+        let is_recovering = last.iter().any(|member| member.state == State::Recovering);
+        sleep(if is_recovering { RECOVERY_EVERY } else { MEMBERS_EVERY }).await;
     }
 }
 
