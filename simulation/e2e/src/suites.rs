@@ -319,6 +319,7 @@ pub(crate) const SUITES: &[Suite] = &[
     ),
     stories!("mysql-9", "real MySQL 9: a failover, a complete outage and a restore"),
     stories!("mysql-operations", "real MySQL: an interrupted formation, switchovers, restarts, API outages"),
+    stories!("mysql-sessions", "real MySQL: hand-overs beside statements, locks, events and channels; torn files"),
     stories!("mysql-scale", "real MySQL: plans, scaling to one member and back, a lost volume"),
     stories!("mysql-large", "real MySQL: nine members, and their complete outage"),
     stories!("mysql-clone", "real MySQL: slow and interrupted clones"),

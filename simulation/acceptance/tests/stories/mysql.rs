@@ -24,4 +24,5 @@ pub(super) const LINES: &[Line] = &[
     line("mysql-restore", lines::RESTORE, 188, || Setup::Plain.server(Progress::Shown)),
     line("mysql-archive", lines::ARCHIVE, 190, || Setup::Plain.server(Progress::Shown)),
     line("mysql-pitr", lines::POINT_IN_TIME, 192, || Setup::Plain.server(Progress::Shown)),
+    line("mysql-sessions", lines::SESSIONS, 194, || Setup::Plain.server(Progress::Shown)),
 ];

@@ -2,7 +2,7 @@
 
 use super::{
     MySql, adoption, archive, backup, clone, failover, mistakes, operations, outage, rejoin, replica, security,
-    upgrade, with_pause,
+    sessions, torn, upgrade, with_pause,
 };
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
@@ -47,6 +47,21 @@ pub const OPERATIONS: &[Story] = &[
     (Members(3), "deleted_cluster_state_is_recreated", |s| Box::pin(founding::record_written_anew(s))),
     // The recreated state must not let a generation start twice.
     ALL_SERVERS,
+    READ,
+];
+
+/// Changes of the primary beside real sessions, and torn files. Unstable: any release may change this item.
+#[doc(hidden)]
+pub const SESSIONS: &[Story] = &[
+    FORM,
+    (Members(3), "switchover_ends_a_long_statement", |s| Box::pin(sessions::long_statement_is_ended(s))),
+    (Members(3), "switchover_spares_a_schema_change", |s| Box::pin(sessions::schema_change_is_spared(s))),
+    (Members(3), "inbound_channel_follows_a_switchover", |s| Box::pin(sessions::channel_follows(s))),
+    (Members(3), "idle_readers_do_not_block_a_failover", |s| Box::pin(sessions::idle_readers_are_disconnected(s))),
+    (Members(3), "blocked_primary_is_reported", |s| Box::pin(sessions::blocked_primary_is_reported(s))),
+    WRITE,
+    (Members(3), "events_follow_the_primary", |s| Box::pin(sessions::events_follow(s))),
+    (Members(3), "group_restarts_on_torn_files", |s| Box::pin(torn::group_restarts(s))),
     READ,
 ];
 

@@ -12,6 +12,8 @@ mod outage;
 mod rejoin;
 mod replica;
 mod security;
+mod sessions;
+mod torn;
 mod upgrade;
 
 use super::ENTRY;

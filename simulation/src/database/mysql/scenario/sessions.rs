@@ -1,0 +1,150 @@
+//! Changes of the primary beside long statements, locks, events and inbound replication.
+
+use super::failover::kill_primary;
+use super::{MySql, application, member, primary};
+use crate::database::mysql::pymysql::{Connection, PATIENT};
+use crate::scenario::sandbox::command::pilot;
+use crate::scenario::sandbox::voters::operations::switch_to;
+use crate::scenario::sandbox::voters::{Inspector, await_condition, await_no_condition, eventually, secondaries};
+use crate::scenario::sandbox::{Stage, StoryError, must, steps};
+use serde_json::{Value, json};
+
+/// Creates a table in the application's database with one row, and returns the primary and a secondary.
+async fn prepare(stage: &Stage, table: &str) -> Result<(String, String), StoryError> {
+    let sql = format!("CREATE TABLE shop.{table} (id INT PRIMARY KEY, n INT); INSERT INTO shop.{table} VALUES (1, 1)");
+    primary(stage)?.execute(&sql).await?;
+    MySql::await_clean(stage).await?;
+    Ok((MySql::leader(stage).await?, secondaries::<MySql>(stage).await?.pop().unwrap_or_default()))
+}
+
+async fn await_rows(server: &Connection, query: &str, expected: Value) -> Result<(), StoryError> {
+    eventually(async || {
+        let found = server.rows(query).await?;
+        must(found == expected, format!("{query} returns {found} instead of {expected}"))
+    })
+    .await
+}
+
+/// Requests a switchover once a session on the primary is in this state.
+async fn switch_during(stage: &Stage, state: &str, successor: &str) -> Result<String, StoryError> {
+    let query = format!("SELECT COUNT(*) FROM performance_schema.processlist WHERE STATE = '{state}'");
+    await_rows(&primary(stage)?, &query, json!([[1]])).await?;
+    pilot(stage, &format!("switchover {successor}")).await
+}
+
+/// The primary runs an endless update, and a client of the successor holds the global read lock.
+pub(super) async fn long_statement_is_ended(stage: &mut Stage) -> Result<(), StoryError> {
+    let (first, second) = prepare(stage, "updated").await?;
+    let client = application(stage, &first).await?;
+    let dump = member(stage, &second)?;
+    let switch = async {
+        dump.execute("FLUSH TABLES WITH READ LOCK").await?;
+        switch_during(stage, "User sleep", &second).await
+    };
+    let (updated, switched) = tokio::join!(client.run("UPDATE shop.updated SET n = SLEEP(3600)", PATIENT), switch);
+    switched?;
+    must(updated.is_err(), "the endless update has committed")?;
+    MySql::await_clean(stage).await?;
+    await_rows(&primary(stage)?, "SELECT n FROM shop.updated", json!([[1]])).await
+}
+
+/// The switchover is refused, and the schema change completes.
+pub(super) async fn schema_change_is_spared(stage: &mut Stage) -> Result<(), StoryError> {
+    let (first, second) = prepare(stage, "altered").await?;
+    let reader = application(stage, &first).await?;
+    reader.execute("BEGIN; SELECT * FROM shop.altered").await?;
+    let client = application(stage, &first).await?;
+    let switch = async {
+        let result = switch_during(stage, "Waiting for table metadata lock", &second).await;
+        reader.execute("COMMIT").await?;
+        let is_refused = result.as_ref().is_err_and(|error| error.to_string().contains("is altering shop.altered"));
+        must(is_refused, format!("the switchover gave {result:?}"))
+    };
+    tokio::try_join!(client.execute("CREATE INDEX by_n ON shop.altered (n)"), switch).map(drop)
+}
+
+/// An idle reader blocks the applier of each secondary when the primary dies.
+pub(super) async fn idle_readers_are_disconnected(stage: &mut Stage) -> Result<(), StoryError> {
+    const WEIGHT: &str = "SELECT @@group_replication_member_weight";
+    let (first, _) = prepare(stage, "browsed").await?;
+    let pods = secondaries::<MySql>(stage).await?;
+    let mut readers = Vec::new();
+    for pod in &pods {
+        let reader = application(stage, pod).await?;
+        reader.execute("BEGIN; SELECT * FROM shop.browsed").await?;
+        readers.push(reader);
+    }
+    primary(stage)?.execute("ALTER TABLE shop.browsed ADD note TEXT").await?;
+    for pod in &pods {
+        await_rows(&member(stage, pod)?, WEIGHT, json!([[1]])).await?;
+    }
+    let await_successor = async |client: Connection| {
+        await_rows(&client, "SELECT COUNT(*) FROM shop.browsed WHERE @@server_uuid <> note", json!([[1]])).await?;
+        drop(readers);
+        Ok::<(), StoryError>(())
+    };
+    let client = primary(stage)?;
+    client.execute("UPDATE shop.browsed SET note = @@server_uuid").await?;
+    tokio::try_join!(steps::kill_database(stage, &first), await_successor(client))?;
+    MySql::await_clean(stage).await?;
+    for pod in &pods {
+        await_rows(&member(stage, pod)?, WEIGHT, json!([[50]])).await?;
+    }
+    Ok(())
+}
+
+/// After a switchover and a failover, the enabled event runs as its definer, and the disabled one does not.
+pub(super) async fn events_follow(stage: &mut Stage) -> Result<(), StoryError> {
+    const EVENTS: &str = "SELECT STATUS, DEFINER FROM information_schema.EVENTS ORDER BY EVENT_NAME";
+    let (first, second) = prepare(stage, "ticks").await?;
+    let sql = "CREATE EVENT shop.`a'``b` ON SCHEDULE EVERY 1 SECOND DO UPDATE shop.ticks SET n = 2; \
+               CREATE EVENT shop.paused ON SCHEDULE EVERY 1 SECOND DISABLE DO DELETE FROM shop.ticks";
+    application(stage, &first).await?.execute(sql).await?;
+    let check = async |client: Connection| {
+        await_rows(&client, EVENTS, json!([["ENABLED", "app@%"], ["DISABLED", "app@%"]])).await?;
+        client.execute("UPDATE shop.ticks SET n = 1").await?;
+        await_rows(&client, "SELECT n FROM shop.ticks", json!([[2]])).await
+    };
+    switch_to::<MySql>(stage, &second).await?;
+    check(primary(stage)?).await?;
+    kill_primary(stage).await?;
+    check(primary(stage)?).await?;
+    primary(stage)?.execute("DROP EVENT shop.`a'``b`").await
+}
+
+/// A channel keeps the primary until the successor has it too, and then moves. Its source refuses the login, so it keeps connecting.
+pub(super) async fn channel_follows(stage: &mut Stage) -> Result<(), StoryError> {
+    let (first, second) = prepare(stage, "fed").await?;
+    let source = stage.pod(&first)?.address;
+    let define = format!(
+        "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '{source}', SOURCE_USER = 'feed', SOURCE_AUTO_POSITION = 1 \
+         FOR CHANNEL 'old'"
+    );
+    member(stage, &first)?.execute(&format!("{define}; START REPLICA FOR CHANNEL 'old'")).await?;
+    let result = pilot(stage, &format!("switchover {second}")).await;
+    let is_refused = result.as_ref().is_err_and(|error| error.to_string().contains("define it there"));
+    must(is_refused, format!("the switchover gave {result:?}"))?;
+    member(stage, &second)?.execute(&define).await?;
+    switch_to::<MySql>(stage, &second).await?;
+    let state = "SELECT SERVICE_STATE FROM performance_schema.replication_applier_status WHERE CHANNEL_NAME = 'old'";
+    await_rows(&primary(stage)?, state, json!([["ON"]])).await?;
+    for pod in [&first, &second] {
+        member(stage, pod)?.execute("STOP REPLICA FOR CHANNEL 'old'; RESET REPLICA ALL FOR CHANNEL 'old'").await?;
+    }
+    Ok(())
+}
+
+/// An idle primary that would refuse or block a write is reported.
+pub(super) async fn blocked_primary_is_reported(stage: &mut Stage) -> Result<(), StoryError> {
+    let session = member(stage, &MySql::leader(stage).await?)?;
+    let causes =
+        [("FLUSH TABLES WITH READ LOCK", "UNLOCK TABLES"), ("SET GLOBAL read_only = ON", "SET GLOBAL read_only = OFF")];
+    for (block, release) in causes {
+        session.execute(block).await?;
+        let message = await_condition(stage, "CommitsStalled").await?;
+        session.execute(release).await?;
+        await_no_condition(stage, "CommitsStalled").await?;
+        stage.evidence.fact(block, message, true);
+    }
+    Ok(())
+}
