@@ -16,6 +16,12 @@ const SENDERS: &str = "SELECT count(*) FROM pg_stat_replication";
 /// an acknowledged commit.
 pub(super) async fn seal_waits_for_a_sleeping_replay(rig: &mut Rig) -> Outcome<String> {
     rig.found(THREE, THREE).await?;
+    // The startup process sleeps only after its second failure to stream.
+    let receiver = rig[C].query("SELECT pid FROM pg_stat_wal_receiver").await?;
+    rig.wire(C, A).cut();
+    rig[C]
+        .await_value(&format!("SELECT status FROM pg_stat_wal_receiver WHERE pid <> {receiver}"), "streaming")
+        .await?;
     // With the supervisor's own interval, that sleep is too short to be caught every time.
     let altered = rig[C].pod.data().join("postgresql.auto.conf");
     fs::write(&altered, "wal_retrieve_retry_interval = '10min'\n").map_err(failed)?;
