@@ -12,6 +12,7 @@ use crate::scenario::sandbox::{Stage, StoryError, failed, must, voters};
 use policies::database::etcd::{DATA_INCONSISTENT, QUOTA_EXCEEDED};
 use std::time::{Duration, Instant};
 
+const COMMITS_STALLED: &str = "CommitsStalled";
 /// The directory of the large keys.
 const LARGE: &str = "large";
 const VALUE_BYTES: usize = 256 << 10;
@@ -63,6 +64,7 @@ pub(super) async fn quota_filled_by_live_keys(stage: &mut Stage) -> Result<(), S
     // A defragmentation may free a little space, which is then filled too.
     let message = eventually(async || {
         fill(stage, rand::random::<u64>).await?;
+        must(condition(&stage.seen(), COMMITS_STALLED).is_some(), format!("{COMMITS_STALLED} is not raised"))?;
         condition(&stage.seen(), QUOTA_EXCEEDED).ok_or_else(|| failed(format!("{QUOTA_EXCEEDED} is not raised")))
     })
     .await?;
@@ -88,6 +90,7 @@ async fn fill(stage: &Stage, next: impl Fn() -> u64) -> Result<(), StoryError> {
 async fn await_writable(stage: &mut Stage, since: Duration) -> Result<(), StoryError> {
     stage.excuse_since(since, WITHIN).await?;
     await_no_condition(stage, QUOTA_EXCEEDED).await?;
+    await_no_condition(stage, COMMITS_STALLED).await?;
     let alarms = etcdctl(&stage.sandbox, "alarm list").await?;
     must(items(&alarms["alarms"]).is_empty(), format!("alarms remain: {alarms}"))?;
     await_clean(stage).await.map(drop)

@@ -1,6 +1,6 @@
 //! The lists of scenarios. Each runs on a replica set of its own, with `Setup::Plain` unless it names another setup.
 
-use super::{Mongo, adoption, archive, backup, operations, recovery, security, sync, upgrade};
+use super::{Mongo, adoption, archive, backup, locks, operations, recovery, security, sync, upgrade};
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
 use crate::scenario::runner::Scenario;
@@ -96,6 +96,7 @@ pub const SECURITY: &[Story] = &[
     (Members(3), "renewed_certificate_needs_no_restart", |s| {
         Box::pin(certificates::certificate_is_reloaded::<Mongo>(s))
     }),
+    (Members(3), "locked_primary_stalls_commits", |s| Box::pin(locks::locked_primary_is_reported(s))),
     FAIL_OVER,
     ROLL,
     LOST_VOLUME,

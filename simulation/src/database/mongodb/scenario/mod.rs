@@ -4,6 +4,7 @@ mod adoption;
 mod archive;
 mod backup;
 pub mod lines;
+mod locks;
 pub(super) mod operations;
 mod recovery;
 mod security;
