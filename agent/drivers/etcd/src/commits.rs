@@ -6,7 +6,7 @@ use crate::http::{ApiError, within};
 use crate::probe::Probe;
 use driver_core::BoxFuture;
 use driver_core::internal::HealthDriver;
-use protocol::internal::health::CommitProbe;
+use protocol::internal::health::{CommitProbe, CommitState, HealthReports, MemberHealth};
 use serde_json::json;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -62,7 +62,8 @@ impl HealthDriver for Etcd {
         Box::pin(async move {
             let mut commits = self.commits.lock().await;
             let log = self.shared().log;
-            let Some(log) = log else {
+            let is_superseded = self.shared().is_superseded;
+            let (Some(log), false) = (log, is_superseded) else {
                 *commits = Commits::default();
                 return CommitProbe::Unknown;
             };
@@ -82,6 +83,11 @@ impl HealthDriver for Etcd {
                 Err(error) => CommitProbe::Failed(format!("the leader cannot commit a log entry: {error}")),
             }
         })
+    }
+
+    fn set_health(&self, own: &MemberHealth, peers: &HealthReports) {
+        let others_commit = peers.values().any(|peer| peer.commits == CommitState::Ok);
+        self.shared().is_superseded = own.volume.is_unwritable() && others_commit;
     }
 }
 

@@ -38,6 +38,10 @@ impl HealthDriver for Mongo {
     fn probe_commit(&self, address: IpAddr) -> BoxFuture<'_, CommitProbe> {
         Box::pin(async move {
             let mut commits = self.commits.lock().await;
+            if self.shared().steering.is_superseded {
+                commits.was_primary = false;
+                return CommitProbe::Unknown;
+            }
             match commits.check(self, address).await {
                 Ok(probe) => probe,
                 Err(error) if commits.was_primary && affects_clients(&error) => {

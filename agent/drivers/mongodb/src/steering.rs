@@ -3,17 +3,23 @@
 //! Neither command is stored in the replica set's configuration, so a pilot that exits leaves nothing to undo.
 
 use crate::view::View;
-use crate::wire::{WireError, within};
+use crate::wire::{Endpoint, WireError, within};
 use crate::{Mongo, election};
 use bson::doc;
 use protocol::internal::health::{CommitState, HealthReports, MemberHealth, VolumeCondition};
 use std::net::IpAddr;
 use std::time::Duration;
 use steps::database::mongodb::member::{State, primary};
-use tokio::time::sleep;
+use tokio::runtime::Handle;
+use tokio::time::{Instant, sleep};
 
 const STEER_EVERY: Duration = Duration::from_secs(2);
 const COMMANDS_WITHIN: Duration = Duration::from_secs(4);
+/// A hand-over goes first, because it also keeps the writes that no majority has yet.
+const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
+/// The time for that hand-over, and for a secondary to give up a silent sync source.
+const DISCONNECT_FOR: Duration = Duration::from_secs(15);
+const DISCONNECT_EVERY: Duration = Duration::from_millis(500);
 /// It is renewed only while there is a primary, so a sick member can still be elected if no other can.
 const FREEZE_SECONDS: i32 = 15;
 
@@ -26,6 +32,10 @@ pub(crate) struct Steering {
     avoids_chaining: bool,
     /// Its pilot has given up the primary role because the volume is unwritable.
     has_resigned: bool,
+    /// Another member's pilot has done so.
+    peer_has_resigned: bool,
+    /// Its volume is unwritable and another member commits, so its own claim to be the primary means nothing.
+    pub(crate) is_superseded: bool,
 }
 
 impl Steering {
@@ -33,8 +43,10 @@ impl Steering {
         let is_troubled = |peer: &MemberHealth| peer.volume.is_sick() || peer.commits == CommitState::Stalled;
         Self {
             abstains: own.volume.is_sick() && peers.values().any(|peer| !peer.volume.is_sick()),
+            is_superseded: has_resigned(own) && peers.values().any(|peer| peer.commits == CommitState::Ok),
             avoids_chaining: peers.values().any(is_troubled),
-            has_resigned: own.volume.is_unwritable() && own.resigned.is_some_and(VolumeCondition::is_unwritable),
+            has_resigned: has_resigned(own),
+            peer_has_resigned: peers.values().any(has_resigned),
         }
     }
 
@@ -43,17 +55,59 @@ impl Steering {
     }
 }
 
+fn has_resigned(member: &MemberHealth) -> bool {
+    member.volume.is_unwritable() && member.resigned.is_some_and(VolumeCondition::is_unwritable)
+}
+
 impl Mongo {
     pub(crate) fn note_health(&self, own: &MemberHealth, peers: &HealthReports) {
         let steering = Steering::of(own, peers);
         let before = std::mem::replace(&mut self.shared().steering, steering);
-        // A process that waits for its disk does not exit, and keeps its port open.
+        let Ok(runtime) = Handle::try_current() else { return };
+        if steering.peer_has_resigned && !before.peer_has_resigned {
+            let mongo = self.clone();
+            runtime.spawn(async move {
+                if let Err(error) = mongo.disconnect_from_primary().await {
+                    tracing::debug!(%error, "cannot drop the connections to the former primary");
+                }
+            });
+        }
         if steering.has_resigned && !before.has_resigned {
-            self.process_has_ended();
+            runtime.spawn(self.clone().elect_successor());
         }
         if steering != before {
             self.called.notify_one();
         }
+    }
+
+    /// Requests an election, unless a hand-over succeeds first. A killed process that waits for its disk keeps its port open.
+    async fn elect_successor(self) {
+        sleep(HAND_OVER_WITHIN).await;
+        let has_resigned = self.shared().steering.has_resigned;
+        let seen = self.shared().last_seen.clone();
+        if has_resigned && let Some(seen) = seen {
+            election::fail_over(self.access.clone(), seen.id, seen.members).await;
+        }
+    }
+
+    /// Keeps the local server from reporting its progress to a primary that was killed but has not exited.
+    ///
+    /// It would wait 30 seconds for the answer, and meanwhile acknowledge the next primary's writes only with its heartbeats.
+    async fn disconnect_from_primary(&self) -> Result<(), WireError> {
+        let seen = self.shared().last_seen.clone();
+        let Some(seen) = seen.filter(|seen| seen.own_state == State::Secondary) else { return Ok(()) };
+        let own = seen.members.iter().find(|member| member.id == seen.id);
+        let (Some(own), Some(former)) = (own, primary(&seen.members)) else { return Ok(()) };
+        let server = Endpoint::Host(own.host.clone());
+        // The pilot's role lacks this privilege.
+        let mut client = within(COMMANDS_WITHIN, self.access.connect_as_member(&server)).await?;
+        let deadline = Instant::now() + DISCONNECT_FOR;
+        while Instant::now() < deadline {
+            let command = doc! { "dropConnections": 1, "hostAndPort": [former.host.as_str()] };
+            within(COMMANDS_WITHIN, client.admin(command)).await?;
+            sleep(DISCONNECT_EVERY).await;
+        }
+        Ok(())
     }
 
     /// Sends the commands that are due to the local server, and pauses.
