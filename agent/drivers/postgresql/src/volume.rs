@@ -41,9 +41,23 @@ pub(crate) const PRIMARY: &str = "postgresql-primary";
 pub(crate) const TLS: &str = "postgresql-tls";
 /// The note with the kind of staged data that was installed, such as [`FORM`].
 pub(crate) const ORIGIN: &str = "postgresql-origin";
+/// A note that exists from a rewind until the data has been consistent again.
+pub(crate) const REWOUND: &str = "postgresql-rewound";
 /// The files that belong to the data. The identity is first, so that an interrupted removal leaves no voter.
-const COMPANIONS: &[&str] =
-    &[voter::MEMBER, voter::GATE, voter::PILOT, VERSION, LEFT, CLAIM, RESTORED, PRIMARY, TLS, ORIGIN, upgrade::UPGRADE];
+const COMPANIONS: &[&str] = &[
+    voter::MEMBER,
+    voter::GATE,
+    voter::PILOT,
+    VERSION,
+    LEFT,
+    CLAIM,
+    RESTORED,
+    PRIMARY,
+    TLS,
+    ORIGIN,
+    REWOUND,
+    upgrade::UPGRADE,
+];
 
 /// The file with the major version, without which no server starts.
 pub(crate) const PG_VERSION: &str = "PG_VERSION";

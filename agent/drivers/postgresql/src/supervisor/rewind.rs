@@ -4,7 +4,7 @@ use super::closed::Reach;
 use super::postmaster::unreadable_control;
 use super::server::Server;
 use super::session::is_temporary;
-use super::start::{CONSISTENT_ON, Prepared};
+use super::start::{self, CONSISTENT_ON, Prepared};
 use super::upstream::{self, Source};
 use super::waiting::{Interrupt, Pace, Unchanged};
 use super::{seal, tool};
@@ -23,6 +23,7 @@ pub(super) async fn run(server: &Server, upstream: Upstream, interrupt: &Interru
     let result = rewind(server, upstream, interrupt, &mut has_written).await;
     match result {
         Ok(binaries) if has_written => {
+            server.on_volume(start::note_rewound).await?;
             let control = binaries.control(&server.launch.files.data_dir).await?;
             Ok(Outcome::Copied(control.number(CONSISTENT_ON).map(Term).ok_or_else(unreadable_control)?))
         }
@@ -57,9 +58,11 @@ pub(super) async fn catch_up(server: &Server, upstream: Upstream) -> Result<(), 
         }
     };
     tokio::select! {
-        result = consistent => result,
+        result = consistent => result?,
         never = upstream::watch_replay(server) => match never {},
     }
+    server.observe(|seen| seen.answers = true);
+    server.on_volume(start::note_consistent).await
 }
 
 async fn rewind(

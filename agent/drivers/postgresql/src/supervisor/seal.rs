@@ -102,6 +102,7 @@ async fn start_sealed(server: &Server, reach: impl Fn() -> Reach) -> Result<Outc
         if let Some(position) = seal_started(server, &postmaster, timeline).await?
             && !erase_torn_record(server, position).await?
         {
+            server.on_volume(start::note_consistent).await?;
             return Ok(Outcome::Sealed(position));
         }
     }

@@ -9,7 +9,7 @@ use crate::container::binaries::Binaries;
 use crate::container::control::Control;
 use crate::container::{TaskError, failed};
 use crate::sql::parse_lsn;
-use crate::volume::{CLONE, Files};
+use crate::volume::{CLONE, Files, REWOUND};
 use driver_core::volume::if_found;
 use election::gate::Upstream;
 use election::{Lsn, Position, Term};
@@ -89,9 +89,11 @@ impl Prepared {
     /// Data that has been consistent since its last copy never counts, because the gate would delete it.
     pub(super) async fn is_inconsistent(&self, server: &Server) -> Result<bool, TaskError> {
         let lsn = |label: &str| self.control.lsn(label).ok_or_else(unreadable_control);
+        // The server also clears the backup's start at the end record of any backup that began at the rewind's checkpoint.
+        let is_rewound = server.on_volume(is_rewound).await?;
         let start = match &self.label {
             Some(label) => label.start,
-            None if lsn(BACKUP_START)? == Lsn(0) => return Ok(false),
+            None if lsn(BACKUP_START)? == Lsn(0) && !is_rewound => return Ok(false),
             None => lsn(REDO)?,
         };
         let needed = lsn(CONSISTENT_AT)?;
@@ -139,6 +141,23 @@ impl Prepared {
 /// Where the valid WAL ends that follows the record at `start`.
 pub(super) async fn end_of_wal(server: &Server, timeline: Term, start: Lsn) -> Result<Lsn, TaskError> {
     server.on_volume(move |files| timelines::wal(files, timeline)?.end_from(start).map_err(refused)).await
+}
+
+/// Durably notes that the data is rewound, and may lack WAL that it needs.
+pub(super) fn note_rewound(files: &Files) -> Result<(), TaskError> {
+    files.write_note(REWOUND, "rewound").map_err(failed("write to", &files.root))
+}
+
+/// Removes that note.
+pub(super) fn note_consistent(files: &Files) -> Result<(), TaskError> {
+    if is_rewound(files)? {
+        files.remove_note(REWOUND).map_err(failed("write to", &files.root))?;
+    }
+    Ok(())
+}
+
+fn is_rewound(files: &Files) -> Result<bool, TaskError> {
+    Ok(files.note(REWOUND).map_err(failed("read from", &files.root))?.is_some())
 }
 
 fn make_standby(files: &Files) -> Result<(), TaskError> {

@@ -85,3 +85,35 @@ pub(super) async fn failed_rewind_ends_in_a_clone(rig: &mut Rig) -> Outcome<Stri
     rig.check_marks(&lead, THREE, "x y").await?;
     Ok(format!("pg_rewind lost its connection after {} MiB", PART_OF_A_COPY / MEBIBYTE))
 }
+
+/// Schedule 16. A backup began at the checkpoint that A is rewound to. Its end record makes the control file look consistent, and
+/// A crashes before it has the WAL that it needs.
+pub(super) async fn crash_after_a_rewind_ends_in_a_clone(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    rig[A]
+        .query("SET client_min_messages = error; SELECT pg_backup_start('b', true); SELECT pg_backup_stop(false)")
+        .await?;
+    rig[A].commit("x").await?;
+    rig.wire(B, A).hold();
+    rig.wire(C, A).hold();
+    rig[A].commit_locally("diverged").await?;
+    rig.restart(A).await?;
+    let lead = rig.elect(3, &[B, C]).await?;
+    let primary = lead.primary();
+    // The rewind then ends later than the WAL that it has copied.
+    rig[primary].begin(
+        "DO $$BEGIN LOOP PERFORM pg_logical_emit_message(false, 'padding', ''), pg_sleep(0.002); END LOOP; END$$",
+    );
+    rig.wire(A, primary).hold_in_timeline(3, 0);
+    rig[A].order(3, Order::Open)?;
+    rig[A].order(3, lead.follow())?;
+    rig[A].await_log("completed backup recovery").await?;
+    until("A to request WAL", async || must(rig.wire(A, primary).is_holding(), "it has not")).await?;
+    rig[A].must_be_doing(Work::CatchUp)?;
+
+    rig.restart(A).await?;
+    rig.wire(A, primary).release();
+    rig.rejoin(&lead, A).await?;
+    rig.check_marks(&lead, THREE, "x").await?;
+    Ok("A had ended its backup recovery, and was not consistent".to_owned())
+}
