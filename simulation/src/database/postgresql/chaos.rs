@@ -129,7 +129,11 @@ impl Workload for PostgresWorkload {
              ON CONFLICT DO NOTHING",
             create_table(SCHEMA, ROWS)
         );
-        let primary = open(Target::primary(members, &self.application()?)).await?;
+        let target = Target::primary(members, &self.application()?);
+        let password = target.password().replace('\'', "''");
+        let primary = open(target).await?;
+        // All clients log in again and again during an outage. With the usual hash, that takes the CPU from the election.
+        query(&primary, &format!("SET scram_iterations = 1; ALTER ROLE CURRENT_USER PASSWORD '{password}'")).await?;
         primary.run(&sql, PATIENT).await.map(drop).map_err(CallError::failed)
     }
 
