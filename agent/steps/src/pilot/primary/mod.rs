@@ -137,6 +137,9 @@ impl Pilot {
         if database.phase == DatabasePhase::Unresponsive {
             member.signs.push((ChangeCause::Unresponsive, Duration::ZERO));
         }
+        if database.phase == DatabasePhase::Starting {
+            member.signs.push((ChangeCause::Restart, Duration::ZERO));
+        }
         let Some(health) = health else { return member };
         if health.commits == CommitState::Stalled {
             let age = Duration::from_secs(health.commit_age_seconds.unwrap_or_default());

@@ -69,6 +69,8 @@ pub enum ChangeCause {
     Stopped,
     /// Its database ran, but did not answer or commit.
     Unresponsive,
+    /// Its server started again while the launcher saw no exit, as after a crash under a supervisor.
+    Restart,
     /// The pilot saw no fault, or a newer pilot reports another cause.
     #[serde(other)]
     Unknown,
@@ -76,12 +78,13 @@ pub enum ChangeCause {
 
 impl ChangeCause {
     /// The causes of a failover, with their names in JSON and metrics.
-    pub const FAILOVERS: [(Self, &'static str); 6] = [
+    pub const FAILOVERS: [(Self, &'static str); 7] = [
         (Self::Volume, "volume"),
         (Self::Crash, "crash"),
         (Self::Unreachable, "unreachable"),
         (Self::Stopped, "stopped"),
         (Self::Unresponsive, "unresponsive"),
+        (Self::Restart, "restart"),
         (Self::Unknown, "unknown"),
     ];
 }
@@ -113,6 +116,7 @@ impl fmt::Display for PrimaryChange {
             ChangeCause::HandOver => Ok(()),
             ChangeCause::Stopped => write!(f, ": the pod of {from} stopped without a hand-over"),
             ChangeCause::Unresponsive => write!(f, ": the database of {from} stopped answering or committing"),
+            ChangeCause::Restart => write!(f, ": the database of {from} crashed or was restarted"),
             ChangeCause::Unknown => write!(f, ": {from} has reported no fault, so check the database's log"),
         }
     }
