@@ -12,16 +12,19 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// The pilot cancels a hand-over after 30 seconds, which must leave time to undo it.
 const ELECT_WITHIN: Duration = Duration::from_secs(15);
-const SCHEMA_CHANGE_WITHIN: Duration = Duration::from_secs(3);
+const COSTLY_WITHIN: Duration = Duration::from_secs(3);
 const RECORD_WITHIN: Duration = Duration::from_secs(1);
 /// For how long running statements may delay the election.
 const STATEMENTS_WITHIN: Duration = Duration::from_millis(500);
-const CHECK_EVERY: Duration = Duration::from_millis(100);
+/// InnoDB refreshes its list of transactions only if that was not read for 100 ms.
+const CHECK_EVERY: Duration = Duration::from_millis(200);
 
 /// `ALTER TABLE`, `CREATE INDEX` and `OPTIMIZE TABLE` hold one of these locks while they work.
 const SCHEMA_CHANGE: &str = "SELECT t.PROCESSLIST_ID, l.OBJECT_SCHEMA, l.OBJECT_NAME \
     FROM performance_schema.metadata_locks l JOIN performance_schema.threads t ON t.THREAD_ID = l.OWNER_THREAD_ID \
     WHERE l.OBJECT_TYPE = 'TABLE' AND l.LOCK_TYPE IN ('SHARED_UPGRADABLE', 'SHARED_NO_WRITE') AND l.LOCK_STATUS = 'GRANTED'";
+const LARGE_WRITE: &str = "SELECT trx_mysql_thread_id, trx_rows_modified FROM information_schema.INNODB_TRX \
+    WHERE trx_rows_modified > 100000 AND trx_query IS NOT NULL";
 
 /// Returns once the successor takes writes.
 pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), LiveError> {
@@ -41,7 +44,7 @@ pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), Live
     if !is_sick {
         if !successor.is_urgent {
             channels::require_on(&mysql.access, &endpoint, &channels).await?;
-            await_schema_changes(&mut local).await?;
+            await_costly_statements(&mut local).await?;
         }
         if let Err(error) = within(RECORD_WITHIN, events::record(mysql)).await {
             tracing::warn!(%error, "cannot record which events are enabled");
@@ -58,21 +61,28 @@ pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), Live
     result
 }
 
-/// A schema change may have run for hours, and cannot commit after the election.
-async fn await_schema_changes(connection: &mut Connection) -> Result<(), LiveError> {
-    let deadline = Instant::now() + SCHEMA_CHANGE_WITHIN;
-    while let Some(row) = connection.row(SCHEMA_CHANGE).await? {
+async fn await_costly_statements(connection: &mut Connection) -> Result<(), LiveError> {
+    let deadline = Instant::now() + COSTLY_WITHIN;
+    while let Some((session, work)) = costly_statement(connection).await? {
         if Instant::now() >= deadline {
-            let session = row.text(0);
-            let table = format!("{}.{}", row.text(1), row.text(2));
-            return Err(LiveError::Refused(format!(
-                "session {session} is altering {}: wait for it, or run `KILL {session}` on the primary",
-                table.escape_debug()
-            )));
+            let why = format!("session {session} {work}: wait for it, or run `KILL {session}` on the primary");
+            return Err(LiveError::Refused(why));
         }
         sleep(CHECK_EVERY).await;
     }
     Ok(())
+}
+
+/// A session that a hand-over should not end, and what it does.
+///
+/// A schema change may have run for hours. A large write takes long to roll back, and the new primary would wait for that.
+async fn costly_statement(connection: &mut Connection) -> Result<Option<(String, String)>, SqlError> {
+    if let Some(row) = connection.row(SCHEMA_CHANGE).await? {
+        let work = format!("is altering {}.{}", row.text(1).escape_debug(), row.text(2).escape_debug());
+        return Ok(Some((row.text(0).to_owned(), work)));
+    }
+    let Some(row) = connection.row(LARGE_WRITE).await? else { return Ok(None) };
+    Ok(Some((row.text(0).to_owned(), format!("has changed {} rows and is still running", row.text(1)))))
 }
 
 async fn elect(mysql: &Mysql, id: &str, successor: &Endpoint) -> Result<(), LiveError> {
@@ -115,15 +125,16 @@ async fn clear_the_way(mysql: &Mysql, successor: &Endpoint) {
     }
 }
 
-/// Returns whether the successor takes writes.
+/// Returns whether the successor takes writes. It holds them until this server is read-only.
 async fn advance(mysql: &Mysql, successor: &Endpoint) -> Result<bool, SqlError> {
     let mut local = mysql.access.local().await?;
-    if !Server::read_without_statistics(&mut local).await?.is_protected {
+    let is_read_only = Server::read_without_statistics(&mut local).await?.is_protected;
+    if !is_read_only {
         clients::disconnect(&mut local).await?;
     }
     local.close().await;
     let mut remote = mysql.access.connect(successor).await?;
     let server = Server::read_without_statistics(&mut remote).await?;
     remote.close().await;
-    Ok(server.is_primary() && server.is_writable)
+    Ok(is_read_only && server.is_primary() && server.is_writable)
 }

@@ -63,6 +63,25 @@ pub(super) async fn schema_change_is_spared(stage: &mut Stage) -> Result<(), Sto
     tokio::try_join!(client.execute("CREATE INDEX by_n ON shop.altered (n)"), switch).map(drop)
 }
 
+/// The switchover is refused, because all clients would wait for the rollback.
+pub(super) async fn large_write_is_spared(stage: &mut Stage) -> Result<(), StoryError> {
+    let (first, second) = prepare(stage, "loaded").await?;
+    let holder = application(stage, &first).await?;
+    holder.execute("DO GET_LOCK('load', 0)").await?;
+    let client = application(stage, &first).await?;
+    let load = "BEGIN; INSERT INTO shop.loaded \
+                WITH RECURSIVE c (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 320) \
+                SELECT a.n * 1000 + b.n, 0 FROM c a, c b";
+    client.execute(load).await?;
+    let switch = async {
+        let result = switch_during(stage, "User lock", &second).await;
+        holder.execute("DO RELEASE_LOCK('load')").await?;
+        let is_refused = result.as_ref().is_err_and(|error| error.to_string().contains("has changed 102400 rows"));
+        must(is_refused, format!("the switchover gave {result:?}"))
+    };
+    tokio::try_join!(client.execute("DO GET_LOCK('load', -1); ROLLBACK"), switch).map(drop)
+}
+
 /// An idle reader blocks the applier of each secondary when the primary dies.
 pub(super) async fn idle_readers_are_disconnected(stage: &mut Stage) -> Result<(), StoryError> {
     const WEIGHT: &str = "SELECT @@group_replication_member_weight";
