@@ -138,7 +138,7 @@ impl Pilot {
             member.signs.push((ChangeCause::Unresponsive, Duration::ZERO));
         }
         if database.phase == DatabasePhase::Starting {
-            member.signs.push((ChangeCause::Restart, Duration::ZERO));
+            member.signs.push((ChangeCause::NotServing, Duration::ZERO));
         }
         let Some(health) = health else { return member };
         if health.commits == CommitState::Stalled {

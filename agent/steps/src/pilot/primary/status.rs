@@ -69,8 +69,8 @@ pub enum ChangeCause {
     Stopped,
     /// Its database ran, but did not answer or commit.
     Unresponsive,
-    /// Its server started again while the launcher saw no exit, as after a crash under a supervisor.
-    Restart,
+    /// Its database stopped serving while the launcher saw no exit: it lost its majority, or crashed under a supervisor.
+    NotServing,
     /// The pilot saw no fault, or a newer pilot reports another cause.
     #[serde(other)]
     Unknown,
@@ -84,7 +84,7 @@ impl ChangeCause {
         (Self::Unreachable, "unreachable"),
         (Self::Stopped, "stopped"),
         (Self::Unresponsive, "unresponsive"),
-        (Self::Restart, "restart"),
+        (Self::NotServing, "not-serving"),
         (Self::Unknown, "unknown"),
     ];
 }
@@ -116,7 +116,7 @@ impl fmt::Display for PrimaryChange {
             ChangeCause::HandOver => Ok(()),
             ChangeCause::Stopped => write!(f, ": the pod of {from} stopped without a hand-over"),
             ChangeCause::Unresponsive => write!(f, ": the database of {from} stopped answering or committing"),
-            ChangeCause::Restart => write!(f, ": the database of {from} crashed or was restarted"),
+            ChangeCause::NotServing => write!(f, ": the database of {from} crashed or lost its majority"),
             ChangeCause::Unknown => write!(f, ": {from} has reported no fault, so check the database's log"),
         }
     }
