@@ -10,6 +10,13 @@ use protocol::database::{DatabasePhase, DatabaseState, RingStatus};
 use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, VolumeCondition};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+/// Below the pilot's own limit, because a slow login or counter does not show that writes fail.
+const READ_WITHIN: Duration = Duration::from_secs(5);
+/// The least time between two logins. The server hashes the password even for one that was given up.
+const LOGIN_EVERY: Duration = Duration::from_secs(30);
 
 /// A write counts here once it is in the commit log.
 const WRITES: &str = "SELECT keyspace_name, count FROM system_views.local_write_latency";
@@ -24,6 +31,7 @@ pub(crate) struct Health {
     /// Whether the last check found that the server finishes no write.
     pub(crate) is_stuck: bool,
     unwritable_volumes: usize,
+    last_login: Option<Instant>,
 }
 
 /// The members of this datacenter that own data.
@@ -103,7 +111,8 @@ impl HealthDriver for Cassandra {
                 self.known_health().is_stuck = false;
                 return CommitProbe::Unknown;
             };
-            let local = self.check_local_writes(address).await.unwrap_or_else(|error| {
+            let checked = timeout(READ_WITHIN, self.check_local_writes(address)).await;
+            let local = checked.unwrap_or(Ok(CommitProbe::Unknown)).unwrap_or_else(|error| {
                 tracing::debug!(%error, "cannot check for commits");
                 CommitProbe::Unknown
             });
@@ -134,7 +143,14 @@ impl Cassandra {
         // Taken, so that a cancelled check closes its connection.
         let (mut connection, before) = match kept.take() {
             Some(Commits { connection, last }) => (connection, Some(last)),
-            None => (Connection::open(server, access(&self.settings, true)).await?, None),
+            None => {
+                let last_login = self.known_health().last_login;
+                if last_login.is_some_and(|at| at.elapsed() < LOGIN_EVERY) {
+                    return Ok(CommitProbe::Unknown);
+                }
+                self.known_health().last_login = Some(Instant::now());
+                (Connection::open(server, access(&self.settings, true)).await?, None)
+            }
         };
         let last = Counters::read(&mut connection).await?;
         *kept = Some(Commits { connection, last });

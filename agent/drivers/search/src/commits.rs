@@ -9,6 +9,10 @@ use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth};
 use serde_json::Value;
 use std::net::IpAddr;
 use std::time::Duration;
+use tokio::time::timeout;
+
+/// Below the pilot's own limit, because slow statistics do not show that writes fail.
+const READ_WITHIN: Duration = Duration::from_secs(5);
 
 /// The counters, none of which needs the disk or a shard's lock.
 const STATS: &str = "/_nodes/_local/stats/indexing_pressure,thread_pool\
@@ -67,7 +71,8 @@ impl Counters {
 impl HealthDriver for Search {
     fn probe_commit(&self, address: IpAddr) -> BoxFuture<'_, CommitProbe> {
         Box::pin(async move {
-            self.check_commits(address).await.unwrap_or_else(|error| {
+            let checked = timeout(READ_WITHIN, self.check_commits(address)).await;
+            checked.unwrap_or(Err(ApiError::TimedOut)).unwrap_or_else(|error| {
                 tracing::debug!(%error, "cannot check for commits");
                 CommitProbe::Unknown
             })
