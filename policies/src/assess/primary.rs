@@ -37,9 +37,15 @@ pub(crate) fn is_caught_up(cx: &Context<'_>, name: &PilotName) -> bool {
     let Some(report) = serving_report(cx, name) else { return false };
     report.role == Some(MemberRole::Secondary)
         && !report.holds_no_data
-        && !cx.world.volume_condition(name).is_unwritable()
+        && !falls_behind(cx, name)
         && report.lag.is_some_and(|lag| lag.caught_up)
         && report.term == highest_term(cx)
+}
+
+/// Whether this member cannot write what the primary can. If both volumes hang, its data stays current.
+fn falls_behind(cx: &Context<'_>, name: &PilotName) -> bool {
+    let is_unwritable = |name: &PilotName| cx.world.volume_condition(name).is_unwritable();
+    is_unwritable(name) && !current(cx).is_some_and(is_unwritable)
 }
 
 /// Whether this member's pod or database container is terminating.
@@ -64,9 +70,10 @@ pub(crate) fn why_ineligible(cx: &Context<'_>, name: &PilotName) -> Option<&'sta
         return Some("does not vote in the database's elections");
     }
     // If all volumes are slow or full, a rollout must still be able to move the role.
-    let primary_is_sick = current(cx).is_some_and(|primary| cx.world.volume_condition(primary).is_sick());
+    let must_move =
+        current(cx).is_some_and(|primary| cx.world.volume_condition(primary).is_sick() || is_terminating(cx, primary));
     let volume = cx.world.volume_condition(name);
-    if volume.is_unwritable() || (volume.is_sick() && !primary_is_sick) {
+    if volume.is_unwritable() || (volume.is_sick() && !must_move) {
         return Some("has a sick volume");
     }
     if !is_caught_up(cx, name) {
@@ -105,6 +112,6 @@ pub(crate) fn successor<'a>(cx: &Context<'a>, excluded: &[PilotName]) -> Option<
         let is_scaled_in = wanted.exclude(cx.world, name);
         let is_outdated = cx.world.pods.get(*name).is_some_and(|pod| cx.world.is_outdated(pod));
         let lag = cx.world.admin(name).and_then(|report| report.lag).map(|lag| lag.behind);
-        (is_unfit, is_scaled_in, is_outdated, lag, name.ordinal())
+        (cx.world.volume_condition(name).is_sick(), is_unfit, is_scaled_in, is_outdated, lag, name.ordinal())
     })
 }

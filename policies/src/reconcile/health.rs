@@ -1,14 +1,15 @@
 //! The conditions for sick volumes and stalled commits.
 
 use crate::world::Context;
-use protocol::internal::health::CommitState;
+use protocol::internal::health::{CommitState, VolumeCondition};
 
+const VOLUME_UNHEALTHY: &str = "VolumeUnhealthy";
 /// A condition names at most this many members.
 const MAX_NAMED: usize = 3;
 
 /// Each condition's type, with its message if it applies. The messages have no figures, because each change is a write.
 pub(super) fn conditions<L>(cx: &Context<'_, L>) -> [(&'static str, Option<String>); 2] {
-    [("VolumeUnhealthy", sick_volumes(cx)), ("CommitsStalled", stalled_commits(cx))]
+    [(VOLUME_UNHEALTHY, sick_volumes(cx).or_else(|| unconfirmed_recovery(cx))), ("CommitsStalled", stalled_commits(cx))]
 }
 
 fn sick_volumes<L>(cx: &Context<'_, L>) -> Option<String> {
@@ -18,6 +19,13 @@ fn sick_volumes<L>(cx: &Context<'_, L>) -> Option<String> {
         Some(format!("the volume of {name} is {volume}: {remedy}"))
     });
     join(sentences.collect(), "; ")
+}
+
+/// The recorded message, while a member that it names has not measured its volume. A pilot cannot start on one that takes no writes.
+fn unconfirmed_recovery<L>(cx: &Context<'_, L>) -> Option<String> {
+    let message = &cx.record.condition(VOLUME_UNHEALTHY)?.message;
+    let mut named = cx.record.members.keys().filter(|name| message.split(' ').any(|word| word == name.as_str()));
+    named.any(|name| cx.world.volume_condition(name) == VolumeCondition::Unknown).then(|| message.clone())
 }
 
 fn stalled_commits<L>(cx: &Context<'_, L>) -> Option<String> {

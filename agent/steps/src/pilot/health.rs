@@ -47,7 +47,9 @@ impl Pilot {
                     self.backoff.reset();
                 }
             }
-            Measurement::Device(counters) => self.health.volume.record_device(at, counters),
+            Measurement::Device(counters) => {
+                self.health.volume.record_device(at, counters, settings(&self.setup.rules.policy))
+            }
             Measurement::Commit(result) => self.health.commits.record(at, result),
         }
     }

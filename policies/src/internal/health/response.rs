@@ -31,6 +31,8 @@ pub struct SickMember<'a> {
     pub is_busy: bool,
     /// Whether its last check for commits has failed or is late.
     pub commits_are_overdue: bool,
+    /// Whether the others stayed stalled after an earlier process on this volume was killed.
+    pub kill_did_not_help: bool,
     /// The time since it first tried to hand over because of this volume.
     pub handing_over_for: Option<Duration>,
 }
@@ -101,7 +103,7 @@ impl fmt::Display for Response {
         match self {
             Self::Report(obstacle) => write!(f, "its pilot leaves the server running, because {obstacle}"),
             Self::HandOver(successor) => write!(f, "its pilot is handing the primary role to {successor}"),
-            Self::Stop => f.write_str("its pilot has killed the server, so that the other members go on without it"),
+            Self::Stop => f.write_str("its pilot kills the server, so that the other members go on without it"),
         }
     }
 }
@@ -124,7 +126,8 @@ pub fn respond(own: &SickMember<'_>, peers: &[Peer<'_>], policy: &HealthPolicy) 
 
 fn obstacle(own: &SickMember<'_>, peers: &[Peer<'_>], better: &[&Peer<'_>], policy: &HealthPolicy) -> Option<Obstacle> {
     let is_stalled = |health: &MemberHealth| health.commits == CommitState::Stalled;
-    if !own.is_primary && !better.iter().filter_map(|peer| peer.health).any(is_stalled) {
+    let may_stall_others = !own.kill_did_not_help && better.iter().filter_map(|peer| peer.health).any(is_stalled);
+    if !own.is_primary && !may_stall_others {
         return Some(Obstacle::NotInTheWay);
     }
     if policy.failover == FailoverMode::Manual {

@@ -72,6 +72,8 @@ struct SlowPeriod {
 pub struct VolumeMonitor {
     /// The start of the flush that has not returned yet.
     pending: Option<Timestamp>,
+    /// Whether that flush has counted as hung. It then does until it returns.
+    pending_was_hung: bool,
     latencies: VecDeque<Duration>,
     slow_period: Option<SlowPeriod>,
     space: Option<Space>,
@@ -90,6 +92,7 @@ impl VolumeMonitor {
     /// Takes the result of the flush that was started last.
     pub fn flush_ended(&mut self, at: Timestamp, result: Result<Space, FlushError>, policy: &HealthPolicy) {
         let Some(started) = self.pending.take() else { return };
+        self.pending_was_hung = false;
         match result {
             Ok(space) => {
                 self.error = None;
@@ -133,7 +136,8 @@ impl VolumeMonitor {
     }
 
     /// Takes a reading of the block device's counters.
-    pub fn record_device(&mut self, at: Timestamp, counters: DeviceCounters) {
+    pub fn record_device(&mut self, at: Timestamp, counters: DeviceCounters, policy: &HealthPolicy) {
+        self.pending_was_hung = self.is_hung(at, policy);
         self.device.retain(|(earlier, _)| at.since(*earlier) <= BUSY_WINDOW);
         self.device.push_back((at, counters));
     }
@@ -142,6 +146,7 @@ impl VolumeMonitor {
     pub fn interrupt(&mut self, now: Timestamp) {
         if self.pending.is_some() {
             self.pending = Some(now);
+            self.pending_was_hung = false;
         }
         self.slow_period = None;
     }
@@ -149,7 +154,7 @@ impl VolumeMonitor {
     /// The volume's condition.
     pub fn condition(&self, now: Timestamp, policy: &HealthPolicy) -> VolumeCondition {
         let waited = self.waited(now);
-        if waited >= policy.hung_after && !self.is_writing() {
+        if self.is_hung(now, policy) {
             return VolumeCondition::Hung;
         }
         if let Some(error) = self.error() {
@@ -199,9 +204,13 @@ impl VolumeMonitor {
         rate.requests >= BUSY_REQUESTS_PER_SECOND || rate.bytes_read + rate.bytes_written >= BUSY_BYTES_PER_SECOND
     }
 
-    /// Whether the device wrote between the last two readings. A flush can queue behind a large checkpoint.
+    fn is_hung(&self, now: Timestamp, policy: &HealthPolicy) -> bool {
+        self.pending_was_hung || (self.waited(now) >= policy.hung_after && !self.is_writing())
+    }
+
+    /// Whether the device wrote during the last three readings. A flush can queue behind a large checkpoint.
     fn is_writing(&self) -> bool {
-        self.rate_since(self.device.len().saturating_sub(2)).is_some_and(|rate| rate.bytes_written >= MIB)
+        self.rate_since(self.device.len().saturating_sub(3)).is_some_and(|rate| rate.bytes_written >= MIB)
     }
 
     /// The counters' growth per second, from the reading at `index` to the last.

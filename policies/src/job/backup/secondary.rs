@@ -20,7 +20,8 @@ pub(super) fn choose<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
     }
     let is_fit = |name: &PilotName| {
         let is_busy = cx.world.admin(name).is_some_and(|report| report.busy);
-        primary::is_caught_up(cx, name) && !is_busy && !primary::is_terminating(cx, name)
+        let can_write = !cx.world.volume_condition(name).is_unwritable();
+        primary::is_caught_up(cx, name) && can_write && !is_busy && !primary::is_terminating(cx, name)
     };
     let voters = cx.world.database_rules().voters(cx.world, cx.record);
     // Hand-overs prefer low ordinals. So the choice seldom changes, and the next backup reuses this member's chunks.

@@ -7,7 +7,7 @@ use policies::plan::Verdict;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::health::{VolumeCondition, hand_over_operation};
+use protocol::internal::health::{CommitState, VolumeCondition, hand_over_operation};
 use protocol::launcher::ProcessState;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
@@ -17,6 +17,9 @@ use std::time::Duration;
 const CAUGHT_UP_LASTS: Duration = Duration::from_secs(30);
 /// The pause before a server that still runs is killed again.
 const KILL_AGAIN_AFTER: Duration = Duration::from_secs(5);
+
+/// An obstacle that lasts this long ends an attempt to hand over. The next one gets its full time.
+const ABANDON_AFTER: Duration = Duration::from_secs(10);
 
 /// What the pilot remembers for its response to a sick volume.
 #[derive(Debug, Clone, Default)]
@@ -28,6 +31,8 @@ pub(crate) struct SickVolume {
     response: Option<Response>,
     handing_over_since: Option<Timestamp>,
     resigned: Option<(Timestamp, VolumeCondition)>,
+    /// The process that was killed during the stall that a peer still reports.
+    killed_in_stall: Option<u32>,
     /// The process group to kill after this step.
     kill: Option<u32>,
 }
@@ -53,6 +58,14 @@ impl SickVolume {
         (now.since(at) < period).then_some(condition)
     }
 
+    /// Forgets an attempt to hand over that has not been pursued for a while.
+    fn expire_hand_over(&mut self, now: Timestamp) {
+        if self.handing_over_since.is_some() && self.resigned_within(now, ABANDON_AFTER).is_none() {
+            self.handing_over_since = None;
+            self.resigned = None;
+        }
+    }
+
     pub(crate) fn take_kill(&mut self) -> Option<u32> {
         self.kill.take()
     }
@@ -67,6 +80,9 @@ impl Pilot {
         }
         self.remember_server();
         self.remember_caught_up_peers(now);
+        if self.sick_volume.killed_in_stall.is_some() && !self.any_peer_is_stalled() {
+            self.sick_volume.killed_in_stall = None;
+        }
         let condition = self.health.condition;
         if !condition.is_sick() {
             self.sick_volume.response = None;
@@ -86,7 +102,7 @@ impl Pilot {
         match &response {
             // A killed process stays until its last write has returned.
             Response::Report(_) | Response::HandOver(_) if server.killed_at.is_some() => return,
-            Response::Report(_) => {}
+            Response::Report(_) => self.sick_volume.expire_hand_over(now),
             Response::HandOver(successor) => {
                 self.sick_volume.handing_over_since.get_or_insert(now);
                 let call = self.begin_hand_over(now, &hand_over_operation(successor));
@@ -118,6 +134,7 @@ impl Pilot {
             is_dispensable: server.is_dispensable,
             is_busy: self.health.volume.is_busy(),
             commits_are_overdue: self.health.commits.is_overdue(now),
+            kill_did_not_help: self.sick_volume.killed_in_stall.is_some_and(|pid| pid != server.pid),
             handing_over_for: self.sick_volume.handing_over_since.map(|since| now.since(since)),
         };
         let names = self.durable.roster.iter().map(|voter| &voter.name);
@@ -145,6 +162,11 @@ impl Pilot {
         }
     }
 
+    fn any_peer_is_stalled(&self) -> bool {
+        let mut reports = self.view.peers.keys().filter_map(|name| self.health_of_peer(name));
+        reports.any(|health| health.commits == CommitState::Stalled)
+    }
+
     /// Whether a peer is the primary of a later term.
     fn is_deposed(&self, term: Option<u64>) -> bool {
         let mut reachable = self.admin.of_peers().iter().filter(|(name, _)| self.view.hears(name));
@@ -156,6 +178,7 @@ impl Pilot {
         if server.killed_at.is_none_or(|at| now.since(at) >= KILL_AGAIN_AFTER) {
             server.killed_at = Some(now);
             self.sick_volume.kill = Some(server.pid);
+            self.sick_volume.killed_in_stall = Some(server.pid);
         }
     }
 

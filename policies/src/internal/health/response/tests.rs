@@ -27,6 +27,7 @@ fn response(
         is_dispensable: true,
         is_busy: false,
         commits_are_overdue: false,
+        kill_did_not_help: false,
         handing_over_for: None,
     };
     let names: Vec<PilotName> = (1..=reports.len()).map(pod).collect();
@@ -118,6 +119,11 @@ fn secondary_is_stopped_only_if_it_stalls_peers_that_have_its_data() {
     let harmless = response(Hung, &[well(), well()], |own, _, _| own.is_primary = false);
     assert_eq!(harmless, Response::Report(Obstacle::NotInTheWay));
     assert_eq!(response(Hung, &stalled, |own, _, _| own.is_primary = false), Response::Stop);
+    let other_cause = response(Slow, &stalled, |own, _, _| {
+        own.is_primary = false;
+        own.kill_did_not_help = true;
+    });
+    assert_eq!(other_cause, Response::Report(Obstacle::NotInTheWay));
     let only_copy = response(Hung, &stalled, |own, _, _| {
         own.is_primary = false;
         own.is_dispensable = false;

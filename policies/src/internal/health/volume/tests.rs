@@ -58,7 +58,7 @@ fn flush_behind_other_writes_is_not_hung_but_behind_reads_it_is() {
             disk.pass(2_000);
             let counters =
                 DeviceCounters { requests: 0, bytes_read: step * read * MIB, bytes_written: step * written * MIB };
-            disk.monitor.record_device(disk.now, counters);
+            disk.monitor.record_device(disk.now, counters, &disk.policy);
         }
         assert_eq!(disk.pass(0), expected);
         assert!(disk.monitor.is_busy());
@@ -98,4 +98,17 @@ fn second_error_in_a_row_decides_the_condition() {
     assert_eq!(disk.flush(1, Err(error.clone())), VolumeCondition::Ok);
     assert_eq!(disk.flush(1, Err(error)), VolumeCondition::Failing);
     assert_eq!(disk.flush(1, Ok(ROOMY)), VolumeCondition::Ok);
+}
+
+#[test]
+fn hung_flush_stays_hung_whatever_else_the_device_writes() {
+    let mut disk = Disk::hanging();
+    for written in [0, 0, 0, 0, 500] {
+        disk.pass(2_000);
+        let counters = DeviceCounters { bytes_written: written * MIB, ..DeviceCounters::default() };
+        disk.monitor.record_device(disk.now, counters, &disk.policy);
+    }
+    assert_eq!(disk.pass(0), VolumeCondition::Hung);
+    disk.monitor.flush_ended(disk.now, Ok(ROOMY), &disk.policy);
+    assert_eq!(disk.pass(0), VolumeCondition::Ok);
 }
