@@ -95,6 +95,10 @@ impl Pilot {
             return;
         };
         let is_primary = server.is_primary && !self.is_deposed(server.term);
+        if server.is_primary && !is_primary {
+            // The server cannot learn that it was deposed, and its failed commits say nothing about the cluster.
+            self.health.commits.interrupt();
+        }
         if !is_primary {
             self.sick_volume.handing_over_since = None;
         }
