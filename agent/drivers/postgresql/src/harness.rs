@@ -196,7 +196,7 @@ async fn forward(mut requests: mpsc::UnboundedReceiver<Request>, mut stream: Own
     loop {
         let request = tokio::select! {
             request = requests.recv() => request,
-            _ = ticks.tick() => Some(Request::InTouch),
+            _ = ticks.tick() => Some(Request::InTouch(true)),
         };
         let Some(request) = request else { return Ok(()) };
         link::send(&mut stream, &request).await?;

@@ -38,8 +38,8 @@ pub(crate) enum Request {
     Upgrade(Step),
     /// Whether the volume is sick. Sent before each order to resign.
     SickVolume(bool),
-    /// The pilot reaches enough voters to know of any election. Repeated twice a second while that is so.
-    InTouch,
+    /// Whether the pilot reaches enough voters to know of any election. Repeated twice a second.
+    InTouch(bool),
 }
 
 /// From the supervisor to the pilot. A new connection first gets the voter, the status and an observation.

@@ -5,18 +5,22 @@ use crate::Postgresql;
 use crate::sql::{Connection, SqlError};
 use driver_core::Figure;
 use protocol::database::Disk;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const READ_EVERY: Duration = Duration::from_secs(2);
 const CHECK_EVERY: Duration = Duration::from_secs(15);
+const FAILOVER_SLOTS: &str = "SELECT slot_name FROM pg_replication_slots \
+    WHERE failover AND NOT temporary AND invalidation_reason IS NULL AND (synced OR NOT pg_is_in_recovery())";
 
 /// The last results.
 #[derive(Debug, Default)]
 pub(super) struct Statistics {
     pub(super) disk: Option<Disk>,
     pub(super) figures: Vec<Figure>,
+    /// The usable logical failover slots, which an older supervisor does not report.
+    pub(super) failover_slots: Option<BTreeSet<String>>,
     /// Empty unless this member is the primary.
     pub(super) checks: BTreeMap<String, Option<String>>,
 }
@@ -67,6 +71,8 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
     };
     let figures = figures::read(&session.connection).await?;
     driver.live.shared().statistics.figures = figures;
+    let slots = session.connection.rows(FAILOVER_SLOTS).await?;
+    driver.live.shared().statistics.failover_slots = Some(slots.iter().map(|row| row.text(0).to_owned()).collect());
     if driver.live.opened_term().is_none() {
         driver.live.shared().statistics.checks.clear();
         session.checked = None;

@@ -170,7 +170,12 @@ impl Voting<'_> {
                 self.step(Input::Status(status)).await;
             }
             LinkEvent::Report(Report::Probed(stamp)) => self.step(Input::Probed(stamp)).await,
-            LinkEvent::Report(Report::Observation(observation)) => self.step(Input::Observation(observation)).await,
+            LinkEvent::Report(Report::Observation(mut observation)) => {
+                if observation.failover_slots.is_none() && observation.admitted {
+                    observation.failover_slots.clone_from(&self.driver.live.shared().statistics.failover_slots);
+                }
+                self.step(Input::Observation(observation)).await;
+            }
             LinkEvent::Report(Report::Voter(_)) => {}
             LinkEvent::Lost => {
                 self.link = None;
@@ -279,9 +284,8 @@ impl Voting<'_> {
             Output::Upgrade(step) => self.request(link::Request::Upgrade(step)),
             Output::Broadcast(envelope) => {
                 self.broadcast(serde_json::to_vec(&envelope)?);
-                if self.driver.live.read(|voter| Some(voter.is_in_touch())) == Some(true) {
-                    self.request(link::Request::InTouch);
-                }
+                let is_in_touch = self.driver.live.read(|voter| Some(voter.is_in_touch())) == Some(true);
+                self.request(link::Request::InTouch(is_in_touch));
             }
             Output::Log(text) => tracing::info!("{text}"),
         }

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 pub(super) const STOPPED_STANDBY: &str = "shut down in recovery";
 pub(super) const STOPPED_PRIMARY: &str = "shut down";
 
-/// The pilot repeats twice a second that it is in touch.
-const IN_TOUCH_FOR: Duration = Duration::from_millis(1_500);
+/// The pilot reports twice a second, unless it restarts or waits for a slow volume.
+const SILENT_AFTER: Duration = Duration::from_secs(6);
 
 /// Who can reach a server when it starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,18 +34,26 @@ pub(super) struct Closed {
     pub(super) opened: Option<Term>,
     /// A start with the clients' rules has not led to an admission. A faulty rule fails a start, but not a reload.
     pub(super) has_tried_rules: bool,
-    /// When the pilot last reached enough voters to know of any election.
-    pub(super) in_touch: Instant,
+    /// Whether the pilot reaches enough voters to know of any election.
+    pub(super) is_in_touch: bool,
+    /// When it last sent a request.
+    pub(super) heard: Instant,
 }
 
 impl Closed {
     pub(super) fn new() -> Self {
-        Self { clean_state: Some(STOPPED_STANDBY), opened: None, has_tried_rules: false, in_touch: Instant::now() }
+        Self {
+            clean_state: Some(STOPPED_STANDBY),
+            opened: None,
+            has_tried_rules: false,
+            is_in_touch: true,
+            heard: Instant::now(),
+        }
     }
 
     /// Whether the others may have elected a primary without this member's knowledge.
     pub(super) fn is_cut_off(&self) -> bool {
-        self.in_touch.elapsed() > IN_TOUCH_FOR
+        !self.is_in_touch || self.heard.elapsed() > SILENT_AFTER
     }
 
     /// How to start in order to seal. Getting the port takes a second start, so a member that may soon be elected keeps it.

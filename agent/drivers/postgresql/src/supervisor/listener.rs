@@ -12,7 +12,7 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::time::sleep;
@@ -59,7 +59,10 @@ async fn converse(stream: UnixStream, server: Arc<Server>) {
 
 async fn receive(stream: OwnedReadHalf, server: &Server) -> io::Result<()> {
     let mut reader = Reader::new(stream);
+    // An older pilot does not say.
+    server.closed().is_in_touch = true;
     while let Some(request) = reader.next::<Request>().await? {
+        server.closed().heard = Instant::now();
         if server.inputs.send(Input::Request(request)).is_err() {
             tracing::debug!("ignored a request during the shutdown");
         }

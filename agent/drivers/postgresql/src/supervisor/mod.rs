@@ -158,7 +158,7 @@ impl Supervisor {
             Input::Request(Request::Retention(retention)) => self.server.set_retention(retention),
             Input::Request(Request::Upgrade(step)) => return self.take_upgrade_step(step).await,
             Input::Request(Request::SickVolume(is_sick)) => self.server.is_sick.store(is_sick, Ordering::Relaxed),
-            Input::Request(Request::InTouch) => self.server.closed().in_touch = std::time::Instant::now(),
+            Input::Request(Request::InTouch(is_in_touch)) => self.server.closed().is_in_touch = is_in_touch,
             Input::Converted => {
                 self.upgrade.is_converting = false;
                 self.retry_at = Instant::now();

@@ -29,7 +29,8 @@ const SICK_STOP_WITHIN: Duration = Duration::from_secs(1);
 const WRITTEN_SEGMENT: &str = "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_walfile_name(pg_current_wal_lsn()) END";
 /// The senders that any list may count.
 const STANDBY_SENDERS: &str = "SELECT pid FROM pg_stat_replication WHERE application_name ~* '^v[0-9a-f]{16}_t[0-9]+$'";
-const COMMIT_WAITS: &str = "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep')";
+const COMMIT_WAITS: &str =
+    "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event_type = 'IPC' AND wait_event = 'SyncRep')";
 /// A shutdown would wait until each consumer has confirmed all changes.
 const END_LOGICAL_SENDERS: &str =
     "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_type = 'logical' AND active";

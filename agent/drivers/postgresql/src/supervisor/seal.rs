@@ -70,6 +70,7 @@ pub(super) async fn restart(server: &Server) -> Result<Outcome, TaskError> {
         if let Some(position) = Prepared::new(server).await?.clean_end(server, state).await?
             && !erase_torn_record(server, position).await?
         {
+            server.on_volume(start::note_consistent).await?;
             return Ok(Outcome::Sealed(position));
         }
     }

@@ -40,7 +40,7 @@ impl Voter {
     pub(super) fn compare_slots(&mut self) {
         let Some(own) = self.observation().and_then(|seen| seen.failover_slots.clone()) else { return };
         let primary = self.leader().filter(|leader| leader.serves).and_then(|leader| leader.primary.as_ref());
-        let of_primary = primary.and_then(|primary| primary.slots.clone());
+        let of_primary = primary.map(|primary| primary.slots.clone().unwrap_or_default());
         let is_primary = self.opened_term().is_some();
         let slots = &mut self.failover_slots;
         if is_primary && !slots.missing.is_empty() {

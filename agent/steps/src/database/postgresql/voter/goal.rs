@@ -7,7 +7,8 @@ use crate::database::postgresql::identity::identity;
 use crate::database::postgresql::members::Roster;
 use crate::database::postgresql::peer::Wish;
 use election::VoterId;
-use election::pilot::{Event, Goal};
+use election::command::{Command, Order};
+use election::pilot::{Effect, Event, Goal};
 use protocol::time::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -163,6 +164,11 @@ impl Voter {
                 if let Some(roster) = &mut self.requests.roster {
                     roster.members.remove(&member);
                 }
+            }
+            // A proposal would wait for this volume, and then split the vote with the standbys' own.
+            Request::HandOver(_) if self.stands_back() => {
+                self.log.push("stopping, so that the members with healthy volumes elect a primary".to_owned());
+                self.effects.push(Effect::Command(Command { term: self.term(), order: Order::Resign }));
             }
             Request::HandOver(successor) => {
                 self.log.push(format!("handing the primary role over to {}", identity(successor)));

@@ -75,7 +75,7 @@ impl Voter {
     /// Whether the voters that this pilot does not reach are too few to elect a primary without its knowledge.
     pub fn is_in_touch(&self) -> bool {
         let is_unreachable = |voter| voter != self.id() && self.heard.fresh(self.now, voter).is_none();
-        !self.memory().voters.majority(is_unreachable)
+        !self.heard.has_listened(self.now) || !self.memory().voters.majority(is_unreachable)
     }
 
     /// The status of the promised term's primary, if that is another member and its pilot is up.
