@@ -21,7 +21,7 @@ const ROWS_PER_SECOND: u32 = 10;
 const ROW_BYTES: usize = 1500;
 /// A gap that has lasted this much longer than the pilots' limit is given up.
 const OVERTIME: Duration = Duration::from_secs(30);
-/// A server may live on preallocated files, so a fault without an effect is watched for this long.
+/// A server may live on its buffers and preallocated files, so a fault without an effect is watched for this long.
 const HARMLESS_AFTER: Duration = Duration::from_secs(75);
 /// A shorter gap of a cluster without pilots may be noise that precedes the fault's effect.
 const NOISE: Duration = Duration::from_secs(3);
@@ -56,7 +56,7 @@ pub(super) async fn of_peer(mesh: &Mesh, start: StartPeer, sickness: Sickness) -
     let (_sender, contacts) = watch::channel(peer.contacts.clone());
     let writer = start_writer(mesh, contacts).await?;
     let sick = peer.disks[peer.primary].sicken(sickness)?;
-    let flow = watch_writes(&writer, sickness, |gap| sickness != Sickness::Full || gap > NOISE).await;
+    let flow = watch_writes(&writer, sickness, |gap| gap > NOISE).await;
     drop(sick);
     drop(peer.servers);
     Ok(gap_figure(&format!("{what}: write gap"), None, &[flow], load))
