@@ -30,6 +30,8 @@ pub(crate) struct Health {
     pub(crate) volume: VolumeCondition,
     /// Whether the last check found that the server finishes no write.
     pub(crate) is_stuck: bool,
+    /// The number of members whose pilots report their volume, and of the unwritable ones among them.
+    reported_volumes: usize,
     unwritable_volumes: usize,
     last_login: Option<Instant>,
 }
@@ -58,8 +60,9 @@ impl Replicas {
     }
 
     /// Whether too few are left for a quorum in any token range. A member with an unwritable volume may also be down.
-    fn lack_quorum(self, unwritable_volumes: usize) -> bool {
-        let writable = self.all.saturating_sub(self.down.max(unwritable_volumes));
+    fn lack_quorum(self, reported_volumes: usize, unwritable_volumes: usize) -> bool {
+        let down_without_report = self.down.min(self.all.saturating_sub(reported_volumes));
+        let writable = self.all.saturating_sub(self.down.max(down_without_report + unwritable_volumes));
         writable <= self.factor.min(self.all) / 2
     }
 }
@@ -118,7 +121,7 @@ impl HealthDriver for Cassandra {
             });
             let mut health = self.known_health();
             health.is_stuck = matches!(local, CommitProbe::Failed(_));
-            if replicas.lack_quorum(health.unwritable_volumes) {
+            if replicas.lack_quorum(health.reported_volumes, health.unwritable_volumes) {
                 return CommitProbe::Failed("too few members are up and writable for a quorum".to_owned());
             }
             local
@@ -128,6 +131,7 @@ impl HealthDriver for Cassandra {
     fn set_health(&self, own: &MemberHealth, peers: &HealthReports) {
         let mut health = self.known_health();
         health.volume = own.volume;
+        health.reported_volumes = peers.len() + 1;
         health.unwritable_volumes = peers.values().chain([own]).filter(|member| member.volume.is_unwritable()).count();
     }
 }
@@ -165,10 +169,11 @@ mod tests {
     #[test]
     fn quorum_survives_one_sick_member_of_three() {
         let three = |down| Replicas { all: 3, down, factor: 3 };
-        assert!(!three(1).lack_quorum(1));
-        assert!(three(2).lack_quorum(0));
-        assert!(three(0).lack_quorum(2));
-        assert!(!Replicas { all: 1, down: 0, factor: 3 }.lack_quorum(0));
+        assert!(!three(1).lack_quorum(3, 1));
+        assert!(three(1).lack_quorum(2, 1), "one pod is gone, and another hangs");
+        assert!(three(2).lack_quorum(3, 0));
+        assert!(three(0).lack_quorum(3, 2));
+        assert!(!Replicas { all: 1, down: 0, factor: 3 }.lack_quorum(3, 0));
     }
 
     #[test]

@@ -9,8 +9,8 @@ use protocol::internal::health::VolumeCondition;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long the server has to recover by itself.
-const RESTART_AFTER: Duration = Duration::from_secs(10);
+/// How long the server has to recover by itself. A starting one opens its port about ten seconds after it has joined the ring.
+const RESTART_AFTER: Duration = Duration::from_secs(20);
 /// A server that still works after this long was not harmed. A port that closes later was closed for another reason.
 const UNHARMED_AFTER: Duration = Duration::from_secs(60);
 
@@ -21,8 +21,8 @@ pub(crate) enum DiskFailure {
     None,
     /// Writes may fail.
     Present,
-    /// Writes have worked again since then.
-    Repaired(Instant),
+    /// Writes have worked again `since` then. The server has been disabled in every probe after `last_worked`.
+    Repaired { since: Instant, last_worked: Instant },
 }
 
 impl DiskFailure {
@@ -31,16 +31,15 @@ impl DiskFailure {
         match (volume, *self) {
             (VolumeCondition::Full | VolumeCondition::ReadOnly | VolumeCondition::Failing, _) => *self = Self::Present,
             (VolumeCondition::Hung | VolumeCondition::Slow | VolumeCondition::Unknown, _) | (_, Self::None) => {}
-            (VolumeCondition::Ok, Self::Present) => *self = Self::Repaired(now),
-            (VolumeCondition::Ok, Self::Repaired(since)) => {
-                if is_disabled && now - since >= RESTART_AFTER {
-                    *self = Self::Repaired(now);
+            (VolumeCondition::Ok, Self::Present) => *self = Self::Repaired { since: now, last_worked: now },
+            (VolumeCondition::Ok, Self::Repaired { last_worked, .. }) if is_disabled => {
+                if now - last_worked >= RESTART_AFTER {
+                    *self = Self::Repaired { since: now, last_worked: now };
                     return true;
                 }
-                if now - since >= UNHARMED_AFTER {
-                    *self = Self::None;
-                }
             }
+            (VolumeCondition::Ok, Self::Repaired { since, .. }) if now - since >= UNHARMED_AFTER => *self = Self::None,
+            (VolumeCondition::Ok, Self::Repaired { since, .. }) => *self = Self::Repaired { since, last_worked: now },
         }
         false
     }
@@ -77,7 +76,12 @@ mod tests {
 
     #[test]
     fn disabled_server_restarts_once_the_volume_has_room() {
-        assert_eq!(restarts(&[(0, Full, true), (90, Full, true), (91, Ok, true), (101, Ok, true)]), [101]);
+        assert_eq!(restarts(&[(0, Full, true), (90, Full, true), (91, Ok, true), (111, Ok, true)]), [111]);
+    }
+
+    #[test]
+    fn one_bad_probe_restarts_nothing() {
+        assert!(restarts(&[(0, Full, false), (1, Ok, false), (40, Ok, false), (41, Ok, true)]).is_empty());
     }
 
     #[test]
