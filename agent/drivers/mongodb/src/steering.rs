@@ -34,6 +34,8 @@ pub(crate) struct Steering {
     has_resigned: bool,
     /// Another member's pilot has done so.
     peer_has_resigned: bool,
+    /// The number of peers that report their health.
+    peers: usize,
     /// Its volume is unwritable and another member commits, so its own claim to be the primary means nothing.
     pub(crate) is_superseded: bool,
 }
@@ -47,6 +49,7 @@ impl Steering {
             avoids_chaining: peers.values().any(is_troubled),
             has_resigned: has_resigned(own),
             peer_has_resigned: peers.values().any(has_resigned),
+            peers: peers.len(),
         }
     }
 
@@ -64,7 +67,8 @@ impl Mongo {
         let steering = Steering::of(own, peers);
         let before = std::mem::replace(&mut self.shared().steering, steering);
         let Ok(runtime) = Handle::try_current() else { return };
-        if steering.peer_has_resigned && !before.peer_has_resigned {
+        // A peer that has only now become reachable may have resigned long ago, and the primary is then another member.
+        if steering.peer_has_resigned && !before.peer_has_resigned && steering.peers <= before.peers {
             let mongo = self.clone();
             runtime.spawn(async move {
                 if let Err(error) = mongo.disconnect_from_primary().await {
