@@ -10,9 +10,9 @@ mod driver;
 mod entry;
 pub mod family;
 mod figure;
-mod job;
 #[doc(hidden)]
 pub mod internal;
+mod job;
 pub mod layout;
 pub mod member;
 pub mod memory;

@@ -69,6 +69,9 @@ impl Pilot {
         }
         let condition = self.health.volume.condition(now, settings(&self.setup.rules.policy));
         let before = std::mem::replace(&mut self.health.condition, condition);
+        if condition.is_unwritable() && !before.is_unwritable() {
+            self.sick_volume.forget_resignation();
+        }
         if before.is_sick() && condition == VolumeCondition::Ok {
             self.backoff.reset();
             self.log_health(now, Verdict::Done, format!("its volume is no longer {before}"));

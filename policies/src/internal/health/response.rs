@@ -25,6 +25,8 @@ pub struct SickMember<'a> {
     pub is_primary: bool,
     /// Whether it votes in the database's elections.
     pub is_voter: bool,
+    /// Whether a write waits for every copy of its data, and not only for a majority.
+    pub every_write_waits: bool,
     /// Whether the others have all of its data.
     pub is_dispensable: bool,
     /// Whether its device completes enough work to explain slow flushes.
@@ -89,8 +91,8 @@ impl fmt::Display for Obstacle {
         f.write_str(match self {
             Self::NotInTheWay => "it does not hold up the other members",
             Self::Manual => "the policy's `health.failover` is manual",
-            Self::Busy => "the disk is under heavy load, which would follow the primary role",
-            Self::Cooldown => "the primary role has already moved within `health.cooldown`",
+            Self::Busy => "the disk is under heavy load, which would only move to another member",
+            Self::Cooldown => "the pilots have already acted on a sick volume within `health.cooldown`",
             Self::NoHealthyMajority => "the members that serve on better volumes are no majority",
             Self::NoSuccessor => "no member on a better volume has caught up",
             Self::Indispensable => "the other members may not have all of its data",
@@ -125,9 +127,7 @@ pub fn respond(own: &SickMember<'_>, peers: &[Peer<'_>], policy: &HealthPolicy) 
 }
 
 fn obstacle(own: &SickMember<'_>, peers: &[Peer<'_>], better: &[&Peer<'_>], policy: &HealthPolicy) -> Option<Obstacle> {
-    let is_stalled = |health: &MemberHealth| health.commits == CommitState::Stalled;
-    let may_stall_others = !own.kill_did_not_help && better.iter().filter_map(|peer| peer.health).any(is_stalled);
-    if !own.is_primary && !may_stall_others {
+    if !is_in_the_way(own, better) {
         return Some(Obstacle::NotInTheWay);
     }
     if policy.failover == FailoverMode::Manual {
@@ -143,12 +143,30 @@ fn obstacle(own: &SickMember<'_>, peers: &[Peer<'_>], better: &[&Peer<'_>], poli
     if own.health.volume != VolumeCondition::Slow {
         return None;
     }
-    if own.is_busy && !is_stalled(own.health) {
+    if own.is_busy && !(own.is_primary && own.health.commits == CommitState::Stalled) {
         return Some(Obstacle::Busy);
     }
     let mut reports = peers.iter().filter_map(|peer| peer.health).chain([own.health]);
-    let is_new_move = own.is_primary && own.handing_over_for.is_none();
+    let is_new_move = (own.is_primary || own.every_write_waits) && own.handing_over_for.is_none();
     (is_new_move && reports.any(|health| health.resigned.is_some())).then_some(Obstacle::Cooldown)
+}
+
+/// Whether the member's volume holds up clients' writes.
+fn is_in_the_way(own: &SickMember<'_>, better: &[&Peer<'_>]) -> bool {
+    let any_peer = |state| better.iter().filter_map(|peer| peer.health).any(|health| health.commits == state);
+    if own.is_primary {
+        return true;
+    }
+    if own.every_write_waits && own.health.volume == VolumeCondition::Full {
+        // Such a database moves its data off a full member, which must run for that.
+        return false;
+    }
+    if own.every_write_waits && own.health.volume == VolumeCondition::Slow {
+        return own.health.commits != CommitState::Unknown
+            || any_peer(CommitState::Ok)
+            || any_peer(CommitState::Stalled);
+    }
+    any_peer(CommitState::Stalled) && !own.kill_did_not_help
 }
 
 /// Whether this peer serves on a much better volume.

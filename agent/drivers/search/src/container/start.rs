@@ -150,10 +150,6 @@ fn protect_system_indices(launch: &Launch, settings: &mut Flat) {
 fn shorten_disk_check(launch: &Launch, settings: &mut Flat) {
     let file = fs::read_to_string(launch.config().join(format!("{}.yml", launch.product.name()))).unwrap_or_default();
     set_by_default("monitor.fs.health.refresh_interval", "2s".into(), &file, settings);
-    // Elasticsearch's check has no time limit.
-    if launch.product == Product::OpenSearch {
-        set_by_default("monitor.fs.health.healthy_timeout_threshold", "8s".into(), &file, settings);
-    }
 }
 
 fn enable_by_default(name: &str, file: &str, settings: &mut Flat) {

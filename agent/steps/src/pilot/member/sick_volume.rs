@@ -1,7 +1,6 @@
 //! Gathers the facts for [`respond`], and carries out its decision. Nothing here waits for a write to the volume.
 
 use crate::pilot::Pilot;
-use policies::database::Quorum;
 use policies::internal::health::{Peer, Response, SickMember, respond, settings};
 use policies::plan::Verdict;
 use protocol::admin::{AdminReport, MemberRole};
@@ -66,6 +65,11 @@ impl SickVolume {
         }
     }
 
+    /// Keeps the peers from taking a new fault for the one that made this member resign.
+    pub(crate) fn forget_resignation(&mut self) {
+        self.resigned = None;
+    }
+
     pub(crate) fn take_kill(&mut self) -> Option<u32> {
         self.kill.take()
     }
@@ -74,8 +78,8 @@ impl SickVolume {
 impl Pilot {
     /// Hands over or kills the server, if its sick volume holds up the cluster.
     pub(crate) fn respond_to_sick_volume(&mut self, now: Timestamp) {
-        // Without voters, no write waits for a particular member.
-        if !self.health.is_measured || self.traits.quorum != Quorum::Voters {
+        // If all members are alike, no write waits for a particular one.
+        if !self.health.is_measured || !(self.traits.has_primary || self.traits.has_roles) {
             return;
         }
         self.remember_server();
@@ -115,7 +119,7 @@ impl Pilot {
             Response::Stop => self.kill_server(now),
         }
         let acts = !matches!(response, Response::Report(_));
-        if acts && is_primary {
+        if acts && (is_primary || !self.traits.has_primary) {
             self.sick_volume.resigned = Some((now, condition));
         }
         if self.sick_volume.response.as_ref() != Some(&response) {
@@ -134,6 +138,7 @@ impl Pilot {
         let own = SickMember {
             health: &self.own_health(now)?,
             is_primary,
+            every_write_waits: !self.traits.has_primary && derived.as_ref().is_some_and(|admin| !admin.holds_no_data),
             is_voter: derived.map_or(server.is_voter, |admin| admin.voter),
             is_dispensable: server.is_dispensable,
             is_busy: self.health.volume.is_busy(),

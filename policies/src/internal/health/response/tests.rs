@@ -28,6 +28,7 @@ fn response(
         is_busy: false,
         commits_are_overdue: false,
         kill_did_not_help: false,
+        every_write_waits: false,
         handing_over_for: None,
     };
     let names: Vec<PilotName> = (1..=reports.len()).map(pod).collect();
@@ -129,4 +130,23 @@ fn secondary_is_stopped_only_if_it_stalls_peers_that_have_its_data() {
         own.is_dispensable = false;
     });
     assert_eq!(only_copy, Response::Report(Obstacle::Indispensable));
+}
+
+#[test]
+fn slow_copy_that_every_write_waits_for_is_stopped_unless_idle_or_busy() {
+    use CommitState::{Stalled, Unknown};
+    for (volume, commits, is_busy, expected) in [
+        (Slow, CommitState::Ok, false, Response::Stop),
+        (Slow, Unknown, false, Response::Report(Obstacle::NotInTheWay)),
+        (Slow, Stalled, true, Response::Report(Obstacle::Busy)),
+        (Full, Stalled, false, Response::Report(Obstacle::NotInTheWay)),
+        (Hung, Stalled, false, Response::Stop),
+    ] {
+        let found = response(volume, &[MemberHealth { commits, ..well() }, well()], |own, _, _| {
+            own.is_primary = false;
+            own.every_write_waits = true;
+            own.is_busy = is_busy;
+        });
+        assert_eq!(found, expected, "{volume}, {commits:?}");
+    }
 }
