@@ -146,11 +146,7 @@ impl RowWriter {
     }
 
     /// As [`Self::start`], with the test client of any database of the registry. `settings.protocol` is not used.
-    pub fn start_for(
-        database: &'static Entry,
-        contacts: watch::Receiver<Vec<SocketAddr>>,
-        settings: WriterSettings,
-    ) -> Self {
+    pub fn start_for(database: &'static Entry, contacts: watch::Receiver<Vec<SocketAddr>>, settings: WriterSettings) -> Self {
         let log = Arc::new(Log {
             began: Instant::now(),
             stopped: AtomicBool::new(false),
@@ -255,11 +251,7 @@ pub async fn read_all(contacts: &[SocketAddr], settings: &WriterSettings) -> Res
     read_rows(settings.protocol.entry(), contacts, settings).await.map_err(|error| error.to_string())
 }
 
-async fn read_rows(
-    database: &Entry,
-    contacts: &[SocketAddr],
-    settings: &WriterSettings,
-) -> Result<BTreeSet<u64>, ClientError> {
+async fn read_rows(database: &Entry, contacts: &[SocketAddr], settings: &WriterSettings) -> Result<BTreeSet<u64>, ClientError> {
     let client = (database.connect)(contacts, settings, REQUEST_TIMEOUT).await?;
     client.read_all().await
 }

@@ -293,15 +293,8 @@ impl Sandbox {
         }));
         let options = Arc::new(options);
         let (contacts, _) = watch::channel(Vec::new());
-        let beating = beat(
-            options.clone(),
-            database.clone(),
-            api.clone(),
-            inner.clone(),
-            server.clone(),
-            contacts.clone(),
-            pace.beat,
-        );
+        let beating =
+            beat(options.clone(), database.clone(), api.clone(), inner.clone(), server.clone(), contacts.clone(), pace.beat);
         let task = tokio::spawn(beating);
         let sandbox = Self { options, database, api, inner, server, task, contacts };
         let admin = sandbox.server.kubeconfig_for("admin");

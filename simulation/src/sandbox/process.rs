@@ -156,7 +156,8 @@ pub fn runs(pid: u32) -> bool {
 /// The databases among the processes that a launcher has started: the rest are tools.
 pub(crate) fn servers(launcher: u32, is_server: impl Fn(&str) -> bool) -> Vec<u32> {
     let is_database = |pid: &u32| {
-        std::fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| is_server(&String::from_utf8_lossy(&line)))
+        std::fs::read(format!("/proc/{pid}/cmdline"))
+            .is_ok_and(|line| is_server(&String::from_utf8_lossy(&line)))
     };
     children(launcher).into_iter().filter(is_database).collect()
 }

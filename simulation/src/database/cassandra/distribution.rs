@@ -6,9 +6,7 @@
 //! Afterwards no network is needed.
 
 use crate::sandbox::distribution::checksums::Checksums;
-use crate::sandbox::distribution::{
-    FetchError, LAST_LINES, Progress, cache_root, failed, prerequisites, progress, remove,
-};
+use crate::sandbox::distribution::{FetchError, LAST_LINES, Progress, cache_root, failed, prerequisites, progress, remove};
 use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};

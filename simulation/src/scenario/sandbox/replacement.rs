@@ -60,10 +60,7 @@ pub async fn lost_volume(stage: &mut Stage) -> Result<(), StoryError> {
     let writes = audit::record_writes(stage, since)?;
     must(audit::retirements(&writes, &lost) == 1, format!("{lost} was not retired once"))?;
     let database = stage.sandbox.database();
-    must(
-        !database.stored_tables(&volume.join(database.entry().name)).is_empty(),
-        format!("{pod} holds no row of the client"),
-    )?;
+    must(!database.stored_tables(&volume.join(database.entry().name)).is_empty(), format!("{pod} holds no row of the client"))?;
     stage.excuse_since(at, PATIENCE).await?;
     stage.evidence.step(
         "a member's volume and claim lost, its replacement approved",
