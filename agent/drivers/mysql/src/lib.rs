@@ -14,6 +14,7 @@ mod live;
 mod overrides;
 mod prepare;
 mod progress;
+mod relay_logs;
 mod settings;
 pub mod sql;
 mod upgrade;

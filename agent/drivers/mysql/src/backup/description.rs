@@ -8,6 +8,7 @@ use policies::version::Version;
 use protocol::backup::Failure;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use steps::database::mysql::group::GroupName;
 use steps::database::mysql::gtid::GtidSet;
 
 /// The member's `schemaVersion`, which marks a backup as MySQL's.
@@ -40,6 +41,9 @@ pub(super) struct Description {
     pub(super) until: u64,
     /// The primary's, just after the copy. Only the primary knows which events run.
     pub(super) catalog: Catalog,
+    /// The group in which it was taken.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) group: Option<GroupName>,
     /// The format stores only files, but the server does not start without its empty directories.
     pub(super) directories: Vec<String>,
 }

@@ -8,6 +8,7 @@ use crate::archive::Relay;
 use crate::volume::Files;
 use driver_core::backup::staging::Staging;
 use serde::{Deserialize, Serialize};
+use steps::database::mysql::group::GroupName;
 use steps::database::mysql::gtid::GtidSet;
 
 /// The [`Order`].
@@ -28,6 +29,8 @@ pub(crate) struct Order {
     pub(crate) executed: GtidSet,
     /// The events as the primary had them.
     pub(crate) events: Vec<Item>,
+    /// The group in which the backup was taken.
+    pub(crate) group: Option<GroupName>,
     /// What to replay, for a restore to a time.
     pub(crate) relay: Option<Relay>,
     pub(crate) part: Option<Part>,

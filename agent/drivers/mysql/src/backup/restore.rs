@@ -205,7 +205,7 @@ async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Order> {
         volume.create_directories(&data.join(directory)).map_err(io_failure("write to", &data))?;
     }
     let events = saved.catalog.of_kind(Kind::Event).cloned().collect();
-    Ok(Order { executed: saved.executed, events, relay, part: Part::of(work) })
+    Ok(Order { executed: saved.executed, events, group: saved.group, relay, part: Part::of(work) })
 }
 
 async fn recheck(task: &Task<'_>) -> Result<()> {

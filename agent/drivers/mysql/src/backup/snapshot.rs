@@ -160,7 +160,7 @@ async fn copy(task: &Task<'_>) -> Result<Snapshot> {
     let until = confirm_copy(mysql, &group).await?;
     let base = archive::base(&group, &executed.to_string(), until)?;
     let description = describe_server(mysql).await.map_err(Failure::transient)?;
-    Ok(Snapshot { description: Description { executed, until, ..description }, base })
+    Ok(Snapshot { description: Description { executed, until, group: group.parse().ok(), ..description }, base })
 }
 
 /// Waits until this member has every write that has been acknowledged so far.

@@ -25,6 +25,7 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     provide_data(launch).await?;
     let member = files.member().map_err(failed("inspect", &files.data_dir))?;
     unflushed::set_aside_empty(files).map_err(failed("write to", &files.data_dir))?;
+    crate::relay_logs::repair_index(files).map_err(failed("write to", &files.data_dir))?;
     persisted::remove_owned(files)?;
     files.write_note(TLS, launch.tls_note()).map_err(failed("write to", &files.root))?;
     write_accounts(launch)?;

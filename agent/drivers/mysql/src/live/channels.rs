@@ -4,7 +4,13 @@ use super::LiveError;
 use crate::access::Access;
 use crate::backup::server::primary_endpoint;
 use crate::sql::{Connection, Endpoint, SqlError, literal};
+use driver_core::volume::{ORDINARY, Volume, if_found};
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::path::Path;
 
+/// A file in the configuration directory with the channels that a hand-over has yet to restart. It outlives the pilot.
+const STOPPED: &str = "stopped-channels";
 const CHANNELS: &str = "SELECT CHANNEL_NAME, r.SERVICE_STATE <> 'OFF', a.SERVICE_STATE <> 'OFF', c.AUTO_POSITION \
     FROM performance_schema.replication_connection_configuration c \
     JOIN performance_schema.replication_connection_status r USING (CHANNEL_NAME) \
@@ -12,6 +18,7 @@ const CHANNELS: &str = "SELECT CHANNEL_NAME, r.SERVICE_STATE <> 'OFF', a.SERVICE
     WHERE CHANNEL_NAME NOT IN ('group_replication_applier', 'group_replication_recovery') ORDER BY 1";
 
 /// A channel as one member has it.
+#[derive(Serialize, Deserialize)]
 pub(super) struct Channel {
     name: String,
     receives: bool,
@@ -42,8 +49,25 @@ async fn read_at(access: &Access, endpoint: &Endpoint) -> Result<Vec<Channel>, S
     channels
 }
 
-pub(super) async fn running(connection: &mut Connection) -> Result<Vec<Channel>, SqlError> {
+fn read_stopped(config: &Path) -> io::Result<Vec<Channel>> {
+    let Some(json) = if_found(Volume::new(config).read(&config.join(STOPPED), 1 << 20))? else { return Ok(Vec::new()) };
+    Ok(serde_json::from_slice(&json)?)
+}
+
+fn note_stopped(config: &Path, channels: &[Channel]) -> io::Result<()> {
+    Volume::new(config).replace(&config.join(STOPPED), &serde_json::to_vec(channels)?, ORDINARY)
+}
+
+/// The channels that run, or that an earlier hand-over has left stopped.
+pub(super) async fn active(config: &Path, connection: &mut Connection) -> Result<Vec<Channel>, LiveError> {
+    let stopped = read_stopped(config)?;
     let mut channels = read(connection).await?;
+    for channel in &mut channels {
+        if let Some(earlier) = stopped.iter().find(|earlier| earlier.name == channel.name) {
+            channel.receives |= earlier.receives;
+            channel.applies |= earlier.applies;
+        }
+    }
     channels.retain(|channel| channel.receives || channel.applies);
     Ok(channels)
 }
@@ -61,7 +85,10 @@ pub(super) async fn require_on(access: &Access, successor: &Endpoint, channels: 
     )))
 }
 
-pub(super) async fn stop(connection: &mut Connection, channels: &[Channel]) -> Result<(), SqlError> {
+pub(super) async fn stop(config: &Path, connection: &mut Connection, channels: &[Channel]) -> Result<(), LiveError> {
+    if !channels.is_empty() {
+        note_stopped(config, channels)?;
+    }
     for channel in channels {
         connection.execute(&format!("STOP REPLICA FOR CHANNEL {}", literal(&channel.name))).await?;
     }
@@ -69,7 +96,10 @@ pub(super) async fn stop(connection: &mut Connection, channels: &[Channel]) -> R
 }
 
 /// Starts the threads that ran before a hand-over, on whichever member is the primary after it.
-pub(super) async fn resume_on_primary(access: &Access, channels: &[Channel]) -> Result<(), SqlError> {
+///
+/// A channel that fails stays noted for the next call.
+pub(super) async fn resume_on_primary(access: &Access) -> Result<(), LiveError> {
+    let channels = read_stopped(&access.config)?;
     if channels.is_empty() {
         return Ok(());
     }
@@ -77,14 +107,28 @@ pub(super) async fn resume_on_primary(access: &Access, channels: &[Channel]) -> 
     let is_local = matches!(endpoint, Endpoint::Unix(_));
     let mut primary = access.connect(&endpoint).await?;
     let defined = read(&mut primary).await?;
-    for channel in channels.iter().filter(|channel| is_local || channel.can_move_to(&defined)) {
-        for (thread, ran) in [("IO_THREAD", channel.receives), ("SQL_THREAD", channel.applies)] {
-            if ran {
-                primary.execute(&format!("START REPLICA {thread} FOR CHANNEL {}", literal(&channel.name))).await?;
-            }
+    let mut failed = Vec::new();
+    let mut result = Ok(());
+    for channel in channels {
+        let is_own = is_local && defined.iter().any(|other| other.name == channel.name);
+        if (is_own || channel.can_move_to(&defined))
+            && let Err(error) = start(&mut primary, &channel).await
+        {
+            failed.push(channel);
+            result = Err(error.into());
         }
     }
+    note_stopped(&access.config, &failed)?;
     primary.close().await;
+    result
+}
+
+async fn start(primary: &mut Connection, channel: &Channel) -> Result<(), SqlError> {
+    for (thread, ran) in [("IO_THREAD", channel.receives), ("SQL_THREAD", channel.applies)] {
+        if ran {
+            primary.execute(&format!("START REPLICA {thread} FOR CHANNEL {}", literal(&channel.name))).await?;
+        }
+    }
     Ok(())
 }
 

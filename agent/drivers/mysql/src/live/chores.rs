@@ -121,6 +121,11 @@ async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) 
         }
         record(process, "events", problem);
         if duty != Duty::None {
+            if let Ok(_turn) = mysql.live.handing_over.try_lock()
+                && let Err(error) = channels::resume_on_primary(&mysql.access).await
+            {
+                tracing::debug!(%error, "cannot resume the inbound replication channels");
+            }
             match channels::check(&mysql.access, connection).await {
                 Ok(problem) => record(process, CHANNELS, problem),
                 Err(error) => tracing::debug!(%error, "cannot check the replication channels"),

@@ -26,28 +26,38 @@ const REFUSED_WRITES: &str =
     "SELECT SUM_ERROR_RAISED FROM performance_schema.events_errors_summary_global_by_error WHERE ERROR_NUMBER = 1290";
 const HAS_TRIED_TO_WRITE: &str = "THREAD_ID IN (SELECT THREAD_ID FROM \
     performance_schema.events_errors_summary_by_thread_by_error WHERE ERROR_NUMBER = 1290 AND SUM_ERROR_RAISED > 0)";
+/// The threads that an applier waits for: at a metadata lock, a row lock or a flush of tables.
+const BLOCKERS: &str = "WITH appliers AS (SELECT THREAD_ID AS id, PROCESSLIST_STATE AS state \
+    FROM performance_schema.threads WHERE NAME IN ('thread/sql/replica_sql', 'thread/sql/replica_worker')) \
+    SELECT held.OWNER_THREAD_ID FROM performance_schema.metadata_locks wanted \
+    JOIN appliers ON id = wanted.OWNER_THREAD_ID JOIN performance_schema.metadata_locks held \
+    ON held.OBJECT_TYPE = wanted.OBJECT_TYPE AND held.OBJECT_SCHEMA <=> wanted.OBJECT_SCHEMA \
+    AND held.OBJECT_NAME <=> wanted.OBJECT_NAME WHERE wanted.LOCK_STATUS = 'PENDING' AND held.LOCK_STATUS = 'GRANTED' \
+    UNION SELECT BLOCKING_THREAD_ID FROM performance_schema.data_lock_waits JOIN appliers ON id = REQUESTING_THREAD_ID \
+    UNION SELECT OWNER_THREAD_ID FROM performance_schema.metadata_locks JOIN appliers \
+    ON state = 'Waiting for table flush' WHERE OBJECT_TYPE = 'TABLE' AND OBJECT_SCHEMA <> 'performance_schema'";
 
 /// Closes the connections of all clients, including administrators, which `offline_mode` spares. Also ends running events.
 pub(super) async fn disconnect(connection: &mut Connection) -> Result<(), SqlError> {
     disconnect_if(connection, IS_CLIENT).await
 }
 
-/// Disconnects the clients of a new primary that hold any lock, which its backlog may be waiting for.
+/// Disconnects the clients of a new primary that hold a lock that its backlog waits for.
 pub(super) async fn release_backlog(connection: &mut Connection) -> Result<(), SqlError> {
-    disconnect_lock_holders(connection, "NOT OBJECT_SCHEMA <=> 'performance_schema'").await
+    disconnect_lock_holders(connection, BLOCKERS).await
 }
 
 /// Disconnects the clients of a new primary that have locked it or a table against writes, as a dump does.
 pub(super) async fn release_read_locks(connection: &mut Connection) -> Result<(), SqlError> {
     let locks = "(LOCK_TYPE = 'SHARED_READ_ONLY' OR (OBJECT_TYPE = 'GLOBAL' AND LOCK_TYPE = 'SHARED'))";
-    disconnect_lock_holders(connection, locks).await
+    let holders = format!("SELECT OWNER_THREAD_ID FROM performance_schema.metadata_locks WHERE {locks}");
+    disconnect_lock_holders(connection, &holders).await
 }
 
-async fn disconnect_lock_holders(connection: &mut Connection, locks: &str) -> Result<(), SqlError> {
+async fn disconnect_lock_holders(connection: &mut Connection, holders: &str) -> Result<(), SqlError> {
     // Otherwise the server holds the pilot's statements too, until the backlog is applied.
     connection.execute("SET SESSION group_replication_consistency = 'EVENTUAL'").await?;
-    let holders = format!("SELECT OWNER_THREAD_ID FROM performance_schema.metadata_locks WHERE {locks}");
-    disconnect_if(connection, &format!("{IS_CLIENT} AND THREAD_ID IN ({holders})")).await
+    disconnect_if(connection, &format!("{IS_CLIENT} AND THREAD_ID IN (SELECT * FROM ({holders}) holders)")).await
 }
 
 /// Notes that this process is the primary, for a pilot that starts after it has lost that role.

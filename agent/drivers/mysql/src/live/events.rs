@@ -1,12 +1,15 @@
 //! Makes scheduled events follow the primary.
 //!
 //! An event that arrives by replication is `REPLICA_SIDE_DISABLED`, whether it was enabled or not. So the primary records each status
-//! in the view `mysql.pilot_events`. Unlike a changed row, a replaced view also applies on an external replica that never had it.
+//! in the view `mysql.pilot_events_LINEAGE`. The lineage keeps it apart from the view of a cluster that this one replicates from.
+//! Unlike a changed row, a replaced view also applies on an external replica that never had it.
 
 use super::local_account;
+use super::read::{Server, only_row};
 use crate::Mysql;
 use crate::sql::{Connection, SqlError, account, identifier, literal};
 use std::collections::BTreeMap;
+use steps::database::mysql::group::{GroupName, Lineage};
 
 /// Identifies one version of an event, on every member.
 const KEY: &str = "LEFT(SHA2(CONCAT_WS('.', HEX(EVENT_SCHEMA), HEX(EVENT_NAME), HEX(DEFINER), \
@@ -59,9 +62,8 @@ impl Events {
         if events == self.0 {
             return Ok(());
         }
-        let mut admin = connect(mysql).await?;
-        let resumed = resume(&mut admin).await;
-        admin.close().await;
+        let Some(lineage) = lineage(connection).await? else { return Ok(()) };
+        let resumed = take_over(mysql, lineage).await;
         record(mysql).await.and(resumed)?;
         self.0 = events;
         Ok(())
@@ -72,24 +74,40 @@ impl Events {
 pub(super) async fn record(mysql: &Mysql) -> Result<(), SqlError> {
     let _turn = mysql.live.event_record.lock().await;
     let mut admin = connect(mysql).await?;
-    let before = read_record(&mut admin).await?;
+    let Some(lineage) = lineage(&mut admin).await? else { return Ok(()) };
+    let before = read_record(&mut admin, lineage).await?;
     let record = updated(&before, &list(&mut admin).await?);
     if record != before {
         let json = literal(&serde_json::json!(record).to_string());
         let view = "DEFINER = 'mysql.sys'@'localhost' SQL SECURITY INVOKER VIEW mysql.pilot_events";
-        admin.execute(&format!("CREATE OR REPLACE {view} AS SELECT {json} AS enabled")).await?;
+        admin.execute(&format!("CREATE OR REPLACE {view}_{lineage} AS SELECT {json} AS enabled")).await?;
     }
     admin.close().await;
     Ok(())
 }
 
+/// Resumes, on the local server, the events that a primary of this lineage has recorded.
+pub(super) async fn take_over(mysql: &Mysql, lineage: Lineage) -> Result<(), SqlError> {
+    let mut admin = connect(mysql).await?;
+    let resumed = resume(&mut admin, lineage).await;
+    admin.close().await;
+    resumed
+}
+
+async fn lineage(connection: &mut Connection) -> Result<Option<Lineage>, SqlError> {
+    Ok(Server::read_without_statistics(connection).await?.peer.view.group.map(GroupName::lineage))
+}
+
 /// Gives replicated events their recorded status. One that fails does not hold up the others.
-pub(crate) async fn resume(admin: &mut Connection) -> Result<(), SqlError> {
-    let record = read_record(admin).await?;
+pub(crate) async fn resume(admin: &mut Connection, lineage: Lineage) -> Result<(), SqlError> {
+    let record = read_record(admin, lineage).await?;
     let mut result = Ok(());
     for event in list(admin).await? {
         if let Some(enable) = event.change(&record) {
+            // This blocks other sessions' DDL. A body that a user swapped in after the check would run as the former definer.
+            admin.execute("LOCK INSTANCE FOR BACKUP").await?;
             result = result.and(alter(admin, &event, enable).await);
+            admin.execute("UNLOCK INSTANCE").await?;
         }
     }
     result
@@ -123,18 +141,17 @@ async fn list(connection: &mut Connection) -> Result<Vec<Event>, SqlError> {
     Ok(events)
 }
 
-async fn read_record(admin: &mut Connection) -> Result<Record, SqlError> {
-    match admin.value("SELECT enabled FROM mysql.pilot_events").await {
+async fn read_record(admin: &mut Connection, lineage: Lineage) -> Result<Record, SqlError> {
+    match admin.value(&format!("SELECT enabled FROM mysql.pilot_events_{lineage}")).await {
         Err(error) if error.code() == Some(NO_SUCH_TABLE) => Ok(Record::new()),
         // A record that was changed by hand is replaced.
         json => Ok(serde_json::from_str(&json?.unwrap_or_default()).unwrap_or_default()),
     }
 }
 
-/// `ALTER EVENT` also gives the event the session's account and collation, so both are named.
 async fn alter(admin: &mut Connection, event: &Event, enable: bool) -> Result<(), SqlError> {
     let query = format!(
-        "SELECT DEFINER, COLLATION_CONNECTION FROM information_schema.EVENTS \
+        "SELECT DEFINER FROM information_schema.EVENTS \
          WHERE EVENT_SCHEMA = {} AND EVENT_NAME = {} AND {KEY} = {}",
         literal(&event.database),
         literal(&event.name),
@@ -142,12 +159,33 @@ async fn alter(admin: &mut Connection, event: &Event, enable: bool) -> Result<()
     );
     // The user may have changed it since it was listed.
     let Some(row) = admin.row(&query).await? else { return Ok(()) };
-    let (user, host) = row.text(0).rsplit_once('@').unwrap_or_default();
     let name = format!("{}.{}", identifier(&event.database), identifier(&event.name));
+    set_status(admin, &name, row.text(0), enable).await.map(drop)
+}
+
+/// Enables or disables the event with this quoted name. Returns `false` if it cannot be named in its own character set.
+///
+/// `ALTER EVENT` also gives the event the session's account, character set and collation, so all three are named.
+pub(crate) async fn set_status(
+    admin: &mut Connection,
+    name: &str,
+    definer: &str,
+    enable: bool,
+) -> Result<bool, SqlError> {
+    let definition = only_row(admin, &format!("SHOW CREATE EVENT {name}")).await?;
+    let charset = definition.named("character_set_client").unwrap_or_default();
+    let collation = literal(definition.named("collation_connection").unwrap_or_default());
+    let (user, host) = definer.rsplit_once('@').unwrap_or_default();
     let verb = if enable { "ENABLE" } else { "DISABLE" };
-    admin.execute(&format!("SET SESSION collation_connection = {}", literal(row.text(1)))).await?;
-    let altered = admin.execute(&format!("ALTER DEFINER = {} EVENT {name} {verb}", account(user, host))).await;
-    admin.execute("SET NAMES utf8mb4").await.and(altered)
+    let statement = format!("ALTER DEFINER = {} EVENT {name} {verb}", account(user, host));
+    if !statement.is_ascii() && !charset.starts_with("utf8") {
+        return Ok(false);
+    }
+    let charset = literal(charset);
+    admin.execute(&format!("SET SESSION character_set_client = {charset}, collation_connection = {collation}")).await?;
+    let altered = admin.execute(&statement).await;
+    admin.execute("SET NAMES utf8mb4").await.and(altered)?;
+    Ok(true)
 }
 
 #[cfg(test)]

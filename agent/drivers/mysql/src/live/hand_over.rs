@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 /// The pilot cancels a hand-over after 30 seconds, which must leave time to undo it.
 const ELECT_WITHIN: Duration = Duration::from_secs(15);
 const COSTLY_WITHIN: Duration = Duration::from_secs(3);
+const RESUME_WITHIN: Duration = Duration::from_secs(3);
 const RECORD_WITHIN: Duration = Duration::from_secs(1);
 /// For how long running statements may delay the election.
 const STATEMENTS_WITHIN: Duration = Duration::from_millis(500);
@@ -28,6 +29,7 @@ const LARGE_WRITE: &str = "SELECT trx_mysql_thread_id, trx_rows_modified FROM in
 
 /// Returns once the successor takes writes.
 pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), LiveError> {
+    let _turn = mysql.live.handing_over.lock().await;
     let id = successor.identity.as_str();
     let mut local = mysql.access.local().await?;
     let view = Server::read_without_statistics(&mut local).await?.peer.view;
@@ -39,7 +41,7 @@ pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), Live
         return Err(LiveError::Refused(why.to_owned()));
     }
     let endpoint = Endpoint::member(successor.address);
-    let channels = channels::running(&mut local).await?;
+    let channels = channels::active(&mysql.access.config, &mut local).await?;
     let is_sick = mysql.live.shared().volume.is_sick();
     if !is_sick {
         if !successor.is_urgent {
@@ -50,15 +52,25 @@ pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), Live
             tracing::warn!(%error, "cannot record which events are enabled");
         }
     }
-    let result = match channels::stop(&mut local, &channels).await {
+    let result = match channels::stop(&mysql.access.config, &mut local, &channels).await {
         Ok(()) => elect(mysql, id, &endpoint).await,
-        Err(error) => Err(error.into()),
+        Err(error) => Err(error),
     };
     local.close().await;
-    if let Err(error) = channels::resume_on_primary(&mysql.access, &channels).await {
-        tracing::warn!(%error, "cannot resume the inbound replication channels: see `pilot doctor`");
-    }
+    resume_channels(mysql).await;
     result
+}
+
+/// The server refuses a start until every member has finished the election. A chore goes on trying, unless the pod stops.
+async fn resume_channels(mysql: &Mysql) {
+    let deadline = Instant::now() + RESUME_WITHIN;
+    while let Err(error) = channels::resume_on_primary(&mysql.access).await {
+        if Instant::now() >= deadline {
+            tracing::warn!(%error, "cannot resume the inbound replication channels yet: see `pilot doctor`");
+            return;
+        }
+        sleep(CHECK_EVERY).await;
+    }
 }
 
 async fn await_costly_statements(connection: &mut Connection) -> Result<(), LiveError> {
@@ -88,19 +100,25 @@ async fn costly_statement(connection: &mut Connection) -> Result<Option<(String,
 async fn elect(mysql: &Mysql, id: &str, successor: &Endpoint) -> Result<(), LiveError> {
     let mut caller = mysql.access.local().await?;
     caller.set_deadline(2 * ELECT_WITHIN);
-    let session = caller.id();
     let statement = format!("SELECT group_replication_set_as_primary({}, 0)", literal(id));
     let call = async {
         match caller.execute(&statement).await {
-            // The election goes on without its caller.
-            Err(SqlError::Unreachable(_)) => std::future::pending().await,
-            result => result,
+            Err(SqlError::Unreachable(_)) => {}
+            result => return result,
         }
+        // The call may not have arrived. If it has, the election goes on without its caller, and the server refuses a second one.
+        caller = mysql.access.local().await?;
+        caller.set_deadline(2 * ELECT_WITHIN);
+        if let Err(error) = caller.execute(&statement).await {
+            tracing::debug!(%error, "the repeated call for an election has failed");
+        }
+        std::future::pending().await
     };
     let elected = tokio::select! {
         result = call => Ok(result?),
         result = timeout(ELECT_WITHIN, clear_the_way(mysql, successor)) => result,
     };
+    let session = caller.id();
     caller.close().await;
     if elected.is_ok() {
         return Ok(());

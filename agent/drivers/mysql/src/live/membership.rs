@@ -7,9 +7,9 @@ use super::process::{Clients, Process};
 use super::read::{self, Server};
 use super::replication::RelayLog;
 use super::turn::Turn;
-use super::{LiveError, accounts, peers, replication, schema};
-use crate::Mysql;
+use super::{LiveError, accounts, events, peers, replication, schema};
 use crate::sql::{Connection, Endpoint};
+use crate::{Mysql, relay_logs};
 use protocol::regroup::Group;
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -122,6 +122,10 @@ impl Membership {
         }
         self.process.facts().waiting = Some("applying its backlog".to_owned());
         let end = replication::apply_backlog(connection).await?;
+        if end == RelayLog::Torn && self.mysql.live.shared().volume.is_sick() {
+            let why = "its relay log cannot be read while its volume is sick: repair the volume";
+            return Err(LiveError::Refused(why.to_owned()));
+        }
         let executed = read::executed(connection).await?;
         let mut facts = self.process.facts();
         facts.has_torn_relay_log = end == RelayLog::Torn;
@@ -168,7 +172,7 @@ impl Membership {
         };
         let account = self.mysql.access.replication()?;
         let _change = self.process.begin_change(Clients::Allowed);
-        self.discard_torn_relay_log().await?;
+        self.discard_torn_relay_log(ledger.last, group.group()).await?;
         ledger.last = Some(group.group());
         self.record_start(ledger).await?;
         tracing::info!(%group, "joining the group");
@@ -198,11 +202,15 @@ impl Membership {
     }
 
     /// A torn relay log is kept until the member's transactions have been compared with the others'.
-    async fn discard_torn_relay_log(&self) -> Result<(), LiveError> {
+    ///
+    /// A new lineage may lack the former primary, which has what cannot be read here. Then the files stay under another name.
+    async fn discard_torn_relay_log(&self, last: Option<Group>, next: Group) -> Result<(), LiveError> {
         if self.process.facts().has_torn_relay_log {
-            tracing::warn!(
-                "the relay log is torn, as after a power cut: its readable part is applied, and it is deleted"
-            );
+            if last.is_some_and(|last| last.lineage != next.lineage) {
+                self.mysql.on_volume(move |files| relay_logs::keep(files, next.generation)).await?;
+                tracing::warn!("the relay log may have commits that the group lacks, and is kept as torn-*");
+            }
+            tracing::warn!("the relay log is torn, as after a power cut, and is reset");
             replication::discard_relay_logs(&self.mysql.access).await?;
             self.process.facts().has_torn_relay_log = false;
         }
@@ -293,7 +301,7 @@ impl Membership {
         let account = self.mysql.access.replication()?;
         let name = GroupName::of(group);
         let _change = self.process.begin_change(Clients::KeptOut);
-        self.discard_torn_relay_log().await?;
+        self.discard_torn_relay_log(notes.ledger.last, group).await?;
         self.record_start(ledger).await?;
         tracing::info!(group = %name, "bootstrapping the group");
         if let Err(error) = replication::bootstrap(&mut connection, &account, name).await {
@@ -303,6 +311,12 @@ impl Membership {
         self.process.facts().waiting = None;
         // A ready cluster must accept the application's login. If this fails, the chores repeat and report it.
         let _ = timeout(ACCOUNTS_WITHIN, self.set_up_accounts(&mut connection)).await;
+        if let Some(last) = notes.ledger.last
+            && last.lineage != group.lineage
+            && let Err(error) = events::take_over(&self.mysql, GroupName::of(last).lineage()).await
+        {
+            tracing::warn!(%error, "cannot resume the former group's events: see `pilot doctor`");
+        }
         connection.close().await;
         Ok(())
     }

@@ -49,6 +49,8 @@ pub(crate) struct Live {
     changed: Notify,
     /// Held while the status of the events is recorded.
     event_record: tokio::sync::Mutex<()>,
+    /// Held during a hand-over, so that nothing restarts the channels that it has stopped.
+    handing_over: tokio::sync::Mutex<()>,
 }
 
 /// What probes and admin calls share.

@@ -33,6 +33,8 @@ const CONFIRM_EVERY: Duration = Duration::from_millis(30);
 const BUSY_PROBE_EVERY: Duration = Duration::from_millis(200);
 /// A secondary with this delay lowers its election weight. That must happen before the group expels a dead primary.
 const LAGGING_AFTER: Duration = Duration::from_secs(2);
+/// With more transactions queued, a delay is the member's own, even if they came through an inbound channel.
+const LAGGING_BACKLOG: u64 = 100;
 /// For how long a probe waits for optional facts from the volume.
 const VOLUME_WITHIN: Duration = Duration::from_secs(1);
 
@@ -89,6 +91,9 @@ impl Watched {
         if server.state().votes() && !seen.claims_primary() {
             seen.delay = read::delay(&mut connection).await?;
         }
+        let is_lagging = seen.delay.is_some_and(|delay| delay > LAGGING_AFTER)
+            && (seen.backlog > LAGGING_BACKLOG || read::group_delay(&mut connection).await? > LAGGING_AFTER);
+        self.process.facts().is_lagging = is_lagging;
         if seen.claims_primary() && !self.was_primary {
             clients::release_read_locks(&mut connection).await?;
         }
@@ -151,7 +156,6 @@ impl Watched {
         let mut facts = self.process.facts();
         facts.should_take_writes = seen.claims_primary() || seen.is_standalone;
         facts.is_standalone = seen.is_standalone;
-        facts.is_lagging = seen.delay.is_some_and(|delay| delay > LAGGING_AFTER);
         facts.duty = match (seen.may_serve() && seen.is_open, takes_writes) {
             (false, _) => Duty::None,
             (true, false) => Duty::Reads,

@@ -16,6 +16,11 @@ const DELAY: &str = "SELECT GREATEST(0, MAX(TIMESTAMPDIFF(MICROSECOND, APPLYING_
     NOW(6)))) FROM performance_schema.replication_applier_status_by_worker \
     WHERE CHANNEL_NAME = 'group_replication_applier' AND APPLYING_TRANSACTION <> '' \
     AND UNIX_TIMESTAMP(APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP) > 0";
+const GROUP_DELAY: &str = "SELECT MAX(TIMESTAMPDIFF(MICROSECOND, \
+    IF(LEFT(APPLYING_TRANSACTION, 36) = @@group_replication_group_name, \
+    APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP, APPLYING_TRANSACTION_START_APPLY_TIMESTAMP), NOW(6))) \
+    FROM performance_schema.replication_applier_status_by_worker \
+    WHERE CHANNEL_NAME = 'group_replication_applier' AND APPLYING_TRANSACTION <> ''";
 
 /// What a server reports about itself.
 #[derive(Debug, Clone)]
@@ -87,6 +92,11 @@ pub(super) async fn executed(connection: &mut Connection) -> Result<GtidSet, Sql
 /// The age of the oldest transaction that the server is applying.
 pub(super) async fn delay(connection: &mut Connection) -> Result<Option<Duration>, SqlError> {
     Ok(only_row(connection, DELAY).await?.number(0).map(Duration::from_micros))
+}
+
+/// As [`delay`], but an inbound transaction counts from when this server began it, because it may have reached the group late.
+pub(super) async fn group_delay(connection: &mut Connection) -> Result<Duration, SqlError> {
+    Ok(Duration::from_micros(only_row(connection, GROUP_DELAY).await?.number(0).unwrap_or(0)))
 }
 
 pub(super) async fn only_row(connection: &mut Connection, query: &str) -> Result<Row, SqlError> {

@@ -43,6 +43,14 @@ struct Variables {
 }
 
 impl Variables {
+    /// Takes over each current value that cannot be an override, because the user has set it since.
+    fn updated(self, current: Self) -> Self {
+        Self {
+            weight: if current.weight <= self.weight.min(1) { self.weight } else { current.weight },
+            flow_control: if current.flow_control == "DISABLED" { self.flow_control } else { current.flow_control },
+        }
+    }
+
     fn adjusted(self, fitness: Fitness) -> Self {
         match fitness {
             Fitness::Fit => self,
@@ -57,16 +65,19 @@ impl Variables {
 pub(super) async fn apply(config: &Path, connection: &mut Connection, fitness: Fitness) -> Result<(), LiveError> {
     let directory = Volume::new(config);
     let path = config.join(SAVED);
-    let own: Variables = match if_found(directory.read(&path, 256))? {
-        Some(json) => serde_json::from_slice(&json).map_err(io::Error::from)?,
+    let saved: Option<Variables> = match if_found(directory.read(&path, 256))? {
+        Some(json) => Some(serde_json::from_slice(&json).map_err(io::Error::from)?),
         None if fitness == Fitness::Fit => return Ok(()),
-        None => {
-            let row = super::read::only_row(connection, READ).await?;
-            let own = Variables { weight: row.number(0).unwrap_or(0), flow_control: row.text(1).to_owned() };
-            directory.replace(&path, &serde_json::to_vec(&own).map_err(io::Error::from)?, ORDINARY)?;
-            own
-        }
+        None => None,
     };
+    let row = super::read::only_row(connection, READ).await?;
+    let mut own = Variables { weight: row.number(0).unwrap_or(0), flow_control: row.text(1).to_owned() };
+    if let Some(saved) = saved.clone() {
+        own = saved.updated(own);
+    }
+    if saved.as_ref() != Some(&own) {
+        directory.replace(&path, &serde_json::to_vec(&own).map_err(io::Error::from)?, ORDINARY)?;
+    }
     let Variables { weight, flow_control } = own.adjusted(fitness);
     connection.execute(&format!("SET GLOBAL group_replication_flow_control_mode = {}", literal(&flow_control))).await?;
     connection.execute(&format!("SET GLOBAL group_replication_member_weight = {weight}")).await?;
@@ -90,6 +101,12 @@ mod tests {
         assert_eq!(variables(70, "QUOTA").adjusted(Fitness::Fit), variables(70, "QUOTA"));
         assert_eq!(variables(70, "QUOTA").adjusted(Fitness::Impaired), variables(1, "QUOTA"));
         assert_eq!(variables(70, "QUOTA").adjusted(Fitness::Sick), variables(0, "DISABLED"));
+    }
+
+    #[test]
+    fn value_that_the_user_sets_meanwhile_is_kept() {
+        assert_eq!(variables(70, "QUOTA").updated(variables(0, "DISABLED")), variables(70, "QUOTA"));
+        assert_eq!(variables(70, "DISABLED").updated(variables(90, "QUOTA")), variables(90, "QUOTA"));
     }
 
     #[test]

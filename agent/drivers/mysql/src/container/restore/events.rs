@@ -5,8 +5,8 @@
 
 use crate::backup::catalog::{Catalog, DISABLED, ENABLED, Item, Kind};
 use crate::backup::notes;
-use crate::backup::server::require_row;
-use crate::sql::{Connection, SqlError, account, literal};
+use crate::live::events::set_status;
+use crate::sql::{Connection, SqlError};
 
 /// The status that an event should have, if it is known.
 fn intended<'a>(event: &'a Item, recorded: &'a [Item]) -> Option<&'a str> {
@@ -30,21 +30,14 @@ pub(super) async fn enable(
         if event.status.as_ref() == Some(&status) {
             continue;
         }
-        alter(saved, event, if status == ENABLED { "ENABLE" } else { "DISABLE" }).await?;
-        event.status = Some(status);
+        let definer = event.definer.as_deref().unwrap_or_default();
+        if set_status(saved, &event.at.quoted(), definer, status == ENABLED).await? {
+            event.status = Some(status);
+        } else {
+            stopped.push(event.clone());
+        }
     }
     Ok(stopped)
-}
-
-/// `ALTER EVENT` also gives the event the session's account and collation, so both are named.
-async fn alter(saved: &mut Connection, event: &Item, verb: &str) -> Result<(), SqlError> {
-    let name = event.at.quoted();
-    let (user, host) = event.definer.as_deref().and_then(|definer| definer.rsplit_once('@')).unwrap_or_default();
-    let definition = require_row(saved, &format!("SHOW CREATE EVENT {name}")).await?;
-    let collation = literal(definition.named("collation_connection").unwrap_or_default());
-    saved.execute(&format!("SET SESSION collation_connection = {collation}")).await?;
-    saved.execute(&format!("ALTER DEFINER = {} EVENT {name} {verb}", account(user, host))).await?;
-    saved.execute("SET NAMES utf8mb4").await
 }
 
 pub(super) fn stopped_note(stopped: &[Item]) -> Option<String> {

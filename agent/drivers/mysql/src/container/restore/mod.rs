@@ -147,7 +147,9 @@ async fn examine(
     }
     // The backup may have been taken while a failed restore's tables were left.
     switch::drop_staged(saved).await?;
-    crate::live::events::resume(saved).await?;
+    if let Some(group) = order.group {
+        crate::live::events::resume(saved, group.lineage()).await?;
+    }
     let mut catalog = Catalog::read(saved).await?;
     let mut stopped = events::enable(saved, &mut catalog, &order.events).await?;
     match &order.part {
