@@ -94,12 +94,12 @@ fn cluster_forms_and_scales_out_and_in_while_it_commits() {
 }
 
 #[test]
-fn second_voter_is_added_by_an_election() {
+fn second_voter_is_added_without_an_election() {
     let mut world = cluster(2, 1);
     let timeline = world.postgresql_timeline();
     world.act(&Action::Scale(2));
     rests_with(&mut world, 2);
-    assert_eq!(world.postgresql_timeline(), timeline + 1);
+    assert_eq!(world.postgresql_timeline(), timeline);
 
     // Replication never turns asynchronous by itself.
     world.act(&Action::LoseNode(1 - primary(&world), 30_000));
