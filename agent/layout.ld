@@ -15,6 +15,10 @@ SECTIONS
     /* Each pilot runs one driver, and the launcher is another process. */
     *(.text.*driver*cassandra* .text.*scylla_cql*)
     *(.text.*driver*search*)
+    *(.text.*driver_etcd* .text.*database*etcd*)
+    *(.text.*driver_mongodb* .text.*database*mongodb* .text.*bson*)
+    *(.text.*driver_mysql* .text.*database*mysql* .text.*mysql_async* .text.*mysql_common*)
+    *(.text.*postgres* .text._ZN8election* .text.*$election..*)
     *(.text.*driver*model* .text.*6launch* .text.*..launch..*)
     /* Only the coordinator decides. */
     *(.text._ZN8policies* .text._ZN9bootstrap* .text.*5pilot11coordinator*)
