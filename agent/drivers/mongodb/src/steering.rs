@@ -15,9 +15,9 @@ use tokio::time::{Instant, sleep};
 
 const STEER_EVERY: Duration = Duration::from_secs(2);
 const COMMANDS_WITHIN: Duration = Duration::from_secs(4);
-/// A hand-over goes first, because it also keeps the writes that no majority has yet.
-const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
-/// The time for that hand-over, and for a secondary to give up a silent sync source.
+/// The time that the launcher gets to kill the server.
+const KILLED_WITHIN: Duration = Duration::from_secs(1);
+/// The time for the election, and for a secondary to give up a silent sync source.
 const DISCONNECT_FOR: Duration = Duration::from_secs(15);
 const DISCONNECT_EVERY: Duration = Duration::from_millis(500);
 /// It is renewed only while there is a primary, so a sick member can still be elected if no other can.
@@ -84,9 +84,9 @@ impl Mongo {
         }
     }
 
-    /// Requests an election, unless a hand-over succeeds first. A killed process that waits for its disk keeps its port open.
+    /// Requests an election, because a killed process that waits for its disk keeps its port open.
     async fn elect_successor(self) {
-        sleep(HAND_OVER_WITHIN).await;
+        sleep(KILLED_WITHIN).await;
         let has_resigned = self.shared().steering.has_resigned;
         let seen = self.shared().last_seen.clone();
         if has_resigned && let Some(seen) = seen {

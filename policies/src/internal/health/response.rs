@@ -9,7 +9,7 @@ use protocol::internal::health::{CommitState, MemberHealth, VolumeCondition};
 use std::fmt;
 use std::time::Duration;
 
-/// How long a hand-over gets on a volume that takes no more writes.
+/// How long a hand-over gets on a full volume.
 const URGENT_HAND_OVER: Duration = Duration::from_secs(3);
 /// How long it gets on a slow volume.
 const SLOW_HAND_OVER: Duration = Duration::from_secs(20);
@@ -127,15 +127,15 @@ pub fn respond(own: &SickMember<'_>, peers: &[Peer<'_>], policy: &HealthPolicy) 
 }
 
 fn obstacle(own: &SickMember<'_>, peers: &[Peer<'_>], better: &[&Peer<'_>], policy: &HealthPolicy) -> Option<Obstacle> {
+    let voters = peers.iter().filter(|peer| peer.is_voter).count() + usize::from(own.is_voter);
+    if better.iter().filter(|peer| peer.is_voter).count() * 2 <= voters {
+        return Some(Obstacle::NoHealthyMajority);
+    }
     if !is_in_the_way(own, better) {
         return Some(Obstacle::NotInTheWay);
     }
     if policy.failover == FailoverMode::Manual {
         return Some(Obstacle::Manual);
-    }
-    let voters = peers.iter().filter(|peer| peer.is_voter).count() + usize::from(own.is_voter);
-    if better.iter().filter(|peer| peer.is_voter).count() * 2 <= voters {
-        return Some(Obstacle::NoHealthyMajority);
     }
     if !own.is_dispensable {
         return Some(Obstacle::Indispensable);
@@ -193,9 +193,8 @@ fn is_better(peer: &Peer<'_>, own: &SickMember<'_>, policy: &HealthPolicy) -> bo
 fn must_stop(own: &SickMember<'_>) -> bool {
     let has_tried_for = |time: Duration| own.handing_over_for.is_some_and(|tried| tried >= time);
     match own.health.volume {
-        VolumeCondition::Hung | VolumeCondition::ReadOnly | VolumeCondition::Failing => {
-            own.commits_are_overdue || has_tried_for(URGENT_HAND_OVER)
-        }
+        // A hand-over could stop halfway, with a new primary that waits for this member.
+        VolumeCondition::Hung | VolumeCondition::ReadOnly | VolumeCondition::Failing => true,
         VolumeCondition::Full => own.commits_are_overdue && has_tried_for(URGENT_HAND_OVER),
         VolumeCondition::Slow => !own.is_busy && has_tried_for(SLOW_HAND_OVER),
         VolumeCondition::Ok | VolumeCondition::Unknown => false,

@@ -51,8 +51,8 @@ fn primary_hands_over_first_and_is_stopped_only_if_it_must() {
     for (volume, overdue, tried, is_stopped) in [
         (Hung, true, None, true),
         (Failing, true, None, true),
-        (ReadOnly, false, None, false),
-        (Hung, false, Some(3), true),
+        (ReadOnly, false, None, true),
+        (Hung, false, None, true),
         (Full, true, Some(2), false),
         (Full, true, Some(3), true),
         (Full, false, Some(600), false),
@@ -86,6 +86,7 @@ fn role_stays_without_a_serving_majority() {
     let expected = Response::Report(Obstacle::NoHealthyMajority);
     assert_eq!(response(Hung, &[], |_, _, _| {}), expected);
     assert_eq!(response(Hung, &[well()], |_, _, _| {}), expected);
+    assert_eq!(response(Hung, &[well()], |own, _, _| own.is_primary = false), expected);
     assert_eq!(response(Hung, &[well(), well()], |_, peers, _| peers[1].health = None), expected);
     assert_eq!(response(Hung, &[well(), well()], |_, peers, _| peers[1].is_serving = false), expected);
     assert_eq!(response(Hung, &[well(), well()], |_, peers, _| peers[1].is_voter = false), expected);
