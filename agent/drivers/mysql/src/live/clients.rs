@@ -42,7 +42,7 @@ pub(super) async fn disconnect(connection: &mut Connection) -> Result<(), SqlErr
     disconnect_if(connection, IS_CLIENT).await
 }
 
-/// Disconnects the clients of a new primary that hold a lock that its backlog waits for.
+/// Disconnects the clients that hold a lock that an applier waits for, such as that of a new primary's backlog.
 pub(super) async fn release_backlog(connection: &mut Connection) -> Result<(), SqlError> {
     disconnect_lock_holders(connection, BLOCKERS).await
 }

@@ -22,6 +22,9 @@ const EMPTY_TRANSACTION: [&str; 2] = ["START TRANSACTION READ WRITE", "COMMIT AN
 const GLOBAL_LOCK: &str = "SELECT t.PROCESSLIST_ID FROM performance_schema.metadata_locks l \
     JOIN performance_schema.threads t ON t.THREAD_ID = l.OWNER_THREAD_ID \
     WHERE l.OBJECT_TYPE = 'GLOBAL' AND l.LOCK_TYPE = 'SHARED'";
+/// A new primary holds transactions until every member has finished the election. It lets an empty one pass.
+const HELD: &str = "SELECT PROCESSLIST_ID FROM performance_schema.threads WHERE PROCESSLIST_TIME >= 2 \
+    AND PROCESSLIST_COMMAND IN ('Query', 'Execute') AND PROCESSLIST_STATE = 'Executing hook on transaction begin.'";
 /// The server's own threads keep this state after their commit.
 const COMMITTING: &str = "SELECT THREAD_ID FROM performance_schema.threads WHERE PROCESSLIST_TIME >= 2 \
     AND CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS', 'Socket') AND PROCESSLIST_COMMAND IN ('Query', 'Execute') \
@@ -73,7 +76,12 @@ impl Check {
             return Ok(Some(format!("the primary's volume is {volume}")));
         }
         if let Some(session) = self.connection.value(GLOBAL_LOCK).await? {
-            return Ok(Some(format!("session {session} blocks all writes with the global read lock")));
+            return Ok(Some(format!(
+                "session {session} blocks all writes with the global read lock: wait for it, or run `KILL {session}`"
+            )));
+        }
+        if self.connection.value(HELD).await?.is_some() {
+            return Ok(Some("new transactions wait for the group, as in an unfinished election".to_owned()));
         }
         let committing = self.connection.rows(COMMITTING).await?.iter().filter_map(|row| row.number(0)).collect();
         let before = std::mem::replace(&mut self.committing, committing);

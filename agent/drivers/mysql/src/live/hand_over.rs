@@ -7,6 +7,7 @@ use super::{LiveError, channels, clients, events};
 use crate::Mysql;
 use crate::sql::{Connection, Endpoint, SqlError, literal, within};
 use protocol::primary::Successor;
+use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -52,12 +53,33 @@ pub(super) async fn run(mysql: &Mysql, successor: &Successor) -> Result<(), Live
             tracing::warn!(%error, "cannot record which events are enabled");
         }
     }
-    let result = match channels::stop(&mysql.access.config, &mut local, &channels).await {
+    let stopped = tokio::select! {
+        stopped = channels::stop(&mysql.access.config, &mut local, &channels) => stopped,
+        never = unblock_channels(mysql) => match never {},
+    };
+    let result = match stopped {
         Ok(()) => elect(mysql, id, &endpoint).await,
         Err(error) => Err(error),
     };
     local.close().await;
     resume_channels(mysql).await;
+    result
+}
+
+/// A channel stops only after its transaction, which may wait for a client's lock. The hand-over would disconnect that client anyway.
+async fn unblock_channels(mysql: &Mysql) -> Infallible {
+    loop {
+        sleep(STATEMENTS_WITHIN).await;
+        if let Err(error) = disconnect_blockers(mysql).await {
+            tracing::debug!(%error, "cannot disconnect the clients that block a replication channel");
+        }
+    }
+}
+
+async fn disconnect_blockers(mysql: &Mysql) -> Result<(), SqlError> {
+    let mut local = mysql.access.local().await?;
+    let result = clients::release_backlog(&mut local).await;
+    local.close().await;
     result
 }
 
