@@ -116,6 +116,14 @@ async fn present_outage_comes_before_an_old_failure() {
 }
 
 #[tokio::test]
+async fn present_fault_comes_before_an_old_failure() {
+    let mut cluster = Cluster::new();
+    cluster.set_condition("RestoreFailed", "a restore failed");
+    cluster.set_condition("LogArchiveFailing", "the archive fails");
+    assert_eq!(cluster.headline().await, "orders needs you: the archive fails");
+}
+
+#[tokio::test]
 async fn failed_hand_over_leads_while_a_restart_waits_for_it() {
     let mut cluster = Cluster::new();
     cluster.primary.failed_hand_over = Some(FailedHandOver { to: name(2), error: "error 3910".into(), retried: true });

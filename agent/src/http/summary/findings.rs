@@ -60,6 +60,12 @@ impl Finding {
         condition.is_some_and(|condition| !OUTAGE_CONDITIONS.contains(&condition))
     }
 
+    /// Whether this only records a task that failed earlier, and changed nothing.
+    fn is_past(&self) -> bool {
+        let condition = self.notice.as_ref().and_then(|notice| notice.condition.as_deref());
+        matches!(condition, Some("RestoreFailed" | "BackupFailed"))
+    }
+
     pub(crate) fn awaits_approval(&self) -> bool {
         self.notice.as_ref().is_some_and(|notice| notice.approval.is_some() && !notice.approved)
     }
@@ -98,7 +104,7 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     let is_outage = is_outage(state, admin);
     findings.sort_by_key(|finding| {
         let is_last = is_outage && (finding.is_background() || finding.level == Level::Healthy);
-        (is_last && !is_planned, std::cmp::Reverse(finding.level), is_last)
+        (is_last && !is_planned, std::cmp::Reverse(finding.level), is_last, finding.is_past())
     });
     findings
 }

@@ -29,7 +29,9 @@ pub(super) enum RequestError {
     NoSuchMember(DatabaseIdentity),
     #[error("{0}")]
     Refused(Refusal),
-    #[error("the member {0} was elected instead, because the target did not answer in time or had less WAL")]
+    #[error(
+        "another member, with the ID {0}, was elected instead, because the target did not answer in time or had less WAL"
+    )]
     OtherWinner(DatabaseIdentity),
     #[error("a majority has not confirmed it within {} seconds: check the other members", DONE_WITHIN.as_secs())]
     TimedOut,
