@@ -6,6 +6,9 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+/// The thread that keeps a disk sick.
+type Worker = JoinHandle<Result<(), DiskError>>;
+
 /// A slow disk alternates between these two.
 const STALLS_FOR: Duration = Duration::from_secs(2);
 const WORKS_FOR: Duration = Duration::from_millis(20);
@@ -46,7 +49,7 @@ impl Sickness {
 
 /// A fault in progress. Dropping it lifts the fault too, so also if a run is interrupted.
 pub(crate) struct Sick {
-    running: Option<(Sender<()>, JoinHandle<Result<(), DiskError>>)>,
+    running: Option<(Sender<()>, Worker)>,
 }
 
 impl Disk {
