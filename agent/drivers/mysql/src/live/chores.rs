@@ -18,6 +18,8 @@ use tokio::time::{Instant, sleep};
 
 /// The check of `pilot doctor` for inbound replication channels.
 pub(super) const CHANNELS: &str = "channels";
+/// The same for scheduled events.
+pub(super) const EVENTS: &str = "events";
 
 /// Between two reads of the group's members. An election is noticed within this time.
 const MEMBERS_EVERY: Duration = Duration::from_millis(100);
@@ -119,7 +121,7 @@ async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) 
         } else {
             events = Events::default();
         }
-        record(process, "events", problem);
+        record(process, EVENTS, problem);
         if duty != Duty::None {
             if let Ok(_turn) = mysql.live.handing_over.try_lock()
                 && let Err(error) = channels::resume_on_primary(&mysql.access).await

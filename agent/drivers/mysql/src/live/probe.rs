@@ -309,6 +309,9 @@ impl Mysql {
         if facts.problems.contains_key(chores::CHANNELS) {
             report.notes.push("a replication channel is stopped".to_owned());
         }
+        if facts.problems.contains_key(chores::EVENTS) {
+            report.notes.push("events may not run: see `pilot doctor`".to_owned());
+        }
         let is_settled = state.phase == DatabasePhase::Serving && report.role.is_some() && !seen.is_read_only_primary();
         let is_held = seen.has_left || seen.obstacle.is_some();
         let mut shared = self.live.shared();
