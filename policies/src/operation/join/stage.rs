@@ -4,7 +4,7 @@ use super::{Joining, old_data};
 use crate::assess::availability::{not_all_serving, will_not_come_up};
 use crate::assess::peers::{PeersSay, most_have_told, peers_say, peers_see_it_own_data};
 use crate::assess::stranger::{may_hold, owner_that_is_down, strangers};
-use crate::assess::{datacenters, loss, size, voters};
+use crate::assess::{datacenters, loss, regroup, size, voters};
 use crate::guard::{self, Blocked, Guard};
 use crate::operation::has_obeyed;
 use crate::plan::Rule;
@@ -29,7 +29,7 @@ const GUARDS: &[Guard] = &[
 
 /// Where a join stands, in order of precedence.
 pub(super) enum Stage<'a> {
-    /// The peers see it up and normal. If its pilot is unreachable or terminating, it could be one voter too many, so it
+    /// The peers see it up and normal, or have elected it. If its pilot is unreachable or terminating, it could be one voter too many, so it
     /// gets its vote later.
     Joined { identity: DatabaseIdentity, votes: bool },
     /// It was scaled in, its pod is gone, and no peer sees it.
@@ -78,7 +78,7 @@ pub(super) fn stage<'a>(cx: &Context<'a>, joining: Joining<'a>) -> Stage<'a> {
     let unrecorded = strangers(world, record);
     let identity = host_id(cx, joiner, report, &unrecorded);
     if let Some(identity) = &identity
-        && peers_say(world, record, &joiner.name, identity) == PeersSay::Normal
+        && (peers_say(world, record, &joiner.name, identity) == PeersSay::Normal || leads_the_group(cx, identity))
     {
         let pod_stays = world.pods.get(&joiner.name).is_some_and(|pod| !pod.terminating);
         return Stage::Joined { identity: identity.clone(), votes: report.is_some() && pod_stays };
@@ -117,6 +117,18 @@ pub(super) fn stage<'a>(cx: &Context<'a>, joining: Joining<'a>) -> Stage<'a> {
         Ok(move_aside) => Stage::Ready { report, move_aside },
         Err(why) => Stage::Blocked(Blocked::wait(Rule::UnknownDataStays, why)),
     }
+}
+
+/// A joiner that was elected primary may have commits that no other member has, and no peer left to confirm it. A regroup waits
+/// only for recorded members.
+fn leads_the_group(cx: &Context<'_>, identity: &DatabaseIdentity) -> bool {
+    if !cx.world.traits().regroups {
+        return false;
+    }
+    let Some(group) = regroup::running_group(cx.world, cx.record) else { return false };
+    let participants = regroup::participants(cx.world, cx.record);
+    let joiner = participants.iter().find(|member| member.is_new && member.identity == identity);
+    joiner.is_some_and(|joiner| joiner.report.active() == Some(group) && cx.world.is_leader(joiner.name))
 }
 
 fn kept_out_of_group<'a>(cx: &Context<'_>, name: &PilotName, report: &'a Report) -> Option<&'a DatabaseIdentity> {

@@ -330,6 +330,12 @@ fn tenth_member_does_not_begin_to_clone() {
     assert_eq!(world.marks.count(CLONES), 0);
 }
 
+/// The only recorded member restarts during an API outage, and the joiner commits alone until its pod is deleted too.
+#[test]
+fn regroup_waits_for_a_joiner_that_has_been_the_primary() {
+    assert_eq!(run_on(mysql().options(4), mysql()).verdict, None);
+}
+
 #[test]
 fn seed_determines_the_run() {
     let [one, other] = [7, 7].map(|seed| run_on(mysql().options(seed), mysql()).hash);
