@@ -332,8 +332,21 @@ fn tenth_member_does_not_begin_to_clone() {
 
 /// The only recorded member restarts during an API outage, and the joiner commits alone until its pod is deleted too.
 #[test]
-fn regroup_waits_for_a_joiner_that_has_been_the_primary() {
-    assert_eq!(run_on(mysql().options(4), mysql()).verdict, None);
+fn regroup_waits_for_a_joiner_that_was_seen_as_primary() {
+    let schedule = vec![
+        (18_306, Action::NoStoreQuorum(59_625)),
+        (78_246, Action::NoStoreQuorum(38_326)),
+        (79_252, Action::DeletePod(4)),
+        (94_414, Action::Deaf(0, 35_187)),
+        (104_162, Action::Template(99)),
+        (164_390, Action::ApiOutage(21_301)),
+        (182_317, Action::Template(1)),
+        (215_142, Action::ApiOutage(48_016)),
+        (234_458, Action::DeletePod(0)),
+        (273_867, Action::Deaf(0, 16_197)),
+        (278_193, Action::DeletePod(1)),
+    ];
+    assert_eq!(run_on(Options { schedule, ..mysql().options(4) }, mysql()).verdict, None);
 }
 
 #[test]
