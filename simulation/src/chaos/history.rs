@@ -148,7 +148,7 @@ impl History {
         commits.map(|operation| operation.completed).collect()
     }
 
-    /// Since when the clients have tried in vain to commit.
+    /// Since when the clients have been failing to commit.
     pub(super) fn silent_since(&self) -> Duration {
         if self.is_paused() {
             return self.now();

@@ -17,7 +17,7 @@ const AFTER_SILENCE: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone)]
 pub(super) struct Reading {
     pub(super) pod: String,
-    /// Since when the clients had tried in vain to commit.
+    /// Since when the clients had been failing to commit.
     pub(super) silent_since: Duration,
     pub(super) asked: Duration,
     pub(super) answered: Duration,
