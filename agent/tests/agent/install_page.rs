@@ -8,9 +8,9 @@ use std::process::Command;
 
 /// In this order, because later pages use files that earlier ones write.
 const PAGES: [&str; 3] = [
-    include_str!("../../docs/tasks/install.md"),
-    include_str!("../../docs/databases/cassandra/adopt.md"),
-    include_str!("../../docs/tasks/uninstall.md"),
+    include_str!("../../../docs/tasks/install.md"),
+    include_str!("../../../docs/databases/cassandra/adopt.md"),
+    include_str!("../../../docs/tasks/uninstall.md"),
 ];
 
 /// What a line of the page came to.

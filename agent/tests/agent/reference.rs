@@ -35,7 +35,7 @@ fn every_type_that_the_page_links_to_is_told_on_it() {
 
 #[test]
 fn every_rule_and_every_condition_is_told_in_the_operations_guide() {
-    let page = include_str!("../../docs/reference/conditions-events.md");
+    let page = include_str!("../../../docs/reference/conditions-events.md");
     let told = |word: &str| page.lines().any(|line| line.starts_with(&format!("| `{word}` |")));
     for rule in policies::plan::Rule::ALL {
         assert!(told(rule.word()), "docs/reference/conditions-events.md does not tell the rule {}", rule.word());

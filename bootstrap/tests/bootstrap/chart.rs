@@ -18,35 +18,22 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 
-#[path = "chart/backup.rs"]
 mod backup;
-#[path = "chart/checks.rs"]
 mod checks;
-#[path = "chart/customize.rs"]
 mod customize;
-#[path = "chart/etcd.rs"]
 mod etcd;
-#[path = "chart/mongodb.rs"]
 mod mongodb;
-#[path = "chart/mysql.rs"]
 mod mysql;
-#[path = "chart/pools.rs"]
 mod pools;
-#[path = "chart/postgresql.rs"]
 mod postgresql;
-#[path = "chart/requests.rs"]
 mod requests;
-#[path = "chart/ring.rs"]
 mod ring;
-#[path = "chart/search.rs"]
 mod search;
-#[path = "chart/spec.rs"]
 mod spec;
-mod support;
-use support::pinned;
+use crate::support::pinned;
 
-const EXAMPLE: &str = include_str!("../../docs/examples/cassandra.yaml");
-const EVERYTHING: &str = include_str!("golden/everything.yaml");
+const EXAMPLE: &str = include_str!("../../../docs/examples/cassandra.yaml");
+const EVERYTHING: &str = include_str!("../golden/everything.yaml");
 const LEAST: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: CassandraCluster\nmetadata: {name: a}\nspec:\n  members: 1\n  pilot: {image: p}\n  storage: {size: 1Gi}\n  resources: {limits: {memory: 1Gi}}\n";
 const RACKS: &str = "racks: [{name: a, zone: z1}, {name: b, zone: z2}]";
 const NAMESPACE: &str = "shop";
@@ -303,7 +290,7 @@ fn the_chart_makes_what_pilot_render_makes_of_the_same_words() {
 #[test]
 fn the_front_page_says_all_that_a_release_needs() {
     let Some(mut helm) = helm() else { return };
-    let page = include_str!("../../README.md");
+    let page = include_str!("../../../README.md");
     let line = page.lines().find_map(|line| line.strip_prefix("helm install ")).unwrap();
     let words = line.split(' ').filter(|word| *word != "--create-namespace");
     let made = helm.current_dir(root()).args(["template", "--kube-version", "1.37.0"]).args(words).output().unwrap();
@@ -402,7 +389,7 @@ fn notes_never_suggest_a_replica_count() {
 #[test]
 fn the_values_of_the_page_make_a_release() {
     let Some(helm) = helm() else { return };
-    let made = template(helm, "orders", include_str!("../../docs/examples/orders-values.yaml")).unwrap();
+    let made = template(helm, "orders", include_str!("../../../docs/examples/orders-values.yaml")).unwrap();
     assert!(made.contains("--members=3") && made.contains("storageClassName: \"fast\""), "{made}");
 }
 

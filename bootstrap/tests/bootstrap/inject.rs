@@ -8,22 +8,15 @@ use bootstrap::manifest::{Value, print, read};
 use bootstrap::pod::Sidecar;
 use proptest::prelude::*;
 
-#[path = "inject/etcd.rs"]
 mod etcd;
-#[path = "inject/mongodb.rs"]
 mod mongodb;
-#[path = "inject/mysql.rs"]
 mod mysql;
-#[path = "inject/postgresql.rs"]
 mod postgresql;
-#[path = "inject/ring.rs"]
 mod ring;
-mod support;
-#[path = "inject/translated.rs"]
 mod translated;
-use support::golden;
+use crate::support::golden;
 
-const BEFORE: &str = include_str!("../../docs/examples/orders.yaml");
+const BEFORE: &str = include_str!("../../../docs/examples/orders.yaml");
 
 fn options() -> Options {
     Options {

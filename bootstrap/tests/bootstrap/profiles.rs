@@ -8,8 +8,7 @@ use bootstrap::database::{self, ALL};
 use serde_json::json;
 use std::path::{Path, PathBuf};
 
-mod support;
-use support::pinned;
+use crate::support::pinned;
 
 fn files(path: &Path) -> Vec<PathBuf> {
     if !path.is_dir() {

@@ -7,12 +7,11 @@ use bootstrap::manifest::{Map, Value, print};
 use policies::document::Kept;
 use std::path::Path;
 
-mod support;
-use support::{golden, pinned};
+use crate::support::{golden, pinned};
 
-const EXAMPLE: &str = include_str!("../../docs/examples/cassandra.yaml");
+const EXAMPLE: &str = include_str!("../../../docs/examples/cassandra.yaml");
 
-const EVERYTHING: &str = include_str!("golden/everything.yaml");
+const EVERYTHING: &str = include_str!("../golden/everything.yaml");
 
 fn rendered(text: &str) -> Vec<Map> {
     let cluster = CassandraCluster::parse(text, "cluster.yaml").unwrap_or_else(|faults| panic!("{faults}"));
@@ -88,7 +87,7 @@ fn every_container_passes_the_restricted_level() {
 
 #[test]
 fn a_quota_on_processors_lets_a_pod_in_whose_document_limits_them() {
-    let set = object(&rendered(include_str!("golden/everything.yaml")), "StatefulSet", "orders");
+    let set = object(&rendered(include_str!("../golden/everything.yaml")), "StatefulSet", "orders");
     let pod = set.at(&["spec", "template", "spec"]).unwrap();
     for container in pod.list_at(&["initContainers"]).iter().chain(pod.list_at(&["containers"])) {
         assert!(container.at(&["resources", "limits", "cpu"]).is_some(), "{:?}", container.text_at(&["name"]));
@@ -112,7 +111,7 @@ fn the_policy_of_the_document_is_one_that_pilots_take() {
 
 #[test]
 fn all_faults_of_a_document_are_told_together_with_their_lines() {
-    golden("faults.txt", &format!("{}\n", faults(include_str!("golden/faults.yaml"))));
+    golden("faults.txt", &format!("{}\n", faults(include_str!("../golden/faults.yaml"))));
 }
 
 #[test]

@@ -8,8 +8,7 @@ use bootstrap::rights::{Access, Rule, cluster_rules, rules};
 use policies::document::Kept;
 use std::collections::BTreeSet;
 
-mod support;
-use support::golden;
+use crate::support::golden;
 
 fn subject() -> Subject {
     Subject {

@@ -12,20 +12,15 @@ use policies::document::Kept;
 use serde_json::{Value, json};
 use std::path::Path;
 
-#[path = "search/adoption.rs"]
 mod adoption;
-#[path = "search/groups.rs"]
 mod groups;
-#[path = "search/pools.rs"]
 mod pools;
-#[path = "search/reference.rs"]
 mod reference;
-mod support;
-use support::{golden, pinned};
+use crate::support::{golden, pinned};
 
-const EXAMPLE: &str = include_str!("../../docs/examples/opensearch.yaml");
-const EVERYTHING: &str = include_str!("golden/search-everything.yaml");
-const UNINJECTED: &str = include_str!("golden/search-uninjected.yaml");
+const EXAMPLE: &str = include_str!("../../../docs/examples/opensearch.yaml");
+const EVERYTHING: &str = include_str!("../golden/search-everything.yaml");
+const UNINJECTED: &str = include_str!("../golden/search-uninjected.yaml");
 const SECURITY_OFF: &str = "{ name: DISABLE_SECURITY_PLUGIN, value: \"true\" }";
 
 fn manifest(text: &str) -> String {
@@ -118,7 +113,7 @@ fn pods_pass_the_restricted_level_and_only_the_server_writes_to_its_image() {
 
 #[test]
 fn all_errors_are_reported_with_line_and_remedy() {
-    golden("search-faults.txt", &format!("{}\n", errors(include_str!("golden/search-faults.yaml"))));
+    golden("search-faults.txt", &format!("{}\n", errors(include_str!("../golden/search-faults.yaml"))));
 }
 
 #[test]

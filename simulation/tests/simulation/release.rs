@@ -3,10 +3,7 @@
 //! Both use debug builds. `PILOT_E2E_DIST` names a finished release to test instead, and `PILOT_E2E_PILOT_BINARY` a static
 //! pilot to package.
 
-#[path = "support/sandbox.rs"]
-mod sandbox;
-
-use sandbox::{Sandbox, eventually, output};
+use crate::sandbox::{Sandbox, eventually, output};
 use std::path::Path;
 use std::process::Command;
 

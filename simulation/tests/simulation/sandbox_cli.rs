@@ -1,6 +1,5 @@
 //! The program `sandbox` as its users meet it: real pilots as processes, over the model database.
 
-#[path = "sandbox_cli/pages.rs"]
 mod pages;
 
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! Answers of cloud services that no local server gives, from a model of S3.
 
-use crate::http::{Request, response, serve};
-use crate::{HOME, S3, Site, refused};
+use super::http::{Request, response, serve};
+use super::{HOME, S3, Site, refused};
 use percent_encoding::percent_decode_str;
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;

@@ -1,7 +1,7 @@
 //! Backups and the CLI behind an HTTP proxy.
 
-use crate::http::{response, serve};
-use crate::{S3, Site, refused};
+use super::http::{response, serve};
+use super::{S3, Site, refused};
 use std::io::{Write, copy};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::process::Command;

@@ -1,8 +1,8 @@
 //! Real servers, the clouds' emulators, and a file system without hard links.
 
-use crate::proxies::Proxy;
-use crate::servers::Server;
-use crate::{S3, Site, refused};
+use super::proxies::Proxy;
+use super::servers::Server;
+use super::{S3, Site, refused};
 use std::fs;
 use std::process::Command;
 

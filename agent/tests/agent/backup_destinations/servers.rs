@@ -1,7 +1,7 @@
 //! Starts the storage servers that `.ci/storage` installs.
 
-use crate::http::{response, serve};
-use crate::{PASSWORD, Site, USER};
+use super::http::{response, serve};
+use super::{PASSWORD, Site, USER};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use ring::hmac;

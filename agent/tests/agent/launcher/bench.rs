@@ -108,7 +108,7 @@ impl Bench {
             }
         };
         let child = command
-            .args(["--exact", "stands_for_the_launcher", "--ignored", "--nocapture"])
+            .args(["--exact", "launcher::stands_for_the_launcher", "--ignored", "--nocapture"])
             .env("LAUNCHER_TEST_DIR", self.dir.path())
             .env("LAUNCHER_TEST_POD", pod)
             .env("LAUNCHER_TEST_GRACE", self.grace.as_millis().to_string())

@@ -4,8 +4,8 @@ use super::{assert_contains, file, run, stateful_set};
 use bootstrap::database::DEFAULT as CASSANDRA;
 use serde_json::{Value, json};
 
-const RESOURCE: &str = include_str!("../../../docs/examples/orders-cluster.yaml");
-const MANIFEST: &str = include_str!("../../../docs/examples/orders.yaml");
+const RESOURCE: &str = include_str!("../../../../docs/examples/orders-cluster.yaml");
+const MANIFEST: &str = include_str!("../../../../docs/examples/orders.yaml");
 const INJECT: &str = "inject --image pilot:1";
 
 #[test]

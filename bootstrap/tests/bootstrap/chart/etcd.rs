@@ -8,8 +8,8 @@ use bootstrap::database::etcd::{PROFILE as ETCD, is_owned};
 use serde_json::{Value, json};
 use std::path::Path;
 
-const EXAMPLE: &str = include_str!("../../../docs/examples/etcd.yaml");
-const VALUES: &str = include_str!("../../../docs/examples/etcd-values.yaml");
+const EXAMPLE: &str = include_str!("../../../../docs/examples/etcd.yaml");
+const VALUES: &str = include_str!("../../../../docs/examples/etcd-values.yaml");
 const USERS: &str = "authentication: {secret: pilot, superuser: admin}";
 const TLS: &str = "tls: {client: {secret: clients}, internode: {secret: peers}}";
 

@@ -8,8 +8,8 @@ use bootstrap::database::mongodb::{KEY_FILE_AT, PROFILE as MONGODB, is_owned};
 use serde_json::{Value, json};
 use std::path::Path;
 
-const EXAMPLE: &str = include_str!("../../../docs/examples/mongodb.yaml");
-const VALUES: &str = include_str!("../../../docs/examples/mongodb-values.yaml");
+const EXAMPLE: &str = include_str!("../../../../docs/examples/mongodb.yaml");
+const VALUES: &str = include_str!("../../../../docs/examples/mongodb-values.yaml");
 const USERS: &str = "authentication: {secret: pilot, superuser: admin, keyFile: shared}";
 const TLS: &str = "tls: {client: {secret: certificate}}";
 

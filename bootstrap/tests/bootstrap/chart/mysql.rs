@@ -8,7 +8,7 @@ use bootstrap::database::mysql::{PROFILE as MYSQL, Setting, is_owned, server_set
 use serde_json::{Value, json};
 use std::path::Path;
 
-const EXAMPLE: &str = include_str!("../../../docs/examples/mysql.yaml");
+const EXAMPLE: &str = include_str!("../../../../docs/examples/mysql.yaml");
 const ACCOUNTS: &str = "authentication: {secret: pilot, superuser: admin, application: app}";
 const FILE: &str = "[client]\nport=1\n[mysqld]\nport = 3306\nskip-name-resolve\nsql-mode=\"\" # none\n\
                     init_connect='SET @a=\"#\"'\nplugin-load-add=a.so\nplugin_load_add=b.so\n";
@@ -16,7 +16,7 @@ const FILE: &str = "[client]\nport=1\n[mysqld]\nport = 3306\nskip-name-resolve\n
 #[test]
 fn schema_and_examples_are_current() {
     pinned(Path::new("../docs/reference/mysqlcluster.schema.json"), &format!("{:#}\n", schema::schema_for(&MYSQL)));
-    let (_, fields) = include_str!("../../../docs/examples/mysql-values.yaml").split_once("database: mysql\n").unwrap();
+    let (_, fields) = include_str!("../../../../docs/examples/mysql-values.yaml").split_once("database: mysql\n").unwrap();
     accepted(&MYSQL, fields);
     if let Some(helm) = helm() {
         same(helm, EXAMPLE);

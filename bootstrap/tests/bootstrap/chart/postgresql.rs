@@ -21,10 +21,10 @@ fn warnings(fields: &str) -> String {
 fn schema_and_examples_are_current() {
     let schema = format!("{:#}\n", schema::schema_for(&POSTGRESQL));
     pinned(Path::new("../docs/reference/postgresqlcluster.schema.json"), &schema);
-    let values = include_str!("../../../docs/examples/postgresql-values.yaml");
+    let values = include_str!("../../../../docs/examples/postgresql-values.yaml");
     accepted(&POSTGRESQL, values.split_once("database: postgresql\n").unwrap().1);
     if let Some(helm) = helm() {
-        same(helm, include_str!("../../../docs/examples/postgresql.yaml"));
+        same(helm, include_str!("../../../../docs/examples/postgresql.yaml"));
     }
 }
 

@@ -27,7 +27,7 @@ fn warnings(fields: &str) -> String {
 
 #[test]
 fn example_renders_without_warnings() {
-    let example = include_str!("../../../docs/examples/orders-datacenter.yaml");
+    let example = include_str!("../../../../docs/examples/orders-datacenter.yaml");
     assert_eq!(Cluster::load(example, "example").unwrap().warnings, Vec::<String>::new());
     if let Some(helm) = helm() {
         same(helm, example);

@@ -7,9 +7,9 @@ use policies::document::Kept;
 use serde_json::{Value, json};
 use std::process::Command;
 
-const EXAMPLE: &str = include_str!("../../../docs/examples/opensearch.yaml");
-const EVERYTHING: &str = include_str!("../golden/search-everything.yaml");
-const POOLS: &str = include_str!("../../../docs/examples/opensearch-pools.yaml");
+const EXAMPLE: &str = include_str!("../../../../docs/examples/opensearch.yaml");
+const EVERYTHING: &str = include_str!("../../golden/search-everything.yaml");
+const POOLS: &str = include_str!("../../../../docs/examples/opensearch-pools.yaml");
 const SECURITY: &str = "authentication: {secret: a, superuser: b}\ntls: {internode: {secret: c}}";
 
 #[test]

@@ -1,7 +1,7 @@
 //! When databases that ran before they had pilots become one cluster: a world for each row of the table in
 //! `docs/concepts/membership.md`.
 
-use crate::world::{EPOCH, add, all_empty, all_serve, claim, claim_of, identity, mint, name, pilot, report_of, voter};
+use super::world::{EPOCH, add, all_empty, all_serve, claim, claim_of, identity, mint, name, pilot, report_of, voter};
 use bootstrap::formation::adopt;
 use policies::plan::{Act, Plan, Rule, Verdict};
 use policies::world::World;

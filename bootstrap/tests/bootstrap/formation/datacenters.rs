@@ -1,7 +1,7 @@
 //! Adoption and a lost cluster state, in a ring that has other datacenters.
 
-use crate::restoration::without_record;
-use crate::world::{all_serve, line, mint, name, report_of};
+use super::restoration::without_record;
+use super::world::{all_serve, line, mint, name, report_of};
 use bootstrap::formation::{adopt_with_facts, restore_with_facts};
 use policies::database::DatabaseTraits;
 use policies::plan::{Act, Plan};

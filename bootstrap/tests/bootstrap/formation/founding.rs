@@ -1,6 +1,6 @@
 //! Who founds a cluster and when nobody may: one world for each case in `docs/concepts/membership.md`.
 
-use crate::world::{EPOCH, all_empty, all_empty_from, claim_of, mint, name, object, pilot, report_of, voter};
+use super::world::{EPOCH, all_empty, all_empty_from, claim_of, mint, name, object, pilot, report_of, voter};
 use bootstrap::formation::found;
 use policies::plan::{Act, Plan, Rule, Verdict};
 use policies::world::{RecordFacts, World};

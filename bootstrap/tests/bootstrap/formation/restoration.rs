@@ -1,6 +1,6 @@
 //! When the record of a cluster that somebody has deleted is written anew.
 
-use crate::world::{EPOCH, add, all_empty, all_serve, claim, claim_of, identity, line, name, pilot, report_of, voter};
+use super::world::{EPOCH, add, all_empty, all_serve, claim, claim_of, identity, line, name, pilot, report_of, voter};
 use bootstrap::formation::restore;
 use policies::plan::{Act, Plan, Verdict};
 use policies::world::{Size, World};

@@ -5,8 +5,8 @@ use super::{adopting, injected, options, set};
 use bootstrap::inject::{Extras, Options, inject_file, inject_file_with, remove_file};
 use serde_json::json;
 
-const PLAIN: &str = include_str!("../../../docs/examples/etcd-statefulset.yaml");
-const CHART: &str = include_str!("../golden/etcd-chart.yaml");
+const PLAIN: &str = include_str!("../../../../docs/examples/etcd-statefulset.yaml");
+const CHART: &str = include_str!("../../golden/etcd-chart.yaml");
 const LAST_FLAG: &str = "            - --snapshot-count=20000\n";
 
 fn with_flags(flags: &str) -> String {

@@ -5,8 +5,8 @@ use super::{adopting, injected, options, set};
 use bootstrap::inject::{Extras, Options, inject_file, inject_file_with, remove_file};
 use serde_json::json;
 
-const PLAIN: &str = include_str!("../../../docs/examples/mongodb-statefulset.yaml");
-const CHART: &str = include_str!("../golden/mongodb-chart.yaml");
+const PLAIN: &str = include_str!("../../../../docs/examples/mongodb-statefulset.yaml");
+const CHART: &str = include_str!("../../golden/mongodb-chart.yaml");
 const ARGS: &str = r#"args: [--replSet, rs0, --oplogSize, "2048"]"#;
 const DATA_MOUNT: &str = "            - { name: data, mountPath: /data/db }\n";
 

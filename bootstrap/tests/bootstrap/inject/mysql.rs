@@ -6,7 +6,7 @@ use bootstrap::inject::{Companions, Extras, Options, inject_file, inject_file_wi
 use bootstrap::manifest::read;
 use serde_json::{Value, json};
 
-const SINGLE: &str = include_str!("../../../docs/examples/mysql-statefulset.yaml");
+const SINGLE: &str = include_str!("../../../../docs/examples/mysql-statefulset.yaml");
 const ARGS: &str = "args: [--character-set-server=utf8mb4]";
 const ROOT: &str = "name: MYSQL_ROOT_PASSWORD, valueFrom: { secretKeyRef: { name: orders, key: root-password } }";
 const MOUNT: &str = "mountPath: /etc/mysql/conf.d";

@@ -5,7 +5,7 @@ use super::{injected, options, set};
 use bootstrap::inject::{Extras, Options, inject_file, inject_file_with, remove_file};
 use serde_json::json;
 
-const SINGLE: &str = include_str!("../../../docs/examples/postgresql-statefulset.yaml");
+const SINGLE: &str = include_str!("../../../../docs/examples/postgresql-statefulset.yaml");
 const IMAGE: &str = "postgres:18.6";
 const ARGS: &str = "args: [-c, max_connections=200]";
 const MOUNT: &str = "mountPath: /var/lib/postgresql }";

@@ -124,7 +124,7 @@ fn invalid_values_and_other_databases_are_refused() {
     let extras = flags(&["dc 1"], |ring| ring.peer_cidrs = vec!["10.8.0.11".to_owned()]);
     let errors = run(BEFORE, &options(), &extras).unwrap_err();
     assert!(errors.contains("--ring-datacenter is \"dc 1\"") && errors.contains("--ring-peer-cidr is"), "{errors}");
-    let etcd = include_str!("../../../docs/examples/etcd-statefulset.yaml");
+    let etcd = include_str!("../../../../docs/examples/etcd-statefulset.yaml");
     assert!(run(etcd, &adopting(), &beside_dc1()).unwrap_err().contains("in one datacenter only"));
 }
 

@@ -4,7 +4,7 @@ use super::{SECURITY_OFF, UNINJECTED, options, stateful_set};
 use bootstrap::inject::{Done, Options, inject_file, remove_file};
 use serde_json::{Value, json};
 
-const ELASTIC: &str = include_str!("../golden/search-elastic-chart.yaml");
+const ELASTIC: &str = include_str!("../../golden/search-elastic-chart.yaml");
 
 fn adopted(text: &str, credentials: Option<&str>, tls: Option<&str>) -> Result<Done, String> {
     let (credentials, tls) = (credentials.map(str::to_owned), tls.map(str::to_owned));

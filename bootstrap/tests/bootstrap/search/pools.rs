@@ -13,7 +13,7 @@ use protocol::epoch::Epoch;
 use protocol::id::Uid;
 use serde_json::{Value, json};
 
-const POOLS: &str = include_str!("../../../docs/examples/opensearch-pools.yaml");
+const POOLS: &str = include_str!("../../../../docs/examples/opensearch-pools.yaml");
 
 fn spec() -> Value {
     serde_saphyr::from_str::<Value>(POOLS).unwrap()["spec"].take()
@@ -230,7 +230,7 @@ fn only_the_first_pools_template_needs_rendering_again() {
 
 #[test]
 fn all_errors_in_pools_are_reported_together() {
-    golden("search-pool-faults.txt", &format!("{}\n", errors(include_str!("../golden/search-pool-faults.yaml"))));
+    golden("search-pool-faults.txt", &format!("{}\n", errors(include_str!("../../golden/search-pool-faults.yaml"))));
     for (extra, error) in [
         ("policy: { scale: { bounds: { max: 6 } } }", "spec.pools is 7 members in all"),
         ("pod: { nodeSelector: { topology.kubernetes.io/zone: a } }", "set each pool's zone instead"),

@@ -1,8 +1,6 @@
 //! Whether somebody types what the documentation tells people to type.
 
-#[path = "pages/layout.rs"]
 mod layout;
-#[path = "pages/links.rs"]
 mod links;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +11,7 @@ use std::process::Command;
 /// The repository.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-const KUBERNETES_TESTS: &str = "simulation/acceptance/tests/kubernetes_story";
+const KUBERNETES_TESTS: &str = "simulation/acceptance/tests/kubernetes/cassandra";
 /// Pages that are generated from the source, and tested there.
 const GENERATED: &[&str] = &[
     "docs/reference/cassandracluster.md",
@@ -36,7 +34,7 @@ const READ_ONLY: &[&str] =
 const TYPED: &[(&str, &[&str])] = &[
     (".ci/run", &["cargo test --workspace", ".ci/lint"]),
     (
-        "simulation/acceptance/tests/kubernetes_backup.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/backup.rs",
         &[
             "kubectl -n shop create secret generic orders-backup-keys ",
             "pilot backup create ",
@@ -61,12 +59,12 @@ const TYPED: &[(&str, &[&str])] = &[
             "cargo test --workspace --test decoders",
         ],
     ),
-    ("simulation/tests/release.rs", &[".ci/release "]),
+    ("simulation/tests/simulation/release.rs", &[".ci/release "]),
     // These two read the flags and run nothing: it would take half an hour, or as long as one likes.
     ("simulation/src/bench/cli.rs", &["cargo run --release --bin bench"]),
     ("simulation/src/bin/fuzz.rs", &["cargo run -p simulation --bin fuzz"]),
     (
-        "agent/tests/install_page.rs",
+        "agent/tests/agent/install_page.rs",
         &[
             "pilot render",
             "pilot inject",
@@ -77,7 +75,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/tests/sandbox_cli/pages.rs",
+        "simulation/tests/simulation/sandbox_cli/pages.rs",
         &[
             "export KUBECONFIG=…/",
             "kubectl get pods,pvc,",
@@ -88,7 +86,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/adopt.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/adopt.rs",
         &[
             "kubectl -n shop get -o yaml ",
             "kubectl -n shop patch statefulset orders -p ",
@@ -102,7 +100,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/inject.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/inject.rs",
         &[
             "kubectl -n shop apply -f orders-with-pilots.yaml",
             "kubectl -n shop apply edit-last-applied ",
@@ -111,19 +109,19 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/platform.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/platform.rs",
         &["pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.2.0 --all | "],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/readme.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/readme.rs",
         &["helm install orders bootstrap/chart -n shop --create-namespace "],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/cluster.rs",
+        "simulation/acceptance/tests/kubernetes/cluster.rs",
         &["kubectl create namespace ", "kubectl label namespace "],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/document.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/document.rs",
         &[
             "pilot crd | kubectl apply ",
             "pilot render --document -f docs/examples/orders-cluster.yaml ",
@@ -136,7 +134,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/helm.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/helm.rs",
         &[
             "kubectl -n shop exec -it orders-0 -c database -- cqlsh -u ",
             "kubectl -n shop delete cassandracluster ",
@@ -157,7 +155,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/losses.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/losses.rs",
         &[
             "pilot approve -n shop  ",
             "pilot approve -n shop 7-repair-and-replace-orders-2",
@@ -166,16 +164,16 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop annotate --overwrite pvc data-orders-0 ",
         ],
     ),
-    ("simulation/acceptance/tests/kubernetes_story/pages.rs", &["kubectl -n shop delete statefulset/"]),
+    ("simulation/acceptance/tests/kubernetes/cassandra/pages.rs", &["kubectl -n shop delete statefulset/"]),
     (
-        "simulation/acceptance/tests/kubernetes_story/pairs.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/pairs.rs",
         &[
             "kubectl -n shop exec orders-0 -c database -- nodetool removenode ",
             "pilot approve -n shop 7-repair-and-replace-orders-1+",
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/power.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/power.rs",
         &[
             "pilot rbac orders -n shop --nodes",
             "kubectl taint nodes worker-3 ",
@@ -184,9 +182,9 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop delete pod orders-2",
         ],
     ),
-    ("simulation/acceptance/tests/kubernetes_story/drift.rs", &["kubectl -n shop annotate service orders "]),
+    ("simulation/acceptance/tests/kubernetes/cassandra/drift.rs", &["kubectl -n shop annotate service orders "]),
     (
-        "simulation/acceptance/tests/kubernetes_story/racks.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/racks.rs",
         &[
             "kubectl -n shop get statefulsets ",
             r#"kubectl -n shop patch cassandracluster orders --type=json -p '[{"op":"add"#,
@@ -194,7 +192,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/rolls.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/rolls.rs",
         &[
             "kubectl -n shop set image statefulset/orders pilot=",
             "kubectl -n shop set image statefulset/orders database=",
@@ -202,7 +200,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_story/story.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/story.rs",
         &[
             "pilot render -f docs/examples/orders-cluster.yaml --all | ",
             "kubectl -n shop create secret generic orders-mesh-keys ",
@@ -214,7 +212,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_cli.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/cli.rs",
         &[
             "pilot status -n shop orders",
             "pilot why -n shop orders",
@@ -227,7 +225,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_maintenance.rs",
+        "simulation/acceptance/tests/kubernetes/cassandra/maintenance.rs",
         &[
             "pilot job start ",
             "pilot job list ",
@@ -239,10 +237,10 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop scale statefulset orders --replicas=0",
         ],
     ),
-    ("simulation/acceptance/tests/kubernetes_search/site.rs", &["kubectl -n shop scale statefulset/orders "]),
-    ("simulation/acceptance/tests/kubernetes_search/single.rs", &["pilot render -f docs/examples/opensearch.yaml "]),
+    ("simulation/acceptance/tests/kubernetes/site.rs", &["kubectl -n shop scale statefulset/orders "]),
+    ("simulation/acceptance/tests/kubernetes/search/single.rs", &["pilot render -f docs/examples/opensearch.yaml "]),
     (
-        "simulation/acceptance/tests/kubernetes_search/pools.rs",
+        "simulation/acceptance/tests/kubernetes/search/pools.rs",
         &[
             "kubectl -n shop create secret generic orders-pilot-user ",
             "kubectl -n shop create secret generic orders-admin ",
@@ -254,7 +252,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_search/adopt.rs",
+        "simulation/acceptance/tests/kubernetes/search/adopt.rs",
         &[
             "helm get manifest orders ",
             "pilot inject -f running.yaml ",
@@ -268,7 +266,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_search/groups.rs",
+        "simulation/acceptance/tests/kubernetes/search/groups.rs",
         &[
             "for release in orders orders-hot; ",
             "pilot inject -f releases.yaml ",
@@ -276,7 +274,7 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_search/etcd/install.rs",
+        "simulation/acceptance/tests/kubernetes/etcd/install.rs",
         &[
             "pilot render -f docs/examples/etcd.yaml ",
             "etcdctl() ",
@@ -286,14 +284,14 @@ const TYPED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "simulation/acceptance/tests/kubernetes_search/voters/install.rs",
+        "simulation/acceptance/tests/kubernetes/voters/install.rs",
         &["kubectl -n shop create secret generic orders-application "],
     ),
-    ("simulation/acceptance/tests/kubernetes_search/voters/operations.rs", &["pilot switchover -n shop "]),
-    ("simulation/acceptance/tests/kubernetes_search/etcd/adopt.rs", &["pilot inject -f etcd.yaml "]),
-    ("simulation/acceptance/tests/kubernetes_search/mongodb/adopt.rs", &["pilot inject -f mongodb.yaml "]),
+    ("simulation/acceptance/tests/kubernetes/voters/operations.rs", &["pilot switchover -n shop "]),
+    ("simulation/acceptance/tests/kubernetes/etcd/adopt.rs", &["pilot inject -f etcd.yaml "]),
+    ("simulation/acceptance/tests/kubernetes/mongodb/adopt.rs", &["pilot inject -f mongodb.yaml "]),
     (
-        "simulation/acceptance/tests/model_kubernetes/kubectl.rs",
+        "simulation/acceptance/tests/acceptance/model_kubernetes/kubectl.rs",
         &[
             "kubectl -n shop get pvc -l ",
             "kubectl -n shop get statefulset orders -o yaml ",
@@ -304,7 +302,7 @@ const TYPED: &[(&str, &[&str])] = &[
 ];
 
 /// Of these files each types all commands that begin so, however they go on.
-const TYPE_ALL: &[&str] = &["agent/tests/install_page.rs", "simulation/src/bench/cli.rs", "simulation/src/bin/fuzz.rs"];
+const TYPE_ALL: &[&str] = &["agent/tests/agent/install_page.rs", "simulation/src/bench/cli.rs", "simulation/src/bin/fuzz.rs"];
 
 /// Typed by the second test below, as they stand.
 const HERE: &[&str] = &[
@@ -338,7 +336,7 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("pilot approve -n shop remove-datacenter-", "the tests approve the name that the condition shows"),
     ("cargo e2e", "it takes hours"),
     ("cargo soak", "it takes hours, and runs this test"),
-    ("cargo run --release --bin sandbox -- up ", "it stays: simulation/tests/sandbox_cli.rs runs the built program"),
+    ("cargo run --release --bin sandbox -- up ", "it stays: simulation/tests/simulation/sandbox_cli.rs runs the built program"),
     ("cargo run --release --bin sandbox -- chaos ", "the chaos suites run the test build with the same flags"),
     ("export KUBECONFIG", "names that the reader has to fill in"),
     ("CONFORMANCE_RECORD=1 ", "it writes down anew what the others are compared with"),

@@ -1,8 +1,6 @@
 //! The driver and the real Cassandra, without pilots.
 
-#[path = "cassandra_driver/interrupted.rs"]
 mod interrupted;
-#[path = "cassandra_driver/tls.rs"]
 mod tls;
 
 use agent::driver::cassandra::{Cassandra, Ports, Run, Settings, Timing, Tls};

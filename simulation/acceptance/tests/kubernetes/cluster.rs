@@ -1,6 +1,6 @@
 //! A Kubernetes reached as people reach it: kubectl for what is done, its proxy for what is looked at.
 
-use crate::typed::told;
+use super::typed::told;
 use http_body_util::BodyExt;
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Write};

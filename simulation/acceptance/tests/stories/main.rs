@@ -18,19 +18,12 @@
 //!
 //! Different lines can run at the same time in separate processes.
 
-#[path = "stories/backup/mod.rs"]
 mod backup;
-#[path = "stories/datacenters.rs"]
 mod datacenters;
-#[path = "stories/etcd.rs"]
 mod etcd;
-#[path = "stories/mongodb.rs"]
 mod mongodb;
-#[path = "stories/mysql.rs"]
 mod mysql;
-#[path = "stories/postgresql.rs"]
 mod postgresql;
-#[path = "stories/search.rs"]
 mod search;
 
 use simulation::database::Server;

@@ -9,6 +9,7 @@ mod documents;
 mod elasticsearch;
 mod etcd;
 mod fronts;
+mod gate;
 mod jobs;
 mod join_retries;
 mod large;

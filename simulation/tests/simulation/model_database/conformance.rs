@@ -1,6 +1,6 @@
 //! The model's driver in the story that every driver must pass.
 
-use crate::ring::{address, driver, quick};
+use super::ring::{address, driver, quick};
 use agent::driver::model::Behaviour;
 use agent::driver::model::wire::{Answer, Operation, ask};
 use agent::driver::{BoxFuture, StartContext, StartKind};

@@ -1,7 +1,7 @@
 //! The chart's alert rules under `promtool test rules`.
 
 use crate::sandbox::output;
-use crate::{ROOT, has, items, rendered};
+use super::{ROOT, has, items, rendered};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -121,7 +121,7 @@ fn test_case((series, value, alerts): (&str, &str, &[&str])) -> Value {
     let all: BTreeMap<_, _> = HEALTHY.into_iter().chain([(series, value)]).collect();
     let input = all.iter().flat_map(|(series, value)| {
         let (name, labels) = series.split_once(' ').unwrap_or((series, ""));
-        let is_documented = include_str!("../../../docs/reference/metrics.md").contains(&format!("| `{name}`"));
+        let is_documented = include_str!("../../../../docs/reference/metrics.md").contains(&format!("| `{name}`"));
         assert!(name == "up" || is_documented, "{name} is not a metric");
         ["shop/orders", "shop/payments"].map(|job| {
             json!({ "series": format!("{name}{{job='{job}',instance='orders-0',{labels}}}"), "values": format!("{value}x40") })
@@ -169,7 +169,7 @@ fn each_alert_links_to_its_own_runbook() {
 fn runbook_url_still_links_to_the_sections_of_one_page() {
     let Some(links) = runbooks(",monitoring.runbookUrl=https://wiki.example/db") else { return };
     assert_eq!(links["PilotmeshDataLost"], "https://wiki.example/db#lost-disk");
-    let page = include_str!("../../../docs/troubleshooting.md").to_lowercase();
+    let page = include_str!("../../../../docs/troubleshooting.md").to_lowercase();
     for url in links.values() {
         let heading = url.strip_prefix("https://wiki.example/db#").expect(url).replace('-', " ");
         assert!(page.contains(&format!("\n## {heading}\n")), "no section at {url}");

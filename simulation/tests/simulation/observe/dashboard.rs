@@ -1,7 +1,7 @@
 //! Every query of the chart's dashboard, against a Prometheus that scrapes a sandbox as the PodMonitor describes.
 
 use crate::sandbox::{Daemon, Sandbox, eventually};
-use crate::{SANDBOX, curl, free_port, has, items, model_cluster, rendered};
+use super::{SANDBOX, curl, free_port, has, items, model_cluster, rendered};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
@@ -91,12 +91,12 @@ fn database_panels_have_data_on_real_servers() {
 /// The sandbox of the other tests is a single datacenter, which exports none of these metrics.
 #[test]
 fn datacenter_panels_query_documented_metrics() {
-    let dashboard = include_str!("../../../bootstrap/chart/monitoring/dashboard.json");
+    let dashboard = include_str!("../../../../bootstrap/chart/monitoring/dashboard.json");
     let queries = queries(&serde_json::from_str(dashboard).expect("JSON")).join(" ");
     let names: Vec<&str> = queries.split(['(', '{']).filter(|word| word.starts_with("pilot_datacenter_")).collect();
     assert!(!names.is_empty());
     for name in names {
-        assert!(include_str!("../../../docs/reference/metrics.md").contains(&format!("| `{name}` |")), "{name}");
+        assert!(include_str!("../../../../docs/reference/metrics.md").contains(&format!("| `{name}` |")), "{name}");
     }
 }
 

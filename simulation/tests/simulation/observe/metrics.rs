@@ -1,6 +1,6 @@
 //! The metrics of a running pilot, against their reference page.
 
-use crate::SANDBOX;
+use super::SANDBOX;
 use crate::sandbox::{Sandbox, eventually, output};
 use std::path::Path;
 use std::process::Command;
@@ -19,7 +19,7 @@ const WITHOUT_VALUE: [&str; 7] = [
 #[test]
 #[ignore = "runs a cluster: `cargo e2e --shard observe`"]
 fn every_documented_metric_of_the_pilot_appears() {
-    let page = include_str!("../../../docs/reference/metrics.md");
+    let page = include_str!("../../../../docs/reference/metrics.md");
     let names = page.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
     // Only a ring with other datacenters has these. The unit tests of the endpoints compare them with the page.
     let names = names.filter(|name| !name.starts_with("pilot_datacenter_"));

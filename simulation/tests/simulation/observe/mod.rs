@@ -6,11 +6,9 @@ mod browser;
 mod dashboard;
 mod metrics;
 mod page;
-#[path = "../support/sandbox.rs"]
-mod sandbox;
 mod watch;
 
-use sandbox::{Sandbox, output};
+use crate::sandbox::{Sandbox, output};
 use serde_json::Value;
 use std::path::Path;
 use std::process::Command;

@@ -1,8 +1,8 @@
 //! The status page in a browser.
 
-use crate::browser::{Browser, ENTER, TAB};
+use super::browser::{Browser, ENTER, TAB};
 use crate::sandbox::{Sandbox, eventually};
-use crate::{SANDBOX, has, model_cluster};
+use super::{SANDBOX, has, model_cluster};
 use agent::http::{Board, Health, serve};
 use serde_json::{Value, json};
 use std::path::Path;
@@ -95,8 +95,8 @@ fn page_keeps_text_as_text_and_works_narrow_dark_and_by_keyboard() {
         return;
     }
     let marked = |text: &str| text.replace("op-12 is under way", MARKUP).replace("5.0.6", MARKUP);
-    let state = serde_json::from_str(&marked(include_str!("../../../agent/tests/golden/state.json")));
-    let decisions = serde_json::from_str(&marked(include_str!("../../../agent/tests/golden/decisions.json")));
+    let state = serde_json::from_str(&marked(include_str!("../../../../agent/tests/golden/state.json")));
+    let decisions = serde_json::from_str(&marked(include_str!("../../../../agent/tests/golden/decisions.json")));
     let (board, health) = (Board::new(), Health { alive: Ok(()), started: true, ready: Vec::new() });
     let mut state: Value = state.expect("JSON");
     let newest = std::time::UNIX_EPOCH.elapsed().expect("a clock").as_secs() - 3 * 3600;

@@ -4,7 +4,7 @@ use super::{Up, folder, pilots, text, wait_until};
 use std::path::Path;
 use std::process::Command;
 
-const PAGES: [&str; 1] = [include_str!("../../../docs/start/sandbox.md")];
+const PAGES: [&str; 1] = [include_str!("../../../../docs/start/sandbox.md")];
 /// Finds a kubectl, and fetches one where there is none.
 const FINDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../.ci/kubectl");
 

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{APPLY, MERGE, Run, Script};
-use crate::shapes::{FOREIGN, map, placed_pod, set, unguarded};
+use super::run::{APPLY, MERGE, Run, Script};
+use super::shapes::{FOREIGN, map, placed_pod, set, unguarded};
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("applied fields have an owner, and another's field conflicts", owners),

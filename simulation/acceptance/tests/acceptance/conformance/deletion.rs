@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{MERGE, Run, Script};
-use crate::shapes::{FOREIGN, budget, claim, lease, map, placed_pod, set, status_of, waiting_pod};
+use super::run::{MERGE, Run, Script};
+use super::shapes::{FOREIGN, budget, claim, lease, map, placed_pod, set, status_of, waiting_pod};
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("a deletion is guarded by identity and revision", guarded),

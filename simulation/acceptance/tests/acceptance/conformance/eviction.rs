@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{MERGE, Run, STRATEGIC, Script};
-use crate::shapes::{FOREIGN, budget, placed_pod, ready_status, status_of};
+use super::run::{MERGE, Run, STRATEGIC, Script};
+use super::shapes::{FOREIGN, budget, placed_pod, ready_status, status_of};
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("an eviction without a budget deletes the pod", free),
@@ -162,12 +162,12 @@ fn until_counted(run: &mut Run<'_>, name: &str, healthy: i64) {
 }
 
 fn counted(run: &mut Run<'_>) {
-    let mut set = crate::shapes::set("s", 3);
+    let mut set = super::shapes::set("s", 3);
     set["spec"]["template"]["metadata"]["labels"] = json!({"app": "a", "of": "s"});
     set["spec"]["selector"]["matchLabels"] = json!({"of": "s"});
     run.given("statefulsets", set);
     run.until_names("pods", &["s-0", "s-1", "s-2"]);
-    crate::sets::make_ready(run, &["s-0", "s-1", "s-2"]);
+    super::sets::make_ready(run, &["s-0", "s-1", "s-2"]);
     run.given("poddisruptionbudgets", budget("b", json!({"minAvailable": 1})));
     until_counted(run, "b", 3);
     for (why, bound) in [
@@ -182,7 +182,7 @@ fn counted(run: &mut Run<'_>) {
     }
     run.patch("pods/s-2/status", STRATEGIC, status_of("Running", "False")).why("not ready").go();
     until_counted(run, "b", 2);
-    crate::sets::scale(run, 4);
+    super::sets::scale(run, 4);
     run.until(
         "poddisruptionbudgets/b",
         "it expects four",

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{MERGE, Run, STRATEGIC, Script};
-use crate::shapes::{budget, claim, lease, map, placed_pod, set, waiting_pod};
+use super::run::{MERGE, Run, STRATEGIC, Script};
+use super::shapes::{budget, claim, lease, map, placed_pod, set, waiting_pod};
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("sets that cannot be are refused", sets),

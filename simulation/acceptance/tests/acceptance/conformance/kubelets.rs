@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::containers::{Behaviour, MISSING_IMAGE};
-use crate::run::{MERGE, Run, STRATEGIC, Script};
-use crate::target::Answer;
+use super::containers::{Behaviour, MISSING_IMAGE};
+use super::run::{MERGE, Run, STRATEGIC, Script};
+use super::target::Answer;
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("a pod is scheduled, runs and is ready", runs),
@@ -315,7 +315,7 @@ fn deaf(run: &mut Run<'_>) {
 
 fn comes_back(run: &mut Run<'_>) {
     let image = run.image();
-    let mut set = crate::shapes::set("s", 1);
+    let mut set = super::shapes::set("s", 1);
     set["spec"]["template"]["spec"] = json!({
         "terminationGracePeriodSeconds": 20,
         "containers": [Behaviour::TakesItsTime.container("db", &image)],
@@ -343,7 +343,7 @@ fn comes_back(run: &mut Run<'_>) {
 }
 
 fn unschedulable(run: &mut Run<'_>) {
-    run.given("pods", crate::shapes::waiting_pod("p"));
+    run.given("pods", super::shapes::waiting_pod("p"));
     let told = run.until("pods/p", "the scheduler has looked", &["/status/phase", "/spec/nodeName"], |answer| {
         is(answer, "PodScheduled", "False")
     });

@@ -8,8 +8,8 @@ use simulation::kubernetes::kubelet::{
 };
 use simulation::kubernetes::{Body, Method, ModelApi, ModelTime, Request, WatchEvent, controllers};
 
-use crate::containers::{Behaviour, MISSING_IMAGE};
-use crate::target::{Answer, LOOK_EVERY, PATIENCE, Sent, Target};
+use super::containers::{Behaviour, MISSING_IMAGE};
+use super::target::{Answer, LOOK_EVERY, PATIENCE, Sent, Target};
 
 const USER: &str = "conformance";
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use crate::target::Answer;
+use super::target::Answer;
 
 /// Kinds that nobody but the script writes to: their revisions count its own writes.
 const QUIET: [&str; 3] = ["ConfigMap", "Secret", "Lease"];

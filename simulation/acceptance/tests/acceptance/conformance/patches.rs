@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{JSON_PATCH, MERGE, Run, STRATEGIC, Script};
-use crate::shapes::{FOREIGN, lease, map, set};
+use super::run::{JSON_PATCH, MERGE, Run, STRATEGIC, Script};
+use super::shapes::{FOREIGN, lease, map, set};
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("a merge patch is guarded by what its body names alone", guarded),

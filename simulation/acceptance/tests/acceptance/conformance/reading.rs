@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{MERGE, Run, STRATEGIC, Script};
-use crate::shapes::{map, placed_pod, ready_status, waiting_pod};
+use super::run::{MERGE, Run, STRATEGIC, Script};
+use super::shapes::{map, placed_pod, ready_status, waiting_pod};
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("lists are selected by labels", labels),

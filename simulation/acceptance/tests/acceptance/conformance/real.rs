@@ -8,7 +8,7 @@ use kube::config::KubeConfigOptions;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use crate::target::{Answer, LOOK_EVERY, PATIENCE, Sent, Target};
+use super::target::{Answer, LOOK_EVERY, PATIENCE, Sent, Target};
 
 /// The cluster `KUBECONFIG` names.
 pub(crate) struct RealCluster {

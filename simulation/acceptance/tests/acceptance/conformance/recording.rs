@@ -26,7 +26,7 @@ pub(crate) struct Recording {
 
 impl Recording {
     fn path() -> PathBuf {
-        PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/conformance/kubernetes.json"))
+        PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/acceptance/conformance/kubernetes.json"))
     }
 
     pub(crate) fn read() -> Self {

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{MERGE, Run, Script};
-use crate::sets::{make_ready, scale, seen};
-use crate::shapes::set;
+use super::run::{MERGE, Run, Script};
+use super::sets::{make_ready, scale, seen};
+use super::shapes::set;
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("on delete, pods keep their template until they are deleted", on_delete),

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use crate::normal::{Names, looked_up};
-use crate::recording::{Step, Told};
-use crate::target::{Answer, PATIENCE, Sent, Target};
+use super::normal::{Names, looked_up};
+use super::recording::{Step, Told};
+use super::target::{Answer, PATIENCE, Sent, Target};
 
 /// A sentence that says what it shows, and its steps.
 pub(crate) type Script = (&'static str, fn(&mut Run<'_>));

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{MERGE, Run, STRATEGIC, Script};
-use crate::shapes::{ready_status, set, status_of, waiting_pod};
-use crate::target::Answer;
+use super::run::{MERGE, Run, STRATEGIC, Script};
+use super::shapes::{ready_status, set, status_of, waiting_pod};
+use super::target::Answer;
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("a parallel set makes all its pods and claims at once", parallel),
@@ -291,7 +291,7 @@ fn stranger(run: &mut Run<'_>) {
 }
 
 fn foreign_claim(run: &mut Run<'_>) {
-    let mut claim = crate::shapes::claim("data-s-0");
+    let mut claim = super::shapes::claim("data-s-0");
     claim["spec"]["resources"]["requests"]["storage"] = json!("5Mi");
     claim["metadata"]["labels"] = json!({"made": "before"});
     run.post("persistentvolumeclaims", claim).go();

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{MERGE, Run, Script};
-use crate::shapes::{FOREIGN, map, set, unguarded};
+use super::run::{MERGE, Run, Script};
+use super::shapes::{FOREIGN, map, set, unguarded};
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("a size is written by the scale subresource, guarded or not", scale),

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use crate::run::{MERGE, Run, Script};
-use crate::shapes::{lease, map};
+use super::run::{MERGE, Run, Script};
+use super::shapes::{lease, map};
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("a watch tells every change since a revision", changes),

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::run::{MERGE, Run, Script};
-use crate::shapes::{FOREIGN, budget, claim, lease, map, placed_pod, set, unguarded};
+use super::run::{MERGE, Run, Script};
+use super::shapes::{FOREIGN, budget, claim, lease, map, placed_pod, set, unguarded};
 
 pub(crate) const SCRIPTS: &[Script] = &[
     ("an object of a name is made once", once),

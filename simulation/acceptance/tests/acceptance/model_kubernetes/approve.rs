@@ -1,7 +1,7 @@
 //! `pilot approve` against the API: a record that asks for a person's word.
 
-use crate::served::{client, post, served};
-use crate::support::{CLAIMS, MAPS};
+use super::served::{client, post, served};
+use super::support::{CLAIMS, MAPS};
 use agent::cli::approve::{approve, waiting};
 use serde_json::{Value, json};
 

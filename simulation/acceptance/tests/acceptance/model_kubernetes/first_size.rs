@@ -1,7 +1,7 @@
 //! `pilot first-size` against the API: a set that was made without a size.
 
-use crate::served::{client, post, served};
-use crate::support::stateful_set;
+use super::served::{client, post, served};
+use super::support::stateful_set;
 use agent::cli::first_size::give;
 use serde_json::{Value, json};
 

@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use simulation::kubernetes::controllers;
 use simulation::kubernetes::server::{ServerHandle, real_now};
 
-use crate::served::served;
-use crate::support::stateful_set;
+use super::served::served;
+use super::support::stateful_set;
 
 /// Finds a kubectl, and fetches one where there is none.
 const FINDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../.ci/kubectl");
@@ -113,7 +113,7 @@ fn in_order(value: &mut Value) {
 
 #[test]
 fn kustomize_makes_with_the_component_what_inject_makes() {
-    const ORDERS: &str = include_str!("../../../../docs/examples/orders.yaml");
+    const ORDERS: &str = include_str!("../../../../../docs/examples/orders.yaml");
     let Some(program) = program_for("the component for kustomize") else { return };
     let inject = |more: &[&str]| {
         let words = ["pilot", "inject", "-f", "orders.yaml", "--image", "registry.example/pilot:0.2.0"];
@@ -161,7 +161,7 @@ async fn a_set_gets_larger_volumes_as_the_page_says_and_its_pods_run_on() {
 }
 
 fn larger_volumes(server: &ServerHandle, kubectl: &Kubectl) {
-    const PAGE: &str = include_str!("../../../../docs/tasks/expand-volumes.md");
+    const PAGE: &str = include_str!("../../../../../docs/tasks/expand-volumes.md");
     let label = "app.kubernetes.io/instance";
     let set = stateful_set("orders", 3, |set| {
         set["spec"]["selector"]["matchLabels"][label] = json!("orders");

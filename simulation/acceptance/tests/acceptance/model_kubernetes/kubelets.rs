@@ -8,7 +8,7 @@ use simulation::kubernetes::kubelet::{
     ContainerEvent, ContainerRun, Kubelet, KubeletCommand, KubeletSettings, LoopbackPool, ProbeKind, StopSignal,
 };
 
-use crate::support::{Cluster, PODS, SETS, stateful_set};
+use super::support::{Cluster, PODS, SETS, stateful_set};
 
 /// A node whose containers do what the test says.
 struct Node {

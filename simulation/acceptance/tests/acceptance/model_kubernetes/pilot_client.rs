@@ -1,6 +1,6 @@
 //! The pilot's API client against the model API server: paging, label filters and `Retry-After`.
 
-use crate::support::stateful_set;
+use super::support::stateful_set;
 use agent::kubernetes::call::{Answer, Call, Failure, TIMEOUT};
 use agent::kubernetes::translate::Names;
 use agent::machine::Clock;

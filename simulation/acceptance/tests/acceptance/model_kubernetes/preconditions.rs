@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use simulation::kubernetes::PatchKind;
 
-use crate::support::{BUDGETS, Cluster, LEASES, MAPS, PODS, SETS, reason, revision, stateful_set, uid};
+use super::support::{BUDGETS, Cluster, LEASES, MAPS, PODS, SETS, reason, revision, stateful_set, uid};
 
 fn lease(name: &str, holder: &str) -> Value {
     json!({"metadata": {"name": name}, "spec": {"holderIdentity": holder, "leaseDurationSeconds": 15}})

@@ -14,7 +14,7 @@ use simulation::kubernetes::{Matcher, Method, ModelApi, Request, controllers};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use crate::support::{LEASES, stateful_set};
+use super::support::{LEASES, stateful_set};
 
 pub(crate) async fn served() -> ServerHandle {
     let mut api = ModelApi::new(1);

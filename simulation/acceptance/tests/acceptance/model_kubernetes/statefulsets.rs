@@ -3,7 +3,7 @@
 use serde_json::json;
 use simulation::kubernetes::PatchKind;
 
-use crate::support::{CLAIMS, Cluster, PODS, SETS, reason, stateful_set, uid};
+use super::support::{CLAIMS, Cluster, PODS, SETS, reason, stateful_set, uid};
 
 const BOTH: [&str; 2] = ["Retain", "Delete"];
 
@@ -298,7 +298,7 @@ fn a_restored_cluster_keeps_claims_and_sets_and_never_repeats_identities_or_revi
         let (old, new) = (&pods["items"][index], &anew["items"][index]);
         assert_eq!(old["metadata"]["name"], new["metadata"]["name"]);
         assert_ne!(uid(old), uid(new), "the processes ended, so the pods are others");
-        let number = |pod: &serde_json::Value| crate::support::revision(pod).parse::<u64>().expect("a number");
+        let number = |pod: &serde_json::Value| super::support::revision(pod).parse::<u64>().expect("a number");
         assert!(number(new) > number(old), "revisions never go back");
     }
     let answer = again.get(&format!(

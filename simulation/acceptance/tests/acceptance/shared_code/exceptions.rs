@@ -1,6 +1,6 @@
 //! The list of exceptions, and its comparison with the findings.
 
-use crate::{Finding, Findings, describe};
+use super::{Finding, Findings, describe};
 use std::collections::BTreeMap;
 
 /// The number of names that each file may have.

@@ -7,7 +7,7 @@
 //! found below a path, including the excepted ones. `TIGHTEN` lowers or removes the exceptions that are too large:
 //!
 //! ```text
-//! rustc --edition 2024 --test simulation/acceptance/tests/shared_code/main.rs -o target/shared_code
+//! rustc --edition 2024 --test simulation/acceptance/tests/acceptance/shared_code/mod.rs -o target/shared_code
 //! FINDINGS=agent/ target/shared_code --nocapture
 //! TIGHTEN=1 target/shared_code
 //! ```
@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const EXCEPTIONS: &str = "simulation/acceptance/tests/shared_code/exceptions.txt";
+const EXCEPTIONS: &str = "simulation/acceptance/tests/acceptance/shared_code/exceptions.txt";
 const TEMPLATES: &str = "bootstrap/chart/templates";
 /// The source of the model database, which is a database itself.
 const MODEL_DATABASE: &str = "simulation/src/model_database/";

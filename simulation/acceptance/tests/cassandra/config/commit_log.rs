@@ -1,6 +1,6 @@
 //! What `commitlog_sync: batch` costs. The figures are printed, not asserted: run it with `--nocapture`.
 
-use crate::pod::{Pod, create_table, row, setting};
+use super::pod::{Pod, create_table, row, setting};
 use agent::driver::StartKind;
 use rustix::process::Signal;
 use scylla::client::session::Session;

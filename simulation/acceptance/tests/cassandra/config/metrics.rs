@@ -1,6 +1,6 @@
 //! Every database metric, compared with what `nodetool` prints.
 
-use crate::pod::{PATIENCE, Pod, create_table, execute};
+use super::pod::{PATIENCE, Pod, create_table, execute};
 use agent::driver::cassandra::Cassandra;
 use agent::driver::{Driver, Figure, Look, StartKind, ToolRunner};
 use protocol::launcher::ProcessState;

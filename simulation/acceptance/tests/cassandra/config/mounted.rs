@@ -1,6 +1,6 @@
 //! A `cassandra.yaml` that the user has mounted into the image.
 
-use crate::pod::{PATIENCE, Pod, create_table, execute, row, setting};
+use super::pod::{PATIENCE, Pod, create_table, execute, row, setting};
 use agent::driver::cassandra::ClientTls;
 use agent::driver::{LocalStep, StartKind};
 use rustix::process::Signal;

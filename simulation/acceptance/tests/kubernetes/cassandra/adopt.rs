@@ -1,9 +1,9 @@
 //! A Cassandra that ran without pilots: taken over by `pilot inject`, as docs/databases/cassandra/adopt.md tells it, and given back.
 
-use crate::manifest::ROLLOUT_SETTLE;
-use crate::story::{Outcome, PATIENCE, Story, Told, answered, must};
-use crate::typed::IMAGE;
-use crate::watch::SET;
+use super::manifest::ROLLOUT_SETTLE;
+use super::story::{Outcome, PATIENCE, Story, Told, answered, must};
+use super::typed::IMAGE;
+use super::watch::SET;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

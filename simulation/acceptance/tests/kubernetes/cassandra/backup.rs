@@ -8,7 +8,7 @@ use std::process::Command;
 const VARIABLES: [&str; 4] =
     ["KUBECONFIG", "PILOT_E2E_PILOT_BINARY", "PILOT_E2E_PILOT_IMAGE", "PILOT_E2E_CASSANDRA_IMAGE"];
 const PAGES: [&str; 2] =
-    [include_str!("../../../docs/tasks/backup.md"), include_str!("../../../docs/tasks/restore.md")];
+    [include_str!("../../../../../docs/tasks/backup.md"), include_str!("../../../../../docs/tasks/restore.md")];
 const FUNCTIONS: &str = r#"
 pilot() { timeout 900 "$PILOT_E2E_PILOT_BINARY" "$@"; }
 retry() { until "$@" 2>/dev/null; do [ $SECONDS -lt 600 ] || { "$@"; return; }; sleep 5; done; }

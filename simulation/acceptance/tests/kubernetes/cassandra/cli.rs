@@ -44,7 +44,7 @@ fn quick_start(laptop: &Laptop) {
         "settings": { "num_tokens": 1 },
         "resources": { "requests": { "cpu": "100m", "memory": "512Mi" } },
     });
-    let install = include_str!("../../../README.md").lines().find(|line| line.starts_with("helm install orders "));
+    let install = include_str!("../../../../../README.md").lines().find(|line| line.starts_with("helm install orders "));
     let images = "$PILOT_E2E_PILOT_IMAGE,image=$PILOT_E2E_CASSANDRA_IMAGE";
     let install = install.expect("the README installs the chart").replace("registry.example/pilot:0.2.0", images);
     laptop.run("kubectl version; kubectl get nodes; kubectl cordon $VICTIM");
@@ -116,7 +116,7 @@ fn plan(laptop: &Laptop) {
     laptop.expect(&format!("{manifest} | sed s/512Mi/600Mi/ | pilot plan -n shop orders -f -"), "4 database restarts");
     laptop.expect("pilot plan -n shop orders", "0 database restarts");
 
-    let page = include_str!("../../../docs/tasks/tune.md");
+    let page = include_str!("../../../../../docs/tasks/tune.md");
     let policy = page.split("```").find_map(|block| block.strip_prefix("yaml")).expect("an example policy");
     let replay = format!(
         "cd {}; echo '{policy}' > policy.yaml

@@ -2,8 +2,8 @@
 //! could be measured: the figures are compared in docs/reference/benchmarks.md.
 
 use crate::cluster::hook;
-use crate::story::{KILL, Outcome, PATIENCE, Story, Told, must};
-use crate::watch::{SET, node_of};
+use super::story::{KILL, Outcome, PATIENCE, Story, Told, must};
+use super::watch::{SET, node_of};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime};

@@ -3,10 +3,10 @@
 //! Each datacenter has one member. `self` is the first, and [`Story::second`] holds the other.
 
 use crate::cluster::Cluster;
-use crate::helm::{PASSWORD, ROLE, TLS, UPGRADE, VALUES, authentication};
-use crate::manifest::small;
-use crate::story::{Outcome, PATIENCE, Story, Told, answered, must};
-use crate::watch::{SET, Seen};
+use super::helm::{PASSWORD, ROLE, TLS, UPGRADE, VALUES, authentication};
+use super::manifest::small;
+use super::story::{Outcome, PATIENCE, Story, Told, answered, must};
+use super::watch::{SET, Seen};
 use protocol::removal::{Removal, RemovalRepair};
 use serde_json::{Value, json};
 use simulation::sandbox::certificates::Authority;

@@ -1,9 +1,9 @@
 //! A cluster whose document is an object of the Kubernetes API.
 
 use crate::cluster::kubectl;
-use crate::manifest::small;
-use crate::story::{Outcome, PATIENCE, Story, Told, answered, must, uid};
-use crate::watch::{SET, Seen};
+use super::manifest::small;
+use super::story::{Outcome, PATIENCE, Story, Told, answered, must, uid};
+use super::watch::{SET, Seen};
 use bootstrap::pod::ZONE;
 use policies::document::Kept;
 use policies::policy::API_VERSION;

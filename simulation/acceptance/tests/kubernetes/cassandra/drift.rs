@@ -1,7 +1,7 @@
 //! Somebody changes the objects that pilots keep.
 
-use crate::story::{Outcome, Story, Told, answered, must};
-use crate::watch::SET;
+use super::story::{Outcome, Story, Told, answered, must};
+use super::watch::SET;
 use serde_json::{Value, json};
 use std::time::Instant;
 

@@ -1,8 +1,8 @@
 //! What is done with Helm, and what must come of it.
 
-use crate::manifest::small;
-use crate::story::{Outcome, PATIENCE, Story, Told, answered, must};
-use crate::watch::{SET, Seen};
+use super::manifest::small;
+use super::story::{Outcome, PATIENCE, Story, Told, answered, must};
+use super::watch::{SET, Seen};
 use scylla::client::session_builder::SessionBuilder;
 use serde_json::{Value, json};
 use simulation::sandbox::certificates::{Authority, Secret};

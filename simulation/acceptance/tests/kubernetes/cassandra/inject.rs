@@ -1,9 +1,9 @@
 //! A StatefulSet that has not run yet gets its pilots by `pilot inject`, as plain containers: Kubernetes starts them with their
 //! databases, and tells both to end at once.
 
-use crate::story::{Outcome, PATIENCE, Story, Told, answered, must};
-use crate::typed::IMAGE;
-use crate::watch::{SET, Seen};
+use super::story::{Outcome, PATIENCE, Story, Told, answered, must};
+use super::typed::IMAGE;
+use super::watch::{SET, Seen};
 use std::time::Instant;
 
 const INJECT: &str = "pilot inject -f docs/examples/orders.yaml --image registry.example/pilot:0.2.0 > ";
@@ -41,7 +41,7 @@ impl Story {
 
     /// From the reader's own machine.
     pub(crate) async fn ask_by_plugin(&mut self) -> Outcome {
-        let forward = self.own_words(crate::typed::told("kubectl -n shop port-forward ")?).join(" ");
+        let forward = self.own_words(super::typed::told("kubectl -n shop port-forward ")?).join(" ");
         let ask = format!("{forward} > /dev/null & trap \"kill $!\" EXIT; sleep 3; kubectl pilot status");
         let status = answered(async || Ok(self.shell(&ask))).await?;
         must(status.contains(&format!("{SET}-2")), format!("kubectl pilot status shows {status}"))?;

@@ -1,8 +1,8 @@
 //! Members whose data is lost, or too old to come back.
 
 use crate::cluster::kubectl;
-use crate::story::{Outcome, PATIENCE, Story, Told, answered, must};
-use crate::watch::{SET, Seen};
+use super::story::{Outcome, PATIENCE, Story, Told, answered, must};
+use super::watch::{SET, Seen};
 use policies::replace::APPROVE;
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId};

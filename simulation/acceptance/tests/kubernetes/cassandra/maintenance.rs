@@ -36,11 +36,11 @@ type Outcome = Result<(), ScenarioError>;
 const VARIABLES: [&str; 4] =
     ["KUBECONFIG", "PILOT_E2E_PILOT_IMAGE", "PILOT_E2E_CASSANDRA_4_IMAGE", "PILOT_E2E_CASSANDRA_IMAGE"];
 const PAGES: [&str; 5] = [
-    include_str!("../../../docs/databases/cassandra/maintenance.md"),
-    include_str!("../../../docs/databases/cassandra/upgrade.md"),
-    include_str!("../../../docs/tasks/expand-volumes.md"),
-    include_str!("../../../docs/tasks/pause.md"),
-    include_str!("../../../docs/tasks/uninstall.md"),
+    include_str!("../../../../../docs/databases/cassandra/maintenance.md"),
+    include_str!("../../../../../docs/databases/cassandra/upgrade.md"),
+    include_str!("../../../../../docs/tasks/expand-volumes.md"),
+    include_str!("../../../../../docs/tasks/pause.md"),
+    include_str!("../../../../../docs/tasks/uninstall.md"),
 ];
 const MEMBERS: usize = 2;
 const ROWS: usize = 100;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 /// As it is offered.
-const OFFERED: &str = include_str!("../../../../docs/examples/cassandra-statefulset.yaml");
+const OFFERED: &str = include_str!("../../../../../docs/examples/cassandra-statefulset.yaml");
 
 /// The pause between two restarts of a rollout. The default is 30 s.
 pub(crate) const ROLLOUT_SETTLE: &str = "5s";

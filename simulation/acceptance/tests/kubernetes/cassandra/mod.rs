@@ -23,7 +23,6 @@
 #![allow(missing_docs, reason = "a program, not a library")]
 
 mod adopt;
-mod cluster;
 mod cost;
 mod datacenters;
 mod document;
@@ -47,7 +46,7 @@ mod values;
 mod watch;
 mod webhook;
 
-use cluster::{Cluster, kubectl};
+use crate::cluster::{Cluster, kubectl};
 use manifest::Images;
 use simulation::scenario::runner::Needs::{Check, Members, Previous, Setup};
 use simulation::scenario::runner::{self, Scenario, Summary};

@@ -1,8 +1,8 @@
 //! The control plane is away, or lags: members serve, and nobody decides anything twice.
 
 use crate::cluster::{hook, run_hook};
-use crate::story::{Outcome, PATIENCE, Story, Told, must};
-use crate::watch::Seen;
+use super::story::{Outcome, PATIENCE, Story, Told, must};
+use super::watch::Seen;
 use simulation::scenario::steps;
 use std::time::{Duration, Instant, SystemTime};
 

@@ -1,13 +1,13 @@
 //! What the pages of the documentation tell people to type, typed.
 
-use crate::story::{Outcome, Story, Told, must};
+use super::story::{Outcome, Story, Told, must};
 use std::collections::BTreeSet;
 
 /// The pages whose read-only commands work on any healthy cluster.
 const PAGES: [&str; 3] = [
-    include_str!("../../../../README.md"),
-    include_str!("../../../../docs/databases/cassandra/quick-start.md"),
-    include_str!("../../../../docs/tasks/monitor.md"),
+    include_str!("../../../../../README.md"),
+    include_str!("../../../../../docs/databases/cassandra/quick-start.md"),
+    include_str!("../../../../../docs/tasks/monitor.md"),
 ];
 
 /// All lines, without comments.

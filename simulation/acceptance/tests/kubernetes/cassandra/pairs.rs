@@ -1,8 +1,8 @@
 //! Two things at once: what people and nodes do while something else is under way.
 
 use crate::cluster::{hook, kubectl};
-use crate::story::{KILL, Outcome, PATIENCE, Story, Told, is_retired, must, uid};
-use crate::watch::{SET, Seen, node_of};
+use super::story::{KILL, Outcome, PATIENCE, Story, Told, is_retired, must, uid};
+use super::watch::{SET, Seen, node_of};
 use protocol::database::DatabasePhase::{Joining, Leaving, Serving, Starting};
 use std::time::Instant;
 

@@ -1,10 +1,10 @@
 //! A cluster with a StatefulSet for each rack.
 
 use crate::cluster::kubectl;
-use crate::helm::{self, VALUES};
-use crate::manifest::small;
-use crate::story::{Outcome, PATIENCE, Story, Told, answered, must, uid};
-use crate::watch::{SET, Seen, node_of};
+use super::helm::{self, VALUES};
+use super::manifest::small;
+use super::story::{Outcome, PATIENCE, Story, Told, answered, must, uid};
+use super::watch::{SET, Seen, node_of};
 use bootstrap::pod::ZONE;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

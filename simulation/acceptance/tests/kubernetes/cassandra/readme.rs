@@ -1,9 +1,9 @@
 //! The commands of the front page as they stand: the chart with its defaults, and Cassandra with its own waits.
 
-use crate::helm::VALUES;
-use crate::story::{Outcome, Story, Told, must};
-use crate::typed::IMAGE;
-use crate::watch::{SET, node_of};
+use super::helm::VALUES;
+use super::story::{Outcome, Story, Told, must};
+use super::typed::IMAGE;
+use super::watch::{SET, node_of};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::time::Instant;

@@ -1,7 +1,7 @@
 //! Templates that change: other pilots, other databases, and some with which nothing runs.
 
-use crate::story::{Outcome, PATIENCE, Story, Told, answered, is_retired, must, uid};
-use crate::watch::{SET, Seen};
+use super::story::{Outcome, PATIENCE, Story, Told, answered, is_retired, must, uid};
+use super::watch::{SET, Seen};
 use protocol::database::DatabasePhase;
 use protocol::record::IntentKind;
 use serde_json::Value;

@@ -1,9 +1,9 @@
 //! What is done to the cluster, and what must come of it.
 
 use crate::cluster::{Cluster, hook};
-use crate::manifest::{Images, objects};
-use crate::typed::Desk;
-use crate::watch::{SET, Seen, Watcher};
+use super::manifest::{Images, objects};
+use super::typed::Desk;
+use super::watch::{SET, Seen, Watcher};
 use serde_json::{Value, json};
 use simulation::sandbox::certificates::Secret;
 use simulation::sandbox::client::{ClientTls, RowWriter, WriterSettings};

@@ -1,7 +1,7 @@
 //! Commands of the documentation, typed as a reader types them.
 
-use crate::story::{Story, must};
-use crate::watch::SET;
+use super::story::{Story, must};
+use super::watch::SET;
 use std::fs::{copy, create_dir_all, read_to_string, write};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
@@ -12,24 +12,24 @@ use tempfile::TempDir;
 pub(crate) const IMAGE: &str = "registry.example/pilot:0.2.0";
 
 const PAGES: [&str; 18] = [
-    include_str!("../../../../README.md"),
-    include_str!("../../../../SECURITY.md"),
-    include_str!("../../../../docs/databases/cassandra/quick-start.md"),
-    include_str!("../../../../docs/troubleshooting/index.md"),
-    include_str!("../../../../docs/databases/cassandra/troubleshooting.md"),
-    include_str!("../../../../docs/databases/cassandra/adopt.md"),
-    include_str!("../../../../docs/databases/cassandra/maintenance.md"),
-    include_str!("../../../../docs/databases/cassandra/racks.md"),
-    include_str!("../../../../docs/databases/cassandra/replace-member.md"),
-    include_str!("../../../../docs/databases/cassandra/security.md"),
-    include_str!("../../../../docs/databases/cassandra/upgrade.md"),
-    include_str!("../../../../docs/tasks/expand-volumes.md"),
-    include_str!("../../../../docs/tasks/install.md"),
-    include_str!("../../../../docs/tasks/monitor.md"),
-    include_str!("../../../../docs/tasks/restart.md"),
-    include_str!("../../../../docs/tasks/scale.md"),
-    include_str!("../../../../docs/tasks/uninstall.md"),
-    include_str!("../../../../docs/tasks/upgrade-pilots.md"),
+    include_str!("../../../../../README.md"),
+    include_str!("../../../../../SECURITY.md"),
+    include_str!("../../../../../docs/databases/cassandra/quick-start.md"),
+    include_str!("../../../../../docs/troubleshooting/index.md"),
+    include_str!("../../../../../docs/databases/cassandra/troubleshooting.md"),
+    include_str!("../../../../../docs/databases/cassandra/adopt.md"),
+    include_str!("../../../../../docs/databases/cassandra/maintenance.md"),
+    include_str!("../../../../../docs/databases/cassandra/racks.md"),
+    include_str!("../../../../../docs/databases/cassandra/replace-member.md"),
+    include_str!("../../../../../docs/databases/cassandra/security.md"),
+    include_str!("../../../../../docs/databases/cassandra/upgrade.md"),
+    include_str!("../../../../../docs/tasks/expand-volumes.md"),
+    include_str!("../../../../../docs/tasks/install.md"),
+    include_str!("../../../../../docs/tasks/monitor.md"),
+    include_str!("../../../../../docs/tasks/restart.md"),
+    include_str!("../../../../../docs/tasks/scale.md"),
+    include_str!("../../../../../docs/tasks/uninstall.md"),
+    include_str!("../../../../../docs/tasks/upgrade-pilots.md"),
 ];
 /// The repository.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");

@@ -1,9 +1,9 @@
 //! The chart values that Jobs carry out: the mesh key, the Service Binding Secret, and `stopped`.
 
-use crate::helm::{UPGRADE, VALUES};
-use crate::manifest::small;
-use crate::story::{Outcome, PATIENCE, Story, Told, must};
-use crate::watch::SET;
+use super::helm::{UPGRADE, VALUES};
+use super::manifest::small;
+use super::story::{Outcome, PATIENCE, Story, Told, must};
+use super::watch::SET;
 use serde_json::json;
 
 impl Story {

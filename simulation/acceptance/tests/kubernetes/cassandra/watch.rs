@@ -1,8 +1,8 @@
 //! Looks at the cluster again and again: its objects, and what every pilot says.
 
 use crate::cluster::Cluster;
-use crate::story::must;
-use crate::target::DATABASE;
+use super::story::must;
+use super::target::DATABASE;
 use agent::pilot::state::StateDocument;
 use protocol::epoch::Epoch;
 use serde_json::Value;

@@ -137,7 +137,7 @@ impl Site {
         let after = self.identity().await?;
         must(after == identity, format!("the cluster was {identity} and is {after}"))?;
 
-        let page = include_str!("../../../../docs/databases/search/adopt.md");
+        let page = include_str!("../../../../../docs/databases/search/adopt.md");
         let body = page.split("```json").nth(1).and_then(|rest| rest.split("```").next()).unwrap_or_default();
         let body = serde_json::from_str(body).map_err(|error| format!("the page's request is invalid: {error}"))?;
         self.await_response("/_cluster/health", |health| health["status"] != "red").await?;

@@ -1,6 +1,6 @@
 //! Adoption of a cluster of two releases, managers and data nodes, as pools.
 
-use crate::adopt::Release;
+use super::adopt::Release;
 use crate::observe::View;
 use crate::site::Site;
 use crate::{Outcome, Part};

@@ -68,7 +68,7 @@ impl Site {
         self.client.role = self.user("orders-admin")?;
         self.client.tls = Some(ClientTls { secret, server });
 
-        let example = include_str!("../../../../docs/examples/opensearch-values.yaml");
+        let example = include_str!("../../../../../docs/examples/opensearch-values.yaml");
         let mut values: Value = serde_saphyr::from_str(example).map_err(|error| error.to_string())?;
         self.shrink(&mut values);
         values["database"] = json!(self.database.name);

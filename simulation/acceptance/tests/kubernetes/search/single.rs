@@ -17,7 +17,7 @@ pub(crate) const PARTS: &[Part] = &[
 
 impl Site {
     async fn apply_rendered(&self) -> Outcome {
-        let example = include_str!("../../../../docs/examples/opensearch.yaml");
+        let example = include_str!("../../../../../docs/examples/opensearch.yaml");
         let mut resource: Value = serde_saphyr::from_str(example).map_err(|error| error.to_string())?;
         resource["kind"] = json!(bootstrap::database::named(self.database.name).map(|profile| profile.kind));
         resource["spec"]["members"] = json!(2);

@@ -1,0 +1,11 @@
+//! Integration tests of the `pilot` program and its library.
+
+mod backup;
+mod backup_destinations;
+mod build_reuse;
+mod cli_reference;
+mod install_page;
+mod launcher;
+mod manifests;
+mod reference;
+mod settings;
