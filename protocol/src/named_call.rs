@@ -132,6 +132,7 @@ pub enum MaintenanceScope {
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "tests the released parser")]
 mod tests {
     use super::*;
     use crate::epoch::Epoch;

@@ -128,6 +128,7 @@ impl HandOverStatus {
     }
 
     /// Whether the command was given for this cause.
+    #[allow(clippy::disallowed_methods, reason = "part of the released parser")]
     pub fn has_cause(&self, cause: &str) -> bool {
         HandOver::parse(&self.operation).is_some_and(|hand_over| hand_over.cause() == cause)
     }
@@ -215,6 +216,7 @@ impl fmt::Display for SwitchoverRequest {
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "tests the released parser")]
 mod tests {
     use super::*;
 

@@ -4,6 +4,7 @@
 //! the scope. An older pilot ignores it.
 
 use crate::id::OperationId;
+use crate::internal::job::JobType;
 use crate::job::{JobAssignment, JobKind, JobStatus, JobsRecord};
 use crate::maintenance::RunRecord;
 use crate::request::{JobRequest, MAX_BYTES};
@@ -26,7 +27,7 @@ pub fn is_rebuild(job: &OperationId) -> bool {
 
 /// What a job is called in messages.
 pub fn job_name(kind: JobKind, job: &OperationId) -> String {
-    if is_rebuild(job) { REBUILD.to_owned() } else { kind.to_string() }
+    if JobType::decode(kind, job) == JobType::Rebuild { REBUILD.to_owned() } else { kind.to_string() }
 }
 
 impl JobAssignment {

@@ -39,12 +39,14 @@ impl Reseed {
     }
 
     /// The kind of the open operation, if it is a reseed.
+    #[allow(clippy::disallowed_methods, reason = "part of the released parser")]
     pub fn open_in(record: &ClusterRecord) -> Option<Self> {
         Self::of(&record.intent.as_ref()?.operation)
     }
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "tests the released parser")]
 mod tests {
     use super::*;
 

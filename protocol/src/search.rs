@@ -29,7 +29,7 @@ pub fn disk_is_a_cache(roles: &Roles) -> bool {
     roles.contains("data_frozen") && data_roles.all(|role| role == "data_frozen")
 }
 
-/// What a series of admin calls achieves. Commands carry the variant's position, so new goals go before `Unknown`.
+/// What a series of admin calls achieves. Commands carry the variant's position, so no goal can be added or moved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Goal {

@@ -23,12 +23,11 @@ use policies::world::{ClaimSize, Owned, RuleFacts, World};
 use protocol::admin::Goal;
 use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
+use protocol::internal::command::AdminCommand;
+use protocol::internal::operation::OperationKind;
 use protocol::job::{JobAssignment, JobKind, JobState, JobStatus};
-use protocol::named_call::NamedCall;
 use protocol::order::OrderKind;
-use protocol::primary::HandOver;
 use protocol::record::{Approval, Condition, Intent, IntentKind};
-use protocol::reseed::Reseed;
 use protocol::time::Timestamp;
 use serde::Serialize;
 use serde_json::json;
@@ -136,7 +135,9 @@ impl Run {
         }
         let seen = self.cluster.observe()?;
         let facts = seen.record.as_ref().ok_or(Error::NotInitialized)?;
-        if let Some(intent) = facts.record.intent.as_ref().filter(|intent| Reseed::of(&intent.operation).is_some()) {
+        if let Some(intent) = &facts.record.intent
+            && OperationKind::decode(&intent.operation).is_reseed()
+        {
             self.wait_for_reseed(&intent.operation);
             return Ok(false);
         }
@@ -150,11 +151,15 @@ impl Run {
             if matches!(act, Act::Scale(..)) && reason.verdict == Verdict::Refuse {
                 self.cluster.blocked.push(reason.clone());
             }
-            if let Act::Order { to, operation, kind, .. } = &act
-                && *kind == NamedCall::ORDER
-                && let Some(call) = NamedCall::parse(operation)
-            {
-                return Ok(self.call(to, call));
+            if let Act::Order { to, operation, kind: OrderKind::Administer { goal }, .. } = &act {
+                match AdminCommand::decode(*goal, operation) {
+                    AdminCommand::Call(call) => return Ok(self.call(to, &call)),
+                    AdminCommand::HandOver(hand_over) => {
+                        self.hand_over(to, &hand_over.successor);
+                        return Ok(true);
+                    }
+                    AdminCommand::Goal(_) | AdminCommand::Unknown => {}
+                }
             }
             self.perform(&seen, act, reason)?;
             return Ok(true);
@@ -348,15 +353,12 @@ impl Run {
         }
     }
 
+    fn hand_over(&mut self, name: &PilotName, successor: &PilotName) {
+        self.cluster.hand_over(name, successor);
+        self.step(Action::HandOver, name, format!("hand the primary role from {name} to {successor}"));
+    }
+
     fn command(&mut self, seen: &World, name: &PilotName, operation: OperationId, order: OrderKind) {
-        if let Some(hand_over) = HandOver::parse(&operation)
-            && order == hand_over.order()
-        {
-            let successor = hand_over.successor;
-            self.cluster.hand_over(name, &successor);
-            self.step(Action::HandOver, name, format!("hand the primary role from {name} to {successor}"));
-            return;
-        }
         let new_identity = DatabaseIdentity::new(self.cluster.next_id());
         let Some(report) = self.cluster.report(name) else { return };
         report.mesh.obeyed = Some((operation, order.name()));

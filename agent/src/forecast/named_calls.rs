@@ -4,15 +4,16 @@ use super::{Action, Run};
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::datacenter::ClaimId;
 use protocol::id::{OperationId, PilotName};
+use protocol::internal::command::Call;
 use protocol::named_call::{MaintenanceScope, NamedCall};
 use std::sync::Arc;
 
 impl Run {
     /// Makes the call succeed. Returns false if nothing after it can be predicted.
-    pub(super) fn call(&mut self, name: &PilotName, call: NamedCall) -> bool {
-        match call {
-            NamedCall::RemoveMember(identity) => {
-                self.cluster.update_rings(&identity, false);
+    pub(super) fn call(&mut self, name: &PilotName, call: &NamedCall) -> bool {
+        match Call::from(call) {
+            Call::RemoveMember(identity) => {
+                self.cluster.update_rings(identity, false);
                 self.step(
                     Action::RemoveMember,
                     name,
@@ -20,22 +21,22 @@ impl Run {
                 );
                 true
             }
-            NamedCall::Maintain(maintenance) => {
-                self.maintain(name, &maintenance);
+            Call::Maintain(maintenance) => {
+                self.maintain(name, maintenance);
                 true
             }
-            NamedCall::StageRecovery(recovery) => {
-                self.wait_for_reseed(&recovery);
+            Call::StageRecovery(recovery) => {
+                self.wait_for_reseed(recovery);
                 false
             }
-            NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } => {
+            Call::PrepareRegroup(_) | Call::StartGroup { .. } => {
                 let fact = "the replication group is being started: plan again when it runs".to_owned();
                 let subject = self.cluster.names.set.clone();
                 self.cluster.blocked.push(Reason { verdict: Verdict::Wait, subject, rule: Rule::FoundOnce, fact });
                 false
             }
-            NamedCall::ClaimTopology(id) => {
-                self.set_claim(Some(&id));
+            Call::ClaimTopology(id) => {
+                self.set_claim(Some(id));
                 let note = "each join, decommission and replacement first takes the topology lock, and waits while another \
                             datacenter holds it";
                 if !self.cluster.notes.iter().any(|other| other == note) {
@@ -43,17 +44,16 @@ impl Run {
                 }
                 true
             }
-            NamedCall::ReleaseTopology(_) => {
+            Call::ReleaseTopology(_) => {
                 self.set_claim(None);
                 true
             }
-            NamedCall::Removal(_) => {
+            Call::Removal(_) => {
                 let fact = "this datacenter is being removed: `pilot why` shows the next step".to_owned();
                 let subject = self.cluster.names.set.clone();
                 self.cluster.blocked.push(Reason { verdict: Verdict::Wait, subject, rule: Rule::LeaveByGrant, fact });
                 false
             }
-            _ => false,
         }
     }
 

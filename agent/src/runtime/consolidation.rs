@@ -4,8 +4,8 @@
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};
 use protocol::database::DatabasePhase;
+use protocol::internal::job::JobType;
 use protocol::job::JobState;
-use protocol::rebuild::is_rebuild;
 use protocol::report::Report;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -23,7 +23,9 @@ const RETRY: Duration = Duration::from_secs(60);
 pub(super) fn transfers_data(report: &Report) -> bool {
     matches!(report.database.phase, DatabasePhase::Joining | DatabasePhase::Leaving)
         || report.jobs.backup.as_ref().is_some_and(|backup| backup.restoring)
-        || report.jobs.own.as_ref().is_some_and(|own| is_rebuild(&own.job) && own.state == JobState::Running)
+        || report.jobs.own.as_ref().is_some_and(|own| {
+            JobType::decode(own.kind, &own.job) == JobType::Rebuild && own.state == JobState::Running
+        })
 }
 
 /// Annotates the pod while the returned channel holds `true`.

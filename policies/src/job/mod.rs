@@ -25,8 +25,8 @@ use crate::database;
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::Limits;
 use crate::world::{Context, DatabaseFacts, Observed, World};
-use protocol::job::{JobAssignment, JobKind};
-use protocol::rebuild::is_rebuild;
+use protocol::internal::job::JobType;
+use protocol::job::JobAssignment;
 use protocol::record::{ClusterRecord, Condition};
 
 /// The type of the condition that reports a job whose current piece keeps failing.
@@ -105,12 +105,12 @@ fn report_failures(cx: &Context<'_>, plan: Plan) -> Decision {
 fn failing(world: &World, job: &JobAssignment) -> Option<(Rule, String)> {
     let member = job.member.as_ref()?;
     jobs::status(world, member, &job.job).filter(|status| status.failures >= FAILURES_REPORTED)?;
-    let (rule, blocked) = match job.kind {
-        JobKind::Unknown if is_rebuild(&job.job) => (Rule::JobRequested, "the remaining members wait"),
-        JobKind::Repair => (Rule::ReplaceByApproval, "the replacement waits"),
-        JobKind::FullRepair => (Rule::RepairInTime, "the remaining ranges wait"),
-        JobKind::UpgradeSstables => (Rule::UpgradeInSteps, "the remaining members wait"),
-        JobKind::Cleanup | JobKind::Unknown => (Rule::CleanupFirst, "decommissions wait"),
+    let (rule, blocked) = match JobType::decode(job.kind, &job.job) {
+        JobType::Rebuild => (Rule::JobRequested, "the remaining members wait"),
+        JobType::Repair => (Rule::ReplaceByApproval, "the replacement waits"),
+        JobType::FullRepair => (Rule::RepairInTime, "the remaining ranges wait"),
+        JobType::UpgradeSstables => (Rule::UpgradeInSteps, "the remaining members wait"),
+        JobType::Cleanup | JobType::Unknown => (Rule::CleanupFirst, "decommissions wait"),
     };
     let kind = job.name();
     Some((

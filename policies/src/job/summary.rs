@@ -6,9 +6,9 @@ use crate::database;
 use crate::plan::condition::{REPAIR_OVERDUE, UPGRADE_UNFINISHED};
 use crate::policy::Limits;
 use crate::world::{Context, DatabaseFacts, Observed, World};
-use protocol::job::{JobKind, JobState, JobStatus};
+use protocol::internal::job::JobType;
+use protocol::job::{JobState, JobStatus};
 use protocol::maintenance::MaintenanceSummary;
-use protocol::rebuild::is_rebuild;
 
 /// The summary, unless there is nothing to report.
 pub fn summary(limits: Limits, world: &World) -> Option<MaintenanceSummary> {
@@ -35,12 +35,12 @@ pub fn summary_with(world: &World, database: &DatabaseFacts, limits: Limits) -> 
 }
 
 fn is_unwanted(cx: &Context<'_>, own: &JobStatus) -> bool {
-    match own.kind {
-        JobKind::Cleanup => cleanup::is_cancelled(cx),
-        JobKind::FullRepair | JobKind::UpgradeSstables => {
+    match JobType::decode(own.kind, &own.job) {
+        JobType::Cleanup => cleanup::is_cancelled(cx),
+        JobType::FullRepair | JobType::UpgradeSstables => {
             run::active(cx.record, own.kind).is_none_or(|run| run.job != own.job)
         }
-        JobKind::Unknown if is_rebuild(&own.job) => rebuild::active(cx.record).is_none_or(|run| run.job != own.job),
-        JobKind::Repair | JobKind::Unknown => false,
+        JobType::Rebuild => rebuild::active(cx.record).is_none_or(|run| run.job != own.job),
+        JobType::Repair | JobType::Unknown => false,
     }
 }

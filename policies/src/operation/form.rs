@@ -8,15 +8,15 @@ use crate::world::Context;
 use crate::world::rules::SecondMember;
 use protocol::database::DatabasePhase;
 use protocol::id::{PilotName, Voter};
+use protocol::internal::operation::OperationKind;
 use protocol::order::{OrderKind, OrderName};
 use protocol::record::{ClusterRecord, Intent, MemberRecord};
-use protocol::reseed::Reseed;
 
 /// Plans the next step, until the first member serves.
 pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Voter) -> Decision {
     let name = &first.name;
     let has_new_claim = cx.world.claims.get(name).is_some_and(|claim| claim.object.uid != first.claim);
-    if has_new_claim && Reseed::of(&intent.operation).is_some() {
+    if has_new_claim && OperationKind::decode(&intent.operation).is_reseed() {
         return reseed::report_lost_claim(cx, plan, name);
     }
     if let Some(plan) = reseed::stop_old_members(cx, &plan, intent)? {
@@ -60,9 +60,13 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, intent: &Intent, first: &Vot
     }
     // An accepted command does not prove a successful start, so it is repeated for as long as the pilot requests one.
     let kind = OrderKind::Found { cluster: cx.record.cluster.clone() };
-    let fact = match Reseed::of(&intent.operation) {
-        Some(_) => "all members have stopped: moving its data aside, and starting it on the staged data",
-        None => "every volume is empty: starting the first member of a new cluster",
+    let fact = match OperationKind::decode(&intent.operation) {
+        OperationKind::Recover | OperationKind::Restore => {
+            "all members have stopped: moving its data aside, and starting it on the staged data"
+        }
+        OperationKind::Replace | OperationKind::Other => {
+            "every volume is empty: starting the first member of a new cluster"
+        }
     };
     Ok(plan.order((name, report), &intent.operation, kind, Rule::FoundOnce, fact))
 }

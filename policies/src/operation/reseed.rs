@@ -12,6 +12,7 @@ use crate::plan::{self, ClaimMarks, Decision, Plan, Rule};
 use crate::reconcile::marks;
 use crate::world::{Context, Outranked};
 use protocol::id::{PilotName, Voter};
+use protocol::internal::operation::OperationKind;
 use protocol::named_call::NamedCall;
 use protocol::order::{OrderKind, OrderName};
 use protocol::record::{Condition, Intent};
@@ -50,8 +51,11 @@ pub(crate) fn recover(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Out
 /// have reported an identity to retire, so this covers every pod.
 pub(super) fn stop_old_members(cx: &Context<'_>, plan: &Plan, intent: &Intent) -> Result<Option<Plan>, Outranked> {
     let world = cx.world;
-    let Some(kind) = Reseed::of(&intent.operation) else { return Ok(None) };
-    let rule = if kind == Reseed::Restore { Rule::Restore } else { RULE };
+    let rule = match OperationKind::decode(&intent.operation) {
+        OperationKind::Recover => RULE,
+        OperationKind::Restore => Rule::Restore,
+        OperationKind::Replace | OperationKind::Other => return Ok(None),
+    };
     let first = &intent.kind.subject().name;
     let has_begun = !has_retired_identity(cx, first);
     let mut waiting = None;

@@ -11,6 +11,7 @@ use protocol::datacenter::{
     Claim, ClaimId, DatacenterReport, LockObstacle, LockRecord, LockReport, NodeCounts, OtherDatacenter,
 };
 use protocol::id::PilotName;
+use protocol::internal::command::AdminCommand;
 use protocol::named_call::NamedCall;
 use protocol::record::IntentKind;
 use std::sync::Arc;
@@ -65,7 +66,8 @@ impl Ring {
 
     fn call(&mut self) -> Option<NamedCall> {
         let Some(Act::Order { operation, .. }) = self.settle().act else { return None };
-        NamedCall::parse(&operation)
+        let AdminCommand::Call(call) = AdminCommand::named(&operation) else { return None };
+        Some(call)
     }
 
     fn recorded(&mut self) -> LockRecord {

@@ -10,11 +10,11 @@ use protocol::admin::{AdminReport, Goal};
 use protocol::backup::{Action, BackupReport, BackupsRecord, StepStatus, Summary, Task, Work};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
+use protocol::internal::command::AdminCommand;
+use protocol::internal::operation::OperationKind;
 use protocol::named_call::{Maintenance, MaintenanceScope, NamedCall};
 use protocol::order::{OrderKind, OrderName};
-use protocol::primary::HandOver;
 use protocol::record::IntentKind;
-use protocol::reseed::Reseed;
 use protocol::restore::{BackupDetails, Restore, RestoreStep};
 use protocol::upgrade_pause::UpgradePause;
 use protocol::view::Liveness;
@@ -223,7 +223,7 @@ fn leader_hands_over_before_its_blocking_maintenance() {
     let mut cluster = Cluster::of_three();
     cluster.needs(0, MaintenanceScope::Blocking);
     let (to, operation, _) = cluster.command().expect("a command");
-    let successor = HandOver::parse(&operation).expect("a hand-over").successor;
+    let successor = AdminCommand::named(&operation).into_hand_over().expect("a hand-over").successor;
     assert_eq!((to, successor), (name(0), name(1)));
 
     *cluster.admin(1) = serving(true);
@@ -316,7 +316,7 @@ fn recovery_stages_before_it_retires() {
     cluster.write();
     let record = cluster.record();
     assert_eq!((record.members.len(), record.retired.len()), (0, 5));
-    assert_eq!((Reseed::open_in(record), record.condition(DATA_LOST)), (Some(Reseed::Recover), None));
+    assert_eq!((OperationKind::open_in(record), record.condition(DATA_LOST)), (Some(OperationKind::Recover), None));
 }
 
 #[test]
@@ -348,7 +348,7 @@ fn restore_reseeds_from_the_member_that_staged_it() {
     let mut cluster = Cluster::before_switch(Action::Replace);
     assert_eq!(intent_of(&cluster.plan()), Some(IntentKind::Form { founder: voter(0) }));
     cluster.write();
-    assert_eq!(Reseed::open_in(cluster.record()), Some(Reseed::Restore));
+    assert_eq!(OperationKind::open_in(cluster.record()), Some(OperationKind::Restore));
     assert_eq!(cluster.record().retired.len(), 3);
 
     for member in 0..3 {

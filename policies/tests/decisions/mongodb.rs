@@ -9,9 +9,9 @@ use policies::world::World;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::OperationId;
+use protocol::internal::command::AdminCommand;
 use protocol::named_call::{Maintenance, MaintenanceScope, NamedCall};
 use protocol::order::{OldData, OrderKind, OrderName};
-use protocol::primary::HandOver;
 use protocol::record::{Intent, IntentKind};
 use protocol::stale;
 use protocol::upgrade_pause::UpgradePause;
@@ -146,7 +146,7 @@ fn leaver_that_is_elected_meanwhile_hands_over_again() {
 
     let (to, operation, _) = cluster.command().expect("a command");
     assert_eq!(to, name(2));
-    assert_eq!(HandOver::parse(&operation).map(|hand_over| hand_over.successor), Some(name(0)));
+    assert_eq!(AdminCommand::named(&operation).into_hand_over().map(|hand_over| hand_over.successor), Some(name(0)));
 }
 
 #[test]

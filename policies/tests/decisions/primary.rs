@@ -9,6 +9,7 @@ use policies::world::{DatabaseFacts, World};
 use protocol::admin::{AdminReport, Lag, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::OperationId;
+use protocol::internal::command::AdminCommand;
 use protocol::order::OrderKind;
 use protocol::primary::{HandOver, HandOverStatus, RoleLabel};
 use protocol::record::IntentKind;
@@ -83,14 +84,14 @@ impl Cluster {
     fn hand_over(&self, from: u32) -> HandOver {
         let plan = self.plan();
         let Some(Act::Order { to, operation, kind, .. }) = &plan.act else { panic!("no command: {plan:?}") };
-        let hand_over = HandOver::parse(operation).expect("a hand-over");
+        let hand_over = AdminCommand::named(operation).into_hand_over().expect("a hand-over");
         assert_eq!((to, kind), (&name(from), &hand_over.order()));
         hand_over
     }
 
     fn attempts(&mut self, member: u32, operation: &OperationId, error: Option<&str>) {
         let mut failed = self.admin(member).hand_over.take().map_or(Vec::new(), |status| status.failed);
-        failed.extend(error.map(|_| HandOver::parse(operation).expect("a hand-over").successor));
+        failed.extend(error.map(|_| AdminCommand::named(operation).into_hand_over().expect("a hand-over").successor));
         self.admin(member).hand_over = Some(HandOverStatus::new(operation.clone(), error.map(str::to_owned), failed));
     }
 

@@ -10,6 +10,7 @@ use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::datacenter::{DatacenterReport, KeyspaceSet, KeyspaceSummary, LockReport, NodeCounts, OtherDatacenter};
 use protocol::id::OperationId;
+use protocol::internal::command::AdminCommand;
 use protocol::maintenance::RunState;
 use protocol::named_call::NamedCall;
 use protocol::order::{OrderKind, OrderName};
@@ -138,7 +139,7 @@ impl Datacenter {
     }
 
     fn obey(&mut self, ordinal: u32, operation: OperationId, kind: &OrderKind) {
-        if let Some(call) = NamedCall::parse(&operation) {
+        if let AdminCommand::Call(call) = AdminCommand::named(&operation) {
             return self.call(&call);
         }
         let report = pilot(&mut self.world, ordinal);

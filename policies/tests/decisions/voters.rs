@@ -9,6 +9,7 @@ use policies::world::{Capabilities, DatabaseFacts, World};
 use protocol::admin::{AdminReport, Lag, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
+use protocol::internal::command::AdminCommand;
 use protocol::named_call::NamedCall;
 use protocol::order::OrderKind;
 use protocol::record::{ClusterRecord, Condition};
@@ -103,7 +104,8 @@ impl Cluster {
 
     pub(crate) fn call(&mut self) -> Option<(PilotName, NamedCall)> {
         let (to, operation, kind) = self.command()?;
-        Some((to, NamedCall::parse(&operation).filter(|_| kind == NamedCall::ORDER)?))
+        let AdminCommand::Call(call) = AdminCommand::named(&operation) else { return None };
+        (kind == NamedCall::ORDER).then_some((to, call))
     }
 
     #[track_caller]

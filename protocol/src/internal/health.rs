@@ -1,7 +1,7 @@
 //! Whether a member's volume works, and whether clients can commit. Every database reports both, under one gossip key.
 
 use crate::admin::AdminReport;
-use crate::id::{OperationId, PilotName};
+use crate::id::PilotName;
 use crate::primary::HandOver;
 use crate::report::{Identities, Report, ReportError};
 use schemars::JsonSchema;
@@ -97,9 +97,9 @@ pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
 /// The [`HandOver::cause`] of a hand-over that a primary makes by itself, because its volume is sick.
 pub const HAND_OVER_CAUSE: &str = "sick-volume";
 
-/// The name of such a hand-over. It is not recorded, so it has no number.
-pub fn hand_over_operation(successor: &PilotName) -> OperationId {
-    HandOver::numbered(0, HAND_OVER_CAUSE, successor).operation
+/// Such a hand-over. It is not recorded, so it has no number.
+pub fn hand_over_to(successor: &PilotName) -> HandOver {
+    HandOver::numbered(0, HAND_OVER_CAUSE, successor)
 }
 
 /// The state of a data volume, from a small write and flush.

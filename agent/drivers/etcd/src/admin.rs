@@ -8,6 +8,7 @@ use crate::{Etcd, alarms, join, tool, users};
 use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
 use protocol::id::OperationId;
+use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::reseed::Reseed;
@@ -64,16 +65,18 @@ impl AdminDriver for Etcd {
 
     fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
-            let result = match call {
-                NamedCall::RemoveMember(id) => {
+            let result = match Call::from(call) {
+                Call::RemoveMember(id) => {
                     let mut voter = Voter::new(self.gateway(context.address));
                     within(CALL_WITHIN, voter.remove(id)).await.map_err(|error| failed(format!("remove {id}"), error))
                 }
-                NamedCall::Maintain(name) => self.maintain(name, context.address).await,
-                NamedCall::StageRecovery(recovery) => self.stage_recovery(recovery, context).await,
-                other @ (NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } | _) => {
-                    Err(AdminError::NoSuchCall(other.to_string()))
-                }
+                Call::Maintain(name) => self.maintain(name, context.address).await,
+                Call::StageRecovery(recovery) => self.stage_recovery(recovery, context).await,
+                Call::PrepareRegroup(_)
+                | Call::StartGroup { .. }
+                | Call::ClaimTopology(_)
+                | Call::ReleaseTopology(_)
+                | Call::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
             };
             self.called.notify_one();
             result

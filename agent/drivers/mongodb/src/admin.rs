@@ -10,6 +10,7 @@ use bson::doc;
 use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
 use protocol::id::OperationId;
+use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::reseed::Reseed;
@@ -59,17 +60,19 @@ impl AdminDriver for Mongo {
 
     fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
-            let result = match call {
-                NamedCall::RemoveMember(id) => {
+            let result = match Call::from(call) {
+                Call::RemoveMember(id) => {
                     let remove = |set: &ReplicaSet| membership::remove(set, id);
                     let removed = self.follow(context.address, &remove).await.and_then(Progress::require_done);
                     removed.map_err(|error| failed(format!("remove the member {id}"), error))
                 }
-                NamedCall::Maintain(name) => self.maintain(name, context.address).await,
-                NamedCall::StageRecovery(recovery) => self.stage_recovery(recovery, context).await,
-                other @ (NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } | _) => {
-                    Err(AdminError::NoSuchCall(other.to_string()))
-                }
+                Call::Maintain(name) => self.maintain(name, context.address).await,
+                Call::StageRecovery(recovery) => self.stage_recovery(recovery, context).await,
+                Call::PrepareRegroup(_)
+                | Call::StartGroup { .. }
+                | Call::ClaimTopology(_)
+                | Call::ReleaseTopology(_)
+                | Call::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
             };
             self.called.notify_one();
             result

@@ -13,7 +13,7 @@ use bootstrap::owned::racks::Sets;
 use bootstrap::pod::DOCUMENT;
 use policies::plan::{Reason, Rule, Verdict};
 use policies::world::{DatabaseFacts, Kept, PilotFacts, World};
-use protocol::reseed::Reseed;
+use protocol::internal::operation::OperationKind;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
@@ -84,7 +84,9 @@ impl Snapshot {
     fn take_state(&mut self, state: StateDocument) -> Result<(), String> {
         let (name, world) = (&self.names.set, &mut self.world);
         let record = world.record.as_ref().map(|facts| &facts.record);
-        let record = record.filter(|record| record.is_formed() || Reseed::open_in(record).is_some());
+        let record = record.filter(|record| {
+            record.is_formed() || OperationKind::open_in(record).is_some_and(OperationKind::is_reseed)
+        });
         let record = record.ok_or(format!("cluster {name} is not initialized yet: see `pilot status`"))?;
         if state.cluster.is_some_and(|cluster| cluster != record.cluster) {
             return Err(format!("pilot {} belongs to another cluster than {name}: check --url", state.me.name));

@@ -18,8 +18,8 @@ use admin::AdminView;
 use policies::plan::condition::DATACENTER_REMOVED;
 use protocol::database::DatabasePhase;
 use protocol::id::{OperationId, PilotName};
+use protocol::internal::job::JobType;
 use protocol::overview::{Estimate, StatusOverview};
-use protocol::rebuild::is_rebuild;
 use protocol::view::Liveness;
 use serde::Serialize;
 
@@ -128,7 +128,7 @@ pub(crate) fn is_datacenter_removed(state: &StateDocument) -> bool {
 
 /// Whether a rebuild is running. One that is paused may need the user.
 pub(crate) fn is_rebuilding(state: &StateDocument) -> bool {
-    state.jobs.iter().any(|job| is_rebuild(&job.job) && job.member.is_some())
+    state.jobs.iter().any(|job| JobType::decode(job.kind, &job.job) == JobType::Rebuild && job.member.is_some())
 }
 
 /// The progress of the operation or job with this name.

@@ -8,6 +8,7 @@ use crate::effect::{JoinCleanup, LocalAct, StartAs};
 use crate::launch_client::LauncherClient;
 use crate::machine::Machine;
 use policies::replace::is_isolated;
+use protocol::internal::operation::OperationKind;
 use protocol::launcher::{Ask, DatabaseProgram, Reply, StartPermission};
 use protocol::maintenance::StorageMode;
 use protocol::reseed::Reseed;
@@ -35,7 +36,7 @@ pub async fn act(
     match act {
         LocalAct::Start { role, identity, begun_under, cluster, replaces, storage_mode } => {
             let mut kind = start_kind(role);
-            if let Some(reseed) = begun_under.as_ref().and_then(Reseed::of) {
+            if let Some(reseed) = begun_under.as_ref().and_then(|operation| OperationKind::decode(operation).reseed()) {
                 install_staged(machine, driver.clone(), reseed).await?;
                 // The start must fail rather than initialize an empty cluster.
                 kind = StartKind::Return;

@@ -7,10 +7,10 @@ use policies::plan::{Reason, Rule, Verdict};
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::epoch::Epoch;
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId, PilotId, PilotName, Uid};
+use protocol::internal::operation::OperationKind;
 use protocol::message::Message;
 use protocol::order::{OldData, Order, OrderKind, OrderName, Outcome};
 use protocol::promise::{Promise, may_promise};
-use protocol::reseed::Reseed;
 use protocol::time::{Millis, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -55,10 +55,6 @@ struct Fetched {
     from: PilotId,
     epoch: Epoch,
     sent: Timestamp,
-}
-
-fn is_replacement(operation: &OperationId) -> bool {
-    operation.as_str().split('-').nth(1) == Some("replace")
 }
 
 impl Orders {
@@ -258,7 +254,9 @@ impl Pilot {
         let on_volume =
             if let Some(VolumeState::Holds(identity)) = &self.member.volume { Some(identity) } else { None };
         let old = self.durable.identity.as_ref().or(on_volume).filter(is_old).cloned();
-        if let (Some(identity), Some(_)) = (old, Reseed::of(&operation)) {
+        if let Some(identity) = old
+            && OperationKind::decode(&operation).is_reseed()
+        {
             self.local.then_join = Some(operation.clone());
             return vec![self.local_effect(LocalAct::MoveAside { data: OldData::Of(identity), operation })];
         }
@@ -316,7 +314,8 @@ impl Pilot {
         let begun = self.durable.begun_under.as_ref() == Some(&order.operation);
         let held = self.is_held();
         let unfit = self.version_refused();
-        let reseeds = Reseed::of(&order.operation).is_some();
+        let operation = OperationKind::decode(&order.operation);
+        let reseeds = operation.is_reseed();
         match &order.kind {
             OrderKind::Found { cluster } => {
                 if let Some(why) = unfit {
@@ -372,7 +371,7 @@ impl Pilot {
             OrderKind::EndAfterLeave if reseeds && begun => Err("the member is not retired".to_owned()),
             OrderKind::EndAfterLeave if reseeds => Ok(()),
             // A group does not tell a member that it has been replaced, so this one runs on outside of it.
-            OrderKind::EndAfterLeave if self.traits.regroups && is_replacement(&order.operation) && !begun => Ok(()),
+            OrderKind::EndAfterLeave if self.traits.regroups && operation == OperationKind::Replace && !begun => Ok(()),
             // Who has left runs and says so, or does not run. One that was killed while it announced that it had left comes up
             // as a member: that it is a full one again is for its peers to hear, and then it leaves anew.
             OrderKind::EndAfterLeave if self.runs() && !self.durable.left => match self.member.database.phase {

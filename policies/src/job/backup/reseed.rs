@@ -7,7 +7,7 @@ use crate::assess::upgrade;
 use crate::world::Context;
 use protocol::backup::{Action, Failure, Task};
 use protocol::id::Voter;
-use protocol::reseed::Reseed;
+use protocol::internal::operation::OperationKind;
 use protocol::restore::RestoreStep;
 
 /// For how many seconds a check that the cluster is empty counts.
@@ -24,7 +24,7 @@ pub(super) fn stage(cx: &Context<'_>, current: Current<'_>) -> Option<Stage> {
         return None;
     }
     let (name, _) = current.task.members.first_key_value()?;
-    if Reseed::open_in(cx.record) == Some(Reseed::Restore) {
+    if OperationKind::open_in(cx.record) == Some(OperationKind::Restore) {
         return Some(Stage::Blocked(format!("stopping all members, and starting {name} on the restored data")));
     }
     let member = cx.record.members.get(name)?;

@@ -13,11 +13,11 @@ use super::{Happening, Relabel, Request, World, gossip};
 use protocol::admin::AdminReport;
 use protocol::database::{DatabasePhase, DatabaseState, Versions};
 use protocol::id::{ClusterId, Generation, PilotId, PilotName, Uid};
+use protocol::internal::operation::OperationKind;
 use protocol::launcher::{Ask, DatabaseProgram, Program, StartPermission};
 use protocol::message::Message;
 use protocol::promise::Promise;
 use protocol::report::Report;
-use protocol::reseed::Reseed;
 use protocol::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use steps::effect::{Effect, JoinCleanup, LocalAct, StartAs};
@@ -399,7 +399,7 @@ impl World {
                 }
                 self.permitted.insert(pod.clone());
                 let mut role = planted::role(self.options.planted, role);
-                if begun_under.as_ref().and_then(Reseed::of).is_some() {
+                if begun_under.as_ref().is_some_and(|operation| OperationKind::decode(operation).is_reseed()) {
                     let result = self.model.install_staged(self, &place, &claim);
                     if result.is_err() {
                         return self.after(5, Happening::Hear(life, Box::new(Event::Local { id: number, result })));

@@ -11,8 +11,8 @@ use super::{World, marks};
 use policies::replace::{APPROVE, DATA_LOST, with_repairs_done};
 use protocol::database::VolumeState;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid};
+use protocol::internal::operation::OperationKind;
 use protocol::record::{Approval, ClusterRecord, IntentKind};
-use protocol::reseed::Reseed;
 use std::collections::VecDeque;
 use steps::effect::JoinCleanup;
 use steps::event::Event;
@@ -234,7 +234,7 @@ impl World {
         let can_replace =
             self.model.features().replacement == Replacement::WithMajority && lost * 2 < record.members.len();
         // An approved reseed must finish however many are lost.
-        let suffices = |approval: &Approval| can_replace || Reseed::of(&approval.operation).is_some();
+        let suffices = |approval: &Approval| can_replace || OperationKind::decode(&approval.operation).is_reseed();
         record.awaited().any(|(_, approval)| given(approval) && suffices(approval))
     }
 

@@ -11,7 +11,8 @@ use policies::job::outcome;
 use policies::plan::condition::{
     DATACENTER_REMOVED, DATACENTER_UNLISTED, DATACENTER_UNREACHABLE, REBUILD_NEEDED, TOPOLOGY_BLOCKED,
 };
-use protocol::rebuild::{REBUILD, is_rebuild};
+use protocol::internal::job::JobType;
+use protocol::rebuild::REBUILD;
 use protocol::record::ClusterRecord;
 use protocol::removal::{REQUEST, RemovalRepair};
 
@@ -136,7 +137,9 @@ fn pods_of_a_new_datacenter_are_ready_only_after_an_interrupted_rebuild_has_fini
         pass(&mut world, 10_000);
         assert_eq!(request(&mut world, REBUILD, "2 now from=dc1"), Ok(()));
         until(&mut world, IN_THE_END, "the second member streams", |world| {
-            world.running_jobs().any(|(pod, job)| is_rebuild(&job.id) && pod.ordinal() == Some(1))
+            world
+                .running_jobs()
+                .any(|(pod, job)| JobType::decode(job.kind, &job.id) == JobType::Rebuild && pod.ordinal() == Some(1))
         });
         world.act_on_ring(&RingAction::Partition(MINUTE));
         let members = if seed.is_multiple_of(2) { 4 } else { 3 };

@@ -3,6 +3,7 @@
 use crate::Cassandra;
 use driver_core::{AdminDriver, AdminError, BoxFuture, Driver, JobContext};
 use protocol::admin::{AdminReport, Goal};
+use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use std::net::IpAddr;
 
@@ -23,16 +24,16 @@ impl AdminDriver for Cassandra {
 
     fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
-            if let NamedCall::ClaimTopology(id) = call {
-                return self.claim_topology(id, context.address).await;
+            match Call::from(call) {
+                Call::ClaimTopology(id) => self.claim_topology(id, context.address).await,
+                Call::ReleaseTopology(id) => self.release_topology(id, context.address).await,
+                Call::Removal(step) => self.call_removal(step, context.address).await,
+                Call::RemoveMember(_)
+                | Call::Maintain(_)
+                | Call::StageRecovery(_)
+                | Call::PrepareRegroup(_)
+                | Call::StartGroup { .. } => Err(AdminError::NoSuchCall(call.to_string())),
             }
-            if let NamedCall::ReleaseTopology(id) = call {
-                return self.release_topology(id, context.address).await;
-            }
-            if let NamedCall::Removal(call) = call {
-                return self.call_removal(*call, context.address).await;
-            }
-            Err(AdminError::NoSuchCall(call.to_string()))
         })
     }
 }

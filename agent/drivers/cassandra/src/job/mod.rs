@@ -20,9 +20,10 @@ use super::{Cassandra, access, cql, tools};
 use driver_core::{BoxFuture, JobContext, JobDriver};
 use protocol::coverage::STAGING_PREFIX;
 use protocol::datacenter::is_lock_keyspace;
+use protocol::internal::job::JobType;
 use protocol::job::{Job, JobKind, Piece};
 use protocol::launcher::{Program, ToolOutcome};
-use protocol::rebuild::{RebuildStage, is_rebuild};
+use protocol::rebuild::RebuildStage;
 use scylla_cql::deserialize::row::DeserializeRow;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -123,13 +124,13 @@ impl JobDriver for Cassandra {
     fn plan<'a>(&'a self, job: &'a Job, context: JobContext<'a>) -> BoxFuture<'a, Result<Vec<Piece>, String>> {
         let server = Server { settings: &self.settings, context };
         Box::pin(async move {
-            match job.kind {
-                JobKind::Cleanup => cleanup::plan(server).await,
-                JobKind::Repair => repair::plan(server, &job.lost).await,
-                JobKind::FullRepair => full_repair::plan(server, job, &self.repair_timeouts).await,
-                JobKind::UpgradeSstables => sstables::plan(server).await,
-                JobKind::Unknown if is_rebuild(&job.id) => rebuild::plan(self, job),
-                JobKind::Unknown => Err(unsupported(job)),
+            match JobType::decode(job.kind, &job.id) {
+                JobType::Cleanup => cleanup::plan(server).await,
+                JobType::Repair => repair::plan(server, &job.lost).await,
+                JobType::FullRepair => full_repair::plan(server, job, &self.repair_timeouts).await,
+                JobType::UpgradeSstables => sstables::plan(server).await,
+                JobType::Rebuild => rebuild::plan(self, job),
+                JobType::Unknown => Err(unsupported(job)),
             }
         })
     }
@@ -137,14 +138,14 @@ impl JobDriver for Cassandra {
     fn is_busy<'a>(&'a self, job: &'a Job, context: JobContext<'a>) -> BoxFuture<'a, Result<bool, String>> {
         let server = Server { settings: &self.settings, context };
         Box::pin(async move {
-            match job.kind {
-                JobKind::Cleanup => server.runs_task("cleanup").await,
-                JobKind::UpgradeSstables => server.runs_task("upgrade sstables").await,
-                JobKind::FullRepair => repair::is_running(server, job.repair.segment_timeout).await,
-                JobKind::Repair => repair::is_running(server, repair::PIECE_TIMEOUT).await,
+            match JobType::decode(job.kind, &job.id) {
+                JobType::Cleanup => server.runs_task("cleanup").await,
+                JobType::UpgradeSstables => server.runs_task("upgrade sstables").await,
+                JobType::FullRepair => repair::is_running(server, job.repair.segment_timeout).await,
+                JobType::Repair => repair::is_running(server, repair::PIECE_TIMEOUT).await,
                 // A piece waits for an earlier stream itself, and takes over its result.
-                JobKind::Unknown if is_rebuild(&job.id) => Ok(false),
-                JobKind::Unknown => Err(unsupported(job)),
+                JobType::Rebuild => Ok(false),
+                JobType::Unknown => Err(unsupported(job)),
             }
         })
     }
@@ -152,13 +153,13 @@ impl JobDriver for Cassandra {
     fn run<'a>(&'a self, job: &'a Job, piece: &'a Piece, context: JobContext<'a>) -> BoxFuture<'a, Result<(), String>> {
         let server = Server { settings: &self.settings, context };
         Box::pin(async move {
-            match job.kind {
-                JobKind::Cleanup => cleanup::run(server, piece).await,
-                JobKind::Repair => repair::run(server, piece).await,
-                JobKind::FullRepair => full_repair::run(server, job, piece, &self.repair_timeouts).await,
-                JobKind::UpgradeSstables => sstables::run(server, piece).await,
-                JobKind::Unknown if is_rebuild(&job.id) => rebuild::run(self, job, piece, context).await,
-                JobKind::Unknown => Err(unsupported(job)),
+            match JobType::decode(job.kind, &job.id) {
+                JobType::Cleanup => cleanup::run(server, piece).await,
+                JobType::Repair => repair::run(server, piece).await,
+                JobType::FullRepair => full_repair::run(server, job, piece, &self.repair_timeouts).await,
+                JobType::UpgradeSstables => sstables::run(server, piece).await,
+                JobType::Rebuild => rebuild::run(self, job, piece, context).await,
+                JobType::Unknown => Err(unsupported(job)),
             }
         })
     }
@@ -166,17 +167,17 @@ impl JobDriver for Cassandra {
     fn cancel<'a>(&'a self, job: &'a Job, context: JobContext<'a>) -> BoxFuture<'a, Result<(), String>> {
         let server = Server { settings: &self.settings, context };
         Box::pin(async move {
-            let compaction_type = match job.kind {
-                JobKind::Cleanup => "CLEANUP",
-                JobKind::UpgradeSstables => "UPGRADE_SSTABLES",
-                JobKind::FullRepair => return full_repair::terminate(server).await,
+            let compaction_type = match JobType::decode(job.kind, &job.id) {
+                JobType::Cleanup => "CLEANUP",
+                JobType::UpgradeSstables => "UPGRADE_SSTABLES",
+                JobType::FullRepair => return full_repair::terminate(server).await,
                 // nodetool cannot stop a repair that has reached its streaming phase.
-                JobKind::Repair => "VALIDATION",
-                JobKind::Unknown if is_rebuild(&job.id) => {
+                JobType::Repair => "VALIDATION",
+                JobType::Rebuild => {
                     self.rebuilds.cancel();
                     return Ok(());
                 }
-                JobKind::Unknown => return Err(unsupported(job)),
+                JobType::Unknown => return Err(unsupported(job)),
             };
             server.nodetool(&words(["stop", compaction_type]), QUERY_TIMEOUT).await.map(drop)
         })

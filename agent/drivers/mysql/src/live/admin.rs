@@ -5,6 +5,7 @@ use super::membership::Membership;
 use crate::{Mysql, NAME};
 use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
+use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::regroup::Peer;
@@ -44,20 +45,22 @@ impl AdminDriver for Mysql {
         _context: JobContext<'a>,
     ) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
-            let result = match call {
+            let result = match Call::from(call) {
                 // The group expels a member that is down.
-                NamedCall::RemoveMember(_) => Ok(()),
-                NamedCall::PrepareRegroup(generation) => {
-                    let prepared = self.membership()?.prepare(*generation).await;
+                Call::RemoveMember(_) => Ok(()),
+                Call::PrepareRegroup(generation) => {
+                    let prepared = self.membership()?.prepare(generation).await;
                     prepared.map_err(|error| failed("prepare for a new group", error))
                 }
-                NamedCall::StartGroup { group, digest } => {
-                    let started = self.membership()?.start_group(*group, digest).await;
+                Call::StartGroup { group, digest } => {
+                    let started = self.membership()?.start_group(group, digest).await;
                     started.map_err(|error| failed("bootstrap the group", error))
                 }
-                NamedCall::Maintain(_) | NamedCall::StageRecovery(_) | _ => {
-                    Err(AdminError::NoSuchCall(call.to_string()))
-                }
+                Call::Maintain(_)
+                | Call::StageRecovery(_)
+                | Call::ClaimTopology(_)
+                | Call::ReleaseTopology(_)
+                | Call::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
             };
             self.live.changed.notify_one();
             result

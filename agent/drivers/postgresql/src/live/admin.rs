@@ -6,6 +6,7 @@ use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use election::{Term, VoterId};
 use protocol::admin::{AdminReport, Goal};
 use protocol::id::DatabaseIdentity;
+use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::reseed::Reseed;
@@ -116,20 +117,22 @@ impl AdminDriver for Postgresql {
 
     fn call_named<'a>(&'a self, call: &'a NamedCall, context: JobContext<'a>) -> BoxFuture<'a, Result<(), AdminError>> {
         Box::pin(async move {
-            let result = match call {
-                NamedCall::RemoveMember(member) => {
+            let result = match Call::from(call) {
+                Call::RemoveMember(member) => {
                     let removed = self.live.request_for(member, Request::Remove).await;
                     removed.map_err(|error| failed(format!("remove the voter {member}"), error))
                 }
-                NamedCall::StageRecovery(operation) => recovery::stage(self, operation, context).await,
+                Call::StageRecovery(operation) => recovery::stage(self, operation, context).await,
                 // The supervisor keeps the upgrade's state, and the reports show its progress.
-                NamedCall::Maintain(name) => {
-                    self.live.give(Input::Maintain(name.clone()));
+                Call::Maintain(name) => {
+                    self.live.give(Input::Maintain(name.to_owned()));
                     Ok(())
                 }
-                NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } | _ => {
-                    Err(AdminError::NoSuchCall(call.to_string()))
-                }
+                Call::PrepareRegroup(_)
+                | Call::StartGroup { .. }
+                | Call::ClaimTopology(_)
+                | Call::ReleaseTopology(_)
+                | Call::Removal(_) => Err(AdminError::NoSuchCall(call.to_string())),
             };
             self.live.changed.notify_one();
             result

@@ -2,8 +2,8 @@
 
 use super::{Client, Edit, Effect, Machine, Process, Purpose, Tool, Waiting, Wish};
 use crate::launch::memory::{LeaveMemory, Memory};
+use protocol::internal::operation::OperationKind;
 use protocol::launcher::{Ask, DatabaseProgram, Reply, StartPermission};
-use protocol::reseed::Reseed;
 use protocol::time::Timestamp;
 use std::path::{Component, Path};
 
@@ -88,10 +88,12 @@ impl Machine {
                 Ok(Answer::After(Edit::Leave(next)))
             }
             Ask::EndAfterLeave { operation } => match self.our_leave() {
-                Some(leave) if leave.operation != operation && Reseed::of(&operation).is_none() => Err(format!(
-                    "cannot stop after decommission {operation}: this member's decommission is {}",
-                    leave.operation
-                )),
+                Some(leave) if leave.operation != operation && !OperationKind::decode(&operation).is_reseed() => {
+                    Err(format!(
+                        "cannot stop after decommission {operation}: this member's decommission is {}",
+                        leave.operation
+                    ))
+                }
                 Some(_) | None => Ok(Answer::After(Edit::Left(LeaveMemory {
                     operation,
                     pod: self.settings.pod.clone(),

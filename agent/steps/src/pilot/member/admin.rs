@@ -8,8 +8,8 @@ use crate::pilot::Pilot;
 use crate::pilot::pause::Chore;
 use protocol::admin::Goal;
 use protocol::id::OperationId;
+use protocol::internal::command::AdminCommand;
 use protocol::named_call::NamedCall;
-use protocol::primary::HandOver;
 use protocol::promise::Promise;
 use protocol::time::Timestamp;
 
@@ -24,16 +24,12 @@ impl Pilot {
         answer: Effect,
     ) {
         let mut effects = vec![answer];
-        let named = if goal == NamedCall::GOAL { NamedCall::parse(operation) } else { None };
-        if goal == HandOver::GOAL && named.is_none() {
-            effects.extend(self.begin_hand_over(now, operation));
-        } else if self.runs() && self.local.is_idle() && self.local.pauses.over(Chore::Administer, now) {
-            let effect = self.local_effect(LocalAct::Administer(goal));
-            if let (Effect::Local(id, _), Some(call)) = (&effect, named) {
-                self.named_call = Some((*id, call));
-            }
-            effects.push(effect);
-        }
+        effects.extend(match AdminCommand::decode(goal, operation) {
+            AdminCommand::Goal(goal) => self.begin_admin_call(now, goal),
+            AdminCommand::HandOver(hand_over) => self.begin_hand_over(now, hand_over),
+            AdminCommand::Call(call) => self.begin_named_call(now, call),
+            AdminCommand::Unknown => None,
+        });
         if self.disk.saved.promise.as_ref() == Some(&vote) {
             self.out.extend(effects);
         } else {
@@ -41,5 +37,22 @@ impl Pilot {
             self.durable.promise = Some(vote);
             self.keep_then(effects);
         }
+    }
+
+    /// Returns the action, unless the member cannot make a call now.
+    fn begin_admin_call(&mut self, now: Timestamp, goal: Goal) -> Option<Effect> {
+        let can_call = self.runs() && self.local.is_idle() && self.local.pauses.over(Chore::Administer, now);
+        if !can_call {
+            return None;
+        }
+        Some(self.local_effect(LocalAct::Administer(goal)))
+    }
+
+    fn begin_named_call(&mut self, now: Timestamp, call: NamedCall) -> Option<Effect> {
+        let effect = self.begin_admin_call(now, NamedCall::GOAL)?;
+        if let Effect::Local(id, _) = effect {
+            self.named_call = Some((id, call));
+        }
+        Some(effect)
     }
 }

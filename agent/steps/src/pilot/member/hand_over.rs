@@ -5,7 +5,7 @@
 use crate::effect::{Effect, LocalAct};
 use crate::pilot::Pilot;
 use protocol::admin::MemberRole;
-use protocol::id::{OperationId, PilotName};
+use protocol::id::PilotName;
 use protocol::internal::hand_over::TERMINATION;
 use protocol::primary::{HandOver, HandOverStatus, Successor};
 use protocol::time::Timestamp;
@@ -44,9 +44,8 @@ enum State {
 }
 
 impl Pilot {
-    /// Starts the hand-over that this operation names. Returns the action, unless there is nothing to do.
-    pub(crate) fn begin_hand_over(&mut self, now: Timestamp, operation: &OperationId) -> Option<Effect> {
-        let command = HandOver::parse(operation)?;
+    /// Starts this hand-over. Returns the action, unless there is nothing to do.
+    pub(crate) fn begin_hand_over(&mut self, now: Timestamp, command: HandOver) -> Option<Effect> {
         let failed_before = match self.hand_over_status() {
             Some(last) if last.error.is_none() => return None,
             Some(last) if last.has_cause(command.cause()) => last.failed,

@@ -8,9 +8,9 @@ use policies::job::ring_digest;
 use protocol::coverage::is_scheduled;
 use protocol::database::{DatabasePhase, RingMember, RingStatus};
 use protocol::id::DatabaseIdentity;
+use protocol::internal::job::JobType;
 use protocol::job::{Checkpoint, Job, JobAssignment, JobKind, JobState, JobStatus, JobsReport, Piece, RepairOptions};
 use protocol::maintenance::{MaintenanceSummary, all_except};
-use protocol::rebuild::is_rebuild;
 use protocol::repair::{RepairState, RepairWish};
 use protocol::report::Report;
 use protocol::shared::Shared;
@@ -222,7 +222,8 @@ impl Pilot {
                 Job { id: assignment.job.clone(), kind: assignment.kind, lost: Vec::new(), repair }
             }
         };
-        let is_supported = self.setup.jobs.contains(&job.kind) || is_rebuild(&job.id);
+        let is_rebuild = JobType::decode(job.kind, &job.id) == JobType::Rebuild;
+        let is_supported = self.setup.jobs.contains(&job.kind) || is_rebuild;
         if is_supported { Some(job) } else { None }
     }
 
@@ -271,9 +272,9 @@ impl Pilot {
     }
 
     fn can_work_on(&self, job: &Job) -> bool {
-        let ring_allows = match job.kind {
-            JobKind::Repair => self.all_are_up_but(&job.lost),
-            JobKind::Cleanup | JobKind::FullRepair | JobKind::UpgradeSstables | JobKind::Unknown => {
+        let ring_allows = match JobType::decode(job.kind, &job.id) {
+            JobType::Repair => self.all_are_up_but(&job.lost),
+            JobType::Cleanup | JobType::FullRepair | JobType::UpgradeSstables | JobType::Rebuild | JobType::Unknown => {
                 let moves = |line: &RingMember| matches!(line.status, RingStatus::Joining | RingStatus::Leaving);
                 self.member.database.ring.as_ref().is_some_and(|ring| !ring.iter().any(moves))
             }

@@ -10,10 +10,10 @@ use policies::plan::{Reason, Rule, Verdict};
 use policies::world::SetFacts;
 use protocol::database::{DatabasePhase, VolumeState};
 use protocol::id::{DatabaseIdentity, OperationId};
+use protocol::internal::operation::OperationKind;
 use protocol::launcher::ProcessState;
 use protocol::message::Message;
 use protocol::order::OrderName;
-use protocol::reseed::Reseed;
 use protocol::time::{Millis, Timestamp};
 use std::time::Duration;
 
@@ -735,7 +735,10 @@ impl Pilot {
                 self.durable.identity = None;
                 self.durable.left = false;
                 if let Some(operation) = self.local.then_join.take() {
-                    let role = if Reseed::of(&operation).is_some() { StartAs::Founder } else { StartAs::Joiner };
+                    let role = match OperationKind::decode(&operation) {
+                        OperationKind::Recover | OperationKind::Restore => StartAs::Founder,
+                        OperationKind::Replace | OperationKind::Other => StartAs::Joiner,
+                    };
                     self.durable.begun_under = Some(operation);
                     let effects = self.start_effect(role);
                     self.keep_then(effects);

@@ -6,7 +6,7 @@ use policies::plan::Verdict;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
-use protocol::internal::health::{CommitState, VolumeCondition, hand_over_operation};
+use protocol::internal::health::{CommitState, VolumeCondition, hand_over_to};
 use protocol::launcher::ProcessState;
 use protocol::time::Timestamp;
 use std::collections::BTreeMap;
@@ -113,7 +113,7 @@ impl Pilot {
             Response::Report(_) => self.sick_volume.expire_hand_over(now),
             Response::HandOver(successor) => {
                 self.sick_volume.handing_over_since.get_or_insert(now);
-                let call = self.begin_hand_over(now, &hand_over_operation(successor));
+                let call = self.begin_hand_over(now, hand_over_to(successor));
                 self.out.extend(call);
             }
             Response::Stop => self.kill_server(now),

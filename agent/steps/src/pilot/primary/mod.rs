@@ -15,8 +15,9 @@ use policies::internal::health::settings;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
+use protocol::internal::command::AdminCommand;
 use protocol::internal::health::{CommitState, MemberHealth, VolumeCondition};
-use protocol::primary::{HandOver, HandOverStatus};
+use protocol::primary::HandOverStatus;
 use protocol::report::{OperationReport, Report};
 use protocol::time::Timestamp;
 use protocol::view::Liveness;
@@ -159,7 +160,7 @@ impl Pilot {
 
 fn failure(status: &HandOverStatus) -> Option<FailedHandOver> {
     let error = status.error.clone()?;
-    let command = HandOver::parse(&status.operation)?;
+    let command = AdminCommand::named(&status.operation).into_hand_over()?;
     let retried = !command.cause().starts_with("switchover");
     Some(FailedHandOver { to: command.successor, error, retried })
 }

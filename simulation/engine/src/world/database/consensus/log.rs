@@ -5,7 +5,7 @@ use crate::world::World;
 use crate::world::database::Stage;
 use crate::world::invariant::oracle::Rule;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
-use protocol::reseed::Reseed;
+use protocol::internal::operation::OperationKind;
 
 /// A process that takes part.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -190,9 +190,8 @@ impl World {
     pub(crate) fn cluster_is_lost_with(&self, claim: &Uid) -> bool {
         let lies_there = self.volumes.get(claim).and_then(|v| v.data.as_ref());
         lies_there.is_some_and(|data| self.consensus.is_voter(&data.identity))
-            && self
-                .cluster
-                .record()
-                .is_none_or(|record| record.members.is_empty() && Reseed::open_in(&record).is_none())
+            && self.cluster.record().is_none_or(|record| {
+                record.members.is_empty() && !OperationKind::open_in(&record).is_some_and(OperationKind::is_reseed)
+            })
     }
 }

@@ -8,8 +8,8 @@ use crate::world::invariant::oracle::Rule;
 use crate::world::{Happening, World};
 use policies::replace::DATA_LOST;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName, Uid, Voter};
+use protocol::internal::operation::OperationKind;
 use protocol::record::ClusterRecord;
-use protocol::reseed::Reseed;
 use std::collections::{BTreeMap, BTreeSet};
 use steps::event::Event;
 
@@ -130,7 +130,10 @@ impl World {
 
     /// Whether the first member of the open recovery has lost both its data and the copy.
     pub(crate) fn recovery_has_lost_its_data(&self, record: &ClusterRecord) -> bool {
-        let Some(intent) = record.intent.as_ref().filter(|_| Reseed::open_in(record).is_some()) else { return false };
+        let Some(intent) = record.intent.as_ref().filter(|open| OperationKind::decode(&open.operation).is_reseed())
+        else {
+            return false;
+        };
         let claim = &intent.kind.subject().claim;
         let is_wiped = self.volumes.get(claim).is_some_and(|volume| volume.lost && volume.data.is_none());
         is_wiped && self.staged_recovery(claim).is_none()
@@ -138,7 +141,10 @@ impl World {
 
     /// S-APPROVE and D-STOP, for the write that opens a recovery.
     pub(crate) fn judge_recovery(&mut self, before: &ClusterRecord, after: &ClusterRecord) {
-        let Some(intent) = after.intent.as_ref().filter(|_| Reseed::open_in(after).is_some()) else { return };
+        let Some(intent) = after.intent.as_ref().filter(|open| OperationKind::decode(&open.operation).is_reseed())
+        else {
+            return;
+        };
         let (operation, first) = (&intent.operation, intent.kind.subject());
         if before.intent.as_ref().is_some_and(|open| open.operation == *operation) {
             return;

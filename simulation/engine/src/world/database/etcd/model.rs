@@ -18,6 +18,7 @@ use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::record::ClusterRecord;
@@ -101,12 +102,16 @@ impl DatabaseModel for Etcd {
     }
 
     fn call_named(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
-        match call {
-            NamedCall::RemoveMember(identity) => world.remove_listed_member(pod, life, local, identity),
-            NamedCall::Maintain(name) => world.maintain_etcd(pod, life, local, name),
-            NamedCall::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
-            unknown @ (NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } | _) => {
-                world.end_admin_call(life, local, Err(format!("the model does not support `{unknown}`")))
+        match Call::from(call) {
+            Call::RemoveMember(identity) => world.remove_listed_member(pod, life, local, identity),
+            Call::Maintain(name) => world.maintain_etcd(pod, life, local, name),
+            Call::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
+            Call::PrepareRegroup(_)
+            | Call::StartGroup { .. }
+            | Call::ClaimTopology(_)
+            | Call::ReleaseTopology(_)
+            | Call::Removal(_) => {
+                world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")))
             }
         }
     }

@@ -18,6 +18,7 @@ use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::record::ClusterRecord;
@@ -115,14 +116,18 @@ impl DatabaseModel for MongoDb {
     }
 
     fn call_named(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
-        match call {
-            NamedCall::RemoveMember(identity) => {
+        match Call::from(call) {
+            Call::RemoveMember(identity) => {
                 world.reconfigure(pod, life, local, NamedCall::GOAL, |set| membership::remove(set, identity));
             }
-            NamedCall::Maintain(name) => world.maintain_replica_set(pod, life, local, name),
-            NamedCall::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
-            unknown @ (NamedCall::PrepareRegroup(_) | NamedCall::StartGroup { .. } | _) => {
-                world.end_admin_call(life, local, Err(format!("the model does not support `{unknown}`")))
+            Call::Maintain(name) => world.maintain_replica_set(pod, life, local, name),
+            Call::StageRecovery(operation) => world.stage_recovery(pod, life, local, operation),
+            Call::PrepareRegroup(_)
+            | Call::StartGroup { .. }
+            | Call::ClaimTopology(_)
+            | Call::ReleaseTopology(_)
+            | Call::Removal(_) => {
+                world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")))
             }
         }
     }

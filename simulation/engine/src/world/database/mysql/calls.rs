@@ -6,6 +6,7 @@ use crate::world::agents::Life;
 use crate::world::database::Stage;
 use crate::world::database::consensus::Errand;
 use protocol::id::PilotName;
+use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::regroup::Group;
 use steps::database::mysql::group::GroupName;
@@ -65,14 +66,15 @@ impl World {
     /// Makes a call that the coordinator has commanded.
     pub(super) fn call_mysqld(&mut self, pod: &PilotName, life: Life, call: &NamedCall) -> Result<(), String> {
         self.attach_mysql_driver(pod, life);
-        if let NamedCall::PrepareRegroup(generation) = call {
-            self.prepare_mysql_regroup(pod, *generation)
-        } else if let NamedCall::StartGroup { group, digest } = call {
-            self.start_mysql_group(pod, life, *group, digest)
-        } else if matches!(call, NamedCall::RemoveMember(_)) {
-            Ok(())
-        } else {
-            Err(format!("the model does not support `{call}`"))
+        match Call::from(call) {
+            Call::PrepareRegroup(generation) => self.prepare_mysql_regroup(pod, generation),
+            Call::StartGroup { group, digest } => self.start_mysql_group(pod, life, group, digest),
+            Call::RemoveMember(_) => Ok(()),
+            Call::Maintain(_)
+            | Call::StageRecovery(_)
+            | Call::ClaimTopology(_)
+            | Call::ReleaseTopology(_)
+            | Call::Removal(_) => Err(format!("the model does not support `{call}`")),
         }
     }
 

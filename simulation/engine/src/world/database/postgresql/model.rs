@@ -15,6 +15,7 @@ use policies::world::Capabilities;
 use protocol::admin::{AdminReport, Goal};
 use protocol::database::DatabaseState;
 use protocol::id::{DatabaseIdentity, PilotName, Uid};
+use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::record::ClusterRecord;
@@ -115,13 +116,22 @@ impl DatabaseModel for Postgresql {
     }
 
     fn call_named(&self, world: &mut World, pod: &PilotName, life: Life, local: u64, call: &NamedCall) {
-        if let NamedCall::RemoveMember(identity) = call {
-            let request = Request::Remove(voter_id(world, identity));
-            with_state(world, |state, world| state.call(world, pod, life, local, request));
-        } else if let NamedCall::StageRecovery(recovery) = call {
-            with_state(world, |state, world| state.stage(world, pod, life, local, recovery));
-        } else {
-            world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")));
+        match Call::from(call) {
+            Call::RemoveMember(identity) => {
+                let request = Request::Remove(voter_id(world, identity));
+                with_state(world, |state, world| state.call(world, pod, life, local, request));
+            }
+            Call::StageRecovery(recovery) => {
+                with_state(world, |state, world| state.stage(world, pod, life, local, recovery));
+            }
+            Call::Maintain(_)
+            | Call::PrepareRegroup(_)
+            | Call::StartGroup { .. }
+            | Call::ClaimTopology(_)
+            | Call::ReleaseTopology(_)
+            | Call::Removal(_) => {
+                world.end_admin_call(life, local, Err(format!("the model does not support `{call}`")));
+            }
         }
     }
 

@@ -12,6 +12,7 @@ use protocol::datacenter::{
     Claim, ClaimId, DatacenterReport, KeyspaceSet, KeyspaceSummary, LockReport, NodeCounts, OtherDatacenter, digest,
 };
 use protocol::id::{DatabaseIdentity, PilotName};
+use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::rebuild::RebuildStage;
 use protocol::removal::{RemovalCall, RemovalReport};
@@ -106,25 +107,24 @@ impl View<'_> {
     fn change_for(&self, life: Life, call: &NamedCall) -> Result<Option<(Key, u32)>, String> {
         let own = &self.site.name;
         let exists = |id: &ClaimId| self.schema.claims().contains(&Claim::new(id.clone(), own.as_str()));
-        if let NamedCall::ClaimTopology(id) = call {
-            if exists(id) || self.lock(life).rival.is_some() {
-                return Ok(None);
+        match Call::from(call) {
+            Call::ClaimTopology(id) if exists(id) || self.lock(life).rival.is_some() => Ok(None),
+            Call::ClaimTopology(id) => Ok(Some((Key::Claim(id.clone(), own.clone()), CREATED))),
+            Call::ReleaseTopology(id) if !exists(id) => Ok(None),
+            Call::ReleaseTopology(id) => Ok(Some((Key::Claim(id.clone(), own.clone()), DROPPED))),
+            Call::Removal(RemovalCall::Prepare) => {
+                if self.peers.iter().any(|peer| peer.status != RingStatus::Normal) {
+                    return Err("the replication cannot change while a node joins or leaves".to_owned());
+                }
+                Ok(self.lower_system_replicas().map(|factor| (Key::SystemReplicas(own.clone()), factor)))
             }
-            return Ok(Some((Key::Claim(id.clone(), own.clone()), CREATED)));
+            Call::RemoveMember(_)
+            | Call::Maintain(_)
+            | Call::StageRecovery(_)
+            | Call::PrepareRegroup(_)
+            | Call::StartGroup { .. }
+            | Call::Removal(_) => Err(format!("the model does not support `{call}`")),
         }
-        if let NamedCall::ReleaseTopology(id) = call {
-            if !exists(id) {
-                return Ok(None);
-            }
-            return Ok(Some((Key::Claim(id.clone(), own.clone()), DROPPED)));
-        }
-        if *call != NamedCall::Removal(RemovalCall::Prepare) {
-            return Err(format!("the model does not support `{call}`"));
-        }
-        if self.peers.iter().any(|peer| peer.status != RingStatus::Normal) {
-            return Err("the replication cannot change while a node joins or leaves".to_owned());
-        }
-        Ok(self.lower_system_replicas().map(|factor| (Key::SystemReplicas(own.clone()), factor)))
     }
 }
 
