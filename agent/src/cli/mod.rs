@@ -11,6 +11,7 @@ mod completions;
 mod container;
 mod datacenter;
 pub mod deploy;
+mod dispatch;
 mod doctor;
 mod expand;
 mod fetch;
@@ -47,7 +48,8 @@ pub use cluster::KubeArgs;
 use crate::driver::registry;
 use crate::launch::LaunchArgs;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
+use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
+use dispatch::Invocation;
 use policies::document::Kept;
 use std::ffi::OsString;
 use std::fmt::Display;
@@ -307,59 +309,8 @@ pub fn main() -> ExitCode {
 /// Runs what these arguments say, the program's name first: for a binary that carries the pilot among other things.
 pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> ExitCode {
     let matches = container::add_commands(command(), registry::ALL).get_matches_from(args);
-    if container::selected(&matches, registry::ALL).is_some() {
-        return exit_code(container::run(&matches));
-    }
-    if let Some(matches) = matches.subcommand_matches(protocol::request::SWITCHOVER) {
-        let args = switchover::SwitchoverArgs::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
-        return exit_code(blocking(switchover::run(args)));
-    }
-    if let Some(matches) = matches.subcommand_matches(datacenter::NAME) {
-        let command = datacenter::DatacenterCommand::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
-        return exit_code(blocking(datacenter::run(command)));
-    }
-    match backup::Extension::of(&matches) {
-        Some(extension) => exit_code(blocking(extension.run())),
-        None => run(Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command, &matches),
-    }
-}
-
-fn run(command: Command, matches: &ArgMatches) -> ExitCode {
-    let done = match command {
-        Command::Agent(args) => return agent::run(*args, matches),
-        Command::Launch(args) => launch(args),
-        Command::Search { .. } => container::run(matches),
-        Command::Install { folder } => install::run(&folder),
-        Command::Image(args) => image::run(&args),
-        Command::FirstSize(args) => blocking(first_size::run(args)),
-        Command::Setup(command) => blocking(setup::run(command)),
-        Command::Render(args) => deploy::tell(deploy::run_render(args)),
-        Command::Inject(args) => deploy::run_inject(&args, matches),
-        Command::Rbac(args) => deploy::tell(deploy::rbac(args)),
-        Command::Crd(args) => deploy::tell(deploy::crd(&args)),
-        Command::Status(args) => blocking(status::run(args)),
-        Command::Why(args) => blocking(why::run(args)),
-        Command::Plan(args) => blocking(plan::run(args)),
-        Command::Doctor(args) => blocking(doctor::run(args)),
-        Command::Replace(args) => blocking(replace::run(args)),
-        Command::Approve(args) => blocking(approve::run(args)),
-        Command::Backup { command } => blocking(backup::run(*command)),
-        Command::Job { command } => blocking(job::run(command)),
-        Command::Pause(args) => blocking(pause::pause(args)),
-        Command::Resume(args) => blocking(pause::resume(args)),
-        Command::Expand(args) => blocking(expand::run(args)),
-        Command::Policy { command } => policy::run(command),
-        Command::Completions(args) => completions::run(&args),
-        Command::Version(args) => version(args.output),
-    };
-    exit_code(done)
-}
-
-fn exit_code(done: Done) -> ExitCode {
-    match done {
-        Ok(code) => ExitCode::from(code),
-        Err(error) => fail(&error, FAILED),
-    }
+    let invocation = Invocation::parse(&matches).unwrap_or_else(|error| error.exit());
+    invocation.run(&matches)
 }
 
 fn fail(error: &dyn Display, code: u8) -> ExitCode {
