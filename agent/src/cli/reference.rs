@@ -52,7 +52,10 @@ fn describe(page: &mut String, command: &Command, path: &str) {
 }
 
 fn row(arg: &Arg) -> String {
-    let short = arg.get_short().map(|short| format!("`-{short}`, ")).unwrap_or_default();
+    let name = match (arg.get_short(), arg.get_long()) {
+        (Some(short), Some(_)) => format!("`-{short}`, `{arg}`"),
+        (Some(_), None) | (None, _) => format!("`{arg}`"),
+    };
     let variable = arg.get_env().map(|name| format!("`{}`", name.display())).unwrap_or_default();
     let mut text = arg.get_long_help().or(arg.get_help()).map(sentence).unwrap_or_default();
     let mut add = |label: &str, values: Vec<String>| {
@@ -65,7 +68,7 @@ fn row(arg: &Arg) -> String {
         add("Default", arg.get_default_values().iter().map(|value| value.display().to_string()).collect());
     }
     add("Alias", arg.get_visible_aliases().into_iter().flatten().map(|alias| format!("--{alias}")).collect());
-    format!("| {short}`{arg}` | {variable} | {} |\n", cell(&text))
+    format!("| {} | {variable} | {} |\n", cell(&name), cell(&text))
 }
 
 /// Help text with the final full stop that clap removes.
@@ -75,4 +78,19 @@ fn sentence(help: &StyledStr) -> String {
 
 fn cell(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_row_has_as_many_cells_as_its_header() {
+        let separators = |row: &str| row.replace("\\|", "").matches('|').count();
+        let page = super::markdown();
+        for table in page.split("\n\n").filter(|block| block.starts_with('|')) {
+            let header = table.lines().next().unwrap();
+            for row in table.lines() {
+                assert_eq!(separators(row), separators(header), "{row}");
+            }
+        }
+    }
 }
