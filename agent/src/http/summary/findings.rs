@@ -5,6 +5,7 @@ use super::writes;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
 use crate::pilot::state::{MemberState, StateDocument};
 use policies::database::Terms;
+use policies::plan::Rule;
 use protocol::admin::HealthLevel;
 use protocol::database::DatabasePhase;
 use protocol::overview::Notice;
@@ -75,7 +76,7 @@ impl Finding {
 pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&str>) -> Vec<Finding> {
     let namespace = namespace.map(|name| format!(" -n {name}")).unwrap_or_default();
     let notices = overview(state).into_iter().flat_map(|overview| &overview.notices);
-    let notices = notices.filter(|notice| !admin.writes.repeats(notice));
+    let notices = notices.filter(|notice| !admin.writes.repeats(notice) && !is_refused_request(notice));
     let failed_hand_over = writes::failed_hand_over(state, admin);
     let is_blocked = failed_hand_over.as_ref().is_some_and(|finding| finding.level == Level::Attention);
     let mut findings = admin.writes.sick_volumes();
@@ -107,6 +108,11 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
         (is_last && !is_planned, std::cmp::Reverse(finding.level), is_last, finding.is_past())
     });
     findings
+}
+
+/// Whether this is the refusal of a switchover or a job. The request has ended, and its command and the history say why.
+fn is_refused_request(notice: &Notice) -> bool {
+    notice.refused && notice.condition.is_none() && notice.rule == Rule::JobRequested.word()
 }
 
 /// Whether clients cannot write now.

@@ -70,6 +70,14 @@ fn unknown_condition_needs_the_user_but_a_past_refusal_does_not() {
 }
 
 #[test]
+fn refused_request_is_no_finding_but_a_failing_job_is() {
+    let refusal = Notice { rule: "JobRequested".into(), refused: true, ..Notice::default() };
+    let failing = Notice { condition: Some("JobFailing".into()), ..refusal.clone() };
+    assert!(summary(|state| overview(state).notices.push(refusal)).findings.is_empty());
+    assert_eq!(summary(|state| overview(state).notices.push(failing)).level, Level::Attention);
+}
+
+#[test]
 fn missing_rebuild_needs_the_user_only_until_it_runs() {
     let with_job = |job: &str, is_paused: bool| {
         summary(|state| {
