@@ -93,8 +93,8 @@ mod tests {
     #[test]
     fn listed_and_added_commands_get_their_own_variants() {
         assert!(matches!(parse("pilot status"), Invocation::Listed(Command::Status(_))));
-        assert!(matches!(parse("pilot backup list"), Invocation::Listed(Command::Backup { .. })));
-        assert!(matches!(parse("pilot backup release"), Invocation::Backup(Extension::Release(_))));
+        assert!(matches!(parse("pilot backup list orders"), Invocation::Listed(Command::Backup { .. })));
+        assert!(matches!(parse("pilot backup release orders"), Invocation::Backup(Extension::Release(_))));
         assert!(matches!(parse("pilot switchover orders-1"), Invocation::Switchover(_)));
         assert!(matches!(parse("pilot datacenter list"), Invocation::Datacenter(_)));
     }

@@ -70,10 +70,10 @@ fn unknown_condition_needs_the_user_but_a_past_refusal_does_not() {
 }
 
 #[test]
-fn refused_request_is_no_finding_but_a_failing_job_is() {
+fn failing_job_needs_the_user_but_a_refused_request_does_not() {
     let refusal = Notice { rule: "JobRequested".into(), refused: true, ..Notice::default() };
     let failing = Notice { condition: Some("JobFailing".into()), ..refusal.clone() };
-    assert!(summary(|state| overview(state).notices.push(refusal)).findings.is_empty());
+    assert_eq!(summary(|state| overview(state).notices.push(refusal)).level, Level::Healthy);
     assert_eq!(summary(|state| overview(state).notices.push(failing)).level, Level::Attention);
 }
 
