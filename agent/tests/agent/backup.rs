@@ -292,7 +292,8 @@ fn cloud_destination_without_credentials_is_not_opened() {
 async fn backups_of_format_1_stay_readable() {
     let site = Site::new();
     site.add_key("k");
-    let objects: BTreeMap<String, String> = serde_json::from_str(include_str!("../golden/backup-format-1.json")).unwrap();
+    let objects: BTreeMap<String, String> =
+        serde_json::from_str(include_str!("../golden/backup-format-1.json")).unwrap();
     for (name, content) in objects {
         site.write(&format!("../bucket/{name}"), &hex::decode(content).unwrap());
     }

@@ -3,6 +3,9 @@
 //! Each test binary is a process of its own, so the records go to a file in the target directory that is named after their
 //! common parent, the `cargo test` process.
 
+#[doc(hidden)]
+pub mod internal;
+
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -88,10 +91,10 @@ fn render(records: &str) -> String {
         lines.push(format!("Skipped {}:", tests(counts.values().sum())));
         lines.extend(counts.iter().map(|(reason, count)| format!("{count:>5}  {reason}")));
     }
-    lines.push(
-        "Slow tests are listed above as \"ignored\". `cargo e2e` runs them: see docs/development/testing.md."
-            .to_owned(),
-    );
+    lines
+        .push("Slow tests are listed above as \"ignored\", and repeated tests ran a sample of their cases.".to_owned());
+    lines.push("Not run: the programs with `test = false`, which include the tests on Kubernetes.".to_owned());
+    lines.push("`cargo e2e` runs all of these: see docs/development/testing.md.".to_owned());
     lines.join("\n") + "\n\n"
 }
 

@@ -22,7 +22,7 @@ const PASSWORD: &str = "only-for-tests";
 const GOOGLE_KEY: &str = r#"{"private_key": "", "private_key_id": "", "client_email": "", "disable_oauth": true}"#;
 
 /// A member with one file, and its destination.
-struct Site {
+pub(crate) struct Site {
     folder: tempfile::TempDir,
     destination: &'static str,
     endpoint: Option<String>,

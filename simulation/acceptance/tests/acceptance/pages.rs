@@ -12,6 +12,8 @@ use std::process::Command;
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 const KUBERNETES_TESTS: &str = "simulation/acceptance/tests/kubernetes/cassandra";
+/// Its files that look commands up in pages of their own, not in those of `typed.rs`.
+const OWN_PAGES: [&str; 3] = ["/backup.rs", "/cli.rs", "/maintenance.rs"];
 /// Pages that are generated from the source, and tested there.
 const GENERATED: &[&str] = &[
     "docs/reference/cassandracluster.md",
@@ -46,7 +48,6 @@ const TYPED: &[(&str, &[&str])] = &[
             "pilot backup wait ",
         ],
     ),
-    (".ci/kubernetes", &["cargo test -p acceptance --test conformance"]),
     (
         "simulation/e2e/src/suites.rs",
         &[
@@ -56,7 +57,8 @@ const TYPED: &[(&str, &[&str])] = &[
             "cargo run --release --bin sandbox -- --database mongodb",
             "cargo run --release --bin sandbox -- --database mysql",
             "cargo run --release --bin sandbox -- --database postgresql",
-            "cargo test --workspace --test decoders",
+            "cargo test --workspace --test simulation decoders::",
+            "cargo test --workspace --test acceptance conformance::",
         ],
     ),
     ("simulation/tests/simulation/release.rs", &[".ci/release "]),
@@ -306,7 +308,7 @@ const TYPE_ALL: &[&str] = &["agent/tests/agent/install_page.rs", "simulation/src
 
 /// Typed by the second test below, as they stand.
 const HERE: &[&str] = &[
-    "cargo run --release --bin simulate ",
+    "cargo simulate ",
     "cargo test -p acceptance --test in_process -- --seed ",
     "CONFORMANCE_ONLY=",
     "host=",
@@ -419,7 +421,7 @@ fn pages() -> Vec<String> {
 /// The pages that a file of the Kubernetes tests includes.
 fn included_pages(file: &str) -> Vec<String> {
     let source = read(format!("{KUBERNETES_TESTS}/{file}"));
-    let paths = source.split("include_str!(\"../../../../").skip(1).filter_map(|rest| rest.split('"').next());
+    let paths = source.split("include_str!(\"../../../../../").skip(1).filter_map(|rest| rest.split('"').next());
     paths.map(str::to_owned).collect()
 }
 
@@ -474,9 +476,10 @@ fn each_lookup_of_the_kubernetes_tests_finds_exactly_one_command() {
     let within = lines.clone().flat_map(|line| line.split('`').skip(1).step_by(2));
     let candidates: Vec<&str> = lines.chain(within).collect();
 
-    let registered = TYPED.iter().filter(|(file, _)| file.starts_with(KUBERNETES_TESTS));
+    let uses_typed = |file: &str| file.starts_with(KUBERNETES_TESTS) && !OWN_PAGES.iter().any(|own| file.ends_with(own));
+    let registered = TYPED.iter().filter(|(file, _)| uses_typed(file));
     let mut lookups: BTreeSet<String> = registered.flat_map(|(_, all)| *all).map(|begin| (*begin).to_owned()).collect();
-    for source in files(KUBERNETES_TESTS, &["rs"]).iter().map(read) {
+    for source in files(KUBERNETES_TESTS, &["rs"]).iter().filter(|file| uses_typed(file)).map(read) {
         let arguments = ["types(", "told("].into_iter().flat_map(|call| source.split(call).skip(1));
         let literals = arguments.filter_map(|rest| rest.trim_start().strip_prefix('"')?.split('"').next());
         lookups.extend(literals.map(str::to_owned));

@@ -549,11 +549,8 @@ async fn judged(member: &Member) -> (Versions, Option<String>) {
 
 /// The rules of versions against the real thing: what they let pass starts with its rows, and what they refuse ends by itself.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: cargo e2e --shard stories-upgrade"]
 async fn an_older_cassandra_starts_on_the_data_of_a_newer_one_until_that_has_written_it_anew() {
-    if std::env::var("PILOT_STORIES").as_deref() != Ok("upgrade") {
-        summary::skipped(1, "two versions of Cassandra", "slow (PILOT_STORIES=upgrade shows it)");
-        return;
-    }
     let _alone = ONE_CLUSTER.lock().await;
     let folder = folder();
     let mut newer = rig(&folder, 3).await;

@@ -20,12 +20,13 @@ mod run;
 mod world;
 
 use faults::{ADAPTERS, KINDS, impossible};
+use libtest_mimic::{Arguments, Failed, Trial};
 use run::{Options, Outcome, Weather};
 use simulation::world::noticed::Noticed;
 use std::collections::{BTreeMap, VecDeque};
 use std::process::{Command, ExitCode};
 use std::sync::Mutex;
-use std::time::Instant;
+use summary::internal::sample;
 
 /// Seeds of faults that every commit is tried with.
 const SEEDS: u64 = 20;
@@ -44,11 +45,11 @@ const TESTS: &[Test] = &[
     ("three_agents_found_one_cluster_and_follow_one_coordinator", || calm(3)),
     ("five_agents_found_one_cluster_and_follow_one_coordinator", || calm(5)),
     ("one_seed_leaves_one_trace", one_seed_leaves_one_trace),
-    ("what_the_simulator_takes_for_gossip_notices_as_soon_as_chitchat_does", noticed),
 ];
 
 /// Ignored unless `--ignored` or `--include-ignored` is given, as by `cargo e2e --shard in-process`.
 const SLOW_TESTS: &[Test] = &[
+    ("what_the_simulator_takes_for_gossip_notices_as_soon_as_chitchat_does", noticed),
     ("whatever_befalls_an_await_the_mesh_is_at_rest_again_when_it_is_over", drawn),
     ("the_same_holds_where_gossip_speaks_in_chitchats_own_bytes", own_bytes),
     ("every_kind_of_fault_at_every_adapter_is_reached_and_healed", matrix),
@@ -59,43 +60,12 @@ fn main() -> ExitCode {
     if let Some(options) = told(&arguments) {
         return child(options);
     }
-    if arguments.iter().any(|argument| argument == "--list") {
-        for (name, _) in TESTS.iter().chain(SLOW_TESTS) {
-            println!("{name}: test");
-        }
-        return ExitCode::SUCCESS;
-    }
-    let filter: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with('-')).collect();
-    let matches = |(name, _): &&Test| filter.is_empty() || filter.iter().any(|part| name.contains(*part));
-    let (mut chosen, mut ignored): (Vec<&Test>, Vec<&Test>) =
-        (TESTS.iter().filter(matches).collect(), SLOW_TESTS.iter().filter(matches).collect());
-    if arguments.iter().any(|argument| argument == "--ignored") {
-        chosen = std::mem::take(&mut ignored);
-    } else if arguments.iter().any(|argument| argument == "--include-ignored") {
-        chosen.append(&mut ignored);
-    }
-    println!("\nrunning {} tests", chosen.len() + ignored.len());
-    for (name, _) in &ignored {
-        println!("test {name} ... ignored, slow: cargo e2e --shard in-process");
-    }
-    let mut failed = 0;
-    for (name, test) in &chosen {
-        let began = Instant::now();
-        match test() {
-            Ok(()) => println!("test {name} ... ok ({:.1} s)", began.elapsed().as_secs_f64()),
-            Err(why) => {
-                failed += 1;
-                println!("test {name} ... FAILED\n{why}");
-            }
-        }
-    }
-    let word = if failed == 0 { "ok" } else { "FAILED" };
-    let (passed, ignored) = (chosen.len() - failed, ignored.len());
-    let left_out = TESTS.len() + SLOW_TESTS.len() - chosen.len() - ignored;
-    println!(
-        "\ntest result: {word}. {passed} passed; {failed} failed; {ignored} ignored; 0 measured; {left_out} filtered out\n"
-    );
-    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    let trial = |&(name, test): &Test| Trial::test(name, move || test().map_err(Failed::from));
+    let slow = SLOW_TESTS.iter().map(|test| trial(test).with_ignored_flag(true));
+    let trials = TESTS.iter().map(trial).chain(slow).collect();
+    // A test starts as many runs at a time as there are cores.
+    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    libtest_mimic::run(&arguments, trials).exit_code()
 }
 
 /// The run that the arguments ask for, if they ask for one.
@@ -206,7 +176,7 @@ fn calm(size: u32) -> Result<(), String> {
 }
 
 fn one_seed_leaves_one_trace() -> Result<(), String> {
-    let kinds = ["--seed 1", "--seed 3 --drawn", "--seed 4 --drawn --size 4"];
+    let kinds: Vec<&str> = sample(2, ["--seed 1", "--seed 3 --drawn", "--seed 4 --drawn --size 4"]).collect();
     let runs = kinds.iter().chain(&kinds).map(|text| words(text)).collect();
     let outcomes = all_of(runs).into_iter().collect::<Result<Vec<Outcome>, String>>()?;
     let (first, second) = outcomes.split_at(kinds.len());

@@ -1,6 +1,5 @@
-//! OpenSearch, Elasticsearch, etcd, MongoDB, MySQL and PostgreSQL on a real Kubernetes, with the commands of their manuals.
-//! `.ci/kubernetes-search`, `.ci/kubernetes-etcd`, `.ci/kubernetes-mongodb`, `.ci/kubernetes-mysql` and
-//! `.ci/kubernetes-postgresql` set it up.
+//! Every database on a real Kubernetes, with the commands of its manual. The scripts `.ci/kubernetes*` set it up.
+//! [`cassandra`] has its own fixtures and variables. The other databases share [`Site`] and these variables:
 //!
 //! | Variable | Meaning |
 //! | --- | --- |
@@ -22,28 +21,28 @@
 
 #![allow(missing_docs, reason = "a program, not a library")]
 
-mod adopt;
-#[path = "../kubernetes_story/cluster.rs"]
-#[allow(dead_code, reason = "shared with the Cassandra tests, which use the rest")]
+mod cassandra;
 mod cluster;
 mod etcd;
-mod groups;
+#[path = "../support/harness.rs"]
+mod harness;
 mod mongodb;
 mod mysql;
 mod observe;
-mod pools;
 mod postgresql;
-mod single;
+mod search;
 mod site;
 mod typed;
 mod voters;
 
 use cluster::kubectl;
+use harness::Harness;
+use libtest_mimic::Trial;
 use simulation::scenario::runner::{self, Scenario, Summary};
 use simulation::scenario::{Database, ScenarioError};
 use site::Site;
 use std::process::ExitCode;
-use std::time::{Instant, SystemTime};
+use std::time::SystemTime;
 
 type Outcome = Result<(), ScenarioError>;
 type Part = Scenario<Site, Outcome>;
@@ -59,19 +58,35 @@ struct Line {
     variable: Option<&'static str>,
 }
 
-/// The name of each line of a search database, its first StatefulSet, and its scenarios.
-const SEARCH_LINES: [(&str, &str, &[Part]); 4] = [
-    ("single", "orders", single::PARTS),
-    ("pools", "orders", pools::PARTS),
-    ("adopt", adopt::SET, adopt::PARTS),
-    ("groups", adopt::SET, groups::PARTS),
-];
+impl Line {
+    fn test_name(&self) -> String {
+        format!("{}-{}", self.database.name, self.name)
+    }
+
+    /// The test that runs its selected scenarios, if there are any.
+    fn trial(self, harness: &Harness) -> Option<Trial> {
+        let name = self.test_name();
+        let selected = runner::select(self.parts, &harness.texts(&name));
+        if selected.is_empty() {
+            return None;
+        }
+        Some(Trial::ignorable_test(name.clone(), move || {
+            let images = match images(self.database, self.variable) {
+                Ok(images) => images,
+                Err(missing) => {
+                    return Ok(harness::skip(selected.len(), &format!("real Kubernetes, {name}"), &missing));
+                }
+            };
+            let mut summary = Summary::default();
+            let result = run(&name, (self.database, self.set, images), &selected, &mut summary);
+            summary.failed.extend(result.err());
+            harness::conclude(&summary)
+        }))
+    }
+}
 
 fn lines() -> Vec<Line> {
-    let mut lines = Vec::new();
-    for database in [Database::OPENSEARCH, Database::ELASTICSEARCH] {
-        lines.extend(SEARCH_LINES.map(|(name, set, parts)| Line { database, name, set, parts, variable: None }));
-    }
+    let mut lines = search::lines();
     lines.extend(etcd::lines());
     lines.extend(mongodb::lines());
     lines.extend(mysql::lines());
@@ -84,34 +99,17 @@ fn main() -> ExitCode {
     if let Some(code) = simulation::sandbox::multicall::run_as_pilot() {
         return code;
     }
-    let begun = Instant::now();
-    let mut arguments: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    if arguments.is_empty() {
-        arguments.push(String::new());
+    let lines = lines();
+    let mut names = cassandra::test_names();
+    names.extend(lines.iter().map(Line::test_name));
+    let harness = Harness::new(&names);
+    let mut trials: Vec<Trial> = lines.into_iter().filter_map(|line| line.trial(&harness)).collect();
+    trials.extend(cassandra::trials(&harness));
+    if trials.is_empty() {
+        eprintln!("no scenario matches {:?}; the lines are {names:?}", harness.filters);
+        return ExitCode::FAILURE;
     }
-    let mut summary = Summary::default();
-    for Line { database, name, set, parts, variable } in lines() {
-        let name = format!("{}-{name}", database.name);
-        let selectors = arguments.iter().map(|argument| runner::parse_selector(argument));
-        let texts: Vec<&str> = selectors.filter(|(line, _)| name.contains(line)).map(|(_, text)| text).collect();
-        let selected = runner::select(parts, &texts);
-        summary.filtered += parts.len() - selected.len();
-        if selected.is_empty() {
-            continue;
-        }
-        match images(database, variable) {
-            Ok(images) => {
-                if let Err(error) = run(&name, (database, set, images), &selected, &mut summary) {
-                    summary.failed.push(format!("{name}: {error}"));
-                }
-            }
-            Err(missing) => {
-                summary::skipped(selected.len(), &format!("real Kubernetes, {name}"), &missing);
-                summary.skipped += selected.len();
-            }
-        }
-    }
-    summary.finish(begun.elapsed())
+    harness.run(trials)
 }
 
 /// The pilot's and the server's image, if the line's variable is set too. Without them, no cluster that merely happens to be

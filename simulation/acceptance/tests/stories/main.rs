@@ -2,7 +2,7 @@
 //!
 //! | variable | meaning |
 //! | --- | --- |
-//! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default: `model`, `model-primary`, `etcd`, `mongodb`, `mysql`, `postgresql` and the smoke lines |
+//! | `PILOT_STORIES` | comma-separated selectors: `all`, `LINE`, or `LINE::TEXT` for the scenarios whose names contain the text; default: [`DEFAULT`]. A filter on the command line takes precedence. |
 //! | `PILOT_STORIES_BINARY` | another build of `pilot` to run, for example to see a test fail before its fix |
 //! | `PILOT_RESTORE_SEEDS` | the seeds of `cassandra-random-restores`, as `FIRST..END` |
 //! | `PILOT_E2E_ETCD`, `PILOT_E2E_ETCD_BEFORE` | directories with etcd 3.5 and 3.4, instead of Debian's packages |
@@ -21,11 +21,15 @@
 mod backup;
 mod datacenters;
 mod etcd;
+#[path = "../support/harness.rs"]
+mod harness;
 mod mongodb;
 mod mysql;
 mod postgresql;
 mod search;
 
+use harness::Harness;
+use libtest_mimic::Trial;
 use simulation::database::Server;
 use simulation::sandbox::distribution::{FetchError, Progress, ensure_cassandra, ensure_cassandra_before};
 use simulation::sandbox::engine::{Database, Options, Sandbox};
@@ -40,7 +44,7 @@ use simulation::scenario::sandbox::{
 use std::error::Error;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Instant;
+use tokio::runtime::Runtime;
 
 type Story = Scenario<Stage, Result<(), ScenarioError>>;
 type FindServer = fn() -> Result<Arc<dyn Server>, FetchError>;
@@ -108,8 +112,18 @@ const LINES: &[Line] = &[
     Line { name: "tune", stories: TUNE, octet: 57, ..SMOKE_LINE },
 ];
 
-/// The lines that run if `PILOT_STORIES` is not set.
-const DEFAULT: &str = "model,model-primary,smoke,opensearch-smoke,elasticsearch-smoke,etcd,mongodb,mysql,postgresql";
+/// What a plain `cargo test` runs: these scenarios of these lines, with their setup and checks. Other lines are ignored tests.
+const DEFAULT: &[(&str, &[&str])] = &[
+    ("model", &["a_fourth_member_joins", "the_fourth_leaves", "an_idle_coordinator", "a_changed_template"]),
+    ("model-primary", &["switchover_moves", "label_follows_a_failover"]),
+    ("smoke", &["a_killed_database", "restored_from_a_backup"]),
+    ("opensearch-smoke", &["scale_in_drains"]),
+    ("elasticsearch-smoke", &["scale_in_drains"]),
+    ("etcd", &["killed_server"]),
+    ("mongodb", &["killed_primary_is_replaced_on_request"]),
+    ("mysql", &["killed_primary_is_replaced_and_rejoins"]),
+    ("postgresql", &["killed_primary_is_succeeded"]),
+];
 
 /// The policy of the gate: quick to drain, short pauses, everything else balanced.
 const POLICY: &str = "apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: { name: gate }\nspec:\n  restart: { timeToDrain: 10s, stopTimeout: 30s }\n  scale: { settle: 1s }\n  rollout: { settle: 2s }\n";
@@ -293,63 +307,49 @@ fn main() -> ExitCode {
     if let Some(code) = simulation::sandbox::multicall::run_as_pilot() {
         return code;
     }
-    let runtime = match tokio::runtime::Runtime::new() {
-        Ok(runtime) => runtime,
-        Err(error) => {
-            eprintln!("no runtime: {error}");
-            return ExitCode::FAILURE;
-        }
-    };
-    runtime.block_on(run())
+    run().unwrap_or_else(|error| {
+        eprintln!("{error}");
+        ExitCode::FAILURE
+    })
 }
 
-async fn run() -> ExitCode {
-    let begun = Instant::now();
-    let asked = std::env::var("PILOT_STORIES").ok();
-    let selectors: Vec<(&str, &str)> =
-        asked.as_deref().unwrap_or(DEFAULT).split(',').map(runner::parse_selector).collect();
-    let mut summary = Summary::default();
-    for (name, text) in &selectors {
-        let mut lines = all_lines().filter(|line| line.is_named(name));
-        let is_unknown = lines.all(|line| runner::select(line.stories, &[text]).is_empty());
-        if is_unknown && !datacenters::has_scenario(name, text) {
-            let names: Vec<&str> = all_lines().map(|line| line.name).chain(datacenters::names()).collect();
-            summary.failed.push(format!("PILOT_STORIES: no scenario matches {name}::{text}; the lines are {names:?}"));
-            return summary.finish(begun.elapsed());
+fn run() -> Result<ExitCode, Box<dyn Error>> {
+    let names: Vec<&str> = all_lines().map(|line| line.name).chain(datacenters::names()).collect();
+    let mut harness = Harness::new(&names);
+    if harness.filters.is_empty()
+        && let Ok(selectors) = std::env::var("PILOT_STORIES")
+    {
+        harness.filters = filters_of(&selectors, &names)?;
+        harness.arguments.exact = true;
+        harness.arguments.include_ignored = true;
+    }
+    for (name, texts) in DEFAULT {
+        if let Some(text) = texts.iter().find(|text| !has_scenario(name, text)) {
+            return Err(format!("DEFAULT: no scenario matches {name}::{text}").into());
         }
     }
-    for line in all_lines() {
-        let texts: Vec<&str> =
-            selectors.iter().filter(|(name, _)| line.is_named(name)).map(|(_, text)| *text).collect();
-        let stories = runner::select(line.stories, &texts);
-        summary.filtered += line.stories.len() - stories.len();
-        let name = line.name;
-        if stories.is_empty() {
-            if asked.is_none() {
-                note_too_slow(name, line.stories.len());
-            }
-        } else if name == "cassandra-backup" && simulation::sandbox::s3::S3Server::find().is_none() {
-            summary::skipped(
-                stories.len(),
-                "Cassandra backups",
-                "minio is not in PATH: set PILOT_E2E_MINIO=$(.ci/minio)",
-            );
-            summary.skipped += stories.len();
-        } else if let Some(why) = etcd::obstacle(name) {
-            summary::skipped(stories.len(), &format!("sandbox scenarios, {name}"), &why);
-            summary.skipped += stories.len();
-        } else if let Err(error) = line.run(&stories, &mut summary).await {
-            summary.failed.push(format!("{name}: cannot start the sandbox: {error}"));
-            summary.blocked += stories.len();
-        }
-    }
-    datacenters::run(&selectors, asked.is_none(), &mut summary).await;
-    summary.finish(begun.elapsed())
+    let runtime = Arc::new(Runtime::new()?);
+    let mut trials: Vec<Trial> = all_lines().filter_map(|line| line.trial(&harness, &runtime)).collect();
+    trials.extend(datacenters::trials(&harness, &runtime));
+    Ok(harness.run(trials))
 }
 
-fn note_too_slow(line: &str, scenarios: usize) {
-    let why = format!("too slow to run by default (PILOT_STORIES={line} shows them)");
-    summary::skipped(scenarios, &format!("sandbox scenarios, {line}"), &why);
+/// The exact filters for a value of `PILOT_STORIES`. Each of its selectors must match a scenario.
+fn filters_of(selectors: &str, names: &[&str]) -> Result<Vec<String>, String> {
+    let mut filters = Vec::new();
+    for (name, text) in selectors.split(',').map(runner::parse_selector) {
+        let lines = if name == "all" { names.to_vec() } else { vec![name] };
+        if !lines.iter().any(|line| has_scenario(line, text)) {
+            return Err(format!("PILOT_STORIES: no scenario matches {name}::{text}; the lines are {names:?}"));
+        }
+        filters.extend(lines.iter().map(|line| format!("{line}::{text}")));
+    }
+    Ok(filters)
+}
+
+fn has_scenario(name: &str, text: &str) -> bool {
+    all_lines().any(|line| line.name == name && !runner::select(line.stories, &[text]).is_empty())
+        || datacenters::has_scenario(name, text)
 }
 
 fn keep_if_wanted(folder: tempfile::TempDir, passed: bool) {
@@ -365,8 +365,36 @@ fn all_lines() -> impl Iterator<Item = &'static Line> {
 }
 
 impl Line {
-    fn is_named(&self, name: &str) -> bool {
-        name == self.name || name == "all"
+    /// The test that runs its selected scenarios, if there are any.
+    fn trial(&'static self, harness: &Harness, runtime: &Arc<Runtime>) -> Option<Trial> {
+        let default = DEFAULT.iter().find(|(name, _)| *name == self.name);
+        let is_plain_run = harness.filters.is_empty() && !harness.arguments.include_ignored;
+        let stories = match default {
+            Some((_, texts)) if is_plain_run => runner::select(self.stories, texts),
+            Some(_) | None => runner::select(self.stories, &harness.texts(self.name)),
+        };
+        if stories.is_empty() {
+            return None;
+        }
+        let runtime = Arc::clone(runtime);
+        let trial = Trial::ignorable_test(self.name, move || {
+            if let Some(why) = self.obstacle() {
+                return Ok(harness::skip(stories.len(), &format!("sandbox scenarios, {}", self.name), &why));
+            }
+            let mut summary = Summary::default();
+            let started = runtime.block_on(self.run(&stories, &mut summary));
+            started.map_err(|error| format!("cannot start the sandbox: {error}"))?;
+            harness::conclude(&summary)
+        });
+        Some(trial.with_ignored_flag(default.is_none()))
+    }
+
+    /// Why it cannot run on this machine.
+    fn obstacle(&self) -> Option<String> {
+        if self.name == "cassandra-backup" && simulation::sandbox::s3::S3Server::find().is_none() {
+            return Some("minio is not in PATH: set PILOT_E2E_MINIO=$(.ci/minio)".to_owned());
+        }
+        etcd::obstacle(self.name)
     }
 
     async fn run(&self, stories: &[Story], summary: &mut Summary) -> Result<(), Box<dyn Error>> {

@@ -1,7 +1,7 @@
 //! The chart's alert rules under `promtool test rules`.
 
-use crate::sandbox::output;
 use super::{ROOT, has, items, rendered};
+use crate::sandbox::output;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! A headless Chromium, driven through ChromeDriver.
 
-use crate::sandbox::{Daemon, eventually};
 use super::{curl, free_port};
+use crate::sandbox::{Daemon, eventually};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! Every query of the chart's dashboard, against a Prometheus that scrapes a sandbox as the PodMonitor describes.
 
-use crate::sandbox::{Daemon, Sandbox, eventually};
 use super::{SANDBOX, curl, free_port, has, items, model_cluster, rendered};
+use crate::sandbox::{Daemon, Sandbox, eventually};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;

@@ -1,8 +1,8 @@
 //! The status page in a browser.
 
 use super::browser::{Browser, ENTER, TAB};
-use crate::sandbox::{Sandbox, eventually};
 use super::{SANDBOX, has, model_cluster};
+use crate::sandbox::{Sandbox, eventually};
 use agent::http::{Board, Health, serve};
 use serde_json::{Value, json};
 use std::path::Path;

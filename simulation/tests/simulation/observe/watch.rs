@@ -1,7 +1,7 @@
 //! `pilot status --watch` and `pilot why` against a running cluster.
 
-use crate::sandbox::{Daemon, eventually, output};
 use super::{SANDBOX, model_cluster};
+use crate::sandbox::{Daemon, eventually, output};
 use std::process::Command;
 
 #[test]

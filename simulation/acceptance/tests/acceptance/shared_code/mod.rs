@@ -39,7 +39,7 @@ const REGISTRIES: &[&str] = &[
 ];
 
 /// A database's name in shared code.
-struct Finding {
+pub(crate) struct Finding {
     line: usize,
     name: &'static str,
     text: String,

@@ -5,7 +5,8 @@
 use serde_json::{Value, json};
 use std::process::Command;
 
-const VARIABLES: [&str; 4] =
+pub(super) const NAME: &str = "cassandra-backup";
+pub(super) const VARIABLES: [&str; 4] =
     ["KUBECONFIG", "PILOT_E2E_PILOT_BINARY", "PILOT_E2E_PILOT_IMAGE", "PILOT_E2E_CASSANDRA_IMAGE"];
 const PAGES: [&str; 2] =
     [include_str!("../../../../../docs/tasks/backup.md"), include_str!("../../../../../docs/tasks/restore.md")];
@@ -84,12 +85,7 @@ impl Drop for Namespace {
     }
 }
 
-#[test]
-#[ignore = "needs Kubernetes: `cargo e2e --shard kubernetes-backup`"]
-fn destroyed_cluster_comes_back_from_its_backup() {
-    if let Some(missing) = VARIABLES.iter().find(|name| std::env::var_os(name).is_none()) {
-        return summary::skipped(1, "backups on a real Kubernetes", &format!("needs {missing}"));
-    }
+pub(super) fn destroyed_cluster_comes_back_from_its_backup() {
     let _namespace = Namespace;
     let claim = json!({
         "apiVersion": "v1",

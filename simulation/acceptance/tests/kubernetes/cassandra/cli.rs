@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-const VARIABLES: [&str; 5] = [
+pub(super) const NAME: &str = "cassandra-cli";
+pub(super) const VARIABLES: [&str; 5] = [
     "KUBECONFIG",
     "PILOT_E2E_PILOT_BINARY",
     "PILOT_E2E_PILOT_IMAGE",
@@ -20,12 +21,7 @@ const VARIABLES: [&str; 5] = [
 ];
 const ROWS: usize = 40;
 
-#[test]
-#[ignore = "needs Kubernetes: `cargo e2e --shard kubernetes-cli`"]
-fn quick_start_cluster_is_inspected_and_its_dead_node_replaced() {
-    if let Some(missing) = VARIABLES.iter().find(|name| std::env::var_os(name).is_none()) {
-        return summary::skipped(1, "the CLI on a real Kubernetes", &format!("needs {missing}"));
-    }
+pub(super) fn quick_start_cluster_is_inspected_and_its_dead_node_replaced() {
     let laptop = Laptop::open();
     quick_start(&laptop);
     inspect(&laptop);
@@ -44,7 +40,8 @@ fn quick_start(laptop: &Laptop) {
         "settings": { "num_tokens": 1 },
         "resources": { "requests": { "cpu": "100m", "memory": "512Mi" } },
     });
-    let install = include_str!("../../../../../README.md").lines().find(|line| line.starts_with("helm install orders "));
+    let install =
+        include_str!("../../../../../README.md").lines().find(|line| line.starts_with("helm install orders "));
     let images = "$PILOT_E2E_PILOT_IMAGE,image=$PILOT_E2E_CASSANDRA_IMAGE";
     let install = install.expect("the README installs the chart").replace("registry.example/pilot:0.2.0", images);
     laptop.run("kubectl version; kubectl get nodes; kubectl cordon $VICTIM");

@@ -2,11 +2,11 @@
 //!
 //! Each datacenter has one member. `self` is the first, and [`Story::second`] holds the other.
 
-use crate::cluster::Cluster;
 use super::helm::{PASSWORD, ROLE, TLS, UPGRADE, VALUES, authentication};
 use super::manifest::small;
 use super::story::{Outcome, PATIENCE, Story, Told, answered, must};
 use super::watch::{SET, Seen};
+use crate::cluster::Cluster;
 use protocol::removal::{Removal, RemovalRepair};
 use serde_json::{Value, json};
 use simulation::sandbox::certificates::Authority;

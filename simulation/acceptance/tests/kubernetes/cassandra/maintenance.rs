@@ -1,21 +1,13 @@
 //! The upgrade from 4.1 to 5.0, jobs, pausing, stopping and volume growth on a real Kubernetes, with the manual's commands.
 //!
 //! `.ci/with-kubernetes` sets it up. It needs `kubectl`, `helm` and the [`VARIABLES`], and creates a namespace and a copy of
-//! the default StorageClass. An argument selects the scenarios whose names contain it.
+//! the default StorageClass.
 
-#![allow(missing_docs, reason = "a program, not a library")]
-
-#[path = "kubernetes_story/cluster.rs"]
-#[allow(dead_code, reason = "shared with other tests, which use the rest")]
-mod cluster;
-#[path = "kubernetes_search/observe.rs"]
-#[allow(dead_code, reason = "likewise")]
-mod observe;
-#[path = "kubernetes_search/typed.rs"]
-mod typed;
-
-use cluster::{Cluster, kubectl};
-use observe::View;
+use crate::cluster::{Cluster, kubectl};
+use crate::harness::{self, Harness};
+use crate::observe::{self, View};
+use crate::typed::Shell;
+use libtest_mimic::Trial;
 use policies::plan::condition::{ConditionType, EXPANSION_REFUSED, PAUSED, VOLUMES_EXPANDING};
 use protocol::job::JobKind;
 use protocol::maintenance::StorageMode;
@@ -25,14 +17,13 @@ use simulation::scenario::runner::{self, Fixture, Scenario, Summary, Verdict};
 use simulation::scenario::sandbox::maintenance::{all_in, is_finished};
 use simulation::scenario::steps::check_same_members;
 use simulation::scenario::{ScenarioError, Snapshot, must, wait_until};
-use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
-use typed::Shell;
 
 type Outcome = Result<(), ScenarioError>;
 
+pub(super) const NAME: &str = "cassandra-maintenance";
 const VARIABLES: [&str; 4] =
     ["KUBECONFIG", "PILOT_E2E_PILOT_IMAGE", "PILOT_E2E_CASSANDRA_4_IMAGE", "PILOT_E2E_CASSANDRA_IMAGE"];
 const PAGES: [&str; 5] = [
@@ -63,26 +54,21 @@ struct Site {
     views: watch::Receiver<View>,
 }
 
-fn main() -> ExitCode {
-    if let Some(code) = simulation::sandbox::multicall::run_as_pilot() {
-        return code;
+/// The test that runs the selected scenarios, if there are any.
+pub(super) fn trial(harness: &Harness) -> Option<Trial> {
+    let selected = runner::select(SCENARIOS, &harness.texts(NAME));
+    if selected.is_empty() {
+        return None;
     }
-    let (begun, mut summary) = (Instant::now(), Summary::default());
-    let arguments: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    let texts = if arguments.is_empty() { vec![""] } else { arguments.iter().map(String::as_str).collect() };
-    let selected = runner::select(SCENARIOS, &texts);
-    match VARIABLES.iter().find(|name| std::env::var_os(name).is_none()) {
-        _ if selected.is_empty() => {}
-        Some(missing) => {
-            summary::skipped(selected.len(), "real Kubernetes, maintenance", &format!("needs {missing}"));
-            summary.skipped += selected.len();
+    Some(Trial::ignorable_test(NAME, move || {
+        if let Some(missing) = VARIABLES.iter().find(|name| std::env::var_os(name).is_none()) {
+            return Ok(harness::skip(selected.len(), &format!("real Kubernetes, {NAME}"), &format!("needs {missing}")));
         }
-        None => {
-            let result = run(&selected, &mut summary);
-            summary.failed.extend(result.err());
-        }
-    }
-    summary.finish(begun.elapsed())
+        let mut summary = Summary::default();
+        let result = run(&selected, &mut summary);
+        summary.failed.extend(result.err());
+        harness::conclude(&summary)
+    }))
 }
 
 #[tokio::main]

@@ -14,15 +14,14 @@
 //! | `PILOT_E2E_HELM` | a Helm; default `helm` |
 //! | `PILOT_E2E_KEEP` | the namespaces are left behind |
 //!
-//! The arguments after `--` are selectors: `all`, `LINE` (any part of its name), or `LINE::TEXT` for the scenarios whose names contain
-//! the text. Without one, the first of [`LINES`] runs. A scenario that lacks a prerequisite prints `NOT SHOWN`.
+//! The test of a line is named `cassandra-LINE`. A scenario that lacks a prerequisite prints `NOT SHOWN`.
 //!
 //! The selected lines of [`SHARED`] run on one cluster and need the Kubernetes cluster to themselves. Every other line has its own
 //! namespace, and can run beside the others in a separate process.
 
-#![allow(missing_docs, reason = "a program, not a library")]
-
 mod adopt;
+mod backup;
+mod cli;
 mod cost;
 mod datacenters;
 mod document;
@@ -30,6 +29,7 @@ mod drift;
 mod helm;
 mod inject;
 mod losses;
+mod maintenance;
 mod manifest;
 mod outage;
 mod pages;
@@ -47,12 +47,14 @@ mod watch;
 mod webhook;
 
 use crate::cluster::{Cluster, kubectl};
+use crate::harness::{self, Harness};
+use libtest_mimic::{Completion, Failed, Trial};
 use manifest::Images;
 use simulation::scenario::runner::Needs::{Check, Members, Previous, Setup};
 use simulation::scenario::runner::{self, Scenario, Summary};
 use std::collections::BTreeSet;
-use std::process::{Command, ExitCode};
-use std::time::{Duration, Instant, SystemTime};
+use std::process::Command;
+use std::time::{Duration, SystemTime};
 use story::{Outcome, Story};
 
 type Part = Scenario<Story, Outcome>;
@@ -348,61 +350,95 @@ const MANIFEST: &[Part] = &[
     (Members(3), "removed_as_the_documentation_says_nothing_of_the_cluster_is_left", |s| Box::pin(s.pages_to_remove())),
 ];
 
-fn main() -> ExitCode {
-    // Commands of the documentation call this program.
-    if let Some(code) = simulation::sandbox::multicall::run_as_pilot() {
-        return code;
-    }
-    let begun = Instant::now();
-    let mut arguments: Vec<String> = std::env::args().skip(1).filter(|argument| !argument.starts_with('-')).collect();
-    if arguments.is_empty() {
-        arguments.push(LINES[0].name.to_owned());
-    }
-    let selectors: Vec<(&str, &str)> = arguments.iter().map(|argument| runner::parse_selector(argument)).collect();
-    let mut summary = Summary::default();
-    // A single word may be a filter of `cargo test` that is meant for another program.
-    for (name, text) in selectors.iter().filter(|(_, text)| !text.is_empty()) {
-        if LINES.iter().all(|line| line.select(&[(name, text)]).is_empty()) {
-            summary.failed.push(format!("no scenario matches {name}::{text}"));
-            return summary.finish(begun.elapsed());
-        }
-    }
-    let images = needs();
-    let (mut groups, mut shared) = (Vec::new(), Vec::new());
+/// The names of all tests of Cassandra.
+pub(crate) fn test_names() -> Vec<String> {
+    let others = [backup::NAME, cli::NAME, maintenance::NAME].map(str::to_owned);
+    LINES.iter().map(|line| test_name(line.name)).chain(others).collect()
+}
+
+fn test_name(line: &str) -> String {
+    format!("cassandra-{line}")
+}
+
+/// The selected tests. The selected lines of [`SHARED`] become one test, which comes last.
+pub(crate) fn trials(harness: &Harness) -> Vec<Trial> {
+    let mut trials = Vec::new();
+    trials.extend(script(
+        harness,
+        backup::NAME,
+        &backup::VARIABLES,
+        backup::destroyed_cluster_comes_back_from_its_backup,
+    ));
+    trials.extend(script(
+        harness,
+        cli::NAME,
+        &cli::VARIABLES,
+        cli::quick_start_cluster_is_inspected_and_its_dead_node_replaced,
+    ));
+    trials.extend(maintenance::trial(harness));
+    let mut shared = Vec::new();
     for line in LINES {
-        let parts = line.select(&selectors);
+        let parts = runner::select(line.parts, &harness.texts(&test_name(line.name)));
         if parts.is_empty() {
             continue;
         }
-        match images.as_ref().map_err(String::clone).and_then(|_| (line.needs)()) {
-            Err(missing) => {
-                summary::skipped(parts.len(), &format!("real Kubernetes, {}", line.name), &missing);
-                summary.skipped += parts.len();
-            }
-            Ok(()) if SHARED.contains(&line.name) => shared.push((line.name, parts)),
-            Ok(()) => groups.push((line.name.to_owned(), parts, false)),
+        let alone = trial(vec![(line, parts.clone())]);
+        if !SHARED.contains(&line.name) || harness.arguments.list || harness.arguments.is_filtered_out(&alone) {
+            trials.push(alone);
+        } else {
+            shared.push((line, parts));
         }
     }
     if !shared.is_empty() {
-        let names: Vec<&str> = shared.iter().map(|(name, _)| *name).collect();
-        groups.push((names.join("-"), merge(shared.into_iter().flat_map(|(_, parts)| parts)), true));
+        trials.push(trial(shared));
     }
-    if let Ok(images) = images {
-        for (name, parts, is_shared) in groups {
-            if let Err(error) = run(&name, &parts, &images, is_shared, &mut summary) {
-                summary.failed.push(format!("{name}: {error}"));
-                summary.blocked += parts.len();
+    trials
+}
+
+/// A test that has no scenarios and fails by panicking, if it is selected.
+fn script(harness: &Harness, name: &'static str, variables: &'static [&'static str], body: fn()) -> Option<Trial> {
+    if !harness.texts(name).contains(&"") {
+        return None;
+    }
+    Some(Trial::ignorable_test(name, move || {
+        if let Some(missing) = variables.iter().find(|name| std::env::var_os(name).is_none()) {
+            return Ok(harness::skip(1, &format!("real Kubernetes, {name}"), &format!("needs {missing}")));
+        }
+        body();
+        Ok(Completion::Completed)
+    }))
+}
+
+/// The test that runs these scenarios of these lines on one cluster.
+fn trial(lines: Vec<(&'static Line, Vec<Part>)>) -> Trial {
+    let names: Vec<&str> = lines.iter().map(|(line, _)| line.name).collect();
+    let name = names.join("-");
+    Trial::ignorable_test(test_name(&name), move || run_lines(&name, lines))
+}
+
+fn run_lines(name: &str, lines: Vec<(&Line, Vec<Part>)>) -> Result<Completion, Failed> {
+    let is_shared = lines.iter().any(|(line, _)| SHARED.contains(&line.name));
+    let images = needs();
+    let mut summary = Summary::default();
+    let mut runnable: Vec<Part> = Vec::new();
+    for (line, parts) in lines {
+        match images.as_ref().map_err(String::clone).and_then(|_| (line.needs)()) {
+            Ok(()) => runnable.extend(parts),
+            Err(missing) => {
+                summary::skipped(parts.len(), &format!("real Kubernetes, {}", test_name(line.name)), &missing);
+                summary.skipped += parts.len();
             }
         }
     }
-    summary.finish(begun.elapsed())
-}
-
-impl Line {
-    fn select(&self, selectors: &[(&str, &str)]) -> Vec<Part> {
-        let own = selectors.iter().filter(|(name, _)| *name == "all" || self.name.contains(name));
-        runner::select(self.parts, &own.map(|(_, text)| *text).collect::<Vec<_>>())
+    if is_shared {
+        runnable = merge(runnable.into_iter());
     }
+    if let Ok(images) = images
+        && !runnable.is_empty()
+    {
+        run(name, &runnable, &images, is_shared, &mut summary)?;
+    }
+    harness::conclude(&summary)
 }
 
 /// Joins the scenarios of several lines into one list, with one setup and one [`ENDING`].

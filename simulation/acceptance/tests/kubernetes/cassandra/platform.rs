@@ -1,9 +1,9 @@
 //! StatefulSets as users have them: an ordinary Service, IDs that the platform assigns, and other volume layouts.
 
-use crate::cluster::kubectl;
 use super::story::{Outcome, PATIENCE, Story, Told, answered, must};
 use super::typed::IMAGE;
 use super::watch::SET;
+use crate::cluster::kubectl;
 use serde_json::{Value, json};
 
 const FILE: &str = "docs/examples/orders.yaml";

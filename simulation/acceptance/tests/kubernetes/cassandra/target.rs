@@ -1,8 +1,8 @@
 //! A real cluster as a target of the shared steps and as a fixture of the runner.
 
-use crate::cluster::{kubectl, run_hook};
 use super::story::{KILL, Outcome, PATIENCE, Story, Told};
 use super::watch::{SET, Seen, node_of};
+use crate::cluster::{kubectl, run_hook};
 use protocol::database::DatabasePhase::{Serving, Unknown};
 use serde_json::Value;
 use simulation::scenario::runner::{Fixture, Verdict};

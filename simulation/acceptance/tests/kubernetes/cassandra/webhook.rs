@@ -1,7 +1,7 @@
 //! A slow validating admission webhook on PVC updates, in a namespace with more PVCs than fit on one page of a list.
 
-use crate::cluster::{hook, kubectl};
 use super::story::{Outcome, PATIENCE, Story, Told, answered, must};
+use crate::cluster::{hook, kubectl};
 use http_body_util::{BodyExt, Full};
 use hyper::body::{Bytes, Incoming};
 use k8s_openapi::ByteString;
