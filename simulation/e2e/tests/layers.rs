@@ -2,6 +2,9 @@
 //!
 //! A module may import those in its own row and in earlier rows, and no imports may form a cycle.
 
+// The other check that reads the sources shares this program.
+mod public_paths;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
