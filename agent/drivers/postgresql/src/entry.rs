@@ -1,6 +1,6 @@
 //! The entry of PostgreSQL in the registry of drivers.
 
-use crate::container::Task;
+use crate::command::Task;
 use crate::settings::{Reloadable, Settings};
 use crate::{NAME, Postgresql, backup};
 use driver_core::family::Family;

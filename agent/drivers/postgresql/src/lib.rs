@@ -6,6 +6,7 @@
 mod access;
 mod archive;
 mod backup;
+mod command;
 mod container;
 mod entry;
 #[doc(hidden)]

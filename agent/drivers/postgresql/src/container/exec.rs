@@ -30,7 +30,7 @@ pub(super) enum Ending {
 
 impl Exec {
     /// Returns only if it fails.
-    pub(super) fn run(self) -> Result<(), TaskError> {
+    pub(crate) fn run(self) -> Result<(), TaskError> {
         let program = PathBuf::from(self.command.first().cloned().unwrap_or_default());
         let signal = if self.quit { Signal::QUIT } else { Signal::KILL };
         set_parent_process_death_signal(Some(signal)).map_err(|error| failed("supervise", &program)(error.into()))?;

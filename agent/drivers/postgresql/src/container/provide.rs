@@ -11,7 +11,7 @@ use driver_core::volume::Volume;
 /// Initializes or adopts data if the pilot has allowed that for this start, and finishes an interrupted installation.
 ///
 /// The launcher restarts a stored program without the pilot, so a volume that has lost its data or its state must stop here.
-pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
+pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let files = &launch.files;
     let inspect = || failed("inspect", &files.root);
     files.tidy_staging().map_err(failed("tidy", &files.root))?;
@@ -34,7 +34,7 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
     files.write_note(TLS, tls_note(launch.access.tls.is_some())).map_err(failed("write to", &files.root))
 }
 
-pub(super) fn refuse_root() -> Result<(), TaskError> {
+pub(crate) fn refuse_root() -> Result<(), TaskError> {
     if !rustix::process::geteuid().is_root() {
         return Ok(());
     }

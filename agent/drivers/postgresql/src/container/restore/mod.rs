@@ -58,7 +58,7 @@ pub(crate) enum BackupTask {
 
 impl BackupTask {
     /// Runs the task. It fails if another attempt may succeed, and prints a refusal if none will.
-    pub(super) async fn run(self, launch: &Launch) -> Result<(), TaskError> {
+    pub(crate) async fn run(self, launch: &Launch) -> Result<(), TaskError> {
         match self.notes(launch).await {
             Ok(notes) => {
                 for note in notes {

@@ -1,0 +1,36 @@
+//! `pilot postgresql`: the commands that the launcher runs in the database's container.
+
+use crate::container::{TaskError, exec, provide, restore};
+use crate::launch::{Launch, VARIABLE};
+use crate::{leave, supervisor};
+use driver_core::task;
+
+/// A task of `pilot postgresql`.
+#[derive(Debug, Clone, clap::Subcommand)]
+pub(crate) enum Task {
+    /// Initialize or adopt the data if the pilot has allowed it, and supervise the server.
+    Run,
+    /// Replace this process with a program that ends when its parent does.
+    Exec(exec::Exec),
+    /// Finish a decommission that the coordinator has granted.
+    Leave,
+    #[command(flatten)]
+    Backup(restore::BackupTask),
+}
+
+impl Task {
+    pub(crate) async fn run(self) -> Result<(), TaskError> {
+        let launch = || task::description::<Launch>(VARIABLE).map_err(TaskError::Refused);
+        match self {
+            Self::Run => {
+                let launch = launch()?;
+                provide::refuse_root()?;
+                provide::run(&launch).await?;
+                supervisor::run(&launch).await
+            }
+            Self::Exec(exec) => exec.run(),
+            Self::Leave => leave::run(&launch()?).await,
+            Self::Backup(task) => task.run(&launch()?).await,
+        }
+    }
+}
