@@ -16,6 +16,7 @@ mod postmaster;
 mod primary;
 mod processes;
 mod rewind;
+mod rewind_mark;
 mod seal;
 mod server;
 mod session;
@@ -37,6 +38,7 @@ use election::Term;
 use election::command::{Order, Role, Status};
 use election::gate::{Action, Effect, Event, Gate, Memory, Outcome};
 use failures::Failures;
+use rewind_mark::RewindMark;
 use server::Server;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -44,7 +46,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use steps::database::postgresql::observation::Receiver;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 use upgrade::Upgrade;
 
@@ -60,6 +62,10 @@ enum Input {
     Exited,
     /// The primary of this term cannot send the WAL that comes next.
     WalMissing(Term),
+    /// A rewind is about to overwrite files. It is answered once the data is durably marked as not intact.
+    MarkRewind(oneshot::Sender<()>),
+    /// The replay before a rewind has failed. The rewind waits to be interrupted.
+    ReplayFailed,
     Finished(Result<Outcome, TaskError>),
     /// A major upgrade hands the server back to the gate.
     Converted,
@@ -73,6 +79,7 @@ struct Supervisor {
     duty: Duty,
     duties: Duties,
     failures: Failures,
+    rewind_mark: RewindMark,
     upgrade: Upgrade,
     retry_at: Instant,
 }
@@ -103,6 +110,7 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
         gate,
         running: None,
         failures: Failures::default(),
+        rewind_mark: RewindMark::default(),
         upgrade,
         retry_at: Instant::now(),
     };
@@ -165,6 +173,16 @@ impl Supervisor {
             }
             Input::WalMissing(term) if term == self.gate.status().term => return self.handle(Event::WalMissing).await,
             Input::WalMissing(_) | Input::Exited => {}
+            Input::MarkRewind(stored) => {
+                self.store_rewind_mark().await?;
+                // This fails only if the rewind has been interrupted.
+                let _ = stored.send(());
+            }
+            Input::ReplayFailed => {
+                if self.running.as_ref().is_some_and(|running| matches!(running.action, Action::Rewind(_))) {
+                    return self.handle(Event::Exited).await;
+                }
+            }
             Input::Finished(result) => return self.finish(result).await,
             Input::Retry => {
                 self.retry_at = Instant::now() + RETRY_EVERY;
@@ -216,7 +234,17 @@ impl Supervisor {
         if let Outcome::Sealed(position) = &outcome {
             self.server.sealed.send_replace(Some(*position));
         }
+        if outcome != Outcome::Untouched {
+            self.store_rewind_mark().await?;
+        }
         self.handle(Event::Finished(outcome)).await
+    }
+
+    async fn store_rewind_mark(&mut self) -> Result<(), TaskError> {
+        match self.rewind_mark.take() {
+            Some(memory) => persist(&self.server, memory).await,
+            None => Ok(()),
+        }
     }
 
     /// Reports a failure and delays the next attempt. Repeated crashes end the supervisor, which the launcher reports.
@@ -236,10 +264,15 @@ impl Supervisor {
         if self.upgrade.is_converting {
             return Ok(());
         }
-        for effect in self.gate.handle(event) {
+        let effects = self.gate.handle(event);
+        let begins_rewind = effects.iter().any(|effect| matches!(effect, Effect::Run(Action::Rewind(_))));
+        for effect in effects {
             #[allow(clippy::wildcard_enum_match_arm, reason = "`Effect` is not exhaustive")]
             match effect {
-                Effect::Persist(memory) => persist(&self.server, memory).await?,
+                Effect::Persist(memory) => {
+                    let memory = self.rewind_mark.delay(memory, begins_rewind);
+                    persist(&self.server, memory).await?;
+                }
                 Effect::Run(action) => self.running = Some(Running::begin(&self.server, action)),
                 Effect::Interrupt => self.running.iter().for_each(Running::interrupt),
                 Effect::Report(status) => self.report(status),

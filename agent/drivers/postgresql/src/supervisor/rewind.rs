@@ -7,12 +7,13 @@ use super::session::is_temporary;
 use super::start::{self, CONSISTENT_ON, Prepared};
 use super::upstream::{self, Source};
 use super::waiting::{Interrupt, Pace, Unchanged};
-use super::{seal, tool};
+use super::{Input, refused, seal, tool};
 use crate::container::TaskError;
 use crate::container::binaries::Binaries;
 use election::Term;
 use election::gate::{Outcome, Upstream};
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 /// `pg_rewind` needs a clean shutdown, which writes all dirty buffers.
 const STOP_WITHIN: Duration = Duration::from_secs(600);
@@ -73,15 +74,22 @@ async fn rewind(
 ) -> Result<Binaries, TaskError> {
     let data = &server.launch.files.data_dir;
     let binaries = Binaries::for_data(&server.launch, data).await?;
-    let stop = async {
-        // `pg_rewind` takes the end of the WAL from the control file, which has only what was replayed.
-        if server.postmaster().is_none() {
-            seal::resume(server, Reach::Pod).await?;
+    let prepare = async {
+        if let Err(error) = replay(server).await {
+            tracing::warn!(%error, "the replay before the rewind failed, so the member is sealed again");
+            server.closed().clean_state = None;
+            // The gate clones after a rewind that gives up, but repeats one that it has interrupted.
+            server.inputs.send(Input::ReplayFailed).map_err(refused)?;
+            std::future::pending::<()>().await;
         }
         server.stop(STOP_WITHIN).await;
-        Source::find(server, upstream).await
+        let source = Source::find(server, upstream).await?;
+        let (stored, answer) = oneshot::channel();
+        server.inputs.send(Input::MarkRewind(stored)).map_err(refused)?;
+        answer.await.map_err(refused)?;
+        Ok::<Source, TaskError>(source)
     };
-    let source = interrupt.unless(stop).await?;
+    let source = interrupt.unless(prepare).await?;
     let conninfo = server.primary_conninfo(source.address).await;
     let mut command = binaries.command("pg_rewind");
     // Its own crash recovery would write WAL on the old timeline.
@@ -89,6 +97,14 @@ async fn rewind(
     command.arg("--source-server").arg(conninfo);
     tool::run(server, "pg_rewind", command, interrupt, |line| *has_written |= precedes_writes(line)).await?;
     Ok(binaries)
+}
+
+/// `pg_rewind` takes the end of the WAL from the control file, which has only what was replayed.
+async fn replay(server: &Server) -> Result<(), TaskError> {
+    if server.postmaster().is_none() {
+        seal::resume(server, Reach::Pod).await?;
+    }
+    Ok(())
 }
 
 /// With `--progress`, `pg_rewind` prints these lines before it changes the first file.

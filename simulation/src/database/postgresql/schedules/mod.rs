@@ -58,6 +58,7 @@ pub const SCHEDULES: &[Scenario<Stage, Result<(), ScenarioError>>] = schedules![
     quorum::old_majority_cannot_elect_after_a_shrink on 5,
     repairs::unfinished_clone_keeps_the_second_copy on 3,
     repairs::failed_rewind_ends_in_a_clone on 3,
+    repairs::crash_before_a_rewind_needs_no_clone on 3,
     repairs::crash_after_a_rewind_ends_in_a_clone on 3,
     restarts::election_needs_no_sql on 3,
     restarts::election_without_sql_passes_a_torn_segment on 3,

@@ -117,3 +117,33 @@ pub(super) async fn crash_after_a_rewind_ends_in_a_clone(rig: &mut Rig) -> Outco
     rig.check_marks(&lead, THREE, "x").await?;
     Ok("A had ended its backup recovery, and was not consistent".to_owned())
 }
+
+/// A crashes after its rewind has begun, but before `pg_rewind` runs.
+pub(super) async fn crash_before_a_rewind_needs_no_clone(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    rig[A].commit("x").await?;
+    rig.wire(B, A).hold();
+    rig.wire(C, A).hold();
+    rig[A].commit_locally("diverged").await?;
+    rig.restart(A).await?;
+    let lead = rig.elect(3, &[B, C]).await?;
+    let before = rig.seal(3, &[A]).await?;
+
+    rig.wire(A, lead.primary()).hold();
+    rig[A].order(3, Order::Open)?;
+    rig[A].order(3, lead.follow())?;
+    until("A to stop for its rewind", async || {
+        rig[A].must_be_doing(Work::Rewind)?;
+        must(!rig[A].has_server(), "its server runs")
+    })
+    .await?;
+    rig.restart(A).await?;
+    let after = rig.seal(3, &[A]).await?;
+    must(after == before, format!("A reports {after:?} instead of {before:?}"))?;
+
+    rig.wire(A, lead.primary()).release();
+    rig.rejoin(&lead, A).await?;
+    must(!rig[A].has_done(Work::Clone)?, "A was cloned")?;
+    rig.check_marks(&lead, THREE, "x").await?;
+    Ok("A crashed while its rewind waited for the primary".to_owned())
+}
