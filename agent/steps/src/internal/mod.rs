@@ -1,4 +1,6 @@
 //! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
 
 pub mod health;
+pub mod membership;
+pub mod postgresql;
 pub mod primary;

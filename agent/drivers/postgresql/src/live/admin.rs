@@ -15,6 +15,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 use steps::database::postgresql::identity;
 use steps::database::postgresql::voter::{Input, Refusal, Request, Voter};
+use steps::internal::postgresql::name_of;
 use tokio::time::{Instant, sleep};
 
 /// The pilot cancels a hand-over after 30 seconds, and the voter forgets other requests then.
@@ -30,10 +31,8 @@ pub(super) enum RequestError {
     NoSuchMember(DatabaseIdentity),
     #[error("{0}")]
     Refused(Refusal),
-    #[error(
-        "another member, with the ID {0}, was elected instead, because the target did not answer in time or had less WAL"
-    )]
-    OtherWinner(DatabaseIdentity),
+    #[error("{0} was elected instead, because the target did not answer in time or had less WAL")]
+    OtherWinner(String),
     #[error("a majority has not confirmed it within {} seconds: check the other members", DONE_WITHIN.as_secs())]
     TimedOut,
     #[error(
@@ -85,7 +84,7 @@ fn has_succeeded(voter: &Voter, request: Request, term: Term) -> Result<bool, Re
     }
     let is_decided = matches!(request, Request::HandOver(_)) && voter.memory().promised > term;
     match voter.primary() {
-        Some(winner) if is_decided => Err(RequestError::OtherWinner(identity::identity(winner))),
+        Some(winner) if is_decided => Err(RequestError::OtherWinner(name_of(voter, winner))),
         Some(_) | None => Ok(false),
     }
 }
@@ -119,8 +118,10 @@ impl AdminDriver for Postgresql {
         Box::pin(async move {
             let result = match Call::from(call) {
                 Call::RemoveMember(member) => {
+                    let name = self.live.read(|voter| Some(name_of(voter, identity::voter(member)?)));
+                    let name = name.unwrap_or_else(|| member.to_string());
                     let removed = self.live.request_for(member, Request::Remove).await;
-                    removed.map_err(|error| failed(format!("remove the voter {member}"), error))
+                    removed.map_err(|error| failed(format!("remove the voter {name}"), error))
                 }
                 Call::StageRecovery(operation) => recovery::stage(self, operation, context).await,
                 // The supervisor keeps the upgrade's state, and the reports show its progress.

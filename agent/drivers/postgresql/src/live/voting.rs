@@ -20,6 +20,7 @@ use steps::database::postgresql::Lineage;
 use steps::database::postgresql::members::{Address, Peer};
 use steps::database::postgresql::peer::Envelope;
 use steps::database::postgresql::voter::{Input, Output, Request, Voter};
+use steps::internal::postgresql::with_pod;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
@@ -237,7 +238,7 @@ impl Voting<'_> {
             Some(domain) => format!("{}.{domain}", self.driver.name),
             None => ip.to_string(),
         };
-        Address::new(host, Some(ip), PORT)
+        with_pod(Address::new(host, Some(ip), PORT), &self.driver.name)
     }
 
     /// Drops the voter. While there is a link, a new one is loaded from the volume.

@@ -16,12 +16,15 @@ pub struct Address {
     pub ip: Option<IpAddr>,
     /// The server's port.
     pub port: u16,
+    /// The name of its pod, for messages. An older pilot sends none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) pod: Option<String>,
 }
 
 impl Address {
     /// The server at this host, address and port.
     pub fn new(host: String, ip: Option<IpAddr>, port: u16) -> Self {
-        Self { host, ip, port }
+        Self { host, ip, port, pod: None }
     }
 }
 

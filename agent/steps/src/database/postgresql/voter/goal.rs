@@ -3,7 +3,6 @@
 //! A joiner or leaver announces its command in its status, so that whichever member is the primary acts on it.
 
 use super::Voter;
-use crate::database::postgresql::identity::identity;
 use crate::database::postgresql::members::Roster;
 use crate::database::postgresql::peer::Wish;
 use election::VoterId;
@@ -61,7 +60,7 @@ pub enum Refusal {
     #[error("a change of voters or a switchover is under way")]
     Changing,
     /// The target of a switchover could not take over at once.
-    #[error("{} is not a voter that has caught up with the primary", identity(*.0))]
+    #[error("the target is not a voter that has caught up with the primary")]
     UnfitSuccessor(VoterId),
 }
 
@@ -171,7 +170,8 @@ impl Voter {
                 self.effects.push(Effect::Command(Command { term: self.term(), order: Order::Resign }));
             }
             Request::HandOver(successor) => {
-                self.log.push(format!("handing the primary role over to {}", identity(successor)));
+                let name = self.name_of(successor);
+                self.log.push(format!("handing the primary role over to {name}"));
                 self.timer.postpone(self.now);
                 self.feed(Event::Switchover(successor));
             }

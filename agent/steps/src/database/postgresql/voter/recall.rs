@@ -3,7 +3,6 @@
 //! Another standby, or a note on the volume, repeats what that pilot has sent. To the election, this is a late message.
 
 use super::Voter;
-use crate::database::postgresql::identity::identity;
 use crate::database::postgresql::peer::KnownPrimary;
 use election::message::{Body, Message};
 use election::pilot::Event;
@@ -34,8 +33,9 @@ impl Voter {
             return;
         }
         let KnownPrimary { source, voters, address, .. } = known;
-        self.log.push(format!("following the primary {}, whose pilot is down", identity(source.primary)));
         self.recalled = Some((source.primary, address));
+        let name = self.name_of(source.primary);
+        self.log.push(format!("following the primary {name}, whose pilot is down"));
         let body = Body::Lead { voters, history: source.history, open: true };
         self.feed(Event::Message(Message { from: source.primary, to: self.id(), term: self.term(), body }));
     }

@@ -83,6 +83,15 @@ impl Voter {
         report
     }
 
+    /// The name of a member's pod, or else its host or its ID.
+    pub(crate) fn name_of(&self, member: VoterId) -> String {
+        let name = self.address_of(member).map(|address| address.pod.as_ref().unwrap_or(&address.host));
+        match name {
+            Some(name) if !name.is_empty() => name.clone(),
+            Some(_) | None => identity(member).to_string(),
+        }
+    }
+
     /// Whether this standby is fit for a vote or a switchover. One that is reconnecting is fit only for reads.
     pub(super) fn is_caught_up(&self) -> bool {
         self.server.is_streaming() && self.lag().is_some_and(|lag| lag.caught_up)
@@ -184,11 +193,11 @@ impl Voter {
             return ClusterHealth::new(HealthLevel::Degraded, summary, "start the missing members, or replace them");
         }
         if self.follows() && !self.server.is_streaming() {
-            let problem = format!("{} does not stream from the primary", self.address.host);
+            let problem = format!("{} does not stream from the primary", self.name_of(self.id()));
             return ClusterHealth::new(HealthLevel::Degraded, problem, "see the log of its database container");
         }
         if self.follows() && !self.is_caught_up() {
-            let problem = format!("{} is far behind the primary", self.address.host);
+            let problem = format!("{} is far behind the primary", self.name_of(self.id()));
             let remedy = "if it does not catch up, look for a paused replay, long queries or a slow volume";
             return ClusterHealth::new(HealthLevel::Degraded, problem, remedy);
         }
@@ -210,7 +219,7 @@ impl Voter {
         if seen.crashes >= CRASH_LOOP || (lasts && !is_repaired) {
             let message = format!(
                 "the server of {} keeps failing: {failure}. See the log of its database container",
-                self.address.host
+                self.name_of(self.id())
             );
             report.conditions.entry(SERVER_FAILING.to_owned()).or_insert(message);
         }

@@ -387,3 +387,16 @@ fn member_of_another_lineage_is_ignored() {
 fn growing_from_one_voter_keeps_the_term() {
     assert_eq!(Cluster::of(3).term(), Cluster::of(1).term());
 }
+
+#[test]
+fn members_are_named_by_pod_then_host_then_id() {
+    let mut cluster = Cluster::of(3);
+    cluster.nodes[0].voter.address.pod = Some("orders-0".to_owned());
+    cluster.nodes[0].voter.address.host = "10.0.0.1".to_owned();
+    cluster.nodes[1].voter.address.host = "10.0.0.2".to_owned();
+    cluster.run(1_000);
+    let voter = &cluster.nodes[2].voter;
+    assert_eq!(voter.name_of(id(0)), "orders-0");
+    assert_eq!(voter.name_of(id(1)), "10.0.0.2");
+    assert_eq!(voter.name_of(id(9)), identity(id(9)).to_string());
+}
