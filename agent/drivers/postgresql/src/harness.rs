@@ -169,6 +169,11 @@ impl Link {
         self.send(Request::Probe(stamp));
     }
 
+    /// Reports that a majority is running without a primary.
+    pub fn election_due(&self) {
+        self.send(Request::ElectionDue);
+    }
+
     /// Reports how far the members have flushed their WAL.
     pub fn retention(&self, flushed: Vec<(VoterId, Lsn)>) {
         let mut retention = Retention::default();

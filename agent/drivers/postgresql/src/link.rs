@@ -40,6 +40,8 @@ pub(crate) enum Request {
     SickVolume(bool),
     /// Whether the pilot reaches enough voters to know of any election. Repeated twice a second.
     InTouch(bool),
+    /// A majority is running without a primary. Repeated twice a second while that is so.
+    ElectionDue,
 }
 
 /// From the supervisor to the pilot. A new connection first gets the voter, the status and an observation.

@@ -13,3 +13,8 @@ pub fn with_pod(address: Address, pod: &str) -> Address {
 pub fn name_of(voter: &Voter, member: VoterId) -> String {
     voter.name_of(member)
 }
+
+/// Whether a majority of the voters is running without a primary.
+pub fn is_election_due(voter: &Voter) -> bool {
+    voter.is_election_due()
+}

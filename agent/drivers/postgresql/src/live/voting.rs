@@ -20,7 +20,7 @@ use steps::database::postgresql::Lineage;
 use steps::database::postgresql::members::{Address, Peer};
 use steps::database::postgresql::peer::Envelope;
 use steps::database::postgresql::voter::{Input, Output, Request, Voter};
-use steps::internal::postgresql::with_pod;
+use steps::internal::postgresql::{is_election_due, with_pod};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
@@ -287,6 +287,9 @@ impl Voting<'_> {
                 self.broadcast(serde_json::to_vec(&envelope)?);
                 let is_in_touch = self.driver.live.read(|voter| Some(voter.is_in_touch())) == Some(true);
                 self.request(link::Request::InTouch(is_in_touch));
+                if self.driver.live.read(|voter| Some(is_election_due(voter))) == Some(true) {
+                    self.request(link::Request::ElectionDue);
+                }
             }
             Output::Log(text) => tracing::info!("{text}"),
         }

@@ -13,6 +13,8 @@ pub(super) const STOPPED_PRIMARY: &str = "shut down";
 
 /// The pilot reports twice a second, unless it restarts or waits for a slow volume.
 const SILENT_AFTER: Duration = Duration::from_secs(6);
+/// How long the pilot's report of a due election counts.
+const DUE_FOR: Duration = Duration::from_secs(1);
 
 /// Who can reach a server when it starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,6 +40,8 @@ pub(super) struct Closed {
     pub(super) is_in_touch: bool,
     /// When it last sent a request.
     pub(super) heard: Instant,
+    /// When it last reported a majority without a primary.
+    pub(super) election_due: Option<Instant>,
 }
 
 impl Closed {
@@ -48,6 +52,7 @@ impl Closed {
             has_tried_rules: false,
             is_in_touch: true,
             heard: Instant::now(),
+            election_due: None,
         }
     }
 
@@ -56,9 +61,14 @@ impl Closed {
         !self.is_in_touch || self.heard.elapsed() > SILENT_AFTER
     }
 
+    /// Whether this member will soon need its port, and no other can serve its clients meanwhile.
+    pub(super) fn expects_election(&self) -> bool {
+        !self.is_cut_off() && self.election_due.is_some_and(|at| at.elapsed() < DUE_FOR)
+    }
+
     /// How to start in order to seal. Getting the port takes a second start, so a member that may soon be elected keeps it.
     pub(super) fn to_seal(&self, followed: Option<Term>) -> Reach {
-        let has_primary = followed.is_some() && followed == self.opened;
+        let has_primary = followed.is_some() && followed == self.opened && !self.expects_election();
         if has_primary || self.is_cut_off() { Reach::Pod } else { Reach::Members }
     }
 

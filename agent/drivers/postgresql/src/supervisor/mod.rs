@@ -7,6 +7,7 @@ mod clone;
 mod closed;
 mod database;
 mod duties;
+mod early_start;
 mod failures;
 mod heartbeat;
 mod identify;
@@ -80,6 +81,8 @@ struct Supervisor {
     duties: Duties,
     failures: Failures,
     rewind_mark: RewindMark,
+    /// The last action has sealed the data, and no other action or early start has followed.
+    may_start_early: bool,
     upgrade: Upgrade,
     retry_at: Instant,
 }
@@ -111,6 +114,7 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
         running: None,
         failures: Failures::default(),
         rewind_mark: RewindMark::default(),
+        may_start_early: false,
         upgrade,
         retry_at: Instant::now(),
     };
@@ -167,6 +171,10 @@ impl Supervisor {
             Input::Request(Request::Upgrade(step)) => return self.take_upgrade_step(step).await,
             Input::Request(Request::SickVolume(is_sick)) => self.server.is_sick.store(is_sick, Ordering::Relaxed),
             Input::Request(Request::InTouch(is_in_touch)) => self.server.closed().is_in_touch = is_in_touch,
+            Input::Request(Request::ElectionDue) => {
+                self.server.closed().election_due = Some(Instant::now().into_std());
+                self.start_early().await;
+            }
             Input::Converted => {
                 self.upgrade.is_converting = false;
                 self.retry_at = Instant::now();
@@ -209,6 +217,20 @@ impl Supervisor {
         self.handle(Event::Exited).await
     }
 
+    /// See [`early_start`]. A primary that has resigned has nothing to replay.
+    async fn start_early(&mut self) {
+        let has_resigned = self.server.closed().clean_state == Some(closed::STOPPED_PRIMARY);
+        if !self.may_start_early || has_resigned || self.server.has_port() {
+            return;
+        }
+        self.may_start_early = false;
+        // The duties are not polled meanwhile, so none may be queued for the lock on the settings.
+        self.duties = self.duty.begin(&self.server);
+        if let Err(error) = early_start::begin(&self.server).await {
+            tracing::warn!(%error, "cannot start the server before the election");
+        }
+    }
+
     /// A running action watches the server by itself, and may have stopped it on purpose.
     async fn notice_exit(&mut self) -> Result<(), TaskError> {
         if self.running.is_some() || self.upgrade.is_converting {
@@ -233,6 +255,7 @@ impl Supervisor {
         };
         if let Outcome::Sealed(position) = &outcome {
             self.server.sealed.send_replace(Some(*position));
+            self.may_start_early = !running.is_interrupted();
         }
         if outcome != Outcome::Untouched {
             self.store_rewind_mark().await?;
@@ -273,7 +296,10 @@ impl Supervisor {
                     let memory = self.rewind_mark.delay(memory, begins_rewind);
                     persist(&self.server, memory).await?;
                 }
-                Effect::Run(action) => self.running = Some(Running::begin(&self.server, action)),
+                Effect::Run(action) => {
+                    self.may_start_early = false;
+                    self.running = Some(Running::begin(&self.server, action));
+                }
                 Effect::Interrupt => self.running.iter().for_each(Running::interrupt),
                 Effect::Report(status) => self.report(status),
                 unknown => return Err(refused(format!("the supervisor cannot perform {unknown:?}"))),

@@ -6,7 +6,7 @@ use super::seal::{answers, confirm, resume};
 use super::server::Server;
 use super::session::{Session, is_temporary, lacks_database};
 use super::waiting::{Pace, Unchanged};
-use super::{database, refused, slots, tablespaces, timelines};
+use super::{database, early_start, refused, slots, tablespaces, timelines};
 use crate::access::PRIVATE;
 use crate::container::{TaskError, failed};
 use crate::volume::Files;
@@ -40,6 +40,7 @@ const END_LOGICAL_SENDERS: &str =
 /// A standby that refuses connections gets its slots afterwards. If it has not reloaded the names by then, it has the
 /// unmatched one, and acknowledges nothing.
 pub(super) async fn promote(server: &Server, term: Term, voters: &Voters) -> Result<Outcome, TaskError> {
+    early_start::finish(server).await?;
     if !server.has_port() {
         resume(server, Reach::Members).await?;
     }

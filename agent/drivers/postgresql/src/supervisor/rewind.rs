@@ -7,7 +7,7 @@ use super::session::is_temporary;
 use super::start::{self, CONSISTENT_ON, Prepared};
 use super::upstream::{self, Source};
 use super::waiting::{Interrupt, Pace, Unchanged};
-use super::{Input, refused, seal, tool};
+use super::{Input, early_start, refused, seal, tool};
 use crate::container::TaskError;
 use crate::container::binaries::Binaries;
 use election::Term;
@@ -101,6 +101,7 @@ async fn rewind(
 
 /// `pg_rewind` takes the end of the WAL from the control file, which has only what was replayed.
 async fn replay(server: &Server) -> Result<(), TaskError> {
+    early_start::finish(server).await?;
     if server.postmaster().is_none() {
         seal::resume(server, Reach::Pod).await?;
     }

@@ -18,6 +18,10 @@ use std::time::Duration;
 
 /// Replay may pause for each limit that the primary has raised.
 const MOST_STARTS: usize = 5;
+/// A network that keeps failing must not keep a replay from ending.
+const MOST_PORT_CHANGES: usize = 4;
+/// Most seals end within this time, and need no restart.
+const WRONG_REACH_FOR: Duration = Duration::from_secs(1);
 /// A clean shutdown only shortens the next start.
 pub(super) const STOP_WITHIN: Duration = Duration::from_secs(30);
 const RELOAD_WITHIN: Duration = Duration::from_secs(5);
@@ -74,11 +78,39 @@ pub(super) async fn restart(server: &Server) -> Result<Outcome, TaskError> {
             return Ok(Outcome::Sealed(position));
         }
     }
-    let reach = || {
-        let followed = server.followed.borrow().as_ref().map(|(term, _)| *term);
-        server.closed().to_seal(followed.filter(|term| *term == server.term()))
-    };
+    let reach = || reach_to_seal(server);
+    for _ in 0..MOST_PORT_CHANGES {
+        tokio::select! {
+            result = start_sealed(server, reach) => return result,
+            () = await_wrong_reach(server) => {}
+        }
+    }
     start_sealed(server, reach).await
+}
+
+fn reach_to_seal(server: &Server) -> Reach {
+    let followed = server.followed.borrow().as_ref().map(|(term, _)| *term);
+    server.closed().to_seal(followed.filter(|term| *term == server.term()))
+}
+
+/// Returns once a server that replays should restart, to lose or to get its port.
+///
+/// Until it is consistent it answers with 57P03, which sends clients on to the next host.
+pub(super) async fn await_wrong_reach(server: &Server) {
+    let mut lasting = Unchanged::new();
+    loop {
+        tokio::time::sleep(WRONG_REACH_FOR / 10).await;
+        let Some(postmaster) = server.postmaster() else { continue };
+        let (is_wrong, reason) = if postmaster.reach == Reach::Pod {
+            (server.closed().expects_election(), "the coming election needs the server's port")
+        } else {
+            (server.seen().answers && reach_to_seal(server) == Reach::Pod, "it keeps clients from other members")
+        };
+        if lasting.note((postmaster.pid, is_wrong)) > WRONG_REACH_FOR && is_wrong {
+            tracing::info!("restarting the replay, because {reason}");
+            return;
+        }
+    }
 }
 
 /// Starts a sealed member whose server is stopped or has no port. It fails unless replay ends at the reported position.
@@ -168,7 +200,11 @@ async fn erase_torn_record(server: &Server, end: Position) -> Result<bool, TaskE
 }
 
 /// Seals a server that has just started. `None` if it needs another start.
-async fn seal_started(server: &Server, postmaster: &Postmaster, timeline: Term) -> Result<Option<Position>, TaskError> {
+pub(super) async fn seal_started(
+    server: &Server,
+    postmaster: &Postmaster,
+    timeline: Term,
+) -> Result<Option<Position>, TaskError> {
     loop {
         if let Some(position) = await_start(server, postmaster, timeline).await? {
             return Ok(Some(position));
@@ -189,6 +225,7 @@ async fn seal_in_place(server: &Server) -> Result<Option<Position>, TaskError> {
     tokio::select! {
         result = replay_all(server, &postmaster) => result,
         () = await_stuck(server, &postmaster) => Err(refused("its replay does not advance")),
+        () = await_wrong_reach(server) => Ok(None),
     }
 }
 

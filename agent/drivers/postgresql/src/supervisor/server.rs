@@ -67,6 +67,8 @@ pub(super) struct Server {
     pub(super) peers: watch::Sender<Option<BTreeMap<VoterId, Option<IpAddr>>>>,
     /// Where the last seal has ended.
     pub(super) sealed: watch::Sender<Option<Position>>,
+    /// The timeline of a server whose replay has not been compared with that seal yet. See [`super::early_start`].
+    pub(super) early_start: watch::Sender<Option<Term>>,
     /// The term of the last order to follow, and the history of its primary.
     pub(super) followed: watch::Sender<Option<(Term, History)>>,
     pub(super) probe_requested: Notify,
@@ -103,6 +105,7 @@ impl Server {
             probed: watch::Sender::new(None),
             peers: watch::Sender::new(None),
             sealed: watch::Sender::new(None),
+            early_start: watch::Sender::new(None),
             followed: watch::Sender::new(None),
             probe_requested: Notify::new(),
             is_sick: AtomicBool::new(false),
@@ -288,6 +291,7 @@ impl Server {
         reach: Reach,
     ) -> Result<Postmaster, TaskError> {
         self.closed().clean_state = None;
+        self.early_start.send_replace(None);
         let mut settings = self.settings.lock().await;
         let socket = self.launch.access.socket();
         if_found(std::fs::remove_file(&socket)).map_err(failed("remove", &socket))?;

@@ -7,7 +7,7 @@ use super::session::{Session, is_temporary, lacks_connections};
 use super::start::Prepared;
 use super::timelines::{self, Segment};
 use super::waiting::{Pace, Unchanged};
-use super::{Input, refused};
+use super::{Input, early_start, refused};
 use crate::container::TaskError;
 use crate::sql::literal;
 use crate::volume::Files;
@@ -86,9 +86,12 @@ pub(super) async fn connect(server: &Server, upstream: Upstream) -> Result<(), T
     let Some((_, history)) = followed.filter(|(term, _)| *term == upstream.term) else {
         return Err(refused("the primary's history is not known"));
     };
+    if !server.has_port() || server.early_start.borrow().is_some() {
+        server.observe(|seen| seen.activity = Some(Activity::new(Work::Seal)));
+    }
+    early_start::finish(server).await?;
     let mut stopped = None;
     if !server.has_port() {
-        server.observe(|seen| seen.activity = Some(Activity::new(Work::Seal)));
         server.stop(seal::STOP_WITHIN).await;
         stopped = Some(Prepared::new(server).await?);
     }

@@ -188,3 +188,31 @@ pub(super) async fn lowered_connection_limit_stops_no_standby(rig: &mut Rig) -> 
     rig[B].must_return(ORDINARY_CONNECTIONS, &fewer).await?;
     Ok(format!("B was to start with {lowered} connections, and its primary had {CONNECTIONS}"))
 }
+
+/// Two stopped members replay before the election. Neither starts again to lead or to follow.
+pub(super) async fn stopped_members_replay_before_the_election(rig: &mut Rig) -> Outcome<String> {
+    const STARTED: &str = "SELECT pg_postmaster_start_time()";
+    rig.found(THREE, THREE).await?;
+    rig[A].commit("x").await?;
+    for id in [B, C] {
+        rig[id].await_value(MARKS, "x").await?;
+    }
+    rig.kill(A).await?;
+    let mut starts = Vec::new();
+    for id in [B, C] {
+        rig.restart_cleanly(id).await?;
+        rig.seal(3, &[id]).await?;
+        must(!rig[id].has_server(), format!("{} has started without need", rig[id]))?;
+        rig[id].link()?.election_due();
+        rig[id].await_value(MARKS, "x").await?;
+        rig[id].must_refuse_clients().await?;
+        starts.push((id, rig[id].query(STARTED).await?));
+    }
+
+    let lead = rig.elect(3, &[B, C]).await?;
+    rig.check_marks(&lead, &[B, C], "x").await?;
+    for (id, started) in starts {
+        rig[id].must_return(STARTED, &started).await?;
+    }
+    Ok("both members were sealed without a server".to_owned())
+}

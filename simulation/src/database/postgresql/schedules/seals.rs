@@ -196,3 +196,16 @@ pub(super) async fn unreplicated_commit_is_never_read(rig: &mut Rig) -> Outcome<
     commit.must_be_unacknowledged()?;
     Ok("the commit was visible on A as a standby and as a primary, and was then erased".to_owned())
 }
+
+/// The others open a term while C still replays. Its authentication error would keep libpq from reaching them.
+pub(super) async fn slow_seal_leaves_the_network(rig: &mut Rig) -> Outcome<String> {
+    rig.found(THREE, THREE).await?;
+    let replay = rig[C].freeze(STARTUP, "RecoveryWalStream").await?;
+    rig[A].commit("x").await?;
+    let lead = rig.elect(3, &[A, B]).await?;
+    rig.rejoin(&lead, C).await?;
+    drop(replay);
+    rig[C].await_log("it keeps clients from other members").await?;
+    rig.check_marks(&lead, THREE, "x").await?;
+    Ok("C had WAL to replay in an open term".to_owned())
+}

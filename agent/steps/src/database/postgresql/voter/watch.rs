@@ -78,6 +78,18 @@ impl Voter {
         !self.heard.has_listened(self.now) || !self.memory().voters.majority(is_unreachable)
     }
 
+    /// Whether a majority of the voters is running, including this member, and none of them knows a working primary.
+    pub(crate) fn is_election_due(&self) -> bool {
+        let knows_primary = |status: &PeerStatus| {
+            status.standing == Standing::Primary || status.caught_up || status.passed_on.is_some()
+        };
+        if self.leads() || self.commits() || self.heard.live(self.now).any(|(_, status)| knows_primary(status)) {
+            return false;
+        }
+        let is_running = |voter: VoterId| self.standing_of(voter) != Standing::Absent;
+        self.members().contains(&self.id()) && self.memory().voters.majority(is_running)
+    }
+
     /// The status of the promised term's primary, if that is another member and its pilot is up.
     pub(super) fn leader(&self) -> Option<&PeerStatus> {
         let mut statuses = self.heard.live(self.now).map(|(_, status)| status);

@@ -119,6 +119,11 @@ impl Rig {
         self[id].start().await
     }
 
+    pub(super) async fn restart_cleanly(&mut self, id: VoterId) -> Outcome {
+        self[id].end(Signal::Term).await?;
+        self[id].start().await
+    }
+
     /// One line for each member, with its last reports.
     pub(super) fn describe(&self) -> String {
         let mut text = String::new();

@@ -400,3 +400,20 @@ fn members_are_named_by_pod_then_host_then_id() {
     assert_eq!(voter.name_of(id(1)), "10.0.0.2");
     assert_eq!(voter.name_of(id(9)), identity(id(9)).to_string());
 }
+
+#[test]
+fn election_is_due_while_a_returning_majority_replays() {
+    let mut cluster = Cluster::of(3);
+    assert!(cluster.nodes.iter().all(|node| !node.voter.is_election_due()));
+    cluster.kill(0);
+    cluster.kill(1);
+    cluster.run(10_000);
+    assert!(!cluster.nodes[2].voter.is_election_due());
+
+    cluster.nodes[1].replays_until = cluster.now + 5_000;
+    cluster.start(1);
+    cluster.run(1_000);
+    assert!(cluster.nodes[2].voter.is_election_due());
+    cluster.until(30_000, |cluster| cluster.primary().is_some());
+    assert!(!cluster.nodes[2].voter.is_election_due());
+}
