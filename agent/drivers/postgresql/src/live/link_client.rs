@@ -9,9 +9,12 @@ use std::time::Duration;
 use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::mpsc;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 const CONNECT_EVERY: Duration = Duration::from_millis(50);
+/// In a new pod, the supervisor starts just after the pilot, and the server waits for this connection.
+const AT_START_EVERY: Duration = Duration::from_millis(10);
+const START: Duration = Duration::from_secs(5);
 /// A frozen supervisor reads nothing. The connection then ends, so that requests do not pile up.
 const SEND_WITHIN: Duration = Duration::from_secs(5);
 
@@ -26,13 +29,15 @@ pub(super) enum LinkEvent {
 
 /// Connects to the socket at `path` again and again, until `events` closes.
 pub(super) async fn keep(path: &Path, events: mpsc::Sender<LinkEvent>) {
+    let began = Instant::now();
     while !events.is_closed() {
         if let Ok(stream) = connect(path).await
             && let Err(error) = converse(stream, &events).await
         {
             tracing::debug!(%error, "the supervisor did not name its volume");
         }
-        sleep(CONNECT_EVERY).await;
+        let pause = if began.elapsed() < START { AT_START_EVERY } else { CONNECT_EVERY };
+        sleep(pause).await;
     }
 }
 

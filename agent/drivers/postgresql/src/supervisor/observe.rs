@@ -16,6 +16,9 @@ use tokio::time::{sleep, timeout};
 
 const EVERY: Duration = Duration::from_millis(200);
 const WITHOUT_STREAM_EVERY: Duration = Duration::from_millis(100);
+/// A restart or switchover waits until the standby streams, so its first connection is polled more often.
+const CONNECTING_EVERY: Duration = Duration::from_millis(20);
+const CONNECTING_FOR: Duration = Duration::from_secs(1);
 /// The exit of the WAL receiver is the first sign of a primary's death.
 const RECEIVER_EVERY: Duration = Duration::from_millis(25);
 const OVERDUE_AFTER: Duration = Duration::from_secs(2);
@@ -43,6 +46,7 @@ pub(super) async fn waiting(server: &Server) -> Infallible {
 
 pub(super) async fn standby(server: &Server) -> Infallible {
     let mut session = Session::new(&server.launch.access);
+    let began = Instant::now();
     loop {
         let answer = session.row(STANDBY).await;
         let answers = answer.is_ok();
@@ -56,7 +60,8 @@ pub(super) async fn standby(server: &Server) -> Infallible {
             seen.receiver = receiver;
         });
         let Some(pid) = receiver_pid else {
-            sleep(WITHOUT_STREAM_EVERY).await;
+            let pause = if began.elapsed() < CONNECTING_FOR { CONNECTING_EVERY } else { WITHOUT_STREAM_EVERY };
+            sleep(pause).await;
             continue;
         };
         let looked = Instant::now();

@@ -23,13 +23,21 @@ const LEAST: [(&str, u32); 3] = [(CONNECTIONS, 20), ("max_wal_senders", 10), (SL
 pub(super) struct Limits(Vec<(&'static str, u32)>);
 
 impl Limits {
-    /// Reads each value that the settings request.
-    pub(super) fn read<E>(mut value_of: impl FnMut(&str) -> Result<u32, E>) -> Result<Self, E> {
-        let mut values = Vec::new();
-        for name in LIMITS.map(|(name, _)| name).into_iter().chain([RESERVED, SLOTS]) {
-            values.push((name, value_of(name)?));
-        }
-        Ok(Self(values))
+    /// Reads the values that the settings request, all at once, because each takes a run of `postgres`.
+    pub(super) fn read<E: Send>(value_of: impl Fn(&str) -> Result<u32, E> + Sync) -> Result<Self, E> {
+        let value_of = &value_of;
+        std::thread::scope(|scope| {
+            let mut readers = Vec::new();
+            for name in LIMITS.map(|(name, _)| name).into_iter().chain([RESERVED, SLOTS]) {
+                readers.push((name, scope.spawn(move || value_of(name))));
+            }
+            let mut values = Vec::new();
+            for (name, reader) in readers {
+                let value = reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+                values.push((name, value));
+            }
+            Ok(Self(values))
+        })
     }
 
     /// The values to start with. Connections beyond the wanted number are reserved, so that clients get no more.
