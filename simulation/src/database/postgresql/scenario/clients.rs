@@ -1,6 +1,7 @@
-//! `psql` and `pgbench` as the application's user, with a connection string that lists all members.
+//! `psql`, `pgbench` and pgJDBC as the application's user, with a connection string that lists all members.
 
 use super::failover::kill_primary;
+use super::jdbc::Jdbc;
 use super::{Postgres, address, user};
 use crate::database::postgresql::plain::run_client;
 use crate::database::postgresql::servers::{APPLICATION, APPLICATION_DATABASE};
@@ -43,12 +44,16 @@ pub(super) async fn pgbench_spans_a_failover(stage: &mut Stage) -> Result<(), St
     Ok(())
 }
 
-/// libpq tries no further host after an authentication error, so a sealed member must not answer with one.
+/// libpq tries no further host after an authentication error, so a sealed member must not answer with one. pgJDBC must
+/// pass it too.
 pub(super) async fn libpq_passes_a_closed_member(stage: &mut Stage) -> Result<(), StoryError> {
+    let jdbc = Jdbc::fetch(stage).await?;
     let before = Postgres::await_clean(stage).await?;
     let leader = Postgres::leader(stage).await?;
-    let closed = secondaries::<Postgres>(stage).await?.remove(0);
-    let hosts = [address(stage, &closed)?, address(stage, &leader)?];
+    let mut standbys = secondaries::<Postgres>(stage).await?;
+    let closed = standbys.remove(0);
+    let primary = address(stage, &leader)?;
+    let hosts = [address(stage, &closed)?, address(stage, &standbys[0])?, primary];
     let target = Target::primary(&hosts, &user(stage, APPLICATION)?).in_database(APPLICATION_DATABASE);
     // Without its pilot, the restarted member stays sealed.
     must(stage.sandbox.signal(&closed, "pilot", Signal::Stop), format!("{closed} runs no pilot"))?;
@@ -56,9 +61,12 @@ pub(super) async fn libpq_passes_a_closed_member(stage: &mut Stage) -> Result<()
     stage.killed += 1;
     tokio::time::sleep(2 * HELD_FOR).await;
     let connected = run_client(&stage.sandbox, "psql", &["--no-psqlrc", "--command", "SELECT 1"], &target).await;
+    let found = jdbc.find_primary(stage, &hosts).await;
     stage.sandbox.signal(&closed, "pilot", Signal::Continue);
     connected?;
+    let found = found?;
+    must(found == primary.ip().to_string(), format!("pgJDBC reached {found} instead of {leader}"))?;
     Postgres::await_clean(stage).await?;
-    stage.evidence.fact("psql with a closed member as its first host", "it reached the primary", true);
+    stage.evidence.fact("psql and pgJDBC with a closed member as the first host", "both reached the primary", true);
     Ok(())
 }

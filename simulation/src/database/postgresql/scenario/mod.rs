@@ -5,6 +5,7 @@ mod archive;
 mod backup;
 mod clients;
 pub(super) mod failover;
+mod jdbc;
 pub mod lines;
 mod operations;
 mod outage;

@@ -2,10 +2,13 @@
 
 use super::{Postgres, all_pods, await_on_all, has_marker, insert_marker, session, timeline};
 use crate::database::postgresql::sql::{PATIENT, SqlError, first};
+use crate::scenario::sandbox::command::pilot;
+use crate::scenario::sandbox::voters::backup::refusal;
 use crate::scenario::sandbox::voters::faults::{self, kill_servers};
-use crate::scenario::sandbox::voters::{HELD_FOR, Inspector, WITHIN, eventually, secondaries, writer};
+use crate::scenario::sandbox::voters::{HELD_FOR, Inspector, WITHIN, await_condition, eventually, secondaries, writer};
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use crate::scenario::steps as shared;
+use policies::job::backup::RESTORE_FAILED;
 use std::slice;
 use std::time::{Duration, Instant};
 
@@ -99,4 +102,24 @@ pub(super) async fn stale_standby_does_not_win(stage: &mut Stage) -> Result<(), 
     let seen = format!("all {} rows that {stale} had missed are there", written.numbers.len());
     stage.evidence.step("election with a stale standby", took, None, seen);
     writer::write(stage).await
+}
+
+/// The headline of `pilot status` is about the present outage, and not about an earlier mistyped restore. It needs a backup.
+pub(super) async fn outranks_a_failed_restore(stage: &mut Stage) -> Result<(), StoryError> {
+    Postgres::await_clean(stage).await?;
+    refusal(stage, "restore latest --only mistyped").await?;
+    await_condition(stage, RESTORE_FAILED).await?;
+    faults::take_down(stage, &secondaries::<Postgres>(stage).await?).await?;
+    let headline = eventually(async || {
+        // Without a coordinator, the command prints the status and fails.
+        let status = pilot(stage, "status").await.unwrap_or_else(|error| error.to_string());
+        let headline = status.lines().next().unwrap_or_default().to_owned();
+        must(headline.contains("needs you") && !headline.contains("mistyped"), format!("the status is: {status}"))?;
+        Ok(headline)
+    })
+    .await;
+    faults::release(stage);
+    Postgres::await_clean(stage).await?;
+    stage.evidence.fact("the headline in an outage after a failed restore", headline?, true);
+    Ok(())
 }

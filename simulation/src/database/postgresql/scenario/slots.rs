@@ -12,7 +12,7 @@ use crate::scenario::sandbox::voters::{
 };
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use crate::scenario::steps as shared;
-use policies::database::postgresql::{LOGICAL_SLOT_UNPROTECTED, SLOT_INVALIDATED};
+use policies::database::postgresql::{LOGICAL_SLOT_UNPROTECTED, SLOT_INVALIDATED, SLOT_RETAINS_WAL};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::slice;
@@ -105,6 +105,23 @@ pub(super) async fn unprotected_slot_is_reported(stage: &mut Stage) -> Result<()
     must(message.contains("fragile"), format!("the condition does not name the slot: {message}"))?;
     await_no_condition(stage, LOGICAL_SLOT_UNPROTECTED).await?;
     stage.evidence.fact("a logical slot without failover", message, true);
+    Ok(())
+}
+
+/// A slot without `failover` stays on the former primary, from where it holds back the new primary's vacuum.
+pub(super) async fn stranded_slot_is_reported(stage: &mut Stage) -> Result<(), StoryError> {
+    Postgres::await_clean(stage).await?;
+    let former = Postgres::leader(stage).await?;
+    let successor = secondaries::<Postgres>(stage).await?.remove(0);
+    primary(stage)?.execute("SELECT pg_create_logical_replication_slot('stranded', 'test_decoding')").await?;
+    eventually(async || switch_to::<Postgres>(stage, &successor).await).await?;
+    let message = await_condition(stage, SLOT_RETAINS_WAL).await;
+    member(stage, &former)?.execute("SELECT pg_drop_replication_slot('stranded')").await?;
+    let message = message?;
+    let is_named = message.contains("stranded") && message.contains(&former);
+    must(is_named, format!("the condition does not name the slot and its member: {message}"))?;
+    await_no_condition(stage, SLOT_RETAINS_WAL).await?;
+    stage.evidence.fact("a logical slot on a former primary", message, true);
     Ok(())
 }
 
