@@ -1,8 +1,8 @@
 //! The description of a start, which the agent hands to `pilot search` in the database's container.
 
 use super::client::Endpoint;
-use super::container::{Security, joined_folders};
-use super::settings::{Archive, Flat};
+use super::security::Security;
+use super::settings::{Archive, Flat, joined_folders};
 use super::{Product, Search};
 use bootstrap::database::search::{HTTP_PORT, TRANSPORT_PORT};
 use driver_core::{RenderError, StartContext, StartKind};

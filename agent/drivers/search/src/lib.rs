@@ -13,6 +13,7 @@ mod container;
 mod entry;
 mod explain;
 mod figures;
+mod files;
 mod filters;
 mod history;
 mod launch;
@@ -21,7 +22,9 @@ mod probe;
 mod product;
 mod reload;
 mod routing;
+mod security;
 mod settings;
+mod subject;
 mod volume;
 mod watermark;
 
@@ -33,7 +36,6 @@ pub use settings::{Archive, Certificate, Member, Settings, Tls};
 use bootstrap::pod::SUPERUSER_AT;
 use client::{ApiError, Client};
 use cluster::Reader;
-use container::Security;
 use driver_core::backup::BackupSettings;
 use driver_core::internal::{HealthDriver, VolumeReading};
 use driver_core::{
@@ -49,6 +51,7 @@ use protocol::database::{DatabasePhase, DatabaseState, Disk, Versions, VolumeSta
 use protocol::id::DatabaseIdentity;
 use protocol::launcher::{DatabaseProgram, ProcessState, Program};
 use protocol::search::{Goal, SearchReport, holds_data};
+use security::Security;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::Path;

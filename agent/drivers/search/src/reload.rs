@@ -1,6 +1,7 @@
 //! Follows the mounted files that may change while the server runs.
 
-use super::container::{Security, WARNING};
+use super::container::WARNING;
+use super::security::Security;
 use super::settings::{self, Settings};
 use super::{CALL_WITHIN, Search};
 use driver_core::Look;

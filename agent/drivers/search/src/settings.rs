@@ -210,6 +210,24 @@ pub(super) fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
+/// Two values of `path.repo` as one. Each is a list, or a text with commas.
+pub(crate) fn joined_folders(first: &Value, second: &Value) -> Value {
+    let mut all: Vec<String> = Vec::new();
+    for value in [first, second] {
+        let folders: Vec<String> = match value.as_array() {
+            Some(items) => items.iter().map(text).collect(),
+            None => text(value).split(',').map(|folder| folder.trim().to_owned()).collect(),
+        };
+        for folder in folders {
+            if !folder.is_empty() && !all.contains(&folder) {
+                all.push(folder);
+            }
+        }
+    }
+    // A text takes precedence over a list in the configuration file, whereas numbered names would clash with it.
+    all.join(",").into()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,7 +2,8 @@
 //!
 //! It signs its tokens with a key of ours, so it can be administered whatever passwords its data has.
 
-use super::{TaskError, failed, program};
+use super::error::{TaskError, failed};
+use super::program::program;
 use crate::gateway::{Access, Gateway};
 use crate::http::{ApiError, within};
 use crate::launch::Launch;

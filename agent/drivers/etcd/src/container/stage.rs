@@ -1,7 +1,8 @@
 //! Builds the data directory of a new cluster beside the live one, and proves it in a private server.
 
+use super::error::{TaskError, failed};
 use super::private::{PrivateServer, cluster_flags};
-use super::{TaskError, failed, installed_version, is_at_least, program};
+use super::program::{installed_version, is_at_least, program};
 use crate::http::{ApiError, within};
 use crate::launch::Launch;
 use crate::volume::Staged;

@@ -1,6 +1,8 @@
 //! Starts the server. It is never told to form a cluster: the first member's data is built before, by a private server.
 
-use super::{TaskError, failed, installed_version, is_at_least, program, stage};
+use super::error::{TaskError, failed};
+use super::program::{installed_version, is_at_least, program};
+use super::stage;
 use crate::launch::{Launch, WithoutLog};
 use crate::settings::Flags;
 use crate::volume::VERSION;

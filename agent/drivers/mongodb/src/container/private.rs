@@ -3,7 +3,8 @@
 //! It listens on one Unix socket in a closed directory and asks for no password, so it can be administered whatever users its
 //! data has. It changes nothing by itself: no document and no oplog entry expires.
 
-use super::{TaskError, failed, program};
+use super::error::{TaskError, failed};
+use super::program::program;
 use crate::backup::staging::Staging;
 use crate::launch::Launch;
 use crate::settings::oplog_megabytes;

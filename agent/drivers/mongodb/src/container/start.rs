@@ -1,6 +1,9 @@
 //! Starts the server. It never forms a replica set: the first member's data is built before, by a private server.
 
-use super::{TaskError, cache_gigabytes, config, failed, program, seeds, stage};
+use super::error::{TaskError, failed};
+use super::program::{cache_gigabytes, program};
+use super::seeds::seeds;
+use super::{config, stage};
 use crate::certificate::{Bundle, PRIVATE};
 use crate::launch::{Launch, MAY_FORM};
 use crate::primary::{Primary, refuse_alias};

@@ -1,7 +1,7 @@
 //! Plugins and keystore entries, which the server's own tools install before it starts.
 
-use super::files;
-use super::start::script;
+use super::program::script;
+use crate::files;
 use crate::launch::Launch;
 use std::collections::BTreeSet;
 use std::fs;

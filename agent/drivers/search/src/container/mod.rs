@@ -3,16 +3,12 @@
 //! The heap, the kernel's limits and the inherited variables are known only there, and only at the moment of a start.
 
 mod extras;
-mod files;
 mod leave;
+mod program;
 mod repository;
 mod requests;
-mod security;
+mod seeds;
 mod start;
-mod subject;
-
-pub(super) use repository::joined_folders;
-pub(super) use security::Security;
 
 use super::launch::{Launch, VARIABLE};
 use std::env;
@@ -48,7 +44,7 @@ impl Task {
                 let error = server.env_remove(VARIABLE).exec();
                 Err(format!("cannot start {}: {error}", server.get_program().display()))
             }
-            Self::Seeds => write_seeds(&launch),
+            Self::Seeds => seeds::write_seeds(&launch),
             Self::Secrets => renew_secrets(&launch),
             Self::Leave => leave::run(&launch).await,
         }
@@ -62,12 +58,4 @@ fn renew_secrets(launch: &Launch) -> Result<(), String> {
         println!("{WARNING}{warning}");
     }
     Ok(())
-}
-
-fn write_seeds(launch: &Launch) -> Result<(), String> {
-    if launch.adopted {
-        return Ok(());
-    }
-    let lines: String = launch.seeds.iter().map(|seed| format!("{seed}\n")).collect();
-    files::write(&launch.config().join("unicast_hosts.txt"), &lines)
 }

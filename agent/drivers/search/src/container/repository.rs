@@ -1,6 +1,6 @@
 //! Fits the settings of the backup destination to the server that is about to start.
 
-use crate::settings::{Flat, flatten, text};
+use crate::settings::{Flat, flatten, joined_folders, text};
 use serde_json::Value;
 use std::path::Path;
 
@@ -52,24 +52,6 @@ pub(super) fn keep_endpoint(has_variable: bool, file: &str, settings: &mut Flat)
     if is_derived && (has_variable || configured.contains_key(ENDPOINT)) {
         settings.remove(ENDPOINT);
     }
-}
-
-/// Two values of `path.repo` as one. Each is a list, or a text with commas.
-pub(crate) fn joined_folders(first: &Value, second: &Value) -> Value {
-    let mut all: Vec<String> = Vec::new();
-    for value in [first, second] {
-        let folders: Vec<String> = match value.as_array() {
-            Some(items) => items.iter().map(text).collect(),
-            None => text(value).split(',').map(|folder| folder.trim().to_owned()).collect(),
-        };
-        for folder in folders {
-            if !folder.is_empty() && !all.contains(&folder) {
-                all.push(folder);
-            }
-        }
-    }
-    // A text takes precedence over a list in the configuration file, whereas numbered names would clash with it.
-    all.join(",").into()
 }
 
 #[cfg(test)]

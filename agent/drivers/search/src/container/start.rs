@@ -1,14 +1,15 @@
 //! Turns a [`Launch`] into the server's configuration and its command.
 
-use super::{extras, files, repository, requests, write_seeds};
+use super::program::{as_server, other_user, script};
+use super::seeds::write_seeds;
+use super::{extras, repository, requests};
 use crate::launch::Launch;
 use crate::settings::{Flat, flatten, text};
-use crate::{Product, volume};
+use crate::{Product, files, volume};
 use bootstrap::database::search::is_owned;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::os::unix::fs::lchown;
-use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::{env, fs, io};
 
@@ -62,18 +63,6 @@ pub(super) fn prepare(launch: &Launch) -> Result<Command, String> {
     let options = launch.product.variable("JAVA_OPTS");
     command.env(&options, jvm_options(launch, &env::var(&options).unwrap_or_default(), memory_limit()));
     Ok(command)
-}
-
-/// The distribution's script `bin/PRODUCT` with this suffix, run as the server's user.
-pub(super) fn script(launch: &Launch, suffix: &str) -> Command {
-    let product = launch.product;
-    let mut command = as_server(launch, Command::new(launch.home().join(format!("bin/{}{suffix}", product.name()))));
-    if let Some(archive) = &launch.archive {
-        command.env(product.variable("PATH_CONF"), launch.config());
-        command.env(product.variable("TMPDIR"), launch.scratch.join("tmp"));
-        command.envs(archive.java_home.iter().map(|java| (product.variable("JAVA_HOME"), java)));
-    }
-    command
 }
 
 /// The official image's entrypoint, with the settings as variables. No shell comes between: dash drops dotted variables.
@@ -226,19 +215,6 @@ fn copy_archive(launch: &Launch) -> io::Result<()> {
     }
     fs::create_dir_all(launch.scratch.join("tmp"))?;
     files::copy_missing(&archive.home.join("config"), &launch.config())
-}
-
-/// Both servers refuse to run as root. They then run as the images' user, or as `nobody` from an archive.
-fn other_user(launch: &Launch) -> Option<u32> {
-    files::is_root().then_some(if launch.archive.is_some() { 65_534 } else { 1_000 })
-}
-
-fn as_server(launch: &Launch, mut command: Command) -> Command {
-    if let Some(user) = other_user(launch) {
-        command.uid(user).gid(user);
-    }
-    command.current_dir(launch.home());
-    command
 }
 
 /// Lets the server's user write its data and its configuration.

@@ -4,7 +4,7 @@ use crate::backup::files::{self, Moment, RESERVE};
 use crate::backup::lock::{Lock, LockError};
 use crate::backup::server;
 use crate::backup::staging::{BACKUP, Staging};
-use crate::container::{TaskError, failed};
+use crate::container::error::{TaskError, failed};
 use crate::launch::Launch;
 use crate::volume::Files;
 use crate::wire::within;

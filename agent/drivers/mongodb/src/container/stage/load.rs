@@ -1,11 +1,11 @@
 //! Copies collections from a private server into the live replica set, under temporary names.
 
-use super::switch::{self, durable};
+use super::switch::{self, durable, refused};
 use crate::backup::catalog::{self, Namespace, STAGED, VIEW};
 use crate::backup::files::{self, RESERVE};
 use crate::backup::handover::{Loaded, Proof, Source};
 use crate::backup::selection::{Move, Part, SelectionError};
-use crate::container::TaskError;
+use crate::container::error::TaskError;
 use crate::launch::Launch;
 use crate::wire::{Client, WireError, integer, join};
 use bson::{Document, RawArrayBuf, RawDocument, RawDocumentBuf, doc, rawdoc};
@@ -18,10 +18,6 @@ const COPIES: u64 = 2;
 const KEEP_TIMESTAMPS: &str = "bypassEmptyTsReplacement";
 /// The code for a field that the server does not know.
 const UNKNOWN_FIELD: i32 = 40415;
-
-pub(super) fn refused(error: SelectionError) -> TaskError {
-    TaskError::Refused(error.to_string())
-}
 
 /// Loads what the user has named. No live collection changes.
 pub(super) async fn part(launch: &Launch, saved: &mut Client, task: &str, part: &Part) -> Result<Proof, TaskError> {

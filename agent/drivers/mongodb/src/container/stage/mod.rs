@@ -5,8 +5,9 @@ mod load;
 mod replay;
 mod switch;
 
+use super::error::{TaskError, failed};
 use super::private::{HOST, Mode, PrivateServer};
-use super::{TaskError, failed, installed_version};
+use super::program::installed_version;
 use crate::backup::catalog;
 use crate::backup::handover::{MOMENT, OPENED, ORDER, Order, PROOF, Proof, REFUSED};
 use crate::backup::server::{self, Seniority};

@@ -1,0 +1,21 @@
+//! The error of all tasks.
+
+use crate::http::ApiError;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// Why a task failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TaskError {
+    #[error("cannot {doing} {}: {source}", path.display())]
+    Io { doing: &'static str, path: PathBuf, source: io::Error },
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    /// The message names the problem and its remedy.
+    #[error("{0}")]
+    Refused(String),
+}
+
+pub(super) fn failed(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> TaskError {
+    move |source| TaskError::Io { doing, path: path.to_owned(), source }
+}

@@ -1,0 +1,12 @@
+//! The file of seed addresses, which the server rereads while it runs.
+
+use crate::files;
+use crate::launch::Launch;
+
+pub(super) fn write_seeds(launch: &Launch) -> Result<(), String> {
+    if launch.adopted {
+        return Ok(());
+    }
+    let lines: String = launch.seeds.iter().map(|seed| format!("{seed}\n")).collect();
+    files::write(&launch.config().join("unicast_hosts.txt"), &lines)
+}
