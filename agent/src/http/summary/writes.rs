@@ -101,7 +101,9 @@ impl Writes {
             let mut message = format!("the volume of {name} is {}", health.volume);
             if let Some(error) = &health.volume_error {
                 message.push_str(&format!(": {error}"));
-            } else if let Some(millis) = health.flush_millis.filter(|_| health.volume == VolumeCondition::Slow) {
+            } else if health.volume == VolumeCondition::Slow
+                && let Some(millis) = health.flush_millis
+            {
                 message.push_str(&format!(": a flush takes about {millis} ms"));
             }
             if let Some(response) = &health.response {
