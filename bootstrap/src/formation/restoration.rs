@@ -67,7 +67,7 @@ pub fn restore_with_facts(
     let mut clusters = world.lease_cluster.iter().chain(marks);
     let told = || reports().find_map(|report| report.about.cluster.as_ref());
     let Some(cluster) = clusters.next().or_else(told) else { return Ok(None) };
-    let (members, retired) = members(world, cluster);
+    let (members, retired) = members(world, database, cluster);
     if members.is_empty() {
         return Ok(None);
     }
@@ -145,7 +145,7 @@ type Retired = BTreeMap<DatabaseIdentity, Retirement>;
 
 /// Who the members are and who has left, by the marks on the claims. These follow the record: who has joined or left just before is known by
 /// its database and by its peers.
-fn members(world: &World, cluster: &ClusterId) -> (Members, Retired) {
+fn members(world: &World, database: &DatabaseFacts, cluster: &ClusterId) -> (Members, Retired) {
     let (mut members, mut retired) = (Members::new(), Retired::new());
     let of_cluster = |report: &&Report| report.about.cluster.as_ref() == Some(cluster);
     let serving: Vec<&Report> =
@@ -166,7 +166,7 @@ fn members(world: &World, cluster: &ClusterId) -> (Members, Retired) {
     for (name, claim) in &world.claims {
         let report = world.live_report(name);
         let now = report.filter(of_cluster).and_then(|report| match &report.database.volume {
-            _ if serves(report) => report.database.identity.as_ref(),
+            _ if serves(report) || awaits_record(database, report) => report.database.identity.as_ref(),
             // Claims that were made for restored volumes carry no marks.
             Some(VolumeState::Holds(found)) if !unseen(found) => Some(found),
             Some(_) | None => None,
@@ -222,6 +222,8 @@ fn agrees(
         return Err("its volume belongs to another cluster".to_owned());
     }
     match report.database.phase {
+        // Its join cannot end without the cluster state.
+        DatabasePhase::Joining if database.traits.regroups && report.database.identity.as_ref() == Some(identity) => {}
         phase @ (DatabasePhase::Joining | DatabasePhase::JoinFailed | DatabasePhase::Leaving | DatabasePhase::Left) => {
             return Err(format!("it is {}", phase_word(phase)));
         }
@@ -277,6 +279,11 @@ fn held_back(world: &World, name: &PilotName, member: &MemberRecord) -> Option<(
 
 fn serves(report: &Report) -> bool {
     report.database.phase == DatabasePhase::Serving
+}
+
+/// Whether this joiner has entered its replication group. It serves only once it is recorded.
+fn awaits_record(database: &DatabaseFacts, report: &Report) -> bool {
+    database.traits.regroups && report.database.phase == DatabasePhase::Joining && report.ring.is_some()
 }
 
 /// What this one sees of that identity.

@@ -16,7 +16,7 @@ pub(crate) struct Participant<'a> {
     pub(crate) name: &'a PilotName,
     pub(crate) identity: &'a DatabaseIdentity,
     pub(crate) report: &'a GroupReport,
-    /// It is joining, and is not recorded yet. It has never had the write Service, so no regroup waits for it.
+    /// It is joining, and is not recorded yet. It admits no clients until then, so no regroup waits for it.
     pub(crate) is_new: bool,
 }
 

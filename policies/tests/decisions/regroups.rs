@@ -295,6 +295,52 @@ fn regroup_keeps_the_open_join_and_does_not_wait_for_its_member() {
     assert!(cluster.record().intent.is_some());
 }
 
+/// The new member is in a group with this view, and admits no clients yet.
+fn enters_unrecorded(cluster: &mut Cluster, member: u32, view: &[u32]) {
+    newcomer(&mut cluster.world, member, VolumeState::Empty);
+    let database = &mut pilot(&mut cluster.world, member).database;
+    database.phase = DatabasePhase::Joining;
+    database.identity = Some(identity(member));
+    database.wants_start = false;
+    shrinks_to(cluster, view);
+    let report = group(cluster, member);
+    report.standing = Standing::Active;
+    report.last = Some(OLD);
+}
+
+fn gets_recorded(cluster: &mut Cluster, member: u32) -> bool {
+    for _ in 0..10 {
+        if rewritten(&cluster.plan()).is_some() {
+            cluster.write();
+        }
+    }
+    cluster.record().members.contains_key(&name(member))
+}
+
+#[test]
+fn joiner_alone_in_the_group_is_recorded_unless_a_regroup_has_begun() {
+    for (generation, is_recorded) in [(OLD.generation, true), (NEXT, false)] {
+        let mut cluster = of(healthy(&[0], 2));
+        RegroupRecord::change(cluster.record(), |state| state.generation = generation);
+        joining(&mut cluster.world, 1);
+        drops_out(&mut cluster, 0);
+        enters_unrecorded(&mut cluster, 1, &[1]);
+        assert_eq!(gets_recorded(&mut cluster, 1), is_recorded, "generation {generation}");
+    }
+}
+
+#[test]
+fn joiner_in_the_group_is_recorded_even_if_its_join_was_cancelled() {
+    for is_open in [true, false] {
+        let mut cluster = of(healthy(&[0, 1], 3));
+        if is_open {
+            joining(&mut cluster.world, 2);
+        }
+        enters_unrecorded(&mut cluster, 2, &[0, 1, 2]);
+        assert!(gets_recorded(&mut cluster, 2), "open: {is_open}");
+    }
+}
+
 #[test]
 fn no_member_joins_a_server_that_has_no_group() {
     let mut cluster = of(healthy(&[0], 2));

@@ -16,6 +16,8 @@ use tokio::time::{Instant, sleep};
 
 /// A group expels a member within ten seconds if it has missed the departure.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(30);
+/// For how long one attempt waits for another primary. The launcher repeats it.
+const SUCCESSOR_WITHIN: Duration = Duration::from_secs(10);
 const READ_WITHIN: Duration = Duration::from_secs(3);
 const READ_EVERY: Duration = Duration::from_millis(200);
 
@@ -47,22 +49,45 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
 
 /// The other members may have stopped since the command, and this one may have been the primary meanwhile.
 async fn require_other_copy(launch: &Launch) -> Result<(), TaskError> {
-    let mut connection = launch.access.local().await?;
-    let own = Server::read_without_statistics(&mut connection).await?.peer;
-    connection.close().await;
-    if join::may_leave(own.id, &own.view, &[]) {
-        return Ok(());
-    }
-    for endpoint in launch.seeds().into_iter().chain(first_pod(launch)) {
-        if let Ok(peer) = within(READ_WITHIN, read_at(&launch.access, &endpoint)).await
-            && is_in_domain(&peer.host, launch.domain.as_deref())
-            && join::may_leave(own.id, &own.view, &[peer])
-        {
+    let mut connection = replication::connect(&launch.access).await?;
+    let deadline = Instant::now() + SUCCESSOR_WITHIN;
+    while Instant::now() < deadline {
+        let own = within(READ_WITHIN, Server::read_without_statistics(&mut connection)).await?.peer;
+        if join::can_step_down(own.id, &own.view) {
+            replication::stop(&mut connection).await?;
+        } else if has_other_copy(launch, &own).await {
+            connection.close().await;
             return Ok(());
         }
+        sleep(READ_EVERY).await;
     }
-    let why = "no other member is ONLINE, so this one may have the only copy of some writes: bring the others back";
+    let why = "no other member is a primary that has applied its backlog, so this one may have the only copy of some \
+               writes: bring the others back";
     Err(TaskError::Refused(why.to_owned()))
+}
+
+async fn has_other_copy(launch: &Launch, own: &Peer) -> bool {
+    let mut endpoints = Vec::from_iter(own.view.primary().map(|primary| Endpoint::Host(primary.host.clone())));
+    endpoints.extend(launch.seeds());
+    endpoints.extend(first_pod(launch));
+    for endpoint in endpoints {
+        if let Some(primary) = primary_through(launch, &endpoint).await
+            && join::may_leave(own.id, &own.view, &[primary])
+        {
+            return true;
+        }
+    }
+    false
+}
+
+/// The answer of the primary that the server at this endpoint names.
+async fn primary_through(launch: &Launch, endpoint: &Endpoint) -> Option<Peer> {
+    let peer = within(READ_WITHIN, read_at(&launch.access, endpoint)).await.ok()?;
+    let host = peer.view.primary()?.host.clone();
+    if !is_in_domain(&host, launch.domain.as_deref()) {
+        return None;
+    }
+    within(READ_WITHIN, read_at(&launch.access, &Endpoint::Host(host))).await.ok()
 }
 
 /// The pod that no scale-in removes. The addresses of the seeds may have changed since this member started.

@@ -26,7 +26,7 @@ pub(crate) const MEMBER: &str = "mysql-member";
 pub(crate) const VERSION: &str = "mysql-version";
 /// The note with the member's promise and its last group.
 pub(crate) const PROMISE: &str = "mysql-promise";
-/// The note with the first group in which the member was `ONLINE`.
+/// The note with the first group in which the member was `ONLINE`. A joiner writes it once the cluster state records it.
 pub(crate) const GROUP: &str = "mysql-group";
 /// A note that exists once the member has been decommissioned.
 pub(crate) const LEFT: &str = "mysql-left";

@@ -1,9 +1,10 @@
 //! When the record of a cluster that somebody has deleted is written anew.
 
 use super::world::{EPOCH, add, all_empty, all_serve, claim, claim_of, identity, line, name, pilot, report_of, voter};
-use bootstrap::formation::restore;
+use bootstrap::formation::{restore, restore_with_facts};
+use policies::database::mysql;
 use policies::plan::{Act, Plan, Verdict};
-use policies::world::{Size, World};
+use policies::world::{DatabaseFacts, Size, World};
 use protocol::database::{DatabasePhase, RingMember, VolumeState};
 use protocol::id::{ClusterId, DatabaseIdentity, OperationId};
 use protocol::order::OrderName;
@@ -236,4 +237,17 @@ fn claims_of_two_clusters_are_left_to_a_person_and_where_none_names_a_member_not
     let marked = claim_of(&mut world, 1);
     (marked.cluster, marked.identity, marked.retired) = (Some(cluster()), Some(DatabaseIdentity::new("host-1")), true);
     assert_eq!(planned(&world, None), None);
+}
+
+#[test]
+fn joiner_that_waits_in_its_group_to_be_recorded_is_a_member() {
+    let mut world = without_record(3);
+    claim_of(&mut world, 2).cluster = None;
+    claim_of(&mut world, 2).identity = None;
+    report_of(&mut world, 2).database.phase = DatabasePhase::Joining;
+    report_of(&mut world, 2).database.volume = None;
+    assert!(restored(&world).is_none());
+    let plan = restore_with_facts(&world, &DatabaseFacts::new(&mysql::TRAITS), None).expect("not outranked");
+    let Some(Act::CreateRecord(record)) = plan.and_then(|plan| plan.act) else { panic!("nothing is written") };
+    assert_eq!(record.members.len(), 3);
 }

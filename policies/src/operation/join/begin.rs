@@ -207,7 +207,10 @@ fn note_volume_problems(plan: &mut Plan, world: &World, name: &PilotName, member
 /// The host ID that this pod serves with, if its peers see it as a full member of this cluster.
 fn unrecorded_host_id<'a>(cx: &Context<'_>, name: &PilotName, report: &'a Report) -> Option<&'a DatabaseIdentity> {
     let Context { world, record, .. } = *cx;
-    let identity = report.database.identity.as_ref().filter(|_| report.database.phase == DatabasePhase::Serving)?;
+    let phase = report.database.phase;
+    // In a replication group, a joiner serves only once it is recorded.
+    let awaits_record = world.traits().regroups && phase == DatabasePhase::Joining;
+    let identity = report.database.identity.as_ref().filter(|_| phase == DatabasePhase::Serving || awaits_record)?;
     // A copy of another member's volume reports that member's host ID.
     let is_known =
         record.retired.contains_key(identity) || record.members.values().any(|member| member.identity == *identity);

@@ -13,6 +13,7 @@ use crate::world::{Context, PodFacts};
 use protocol::database::{DatabasePhase, RingStatus, VolumeState};
 use protocol::id::{DatabaseIdentity, PilotName, Uid, Voter};
 use protocol::order::{OldData, OrderName};
+use protocol::regroup::RegroupRecord;
 use protocol::report::Report;
 use std::collections::BTreeSet;
 
@@ -119,16 +120,24 @@ pub(super) fn stage<'a>(cx: &Context<'a>, joining: Joining<'a>) -> Stage<'a> {
     }
 }
 
-/// A joiner that was elected primary may have commits that no other member has, and no peer left to confirm it. A regroup waits
-/// only for recorded members.
+/// A joiner that is the only full member of the group has no peer to confirm it, and admits no clients until it is recorded.
+/// Under an older pilot it admits them at once, and reports itself as the primary.
 fn leads_the_group(cx: &Context<'_>, identity: &DatabaseIdentity) -> bool {
     if !cx.world.traits().regroups {
         return false;
     }
     let Some(group) = regroup::running_group(cx.world, cx.record) else { return false };
+    // A regroup has gone on without it.
+    if group.generation < RegroupRecord::of(cx.record).generation {
+        return false;
+    }
     let participants = regroup::participants(cx.world, cx.record);
-    let joiner = participants.iter().find(|member| member.is_new && member.identity == identity);
-    joiner.is_some_and(|joiner| joiner.report.active() == Some(group) && cx.world.is_leader(joiner.name))
+    let Some(joiner) = participants.iter().find(|member| member.is_new && member.identity == identity) else {
+        return false;
+    };
+    let Some(ring) = cx.world.live_report(joiner.name).and_then(|report| report.ring.as_deref()) else { return false };
+    let is_alone = ring.iter().all(|line| line.identity == *identity || line.status != RingStatus::Normal);
+    joiner.report.active() == Some(group) && (is_alone || cx.world.is_leader(joiner.name))
 }
 
 fn kept_out_of_group<'a>(cx: &Context<'_>, name: &PilotName, report: &'a Report) -> Option<&'a DatabaseIdentity> {

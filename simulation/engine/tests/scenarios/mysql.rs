@@ -330,7 +330,72 @@ fn tenth_member_does_not_begin_to_clone() {
     assert_eq!(world.marks.count(CLONES), 0);
 }
 
-/// The only recorded member restarts during an API outage, and the joiner commits alone until its pod is deleted too.
+/// One more member has entered the group during an API outage, which lasts for another minute.
+fn with_unrecorded_joiner(seed: u64, members: u32) -> World {
+    let mut world = settled(Options::calm(seed, members));
+    world.act(&Action::Scale(members + 1));
+    until(&mut world, 300_000, "the clone begins", |w| w.joins(&format!("db-{members}")));
+    world.act(&Action::ApiOutage(120_000));
+    pass(&mut world, 60_000);
+    assert_eq!(size(&world), members as usize);
+    world
+}
+
+/// The only recorded member has left the group to the joiner, and hangs for so many milliseconds.
+fn with_unrecorded_primary(seed: u64, hangs_for: u64) -> World {
+    let mut world = with_unrecorded_joiner(seed, 1);
+    world.stop_mysql_replication(0);
+    world.act(&Action::HangDatabase(0, hangs_for));
+    pass(&mut world, 5_000);
+    assert_eq!(world.mysql_claimants(), [1]);
+    assert_eq!(world.mysql_primary(), None);
+    world
+}
+
+#[test]
+fn regroup_without_an_unrecorded_primary_loses_no_write() {
+    let mut regrouped = with_unrecorded_primary(20, 10_000);
+    regrouped.act(&Action::LoseNode(1, 250_000));
+    until(&mut regrouped, 200_000, "a group takes writes", |w| w.mysql_primary().is_some());
+    // The join goes on, or is cancelled.
+    for wanted in [2, 1] {
+        let mut world = regrouped.clone();
+        world.act(&Action::Scale(wanted));
+        at_rest(&mut world, 900_000);
+        assert_eq!(size(&world), wanted as usize);
+    }
+}
+
+#[test]
+fn unrecorded_primary_steps_down_without_a_coordinator() {
+    let mut world = with_unrecorded_primary(21, 10_000);
+    until(&mut world, 40_000, "a group takes writes", |w| w.mysql_primary().is_some());
+    assert_eq!(primary(&world), 0);
+    at_rest(&mut world, 600_000);
+    assert_eq!(size(&world), 2);
+}
+
+#[test]
+fn joiner_alone_in_the_group_takes_writes_once_it_is_recorded() {
+    let mut world = with_unrecorded_primary(22, 200_000);
+    until(&mut world, 180_000, "a group takes writes", |w| w.mysql_primary().is_some());
+    assert_eq!(primary(&world), 1);
+    assert_eq!(size(&world), 2);
+    at_rest(&mut world, 600_000);
+}
+
+#[test]
+fn power_cut_of_all_with_an_unrecorded_joiner_needs_no_approval() {
+    let mut world = with_unrecorded_joiner(23, 3);
+    for ordinal in 0..4 {
+        world.act(&Action::LoseNode(ordinal, 70_000));
+    }
+    pass(&mut world, 70_000);
+    at_rest(&mut world, 900_000);
+    assert_eq!(size(&world), 4);
+}
+
+/// The only recorded member restarts during an API outage, and the joiner is alone in the group until its pod is deleted too.
 #[test]
 fn regroup_waits_for_a_joiner_that_was_seen_as_primary() {
     let schedule = vec![

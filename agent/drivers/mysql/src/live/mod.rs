@@ -31,6 +31,7 @@ use crate::sql::SqlError;
 use driver_core::{Figure, member};
 use process::Process;
 use protocol::admin::AdminReport;
+use protocol::id::DatabaseIdentity;
 use protocol::internal::health::VolumeCondition;
 use protocol::regroup::Peer as Pod;
 use std::io;
@@ -45,6 +46,8 @@ use tokio::time::Instant;
 pub(crate) struct Live {
     watched: tokio::sync::Mutex<Option<probe::Watched>>,
     shared: Mutex<Shared>,
+    /// The member that the cluster state records for this pod.
+    recorded: Mutex<Option<DatabaseIdentity>>,
     /// Wakes the probe.
     changed: Notify,
     /// Held while the status of the events is recorded.
@@ -107,6 +110,10 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Live {
     fn shared(&self) -> MutexGuard<'_, Shared> {
         lock(&self.shared)
+    }
+
+    fn is_recorded(&self, identity: &DatabaseIdentity) -> bool {
+        lock(&self.recorded).as_ref() == Some(identity)
     }
 }
 

@@ -10,7 +10,7 @@ pub(super) struct Notes {
     pub(super) ledger: Ledger,
     pub(super) has_left: bool,
     pub(super) has_been_online: bool,
-    /// Whether the data was cloned for a join, and the member has never been `ONLINE`.
+    /// Whether the data was cloned for a join, and the member has never been `ONLINE` while the cluster state recorded it.
     pub(super) is_new: bool,
     /// Whether the data is from before the pilots, and they have not begun to make it a group.
     pub(super) is_untouched: bool,

@@ -19,7 +19,7 @@ use protocol::launcher::ProcessState;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use steps::database::mysql::join::{self, Course, Obstacle};
+use steps::database::mysql::join::{Course, Obstacle};
 use steps::database::mysql::observe::Observation;
 use steps::database::mysql::view::State;
 use tokio::time::{Instant, timeout};
@@ -112,6 +112,7 @@ impl Watched {
         if let Some(group) = seen.view.group
             && server.state() == State::Online
             && !notes.has_been_online
+            && (!notes.is_new || mysql.live.is_recorded(&seen.id.identity()))
         {
             mysql.on_volume(move |files| files.write_note(GROUP, &group.to_string())).await?;
             seen.is_new = false;
@@ -235,7 +236,7 @@ fn next_step(seen: &Observation) -> Option<Step> {
     if seen.is_standalone {
         return if seen.is_open { None } else { Some(Step::ServeAlone) };
     }
-    match join::course(seen.id, &seen.view, seen.ledger.floor(), &seen.peers) {
+    match seen.course() {
         Course::Leave => Some(Step::Leave(seen.view.group)),
         Course::Prepare => Some(Step::Join),
         Course::Wait if seen.holdings.is_some() => Some(Step::Compare),
@@ -346,7 +347,7 @@ impl Mysql {
     }
 }
 
-/// The `server_uuid` of a member that is cloning, or has cloned and never been `ONLINE`.
+/// The `server_uuid` of a member that is cloning, or has cloned and is still new.
 fn joining_member(files: &Files) -> std::io::Result<Option<String>> {
     let is_cloning = !files.has_data()? && files.volume().exists(&files.staging_dir(JOIN))?;
     if is_cloning || Notes::read(files)?.is_new { files.member() } else { Ok(None) }

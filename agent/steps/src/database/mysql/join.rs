@@ -41,11 +41,24 @@ fn is_second_group(id: Uuid, own: &View, peers: &[Peer]) -> bool {
     is_alone && latest.term() > own.term() && latest.member(id).is_none()
 }
 
-/// Whether another member has all that this one has acknowledged, so that it can leave permanently.
+/// Whether another member has all that this one has acknowledged on its disk, so that it can leave permanently.
 /// No regroup waits for it afterwards.
+///
+/// Only a primary that has applied its backlog proves that. A secondary may have the last commits in memory only.
 pub fn may_leave(id: Uuid, own: &View, peers: &[Peer]) -> bool {
-    let has_successor = own.has_majority() && own.online().any(|member| member.id != id);
-    has_successor || target(0, peers).is_some_and(|group| group.member(id).is_none())
+    let Some(view) = target(0, peers) else { return false };
+    let Some(primary) = view.primary() else { return false };
+    if primary.id == id || own.primary().is_some_and(|primary| primary.id == id) {
+        return false;
+    }
+    peers.iter().any(|peer| peer.id == primary.id && is_online_in(view, peer) && peer.backlog == 0)
+}
+
+/// Whether it is the primary, and the group elects another if it stops replication. Unstable, like all of [`crate::internal`].
+#[doc(hidden)]
+pub fn can_step_down(id: Uuid, own: &View) -> bool {
+    let is_primary = own.primary().is_some_and(|primary| primary.id == id);
+    is_primary && own.has_majority() && own.online().any(|member| member.id != id)
 }
 
 /// Whether a peer is in a later generation than this view's.

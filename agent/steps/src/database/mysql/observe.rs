@@ -1,7 +1,7 @@
 //! Turns what a probe has seen of one member into the pilot's reports.
 
 use super::group::GroupName;
-use super::join::{self, Obstacle};
+use super::join::{self, Course, Obstacle};
 use super::regroup::Ledger;
 use super::uuid::Uuid;
 use super::view::{self, Member, Peer, State, View};
@@ -36,7 +36,7 @@ pub struct Observation {
     pub is_read_only: bool,
     /// Whether `super_read_only` is off, so that at least administrators can write.
     pub is_unprotected: bool,
-    /// Whether its data was cloned for a join, and it has never been `ONLINE`.
+    /// Whether its data was cloned for a join, and it has never been `ONLINE` as a member that the cluster state records.
     pub is_new: bool,
     /// Whether it has left the group permanently.
     pub has_left: bool,
@@ -94,10 +94,22 @@ impl Observation {
     }
 
     /// Whether it may accept clients. If that differs from [`Self::is_open`], the pilot changes `offline_mode`.
+    ///
+    /// A new member may be elected at any moment, and no regroup would wait for the writes that it has acknowledged.
     pub fn may_serve(&self) -> bool {
         let is_online = self.view.state_of(self.id) == State::Online && self.has_majority();
         let keeps_promise = self.view.group.is_some_and(|group| group.generation() >= self.ledger.floor());
-        !self.has_left && (self.is_standalone || (is_online && keeps_promise))
+        !self.has_left && !self.is_new && (self.is_standalone || (is_online && keeps_promise))
+    }
+
+    /// What it does about its membership. Unstable, like all of [`crate::internal`].
+    #[doc(hidden)]
+    pub fn course(&self) -> Course {
+        // It admits no clients, so writes would wait for a coordinator. It rejoins as a secondary.
+        if self.is_new && join::can_step_down(self.id, &self.view) {
+            return Course::Leave;
+        }
+        join::course(self.id, &self.view, self.ledger.floor(), &self.peers)
     }
 
     /// Whether it calls itself the primary, which may be out of date.
@@ -223,6 +235,9 @@ impl Observation {
             Some(Obstacle::Conflict(code)) => {
                 report.diverged = Some(format!("changes that conflict with the group's transactions (error {code})"));
                 report.notes.push("cannot apply the group's transactions".to_owned());
+            }
+            None if self.is_new && self.view.state_of(self.id) == State::Online => {
+                report.notes.push("admits no clients until the cluster state records it".to_owned());
             }
             None => report.notes.extend(self.waiting.clone()),
         }

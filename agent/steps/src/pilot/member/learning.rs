@@ -1,5 +1,8 @@
 //! What a pilot reads from the Kubernetes API before it votes or starts its database.
 
+use crate::pilot::Pilot;
+use protocol::database::DatabasePhase;
+use protocol::id::DatabaseIdentity;
 use protocol::time::Timestamp;
 
 /// What is known from the API about this member's right to start.
@@ -20,4 +23,21 @@ pub(crate) struct Learning {
     /// The Lease or the own claim tells of a cluster of pilots.
     pub(crate) cluster_was_here: bool,
     pub(crate) next: Option<Timestamp>,
+}
+
+impl Pilot {
+    /// The host ID that the cluster state had for this pod when it was last read.
+    pub(crate) fn recorded_identity(&self) -> Option<&DatabaseIdentity> {
+        let Some(Some(facts)) = &self.learning.record else { return None };
+        facts.record.members.get(self.own()).map(|member| &member.identity)
+    }
+
+    /// Whether a joiner has entered its replication group, and admits no clients until the cluster state records it.
+    pub(crate) fn awaits_record(&self) -> bool {
+        let database = &self.member.database;
+        self.traits.regroups
+            && self.phase() == DatabasePhase::Joining
+            && database.ring.is_some()
+            && self.recorded_identity() != database.identity.as_ref()
+    }
 }

@@ -14,6 +14,7 @@ use protocol::internal::operation::OperationKind;
 use protocol::launcher::ProcessState;
 use protocol::message::Message;
 use protocol::order::OrderName;
+use protocol::report::ApiReach;
 use protocol::time::{Millis, Timestamp};
 use std::time::Duration;
 
@@ -23,6 +24,8 @@ const GATHER: Duration = Duration::from_secs(10);
 const UNANSWERED: Duration = Duration::from_secs(3);
 /// Between two readings of what could not be read.
 const AGAIN: Duration = Duration::from_secs(2);
+/// Between two reads of the cluster state while a joiner waits to be recorded.
+const AWAIT_RECORD_EVERY: Duration = Duration::from_millis(500);
 
 /// What the set means for the ending pod of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -147,8 +150,15 @@ impl Pilot {
         let outlived = self.has_missed_too_much();
         let unsure = nameless || unrecorded || behind || crashes || outlived || self.memory_is_older();
         let claim_due = self.claim_is_due(now);
-        let wait = if done { Duration::from_secs(5) } else { AGAIN };
-        let record_due = !done || held_member || unsure;
+        let awaits_record = self.awaits_record();
+        let wait = if !done {
+            AGAIN
+        } else if awaits_record && self.calls.api != ApiReach::Unreachable {
+            AWAIT_RECORD_EVERY
+        } else {
+            Duration::from_secs(5)
+        };
+        let record_due = !done || held_member || unsure || awaits_record;
         if !record_due && !claim_due {
             return;
         }

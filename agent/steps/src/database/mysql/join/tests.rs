@@ -116,11 +116,24 @@ fn member_leaves_a_group_that_was_bootstrapped_by_hand() {
 
 #[test]
 fn member_that_may_have_the_only_copy_does_not_leave_for_good() {
-    assert!(may_leave(id(2), &view(1, 3, &[2, 0]), &[]));
     assert!(may_leave(id(2), &View::default(), &pair()));
     assert!(!may_leave(id(2), &view(1, 5, &[2]), &[]));
     assert!(!may_leave(id(2), &View::default(), &peers(&View::default(), &[0, 1])));
     let mut recovering = view(1, 6, &[2, 0]);
     recovering.members[1].state = State::Recovering;
     assert!(!may_leave(id(2), &recovering, &peers(&recovering, &[0])));
+}
+
+#[test]
+fn primary_leaves_only_once_its_successor_has_no_backlog() {
+    let before = view(1, 3, &[2, 0]);
+    assert!(!may_leave(id(2), &before, &peers(&before, &[0])));
+    assert!(can_step_down(id(2), &before));
+
+    let after = view(1, 3, &[0, 2]);
+    let mut successor = peers(&after, &[0]);
+    assert!(may_leave(id(2), &after, &successor));
+    assert!(!may_leave(id(2), &after, &[]), "its own view may be out of date");
+    successor[0].backlog = 1;
+    assert!(!may_leave(id(2), &after, &successor));
 }

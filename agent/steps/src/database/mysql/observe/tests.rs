@@ -103,3 +103,18 @@ fn member_with_a_conflict_is_diverged() {
     assert!(report.diverged.is_some_and(|changes| changes.contains("error 1062")));
     assert!(!report.stale);
 }
+
+#[test]
+fn unrecorded_joiner_admits_no_clients_and_steps_down_if_it_can() {
+    let cases: [(&[u8], Course); 3] = [(&[0, 1], Course::Stay), (&[1, 0], Course::Leave), (&[1], Course::Stay)];
+    for (members, course) in cases {
+        let mut joiner = open(1, &view(1, 2, members), &[]);
+        assert!(joiner.may_serve());
+        assert_eq!(joiner.course(), Course::Stay);
+        joiner.is_new = true;
+        assert!(!joiner.may_serve());
+        assert_eq!(joiner.course(), course);
+        assert_eq!(joiner.state().phase, DatabasePhase::Joining);
+        assert!(joiner.state().ring.is_some());
+    }
+}

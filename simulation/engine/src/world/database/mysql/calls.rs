@@ -12,6 +12,8 @@ use protocol::regroup::Group;
 use steps::database::mysql::group::GroupName;
 use steps::database::mysql::join::{self, Admission, Course, Obstacle};
 use steps::database::mysql::observe::Observation;
+use steps::database::mysql::view::State;
+use steps::internal::membership::recorded_identity;
 
 const NO_ANSWER: &str = "the server does not answer";
 
@@ -20,6 +22,7 @@ impl World {
     pub(super) fn tend_mysqld(&mut self, life: Life) {
         let Some(pod) = self.agents.get(&life).map(|agent| agent.place().clone()) else { return };
         self.attach_mysql_driver(&pod, life);
+        self.note_recorded_joiner(&pod, life);
         let Some(seen) = self.observe_mysqld(&pod) else { return };
         if let Some((server, _)) = self.mysqld_mut(&pod) {
             server.is_open = seen.may_serve();
@@ -27,7 +30,7 @@ impl World {
         if seen.has_left || seen.is_standalone {
             return;
         }
-        let course = join::course(seen.id, &seen.view, seen.ledger.floor(), &seen.peers);
+        let course = seen.course();
         if course == Course::Leave {
             self.stop_group_replication(&pod);
         } else if course == Course::Prepare {
@@ -41,6 +44,15 @@ impl World {
             && server.driver.life != Some(life)
         {
             server.driver = Driver { life: Some(life), ..Driver::default() };
+        }
+    }
+
+    fn note_recorded_joiner(&mut self, pod: &PilotName, life: Life) {
+        let Some((server, disk)) = self.answering_mysqld(pod) else { return };
+        let recorded = self.agents.get(&life).and_then(|agent| recorded_identity(&agent.pilot));
+        let has_joined = recorded == Some(&disk.identity) && server.view.state_of(server.id) == State::Online;
+        if has_joined && let Some((_, disk)) = self.mysqld_mut(pod) {
+            disk.is_new = false;
         }
     }
 
@@ -111,6 +123,10 @@ impl World {
             return self.leave_fails(pod, NO_ANSWER);
         };
         let Some(seen) = self.observe_mysqld(pod) else { return self.errand_again(errand) };
+        if !seen.has_left && join::can_step_down(seen.id, &seen.view) {
+            self.stop_group_replication(pod);
+            return self.errand_again(errand);
+        }
         if !seen.has_left && !join::may_leave(seen.id, &seen.view, &seen.peers) {
             return self.leave_fails(pod, "it may have the only copy of some writes");
         }

@@ -60,6 +60,13 @@ impl World {
         }
     }
 
+    /// This server leaves its group, as at a clean shutdown. Unstable: any release may change this item.
+    #[doc(hidden)]
+    pub fn stop_mysql_replication(&mut self, ordinal: u32) {
+        let Some(pod) = pod_name(ordinal) else { return };
+        self.stop_group_replication(&pod);
+    }
+
     /// A user takes this server out of its group, and writes to it.
     pub fn write_errant_mysql_transaction(&mut self, ordinal: u32) {
         let Some(pod) = pod_name(ordinal) else { return };

@@ -50,6 +50,8 @@ struct Disk {
     identity: DatabaseIdentity,
     /// False until a joiner's clone is installed.
     is_complete: bool,
+    /// True until a joiner is `ONLINE`, and its pilot has read that the cluster state records it.
+    is_new: bool,
     is_standalone: bool,
     has_left: bool,
     executed: GtidSet,
@@ -95,6 +97,7 @@ impl Disk {
         Self {
             identity,
             is_complete,
+            is_new: !is_complete,
             is_standalone: false,
             has_left: false,
             executed: GtidSet::default(),

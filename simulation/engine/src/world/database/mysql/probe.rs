@@ -48,7 +48,7 @@ impl World {
         seen.peers = self.mysql_peers(pod);
         seen.version = Some(server.version.clone());
         seen.is_open = server.is_open;
-        seen.is_new = !self.databases.processes.get(pod)?.bootstrapped && !disk.purged.is_empty();
+        seen.is_new = disk.is_new;
         seen.has_left = disk.has_left;
         seen.is_standalone = disk.is_standalone;
         seen.backlog = disk.backlog();
