@@ -18,6 +18,7 @@ fn towards(voters: &[usize], budget: Budget) -> Bounds {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard election"]
 fn failover_recovers_from_every_state() {
     let bounds = Bounds { recover_every: 1, ..within(Budget { proposals: 1, writes: 1, ..THREE }) };
     explore(&formed(3, 3, None), &bounds, &[Failover, Rewind, Clone]);
@@ -36,6 +37,7 @@ fn failover_with_a_lost_volume() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard election"]
 fn rejoin_with_faults() {
     let mut run = Run::from(&formed(3, 3, None));
     run.depose();
@@ -64,6 +66,7 @@ fn grow_from_two_during_an_election() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard election"]
 fn shrink_during_an_election() {
     explore(&formed(3, 3, None), &towards(&[0, 1], Budget { proposals: 1, ..NONE }), &[Shrink, Failover]);
 }

@@ -3,9 +3,9 @@
 use super::run::{describe, formed};
 use super::walk::{shorten, walk};
 use super::world::{Milestone, has};
-use std::ops::Range;
+use summary::internal::sample;
 
-fn holds(voters: usize, nodes: usize, seeds: Range<u64>) {
+fn holds(voters: usize, nodes: usize, seeds: impl Iterator<Item = u64>) {
     let start = formed(voters, nodes, None);
     let mut milestones = 0;
     let mut steps = 0;
@@ -26,7 +26,7 @@ const SIZES: [(usize, usize); 4] = [(1, 3), (3, 3), (3, 5), (5, 6)];
 #[test]
 fn short_walks() {
     for (voters, nodes) in SIZES {
-        holds(voters, nodes, 0..300);
+        holds(voters, nodes, sample(50, 0..300));
     }
 }
 

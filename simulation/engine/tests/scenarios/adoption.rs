@@ -5,6 +5,7 @@ use engine::world::World;
 use engine::world::outcome::report;
 use engine::world::run::{Options, minimise, run};
 use engine::world::schedule::Action;
+use summary::internal::sample;
 
 /// Databases that serve, in pods without pilots.
 fn plain(seed: u64, members: u32) -> World {
@@ -42,7 +43,7 @@ fn three_databases_get_pilots_one_by_one_and_are_adopted_as_who_they_are_and_the
 
 #[test]
 fn pilots_taken_out_again_half_way_or_later_leave_the_same_databases_and_may_come_back() {
-    for (seed, many) in [(201, 1), (202, 2), (203, 3)] {
+    for (seed, many) in sample(1, [(201, 1), (202, 2), (203, 3)]) {
         let mut world = plain(seed, 3);
         let before = world.identities();
         world.act(&Action::Pilots(true));

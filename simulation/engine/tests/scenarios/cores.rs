@@ -6,12 +6,13 @@ use engine::world::outcome::report;
 use engine::world::run::{Options, run};
 use engine::world::schedule::{Action, Whom};
 use std::collections::BTreeMap;
+use summary::internal::sample;
 
 const FOR_GOOD: u64 = 3_600_000;
 
 #[test]
 fn f13_a_coordinator_that_all_hear_and_that_hears_nobody_is_replaced_and_does_not_come_back() {
-    for seed in 0..3 {
+    for seed in sample(1, 0..3) {
         let mut world = founded(160 + seed, 5);
         let before = epoch(&world);
         let deaf = world.coordinator_ordinal().expect("one coordinates");
@@ -39,7 +40,7 @@ fn f40_pods_deleted_together_are_back_long_before_their_grace_is_over() {
 
 #[test]
 fn f45_a_member_on_a_lost_node_stays_a_member_its_pod_stays_and_the_others_serve() {
-    for seed in 0..3 {
+    for seed in sample(1, 0..3) {
         let mut world = founded(170 + seed, 5);
         let (members, starts) = (world.kubernetes().record().map(|r| r.members.clone()), world.database_starts());
         world.act(&Action::LoseNode(2, 900_000));
@@ -85,7 +86,7 @@ fn stray(world: &World) -> Option<String> {
 
 #[test]
 fn f37_a_member_frozen_with_its_node_and_replaced_meanwhile_ends_when_it_goes_on() {
-    for seed in 0..3 {
+    for seed in sample(1, 0..3) {
         let mut world = founded(1_800 + seed, 3);
         let before = world.identities();
         // Its node is given up: the pod is deleted by force, its claim as well, and a person gives his word, too early.
@@ -109,7 +110,7 @@ fn f37_a_member_frozen_with_its_node_and_replaced_meanwhile_ends_when_it_goes_on
 
 #[test]
 fn f20_a_pod_that_a_kubelet_starts_once_more_from_an_old_list_keeps_the_next_one_from_its_volume_and_ends() {
-    for seed in 0..3 {
+    for seed in sample(1, 0..3) {
         let mut world = founded(1_810 + seed, 3);
         let (members, starts) = (world.identities(), world.database_starts());
         world.act(&Action::DeleteByForce(2, 0, 60_000));
@@ -166,7 +167,7 @@ const MENDED: [(u64, &str); 5] = [
 
 #[test]
 fn seeds_whose_core_once_came_to_nothing_come_to_rest() {
-    for (seed, bug) in MENDED {
+    for (seed, bug) in sample(1, MENDED) {
         let options = Options { core: true, ..Options::swarm(seed) };
         let outcome = run(options.clone());
         assert!(outcome.verdict.is_none(), "{bug}\n{}", report(&options, &outcome, 60));

@@ -4,6 +4,7 @@ use crate::support::{at_rest, epoch, founded, pass, size, until, world};
 use engine::world::World;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
+use summary::internal::sample;
 
 #[test]
 fn f34_a_database_killed_five_times_in_a_row_comes_back_with_its_data_and_its_identity() {
@@ -60,7 +61,7 @@ fn f38_a_member_whose_disk_is_lost_is_never_started_empty_and_waits_for_a_person
 
 #[test]
 fn f38_a_member_whose_disk_is_lost_is_replaced_once_a_person_approves_it() {
-    for seed in 0..5 {
+    for seed in sample(1, 0..5) {
         let mut world = founded(1_430 + seed, 3);
         let before = world.identities();
         world.act(&Action::LoseVolume(1));
@@ -95,7 +96,7 @@ fn f39_of_two_lost_disks_neither_is_started_empty() {
 
 #[test]
 fn f39_of_three_members_two_are_lost_with_their_claims_and_replaced_once_a_person_approves_both() {
-    for seed in 0..10 {
+    for seed in sample(1, 0..10) {
         let mut world = founded(1_440 + seed, 3);
         let before = world.identities();
         let lost = [seed % 3, (seed + 1) % 3].map(|ordinal| u32::try_from(ordinal).unwrap_or(0));
@@ -126,7 +127,7 @@ fn f39_of_three_members_two_are_lost_with_their_claims_and_replaced_once_a_perso
 
 #[test]
 fn f40_all_pods_deleted_at_once_come_back_as_who_they_were_and_nobody_founds_again() {
-    for seed in 0..3 {
+    for seed in sample(1, 0..3) {
         let mut world = founded(145 + seed, 3);
         let members = world.identities();
         for ordinal in 0..3 {

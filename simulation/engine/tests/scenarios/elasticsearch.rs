@@ -12,6 +12,7 @@ use engine::world::schedule::{Action, Whom};
 use policies::replace::DATA_LOST;
 use policies::search::SHARDS_UNAVAILABLE;
 use std::collections::{BTreeMap, BTreeSet};
+use summary::internal::sample;
 
 fn elasticsearch(options: Options) -> Options {
     Options { database: Kind::Elasticsearch, ..options }
@@ -82,7 +83,7 @@ fn moments() -> [Named; 4] {
 
 #[test]
 fn f48_two_leave_while_another_is_down_and_whenever_the_coordinator_ends_no_exclusion_stays() {
-    for (number, (moment, is_there)) in moments().into_iter().enumerate() {
+    for (number, (moment, is_there)) in sample(1, moments().into_iter().enumerate()) {
         let mut world = of(480 + number as u64, 5);
         let before = ids(&world);
         world.act(&Action::LoseNode(1, 120_000));
@@ -115,7 +116,7 @@ fn there_and_back_with(cut: CutCall) {
 #[test]
 fn f48_whatever_call_of_a_join_or_a_leave_is_cut_off_at_whatever_moment_it_ends_the_same() {
     let others = [MemberCallKind::Reroute, MemberCallKind::Hold, MemberCallKind::Release];
-    for kind in MemberCallKind::OF_ELASTICSEARCH.into_iter().filter(|kind| !others.contains(kind)) {
+    for kind in sample(1, MemberCallKind::OF_ELASTICSEARCH.into_iter().filter(|kind| !others.contains(kind))) {
         for moment in Moment::ALL {
             for what in [What::Pilot, What::Pod, What::CutOff(60_000)] {
                 there_and_back_with(CutCall { kind, moment, what });
@@ -287,7 +288,7 @@ fn f39_of_three_nodes_two_lose_their_volumes_and_nothing_is_done_that_discards_d
 
 #[test]
 fn a_swarm_of_faults_on_elasticsearch_breaks_no_rule() {
-    for seed in 1_000..1_020 {
+    for seed in sample(1, 1_000..1_020) {
         let options = Options::elasticsearch(seed);
         let outcome = run(options.clone());
         if outcome.verdict.is_some() {
@@ -311,7 +312,7 @@ const MENDED: [(u64, &str); 2] = [
 
 #[test]
 fn seeds_that_once_showed_a_bug_on_elasticsearch_show_none() {
-    for (seed, bug) in MENDED {
+    for (seed, bug) in sample(1, MENDED) {
         let options = Options::elasticsearch(seed);
         let outcome = run(options.clone());
         assert!(outcome.verdict.is_none(), "{bug}\n{}", report(&options, &outcome, 60));

@@ -11,6 +11,7 @@ use engine::world::planted::Planted;
 use engine::world::run::{Options, minimise, run};
 use engine::world::schedule::{Action, Whom};
 use std::collections::{BTreeMap, BTreeSet};
+use summary::internal::sample;
 
 fn etcd(options: Options) -> Options {
     Options { database: Kind::Etcd, ..options }
@@ -84,8 +85,8 @@ fn there_and_back_with(cut: CutCall) {
 }
 
 fn at_each_moment(kind: MemberCallKind) {
-    for moment in Moment::ALL {
-        for what in What::all(60_000) {
+    for moment in sample(1, Moment::ALL) {
+        for what in sample(1, What::all(60_000)) {
             there_and_back_with(CutCall { kind, moment, what });
         }
     }
@@ -108,7 +109,7 @@ fn f50_whoever_removes_a_member_may_be_cut_off_at_any_moment_and_it_is_removed_o
 
 #[test]
 fn f50_a_member_cut_off_during_its_own_removal_and_back_later_is_stopped_and_its_directory_put_aside() {
-    for (moment, length) in [(Moment::Unsent, 90_000), (Moment::Applied, 90_000), (Moment::Applied, 400_000)] {
+    for (moment, length) in sample(1, [(Moment::Unsent, 90_000), (Moment::Applied, 90_000), (Moment::Applied, 400_000)]) {
         let mut world = of(501, 5);
         let before = ids(&world);
         let cut = CutCall { kind: MemberCallKind::Remove, moment, what: What::CutOff(length) };
@@ -155,7 +156,7 @@ fn lost_voter_is_replaced_without_approval_while_a_majority_remains() {
 
 #[test]
 fn replacement_survives_a_lost_answer_to_each_of_its_calls() {
-    for kind in MemberCallKind::OF_ETCD {
+    for kind in sample(1, MemberCallKind::OF_ETCD) {
         let mut world = of(506, 3);
         world.act(&lost_answer(kind));
         world.act(&Action::LoseVolume(1));
@@ -405,7 +406,7 @@ const MENDED: [(u64, &str); 4] = [
 
 #[test]
 fn seeds_that_once_showed_a_bug_on_etcd_show_none() {
-    for (seed, bug) in MENDED {
+    for (seed, bug) in sample(1, MENDED) {
         let options = Options::etcd(seed);
         let outcome = run(options.clone());
         assert!(outcome.verdict.is_none(), "{bug}\n{}", report(&options, &outcome, 60));

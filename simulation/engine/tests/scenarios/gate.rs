@@ -12,6 +12,6 @@ fn seeds_of_the_commit_all_plans_and_large_clusters_break_no_rule() {
         Command::new(env!("CARGO_BIN_EXE_simulate")).args(["--gate", "--quick"]).status().expect("simulate starts");
     assert!(
         ran.success(),
-        "above is which seed or plan failed; `cargo run --release --bin simulate -- --seed N` replays it"
+        "above is which seed or plan failed; `cargo simulate --seed N` replays it"
     );
 }

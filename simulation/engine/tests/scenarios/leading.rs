@@ -6,6 +6,7 @@ use engine::world::oracle::Rule;
 use engine::world::run::{Options, run};
 use engine::world::schedule::{Action, Whom};
 use protocol::id::PilotId;
+use summary::internal::sample;
 
 #[test]
 fn f01_a_killed_coordinator_is_replaced_and_no_database_restarts() {
@@ -58,7 +59,7 @@ fn f03_a_write_that_arrives_two_minutes_late_is_refused_by_the_stamp() {
 
 #[test]
 fn f03_a_record_that_is_made_two_minutes_late_meets_the_one_that_another_has_made() {
-    for seed in 0..4 {
+    for seed in sample(1, 0..4) {
         let mut world = world(Options::calm(64 + seed, 3));
         until(&mut world, 60_000, "somebody leads", |w| !w.coordinators().is_empty());
         // Its next write founds the cluster.
@@ -119,7 +120,7 @@ fn f07_clocks_that_run_apart_and_wall_clocks_that_jump_take_no_lease_early() {
     sound(&calm);
     assert_eq!(epoch(&calm), before, "nobody had a reason to take the Lease");
     // At rates far beyond the margins fencing still holds.
-    for seed in 0..4 {
+    for seed in sample(1, 0..4) {
         let options = Options { rates: (600_000, 1_600_000), ..Options::swarm(seed) };
         let outcome = run(Options { patience: 1_800_000, ..options });
         let fenced = !matches!(outcome.verdict, Some((Rule::Fence | Rule::Epoch | Rule::One | Rule::Boot, _)));
@@ -129,7 +130,7 @@ fn f07_clocks_that_run_apart_and_wall_clocks_that_jump_take_no_lease_early() {
 
 #[test]
 fn f21_a_set_made_again_under_the_same_name_is_another_cluster_and_the_old_pilots_touch_nothing() {
-    for seed in 0..4 {
+    for seed in sample(1, 0..4) {
         let mut world = founded(110 + seed, 3);
         let before = world.kubernetes().record().map(|r| r.cluster.clone());
         // Its next write is the intent of the join.
@@ -178,7 +179,7 @@ fn who_has_forgotten_its_promise_refuses_the_coordinator_of_before_who_still_bel
 
 #[test]
 fn f16_pilots_of_two_builds_hold_a_cluster_together_through_an_upgrade_and_back() {
-    for seed in 0..2 {
+    for seed in sample(1, 0..2) {
         let mut world = founded(1_600 + seed, 5);
         let (members, before) = (world.identities(), epoch(&world));
         for ordinal in 0..5 {

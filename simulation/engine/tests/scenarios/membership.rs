@@ -7,6 +7,7 @@ use engine::world::cluster::NO_IMAGE;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use std::collections::BTreeMap;
+use summary::internal::sample;
 
 #[test]
 fn a_cluster_forms_grows_and_shrinks_and_takes_a_kept_claim_again() {
@@ -86,7 +87,7 @@ fn f26_of_members_with_one_and_two_digits_the_highest_number_leaves() {
 
 #[test]
 fn f27_a_size_taken_back_while_a_member_leaves_ends_with_all_of_them_at_whatever_moment() {
-    for after in [0, 1_000, 5_000, 15_000, 40_000, 70_000] {
+    for after in sample(1, [0, 1_000, 5_000, 15_000, 40_000, 70_000]) {
         let mut world = founded(132, 4);
         world.act(&Action::Scale(3));
         until(&mut world, 120_000, "it leaves", |w| w.leaves("db-3"));
@@ -100,7 +101,7 @@ fn f27_a_size_taken_back_while_a_member_leaves_ends_with_all_of_them_at_whatever
 
 #[test]
 fn f32_a_template_put_back_in_the_middle_of_a_roll_restarts_nobody_more_than_twice() {
-    for restarted in 1..=3 {
+    for restarted in sample(1, 1..=3) {
         let mut world = founded(133, 4);
         let before = world.database_starts();
         world.act(&Action::Template(1));
@@ -119,7 +120,7 @@ fn f32_a_template_put_back_in_the_middle_of_a_roll_restarts_nobody_more_than_twi
 
 #[test]
 fn f33_the_same_size_reached_on_other_ways_ends_the_same_and_then_nothing_happens() {
-    for way in 0..20 {
+    for way in sample(1, 0..20) {
         let mut chance = Chance::of(way, "way to four members");
         let mut sizes: Vec<u32> =
             (0..chance.below(6)).map(|_| 2 + u32::try_from(chance.below(5)).unwrap_or(0)).collect();

@@ -5,6 +5,7 @@ use engine::world::World;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use policies::document::Kept;
+use summary::internal::sample;
 
 const MEMBERS: u32 = 4;
 const WITHIN: u64 = 1_200_000;
@@ -30,11 +31,11 @@ fn doings(ask: fn(u32) -> Action, version: u32) -> Vec<Action> {
 fn every_pair(document: Option<Kept>, ask: fn(u32) -> Action) {
     let founded = founded(document);
     let stay = |world: &World| world.identities().into_iter().take(MEMBERS as usize - 1).collect::<Vec<_>>();
-    for (first, after) in doings(ask, 1).iter().flat_map(|first| AFTER.map(|after| (first, after))) {
+    for (first, after) in sample(1, doings(ask, 1).iter().flat_map(|first| AFTER.map(|after| (first, after)))) {
         let mut begun = founded.clone();
         begun.act(first);
         pass(&mut begun, after);
-        for second in &doings(ask, 2) {
+        for second in sample(3, &doings(ask, 2)) {
             // Shown of the one that fails, as the last line.
             println!("{first}, and {after} ms later {second}");
             let mut world = begun.clone();

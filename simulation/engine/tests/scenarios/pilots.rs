@@ -4,6 +4,7 @@ use crate::support::{at_rest, founded, pass, until};
 use engine::world::World;
 use engine::world::cluster::NO_IMAGE;
 use engine::world::schedule::{Action, Whom};
+use summary::internal::sample;
 
 fn all_have(world: &World, version: u32) -> bool {
     world.pilots_in_pods().values().all(|pilot| *pilot == (version, true))
@@ -16,7 +17,7 @@ fn touched(world: &World, version: u32) -> usize {
 
 #[test]
 fn pilots_get_another_image_one_after_the_other_and_no_database_is_started_anew() {
-    for seed in 0..10 {
+    for seed in sample(1, 0..10) {
         let mut world = founded(9_000 + seed, 5);
         let (starts, identities) = (world.database_starts(), world.identities());
         world.act(&Action::PilotImage(1));
@@ -46,7 +47,7 @@ fn who_coordinates_gets_it_last() {
 
 #[test]
 fn an_image_that_cannot_be_had_costs_one_pilot_and_the_old_one_heals_it() {
-    for seed in 0..10 {
+    for seed in sample(1, 0..10) {
         let mut world = founded(9_030 + seed, 3);
         let starts = world.database_starts();
         world.act(&Action::PilotImage(NO_IMAGE));

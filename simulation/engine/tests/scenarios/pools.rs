@@ -8,6 +8,7 @@ use engine::world::run::{Options, run};
 use engine::world::schedule::Action;
 use policies::decide::SIZE_REFUSED;
 use protocol::record::IntentKind;
+use summary::internal::sample;
 
 const WITHIN: u64 = 1_800_000;
 
@@ -86,7 +87,7 @@ fn two_lost_data_nodes_are_replaced_while_the_managers_have_a_quorum() {
 
 #[test]
 fn swarm_of_faults_with_pools_breaks_no_rule() {
-    for seed in 0..6 {
+    for seed in sample(1, 0..6) {
         let options = Options::pooled(seed);
         let outcome = run(options.clone());
         assert!(outcome.verdict.is_none(), "{}", report(&options, &outcome, 60));

@@ -144,6 +144,7 @@ fn a_record_that_is_lost_is_written_anew_with_the_members_of_all_racks() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn seeds_with_racks_that_showed_a_bug_show_none() {
     for (seed, fault) in [
         (38, "whether the document's size was followed went by the sum of the sizes, which following it changed"),

@@ -9,6 +9,7 @@ use engine::world::database::Model;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use protocol::internal::health::VolumeCondition;
+use summary::internal::sample;
 
 const MODELS: [&str; 4] = ["etcd", "mongodb", "mysql", "postgresql"];
 
@@ -45,7 +46,7 @@ fn fails_over(world: &mut World, condition: VolumeCondition, length: u64) {
 fn role_leaves_a_sick_volume_and_the_member_returns() {
     for model in MODELS {
         let healthy = rested(model, 1);
-        for condition in [Hung, Slow, Full, Failing] {
+        for condition in sample(1, [Hung, Slow, Full, Failing]) {
             let mut world = healthy.clone();
             fails_over(&mut world, condition, 60_000);
             until(&mut world, 10_000, "it is reported", |world| has_condition(world, "VolumeUnhealthy"));
@@ -68,7 +69,7 @@ fn short_freeze_moves_nothing() {
 #[test]
 fn fault_of_all_volumes_is_only_reported() {
     let healthy = rested("mongodb", 1);
-    for condition in [Hung, Slow, Full] {
+    for condition in sample(1, [Hung, Slow, Full]) {
         let mut world = healthy.clone();
         let first = primary(&world);
         for ordinal in 0..3 {

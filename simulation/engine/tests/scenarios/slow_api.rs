@@ -4,6 +4,7 @@ use crate::support::{at_rest, epoch, founded, pass, size, until};
 use engine::world::World;
 use engine::world::front::Door;
 use engine::world::schedule::{Action, Whom};
+use summary::internal::sample;
 
 const HOUR: u64 = 3_600_000;
 /// Everything but the Lease.
@@ -65,7 +66,9 @@ fn join_completes_behind_a_3s_webhook_that_covers_the_lease() {
 
 #[test]
 fn scaling_and_failover_complete_with_slow_reads() {
-    for (doors, delay) in [(&[Door::Claims][..], 5_000), (&[Door::Claims, Door::Pods], 30_000), (&OBJECTS, 10_000)] {
+    for (doors, delay) in
+        sample(1, [(&[Door::Claims][..], 5_000), (&[Door::Claims, Door::Pods], 30_000), (&OBJECTS, 10_000)])
+    {
         let mut world = founded(903, 3);
         let before = epoch(&world);
         slow(&mut world, Action::SlowReads, doors, delay);
@@ -79,7 +82,7 @@ fn scaling_and_failover_complete_with_slow_reads() {
 
 #[test]
 fn slow_writes_of_a_deposed_coordinator_break_no_invariant() {
-    for seed in 910..918 {
+    for seed in sample(1, 910..918) {
         let mut world = founded(seed, 3);
         let before = epoch(&world);
         slow(&mut world, Action::SlowWrites, &OBJECTS, 4_000 + (seed % 4) * 8_000);

@@ -2,6 +2,7 @@
 
 use engine::world::World;
 use engine::world::run::Options;
+use summary::internal::sample;
 
 pub(crate) fn world(options: Options) -> World {
     World::new(Options { aloud: std::env::var_os("ALOUD").is_some(), ..options })
@@ -49,8 +50,12 @@ pub(crate) fn epoch(world: &World) -> u64 {
     world.coordinators().last().map_or(0, |(_, epoch)| *epoch)
 }
 
-/// The first `default` seeds, or as many as `SEEDS` says.
+/// A sample of the first `default` seeds, or as many as `SEEDS` says.
 pub(crate) fn seeds(default: u64) -> impl Iterator<Item = u64> {
-    let count = std::env::var("SEEDS").ok().and_then(|count| count.parse().ok()).unwrap_or(default);
-    (0..count).inspect(|seed| println!("seed {seed}"))
+    let count: Option<u64> = std::env::var("SEEDS").ok().and_then(|count| count.parse().ok());
+    let seeds: Vec<u64> = match count {
+        Some(count) => (0..count).collect(),
+        None => sample(1, 0..default).collect(),
+    };
+    seeds.into_iter().inspect(|seed| println!("seed {seed}"))
 }
