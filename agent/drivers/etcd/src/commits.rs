@@ -70,8 +70,10 @@ impl HealthDriver for Etcd {
             if let Some(verdict) = log.verdict(commits.applied.replace(log.applied)) {
                 return verdict;
             }
-            // After a failure the token is dropped too: etcd does not answer one from before a restore.
             let mut gateway = commits.gateway.take().unwrap_or_else(|| self.gateway(address));
+            // A login hashes the password, which would add to a busy server's load and count as a slow commit.
+            let token = self.shared().token.clone();
+            gateway.borrow_token(token);
             // Listing the alarms goes through the log, but changes neither a key nor the revision.
             match within(NO_OP_WITHIN, gateway.command("maintenance/alarm", json!({ "action": "GET" }))).await {
                 Ok(()) => {

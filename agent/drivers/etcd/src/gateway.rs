@@ -82,6 +82,12 @@ impl Gateway {
         Self { connection: Connection::new(address, None), credentials: None, login: Login::Token(token) }
     }
 
+    /// Uses another client's token from now on, and never logs in. If etcd rejects the token, calls are denied.
+    pub(crate) fn borrow_token(&mut self, token: Option<String>) {
+        self.credentials = None;
+        self.login = token.map_or(Login::NotNeeded, Login::Token);
+    }
+
     pub(crate) fn address(&self) -> SocketAddr {
         self.connection.address()
     }
@@ -156,7 +162,7 @@ impl Gateway {
         self.connection.stream("/v3/maintenance/snapshot", token.as_deref()).await
     }
 
-    fn token(&self) -> Option<String> {
+    pub(crate) fn token(&self) -> Option<String> {
         match &self.login {
             Login::Token(token) => Some(token.clone()),
             Login::NotTried | Login::NotNeeded => None,
@@ -188,4 +194,40 @@ pub(crate) fn refusal(body: &[u8]) -> ApiError {
         return ApiError::Denied(text);
     }
     ApiError::Refused(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::{BufRead, BufReader, Write};
+    use std::net::{TcpListener, TcpStream};
+
+    /// Rejects the token of one request, and returns the head of that request with its connection.
+    fn reject_token(listener: TcpListener) -> (Vec<String>, TcpStream) {
+        let (mut stream, _) = listener.accept().unwrap();
+        drop(listener);
+        let head = BufReader::new(&stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+        let body = "etcdserver: invalid auth token";
+        let length = body.len();
+        write!(stream, "HTTP/1.1 401 Unauthorized\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}")
+            .unwrap();
+        (head, stream)
+    }
+
+    #[tokio::test]
+    async fn borrowed_token_that_has_expired_causes_no_login() {
+        let secret = tempfile::tempdir().unwrap();
+        for file in ["username", "password"] {
+            std::fs::write(secret.path().join(file), "pilot").unwrap();
+        }
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let access = Access { tls: None, credentials: Some(secret.path().to_owned()) };
+        let mut gateway = Gateway::new(listener.local_addr().unwrap(), &access);
+        let server = std::thread::spawn(move || reject_token(listener));
+        gateway.borrow_token(Some("expired".to_owned()));
+        let result = gateway.command("maintenance/alarm", json!({})).await;
+        assert!(matches!(result, Err(ApiError::Denied(_))), "{result:?}");
+        let (head, _) = server.join().unwrap();
+        assert!(head.iter().any(|line| line == "authorization: expired"), "{head:?}");
+    }
 }

@@ -105,6 +105,8 @@ struct Shared {
     staged: Option<(OperationId, u64)>,
     hashes: watch::HashCheck,
     log: Option<commits::LogState>,
+    /// The token of the last probe, which the check for commits uses too.
+    token: Option<String>,
     /// Whether the volume is unwritable and another member commits. A leader that waits for its disk does not learn of an election.
     is_superseded: bool,
     /// The volume's usage at the last probe.

@@ -51,6 +51,10 @@ impl Prober {
         self.last_read.is_some()
     }
 
+    pub(crate) fn token(&self) -> Option<String> {
+        self.gateway.token()
+    }
+
     pub(crate) async fn probe(&mut self) -> Result<Probe, ApiError> {
         let metrics = within(REQUEST_WITHIN * 2, Metrics::scrape(&mut self.metrics)).await?;
         let entries = self.peer_ports.list().await?;

@@ -127,6 +127,7 @@ impl Etcd {
         shared.staged.take_if(|(_, position)| probe.seen.applied != *position);
         report.staged = shared.staged.as_ref().map(|(recovery, _)| recovery.clone());
         shared.report = report;
+        shared.token = watched.prober.token();
         shared.log = Some(LogState::of(&probe));
         shared.figures = probe.metrics.figures();
         DatabaseState { version: probe.metrics.version, ..probe.seen.state() }
