@@ -30,6 +30,7 @@ const SIMULATOR_SOURCES: &[&str] = &[
     "policies/src",
     "bootstrap/src",
     "agent/steps/src",
+    "agent/election/src",
     "simulation/engine",
 ];
 const NO_DOCS: &[&str] = &[".", ":(exclude,glob)*.md", ":(exclude,glob)docs/**/*.md", NO_RUNNER];
@@ -56,34 +57,15 @@ const NO_UNTESTED_PAGES: &[&str] = &[
     NO_RUNNER,
 ];
 
-/// The tests of the package `acceptance`, and their files.
-const ACCEPTANCE: &[(&str, &str)] = &[
-    ("cassandra_config", "cassandra_config"),
-    ("cassandra_driver", "cassandra_driver*"),
-    ("conformance", "conformance"),
-    ("in_process", "in_process"),
-    ("kubernetes_backup", "kubernetes_backup.rs"),
-    ("kubernetes_cli", "kubernetes_cli.rs"),
-    ("kubernetes_maintenance", "kubernetes_maintenance.rs"),
-    ("kubernetes_search", "kubernetes_search"),
-    ("kubernetes_story", "kubernetes_story"),
-    ("model_kubernetes", "model_kubernetes"),
-    ("pages", "pages*"),
-    ("shared_code", "shared_code"),
-    ("stories", "stories*"),
-];
-
-/// Pairs of a test and another test whose files it includes.
-const INCLUDES: &[(&str, &str)] =
-    &[("kubernetes_maintenance", "kubernetes_search"), ("kubernetes_maintenance", "kubernetes_story")];
+/// The test programs of the package `acceptance`. Each has a folder of its name.
+const ACCEPTANCE: &[&str] = &["acceptance", "cassandra", "in_process", "kubernetes", "stories"];
 
 /// The pathspecs of a suite that runs these test targets: its inputs, without the acceptance tests that it does not run.
 pub(crate) fn pathspecs(inputs: Inputs, targets: &[&str]) -> Vec<String> {
     let mut pathspecs: Vec<String> = inputs.concat().into_iter().map(str::to_owned).collect();
     if inputs != EVERYTHING {
-        let is_used = |test| targets.iter().any(|target| *target == test || INCLUDES.contains(&(target, test)));
-        let others = ACCEPTANCE.iter().filter(|(test, _)| !is_used(*test));
-        pathspecs.extend(others.map(|(_, files)| format!(":(exclude)simulation/acceptance/tests/{files}")));
+        let others = ACCEPTANCE.iter().filter(|test| !targets.contains(test));
+        pathspecs.extend(others.map(|test| format!(":(exclude)simulation/acceptance/tests/{test}")));
     }
     pathspecs
 }

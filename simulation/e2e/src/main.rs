@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
-use suites::{SUITES, Suite, Tier, select};
+use suites::{DATABASES, SUITES, Suite, Tier, select, to_run};
 
 /// How such a line begins.
 const NOT_SHOWN: &str = "NOT SHOWN: ";
@@ -48,6 +48,9 @@ struct Line {
     /// `kubernetes-*` suites.
     #[arg(long = "shard", value_name = "NAME")]
     shards: Vec<String>,
+    /// Run or list only the suites of this database; may be repeated. With --shard, a suite must match both.
+    #[arg(long = "database", value_name = "NAME", value_parser = DATABASES)]
+    databases: Vec<String>,
     /// Ignore cached results.
     #[arg(long)]
     fresh: bool,
@@ -61,6 +64,7 @@ struct Line {
 enum Heard {
     NotShown(String),
     Seeds(String),
+    NoTestRan,
 }
 
 /// What has come of a shard.
@@ -80,7 +84,7 @@ fn main() -> ExitCode {
         .unwrap_or_else(|error| error.exit());
     let tier = if line.soak { Tier::Soak } else { Tier::E2e };
     if line.list {
-        list(tier);
+        list(tier, &line.databases);
         return ExitCode::SUCCESS;
     }
     let unknown: Vec<&str> =
@@ -89,15 +93,18 @@ fn main() -> ExitCode {
         eprintln!("unknown suite {}: run `{name} --list` for the names", unknown.join(", "));
         return ExitCode::from(2);
     }
+    let selected = to_run(&line.shards, &line.databases, tier);
+    if selected.is_empty() {
+        eprintln!("no selected suite tests {}: run `{name} --list --database NAME`", line.databases.join(" or "));
+        return ExitCode::from(2);
+    }
     let Some(root) = root() else {
         eprintln!("`git rev-parse --show-toplevel` failed: run `{name}` inside a git checkout");
         return ExitCode::FAILURE;
     };
     let shown = Shown::of(&root);
     let (mut passed, mut failed, mut not_shown) = (0u32, 0u32, Vec::new());
-    let named: Vec<&str> = line.shards.iter().flat_map(|word| select(word, tier)).map(|suite| suite.name).collect();
-    let is_selected = |suite: &&Suite| if named.is_empty() { suite.tier == tier } else { named.contains(&suite.name) };
-    for shard in SUITES.iter().filter(is_selected) {
+    for shard in selected {
         let (reads, call) = (shard.pathspecs(), shard.command);
         let digest = shown.digest(call, &reads);
         match digest.as_ref().filter(|_| !line.fresh).map_or(Ok(None), |digest| shown.passed(shard.name, digest)) {
@@ -146,8 +153,8 @@ fn main() -> ExitCode {
 }
 
 /// Prints one line per suite, starting with those that this command runs.
-fn list(tier: Tier) {
-    let mut suites: Vec<&Suite> = SUITES.iter().collect();
+fn list(tier: Tier, databases: &[String]) {
+    let mut suites: Vec<&Suite> = SUITES.iter().filter(|suite| suite.covers(databases)).collect();
     suites.sort_by_key(|suite| suite.tier != tier);
     for suite in suites {
         let command = match suite.tier {
@@ -189,10 +196,12 @@ fn run(shard: &Suite, root: &Path, out: impl Write + Send + 'static, err: impl W
     }
     let status = child.wait();
     let (mut not_shown, mut seeds) = (Vec::new(), None);
+    let mut no_test_ran = false;
     loop {
         match lines.recv_timeout(LAST_WORD) {
             Ok(Heard::NotShown(line)) => not_shown.push(line),
             Ok(Heard::Seeds(line)) => seeds = Some(line),
+            Ok(Heard::NoTestRan) => no_test_ran = true,
             Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) => {
                 eprintln!("{}: a process that the suite started is still running", shard.name);
@@ -201,6 +210,10 @@ fn run(shard: &Suite, root: &Path, out: impl Write + Send + 'static, err: impl W
         }
     }
     match status {
+        Ok(_) if no_test_ran && not_shown.is_empty() => {
+            eprintln!("{}: a test program ran none of its tests: correct the filter in suites.rs", shard.name);
+            Outcome::Failed
+        }
         Ok(status) if status.success() && not_shown.is_empty() => Outcome::Passed(seeds),
         Ok(status) if status.success() => Outcome::NotShown(not_shown),
         Ok(_) => Outcome::Failed,
@@ -221,8 +234,10 @@ fn pass_on(from: impl Read + Send + 'static, mut to: impl Write + Send + 'static
             let _ = to.write_all(&line).and_then(|()| to.flush());
             let text = String::from_utf8_lossy(&line);
             let text = text.trim_end();
-            let more = if is_not_shown(text) {
+            let more = if text.starts_with(NOT_SHOWN) {
                 Some(Heard::NotShown(text.to_owned()))
+            } else if ran_no_test(text) {
+                Some(Heard::NoTestRan)
             } else {
                 counts_seeds(text).then(|| Heard::Seeds(text.to_owned()))
             };
@@ -234,12 +249,10 @@ fn pass_on(from: impl Read + Send + 'static, mut to: impl Write + Send + 'static
     });
 }
 
-/// Whether this line tells of something that no shard shows. One that says by which variable it would be shown is
-/// about another shard, if there is one that sets it so.
-fn is_not_shown(line: &str) -> bool {
-    let mut variables =
-        SUITES.iter().flat_map(|suite| suite.command.split([' ', ';'])).filter(|word| word.contains('='));
-    line.starts_with(NOT_SHOWN) && !variables.any(|variable| line.contains(&format!("({variable} shows")))
+/// Whether this is the result of a program whose tests were all ignored or filtered out.
+fn ran_no_test(line: &str) -> bool {
+    let counts = line.strip_prefix("test result: ok. 0 passed; 0 failed; ");
+    counts.is_some_and(|counts| !counts.starts_with("0 ignored; 0 measured; 0 filtered out"))
 }
 
 /// Whether the simulator tells here how many seeds it has run, and what came of them.
@@ -292,9 +305,23 @@ mod tests {
     }
 
     #[test]
-    fn what_another_shard_shows_is_shown() {
-        assert!(!is_not_shown("NOT SHOWN: 5 stories on the slow mesh (PILOT_STORIES=slow shows them)\n"));
-        assert!(!is_not_shown("NOT SHOWN: 1 test: two versions: slow (PILOT_STORIES=upgrade shows it)\n"));
-        assert!(is_not_shown("NOT SHOWN: 5 stories on the moon (PILOT_STORIES=moon shows them)\n"));
+    fn suite_whose_filter_matches_nothing_fails() {
+        let filtered = "echo 'test result: ok. 0 passed; 0 failed; 0 ignored; 0 measured; 9 filtered out'";
+        assert_eq!(outcome(filtered), Outcome::Failed);
+        assert!(ran_no_test("test result: ok. 0 passed; 0 failed; 2 ignored; 0 measured; 0 filtered out"));
+        assert!(!ran_no_test("test result: ok. 10 passed; 0 failed; 2 ignored; 0 measured; 9 filtered out"));
+        assert!(!ran_no_test("test result: ok. 0 passed; 0 failed; 0 ignored; 0 measured; 0 filtered out"));
+    }
+
+    #[test]
+    fn suite_whose_only_test_cannot_run_is_skipped() {
+        let skipped = "echo 'NOT SHOWN: a'; echo 'test result: ok. 0 passed; 0 failed; 1 ignored; 0 measured'";
+        assert_eq!(outcome(skipped), Outcome::NotShown(vec!["NOT SHOWN: a".to_owned()]));
+    }
+
+    #[test]
+    fn unknown_database_is_refused() {
+        assert!(Line::try_parse_from(["e2e", "--database", DATABASES[0]]).is_ok());
+        assert!(Line::try_parse_from(["e2e", "--database", "none"]).is_err());
     }
 }

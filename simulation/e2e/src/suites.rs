@@ -36,11 +36,14 @@ macro_rules! kubernetes {
     };
 }
 
-/// A line of the sandbox scenarios.
+/// A line of the sandbox scenarios, optionally preceded by another name for the suite.
 macro_rules! stories {
     ($line:literal, $about:literal) => {
+        stories!($line, $line, $about)
+    };
+    ($name:literal, $line:literal, $about:literal) => {
         Suite {
-            name: $line,
+            name: $name,
             tier: Tier::E2e,
             about: $about,
             inputs: REAL,
@@ -58,7 +61,7 @@ macro_rules! chaos {
             about: $about,
             inputs: REAL,
             command: concat!(
-                "cargo test --workspace --test chaos --no-run && cd ${CARGO_TARGET_DIR:-target} && \
+                "cargo test --workspace --test simulation --no-run && cd ${CARGO_TARGET_DIR:-target} && \
                  debug/sandbox chaos --minutes 20 --seed 1 --database ",
                 $database
             ),
@@ -77,7 +80,7 @@ macro_rules! power_cuts {
             command: concat!(
                 "PILOT_POSTGRESQL=",
                 $major,
-                " cargo test --workspace --test chaos power_cuts_lose -- --ignored --nocapture"
+                " cargo test --workspace --test simulation chaos::power_cuts_lose -- --ignored --nocapture"
             ),
         }
     };
@@ -86,7 +89,7 @@ macro_rules! power_cuts {
 /// All suites, in the order in which they run.
 ///
 /// Commands use `--workspace` so that they share the build of `cargo test --workspace`. With `-p`, cargo resolves other features
-/// and compiles the optimized crates again.
+/// and compiles many crates again. The simulator and the model check have a profile of their own, so they use `-p`.
 pub(crate) const SUITES: &[Suite] = &[
     Suite {
         name: "documentation",
@@ -96,32 +99,46 @@ pub(crate) const SUITES: &[Suite] = &[
         command: "cargo test --workspace --doc",
     },
     Suite {
+        name: "units",
+        tier: Tier::E2e,
+        about: "unit tests of every crate, with all their cases",
+        inputs: EVERYTHING,
+        command: "PILOT_ALL_CASES=1 cargo test --workspace --lib --bins",
+    },
+    Suite {
+        name: "decoders",
+        tier: Tier::E2e,
+        about: "every decoder of untrusted input, on the corpus and mutations of it",
+        inputs: OTHERS,
+        command: "PILOT_ALL_CASES=1 cargo test --workspace --test simulation decoders::",
+    },
+    Suite {
         name: "chart",
         tier: Tier::E2e,
         about: "the Helm chart against `pilot render`; builds Helm if there is none",
         inputs: EVERYTHING,
-        command: "PILOT_FETCH_HELM=1 cargo test --workspace --test chart",
+        command: "PILOT_FETCH_HELM=1 cargo test --workspace --test bootstrap chart::",
     },
     Suite {
         name: "sandbox-cli",
         tier: Tier::E2e,
         about: "the sandbox CLI, on the model database",
         inputs: OTHERS,
-        command: "cargo test --workspace --test sandbox_cli -- --include-ignored",
+        command: "cargo test --workspace --test simulation sandbox_cli:: -- --include-ignored",
     },
     Suite {
         name: "observe",
         tier: Tier::E2e,
         about: "the status page in Chromium, `pilot status --watch`, and the alerts and dashboard in Prometheus",
         inputs: EVERYTHING,
-        command: "cargo test --workspace --test observe -- --ignored --test-threads=1",
+        command: "cargo test --workspace --test simulation observe:: -- --ignored --test-threads=1",
     },
     Suite {
         name: "install",
         tier: Tier::E2e,
         about: "a cluster run from the release archive, and from `cargo install --git`",
         inputs: OTHERS,
-        command: "cargo test --workspace --test release -- --ignored --test-threads=1",
+        command: "cargo test --workspace --test simulation release:: -- --ignored --test-threads=1",
     },
     Suite {
         name: "compatibility",
@@ -129,35 +146,44 @@ pub(crate) const SUITES: &[Suite] = &[
         about: "the Rust API, flags, schemas and StatefulSets against the last release, and an upgrade from it and back",
         inputs: CODE,
         command: ".ci/semver-checks --install; \
-                  cargo test --workspace --no-fail-fast --test compatibility --test compatibility_upgrade -- --ignored",
+                  cargo test --workspace --no-fail-fast --test compatibility --test compatibility_upgrade -- --include-ignored",
     },
     Suite {
         name: "in-process",
         tier: Tier::E2e,
         about: "the real agent on a model machine, with a delay, error or crash injected at every await",
         inputs: CODE,
-        command: "cargo test --workspace --test in_process -- --include-ignored",
+        command: "PILOT_ALL_CASES=1 cargo test --workspace --test in_process -- --include-ignored",
     },
     Suite {
         name: "scenarios",
         tier: Tier::E2e,
         about: "the simulator: named scenarios, 2,000 seeds, every fault plan on the Cassandra model, large clusters",
         inputs: SCENARIOS,
-        command: "cargo test --workspace --test scenarios --test gate -- --include-ignored",
+        command: "PILOT_ALL_CASES=1 cargo test --profile simulator -p engine --lib --test scenarios -- --include-ignored",
     },
     Suite {
         name: "election",
         tier: Tier::E2e,
-        about: "the slow searches and random walks of the election's model check",
+        about: "all searches and random walks of the election's model check",
         inputs: &[&["Cargo.toml", "Cargo.lock", "agent/election"]],
-        command: "cargo test -p election --lib -- --ignored",
+        command: "PILOT_ALL_CASES=1 cargo test --profile simulator -p election --lib -- --include-ignored",
     },
+    // `cargo test` runs a few scenarios of each of these lines.
+    stories!("sandbox-model", "model,model-primary", "basic operations and hand-overs on the model databases"),
+    stories!("cassandra-smoke", "smoke", "real Cassandra: a crash, scaling out and in, and a restore"),
+    stories!("opensearch-smoke", "real OpenSearch: a scale-in and a restore"),
+    stories!("elasticsearch-smoke", "real Elasticsearch: a scale-in and a restore"),
+    stories!("etcd-smoke", "etcd", "real etcd: scaling, a crash, a rollout and a lost volume"),
+    stories!("mongodb-smoke", "mongodb", "real MongoDB: a failover and a lost volume"),
+    stories!("mysql-smoke", "mysql", "real MySQL: a failover and a complete outage"),
+    stories!("postgresql-smoke", "postgresql", "real PostgreSQL: a failover and a complete outage"),
     Suite {
         name: "cassandra-driver",
         tier: Tier::E2e,
         about: "the driver on real Cassandra",
         inputs: REAL,
-        command: "cargo test --workspace --test cassandra_driver -- --include-ignored --skip tls:: --skip interrupted:: \
+        command: "cargo test --workspace --test cassandra driver:: -- --include-ignored --skip tls:: --skip interrupted:: \
                   --skip an_older_cassandra",
     },
     Suite {
@@ -165,21 +191,21 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::E2e,
         about: "decommissions and bootstraps of real Cassandra that are interrupted and retried",
         inputs: REAL,
-        command: "cargo test --workspace --test cassandra_driver -- --ignored interrupted::",
+        command: "cargo test --workspace --test cassandra driver::interrupted:: -- --ignored",
     },
     Suite {
         name: "cassandra-config",
         tier: Tier::E2e,
         about: "a mounted cassandra.yaml, localhost, metrics against nodetool and commit log modes on real Cassandra",
         inputs: REAL,
-        command: "cargo test --workspace --test cassandra_config -- --ignored --nocapture",
+        command: "cargo test --workspace --test cassandra config:: -- --ignored --nocapture",
     },
     Suite {
         name: "cassandra-tls",
         tier: Tier::E2e,
         about: "real Cassandra with TLS only, and a migration to TLS under write load",
         inputs: REAL,
-        command: "cargo test --workspace --test cassandra_driver -- --ignored tls::",
+        command: "cargo test --workspace --test cassandra driver::tls:: -- --ignored",
     },
     Suite {
         name: "stories-first",
@@ -214,8 +240,8 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::E2e,
         about: "real Cassandra from 4.1 to 5.0 and back, then to the 5.0 storage format; an unsafe downgrade is blocked",
         inputs: REAL,
-        command: "export PILOT_STORIES=upgrade; cargo test --workspace --test cassandra_driver an_older_cassandra && \
-                  cargo test --workspace --test stories",
+        command: "cargo test --workspace --test cassandra driver::an_older_cassandra -- --ignored && \
+                  PILOT_STORIES=upgrade cargo test --workspace --test stories",
     },
     Suite {
         name: "stories-tune",
@@ -229,7 +255,7 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::E2e,
         about: "the README's tour, on the test build",
         inputs: REAL,
-        command: "cargo test --workspace --test sandbox_cli --no-run && ${CARGO_TARGET_DIR:-target}/debug/sandbox",
+        command: "cargo test --workspace --test simulation --no-run && ${CARGO_TARGET_DIR:-target}/debug/sandbox",
     },
     Suite {
         name: "cassandra-backup",
@@ -260,7 +286,7 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::E2e,
         about: "backups on MinIO, SeaweedFS and the Azure and Google emulators: TLS, Object Lock, KMS, archives and proxies",
         inputs: OTHERS,
-        command: "cargo test --workspace --test backup_destinations -- --ignored",
+        command: "cargo test --workspace --test agent backup_destinations:: -- --ignored",
     },
     stories!("datacenters-migration", "real Cassandra: from plain processes to a piloted datacenter, with passwords"),
     stories!("datacenters-migration-4", "the same migration on Cassandra 4.1"),
@@ -385,22 +411,22 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::E2e,
         about: "`sandbox chaos` finds a hung primary that keeps its role, and passes if the pilots move the role",
         inputs: REAL,
-        command: "cargo test --workspace --test chaos hung_primary -- --ignored --nocapture",
+        command: "cargo test --workspace --test simulation chaos::hung_primary -- --ignored --nocapture",
     },
     Suite {
         name: "chaos-guard",
         tier: Tier::E2e,
         about: "`sandbox chaos` finds lost writes if real Cassandra is replaced without its repair, and none with it",
         inputs: OTHERS,
-        command: "cargo test --workspace --test chaos replacement -- --ignored --nocapture",
+        command: "cargo test --workspace --test simulation chaos::replacement -- --ignored --nocapture",
     },
     Suite {
         name: "kubernetes-backup",
         tier: Tier::E2e,
         about: "a backup on Kubernetes, restored in place and into a new cluster",
         inputs: REAL_AND_PAGES,
-        command: "cargo test --workspace --test kubernetes_backup --no-run && \
-                  .ci/with-kubernetes cargo test --workspace --test kubernetes_backup -- --ignored --nocapture",
+        command: "cargo test --workspace --test kubernetes --no-run && \
+                  .ci/with-kubernetes cargo test --workspace --test kubernetes cassandra-backup",
     },
     kubernetes!("conformance", E2e, "a real Kubernetes responds like the model API server"),
     kubernetes!("parallel", E2e, "installation, adoption and operations on Kubernetes, several clusters at a time"),
@@ -445,37 +471,37 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::E2e,
         about: "the quick start, the commands that use a kubeconfig, and `pilot replace` after a node dies",
         inputs: REAL_AND_PAGES,
-        command: "cargo test --workspace --test kubernetes_cli --no-run && \
-                  .ci/with-kubernetes cargo test --workspace --test kubernetes_cli -- --ignored --nocapture",
+        command: "cargo test --workspace --test kubernetes --no-run && \
+                  .ci/with-kubernetes cargo test --workspace --test kubernetes cassandra-cli",
     },
     Suite {
         name: "kubernetes-maintenance",
         tier: Tier::E2e,
         about: "the upgrade from 4.1 to 5.0, jobs, pausing, stopping and volume growth, with the chart",
         inputs: REAL_AND_PAGES,
-        command: "cargo test --workspace --test kubernetes_maintenance --no-run && \
-                  WITH_CASSANDRA_4=1 .ci/with-kubernetes cargo test --workspace --test kubernetes_maintenance",
+        command: "cargo test --workspace --test kubernetes --no-run && \
+                  WITH_CASSANDRA_4=1 .ci/with-kubernetes cargo test --workspace --test kubernetes cassandra-maintenance",
     },
     Suite {
         name: "swarm",
         tier: Tier::Soak,
-        about: "the simulator in a release build: 6,000 seeds, every fault plan on every model database, large clusters",
+        about: "the simulator: 6,000 seeds, every fault plan on every model database, large clusters",
         inputs: SIMULATOR,
-        command: "cargo run --release --bin simulate -- --gate",
+        command: "cargo simulate --gate",
     },
     Suite {
         name: "fresh-seeds",
         tier: Tier::Soak,
         about: "two hours of new random simulator seeds",
         inputs: SIMULATOR,
-        command: "cargo run --release --bin simulate -- --hours 2 --fresh",
+        command: "cargo simulate --hours 2 --fresh",
     },
     Suite {
         name: "planted",
         tier: Tier::Soak,
         about: "the simulator detects deliberately planted bugs",
         inputs: SIMULATOR,
-        command: "cargo run --release --bin simulate -- --planted",
+        command: "cargo simulate --planted",
     },
     Suite {
         name: "mutants",
@@ -515,17 +541,10 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::Soak,
         about: "documented commands: the simulator and the pilot image build",
         inputs: EVERYTHING,
-        command: "cargo test --workspace --test pages -- --include-ignored --nocapture",
+        command: "cargo test --workspace --test acceptance pages:: -- --include-ignored --nocapture",
     },
     kubernetes!("cost", Soak, "the pilots' resource use, and failover time after the coordinator is killed"),
     // Parts of `cargo test --workspace`.
-    Suite {
-        name: "units",
-        tier: Tier::ByName,
-        about: "unit tests of every crate",
-        inputs: EVERYTHING,
-        command: "cargo test --workspace --lib --bins",
-    },
     Suite {
         name: "crates",
         tier: Tier::ByName,
@@ -538,21 +557,15 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::ByName,
         about: "the model API server against real clients, kubectl and recorded responses of a real Kubernetes",
         inputs: OTHERS,
-        command: "cargo test --workspace --test model_kubernetes --test conformance -- --skip a_real_cluster_answers_as_recorded",
+        command: "cargo test --workspace --test acceptance conformance:: -- model_kubernetes:: \
+                  --skip a_real_cluster_answers_as_recorded",
     },
     Suite {
         name: "model-database",
         tier: Tier::ByName,
         about: "the model database and the driver conformance suite",
         inputs: OTHERS,
-        command: "cargo test --workspace --test model_database",
-    },
-    Suite {
-        name: "decoders",
-        tier: Tier::ByName,
-        about: "every decoder of untrusted input, on the corpus and mutations of it",
-        inputs: OTHERS,
-        command: "cargo test --workspace --test decoders",
+        command: "cargo test --workspace --test simulation model_database::",
     },
     // Parts of the suites above.
     Suite {
@@ -584,14 +597,49 @@ pub(crate) const SUITES: &[Suite] = &[
     kubernetes!("power", ByName, "temporary and permanent power loss of nodes"),
 ];
 
+/// The values of `--database`.
+pub(crate) const DATABASES: [&str; 7] =
+    ["cassandra", "opensearch", "elasticsearch", "etcd", "mongodb", "mysql", "postgresql"];
+
+/// The databases of the suites whose names contain none, by the beginning of the name. The first match counts.
+const UNNAMED: &[(&str, &[&str])] = &[
+    ("chaos-disks", &["mongodb"]),
+    ("chaos-guard", &["cassandra"]),
+    ("datacenters-", &["cassandra"]),
+    ("election", &["postgresql"]),
+    ("kubernetes-conformance", &[]),
+    ("kubernetes-search", &["opensearch", "elasticsearch"]),
+    ("kubernetes-", &["cassandra"]),
+    ("power-cuts-", &["postgresql"]),
+    ("random-restores", &["cassandra"]),
+    ("release-tour", &DATABASES),
+    ("stories-tune", &["cassandra", "opensearch"]),
+    ("stories-", &["cassandra"]),
+    ("tour", &["cassandra"]),
+];
+
 impl Suite {
+    /// The databases that it is about. A suite of shared code has none.
+    fn databases(&self) -> Vec<&'static str> {
+        let named: Vec<&'static str> = self.name.split('-').filter(|word| DATABASES.contains(word)).collect();
+        if !named.is_empty() {
+            return named;
+        }
+        let listed = UNNAMED.iter().find(|(prefix, _)| self.name.starts_with(prefix));
+        listed.map(|(_, databases)| databases.to_vec()).unwrap_or_default()
+    }
+
+    /// Whether these values of `--database` select it. Without any, every suite is selected.
+    pub(crate) fn covers(&self, databases: &[String]) -> bool {
+        databases.is_empty() || self.databases().iter().any(|own| databases.iter().any(|wanted| wanted == own))
+    }
+
     /// The integration test targets that it runs.
     pub(crate) fn targets(&self) -> Vec<&'static str> {
         match self.command.strip_prefix(".ci/kubernetes show ") {
-            Some("conformance") => vec!["conformance"],
-            Some(_) => vec!["kubernetes_story"],
-            // It includes a file of the other target.
-            None if self.command.starts_with(".ci/kubernetes-") => vec!["kubernetes_search", "kubernetes_story"],
+            Some("conformance") => vec!["acceptance"],
+            Some(_) => vec!["kubernetes"],
+            None if self.command.starts_with(".ci/kubernetes-") => vec!["kubernetes"],
             None => self.command.split(" --test ").skip(1).filter_map(|rest| rest.split(' ').next()).collect(),
         }
     }
@@ -613,6 +661,13 @@ pub(crate) fn select(word: &str, tier: Tier) -> Vec<&'static Suite> {
     let has_prefix = |suite: &&Suite| suite.name.strip_prefix(word).is_some_and(|rest| rest.starts_with('-'));
     let (own, others): (Vec<_>, Vec<_>) = SUITES.iter().filter(has_prefix).partition(|suite| suite.tier == tier);
     if own.is_empty() { others } else { own }
+}
+
+/// The suites that the command for `tier` runs with these values of `--shard` and `--database`, in order.
+pub(crate) fn to_run(shards: &[String], databases: &[String], tier: Tier) -> Vec<&'static Suite> {
+    let named: Vec<&str> = shards.iter().flat_map(|word| select(word, tier)).map(|suite| suite.name).collect();
+    let is_selected = |suite: &Suite| if shards.is_empty() { suite.tier == tier } else { named.contains(&suite.name) };
+    SUITES.iter().filter(|suite| is_selected(suite) && suite.covers(databases)).collect()
 }
 
 #[cfg(test)]

@@ -22,14 +22,73 @@ fn targets() -> Vec<Value> {
     packages().iter().flat_map(|package| package["targets"].as_array().expect("a list of targets").clone()).collect()
 }
 
-/// The text of a Rust file, or of all Rust files in a directory.
-fn sources(path: &Path) -> String {
-    match std::fs::read_dir(path) {
-        Ok(entries) => entries.map(|entry| sources(&entry.expect("an entry").path())).collect(),
-        Err(_) if path.is_file() && path.extension().is_some_and(|extension| extension == "rs") => {
-            std::fs::read_to_string(path).expect("a text file")
+/// The Rust files at or below this path, each with the prefix that its module gives to the names of its tests.
+fn modules(path: &Path, prefix: &str) -> Vec<(String, String)> {
+    if path.extension().is_some_and(|extension| extension == "rs") {
+        return vec![(prefix.to_owned(), std::fs::read_to_string(path).expect("a text file"))];
+    }
+    let mut found = Vec::new();
+    for entry in std::fs::read_dir(path).into_iter().flatten() {
+        let path = entry.expect("an entry").path();
+        match path.file_stem().and_then(|stem| stem.to_str()).expect("a name") {
+            "main" | "mod" => found.extend(modules(&path, prefix)),
+            name => found.extend(modules(&path, &format!("{prefix}{name}::"))),
         }
-        Err(_) => String::new(),
+    }
+    found
+}
+
+/// Whether a suite runs this ignored test. In its command, every filter contains `::`.
+fn runs_ignored(suite: &Suite, target: &str, test: &str) -> bool {
+    let words: Vec<&str> = suite.command.split_whitespace().collect();
+    let mut filters = Vec::new();
+    for pair in words.windows(2) {
+        match pair {
+            ["--skip", skipped] if test.contains(skipped) => return false,
+            [before, filter] if *before != "--skip" && filter.contains("::") => filters.push(*filter),
+            _ => {}
+        }
+    }
+    let is_selected = filters.is_empty() || filters.iter().any(|filter| test.contains(filter));
+    is_selected && suite.targets().contains(&target) && suite.command.contains("-ignored")
+}
+
+fn of_databases(shards: &str, databases: &str, tier: Tier) -> Vec<&'static str> {
+    let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+    to_run(&words(shards), &words(databases), tier).iter().map(|suite| suite.name).collect()
+}
+
+#[test]
+fn database_selects_its_suites_of_the_running_command() {
+    let names = of_databases("", "postgresql", Tier::E2e);
+    for name in ["postgresql-smoke", "chaos-postgresql", "kubernetes-postgresql", "power-cuts-18", "election"] {
+        assert!(names.contains(&name), "{name}");
+    }
+    for name in ["mysql-smoke", "chart", "kubernetes-parallel", "postgresql-all-on-17"] {
+        assert!(!names.contains(&name), "{name}");
+    }
+    assert!(of_databases("", "postgresql", Tier::Soak).contains(&"postgresql-all-on-17"));
+}
+
+#[test]
+fn databases_narrow_the_named_suites() {
+    assert_eq!(of_databases("kubernetes", "etcd opensearch", Tier::E2e), ["kubernetes-search", "kubernetes-etcd"]);
+    assert!(of_databases("kubernetes-etcd kubernetes-conformance", "cassandra", Tier::E2e).is_empty());
+    assert_eq!(of_databases("chart", "", Tier::E2e), ["chart"]);
+}
+
+#[test]
+fn every_suite_on_real_servers_has_a_database() {
+    for suite in SUITES.iter().filter(|suite| suite.inputs == REAL && suite.name != "sandbox-model") {
+        assert!(!suite.databases().is_empty(), "add {} to UNNAMED", suite.name);
+    }
+}
+
+#[test]
+fn every_program_outside_cargo_test_has_a_suite() {
+    for target in targets().iter().filter(|target| target["kind"][0] == "test" && target["test"] == false) {
+        let name = target["name"].as_str().expect("a name");
+        assert!(SUITES.iter().any(|suite| suite.tier == Tier::E2e && suite.targets().contains(&name)), "{name}");
     }
 }
 
@@ -77,7 +136,7 @@ fn prefix_prefers_the_suites_of_the_running_command() {
 
 #[test]
 fn every_line_of_the_kubernetes_tests_is_a_suite() {
-    let source = include_str!("../../../acceptance/tests/kubernetes_story/main.rs");
+    let source = include_str!("../../../acceptance/tests/kubernetes/cassandra/mod.rs");
     let lines: Vec<&str> = source.split("Line { name: \"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
     assert!(lines.len() > 5, "{lines:?}");
     for line in lines {
@@ -96,27 +155,28 @@ fn every_target_of_a_suite_exists() {
     }
 }
 
-/// `cargo test --workspace` runs every test that is not ignored, so only these could be left out.
 #[test]
 fn every_ignored_test_names_a_suite_that_runs_it() {
     let mut checked = 0;
     for target in targets().iter().filter(|target| target["kind"][0] == "test") {
         let name = target["name"].as_str().expect("a name");
         let root = Path::new(target["src_path"].as_str().expect("a path"));
-        let text = match root.parent() {
-            Some(directory) if root.ends_with("main.rs") => sources(directory),
-            Some(_) | None => sources(root) + &sources(&root.with_extension("")),
-        };
-        for attribute in text.lines().map(str::trim).filter(|line| line.starts_with("#[ignore")) {
-            // A subprocess of other tests, and a benchmark that is run by hand.
-            if attribute.contains("stands for the launcher's binary") || attribute.contains("a measurement") {
-                continue;
+        let files = if root.ends_with("main.rs") { root.parent().expect("a directory") } else { root };
+        for (prefix, text) in modules(files, "") {
+            for rest in text.split("#[ignore").skip(1) {
+                let (reason, item) = rest.split_once('\n').expect("a test");
+                // A subprocess of other tests, and a benchmark that is run by hand.
+                if reason.contains("stands for the launcher's binary") || reason.contains("a measurement") {
+                    continue;
+                }
+                let function = item.split("fn ").nth(1).and_then(|rest| rest.split('(').next()).expect("a function");
+                let test = format!("{prefix}{function}");
+                let named = reason.split("--shard ").nth(1).and_then(|rest| rest.split(['`', '"']).next());
+                let suite = SUITES.iter().find(|suite| Some(suite.name) == named && suite.tier != Tier::ByName);
+                let runs = suite.is_some_and(|suite| runs_ignored(suite, name, &test));
+                assert!(runs, "{name}: {test} must name, with `--shard NAME`, a suite that runs it");
+                checked += 1;
             }
-            let named = attribute.split("--shard ").nth(1).and_then(|rest| rest.split(['`', '"']).next());
-            let suite = SUITES.iter().find(|suite| Some(suite.name) == named && suite.tier != Tier::ByName);
-            let runs = suite.is_some_and(|suite| suite.targets().contains(&name) && suite.command.contains("-ignored"));
-            assert!(runs, "{name}: {attribute} must name, with `--shard NAME`, a suite that runs its ignored tests");
-            checked += 1;
         }
     }
     assert!(checked > 20, "found only {checked} ignored tests");
