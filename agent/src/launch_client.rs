@@ -51,6 +51,7 @@ pub enum AskError {
 #[derive(Debug, Clone)]
 pub struct LauncherClient {
     to: mpsc::Sender<Pending>,
+    socket: PathBuf,
 }
 
 #[derive(Debug)]
@@ -73,7 +74,12 @@ impl LauncherClient {
         let (to, asks) = mpsc::channel(WAITING);
         let (events, from) = mpsc::channel(WAITING);
         tokio::spawn(serve(machine, socket.as_ref().to_owned(), asks, events));
-        (Self { to }, from)
+        (Self { to, socket: socket.as_ref().to_owned() }, from)
+    }
+
+    /// The path of the launcher's socket.
+    pub(crate) fn socket(&self) -> &Path {
+        &self.socket
     }
 
     /// Asks, and waits for the answer: 10 s, for a tool so much longer as it may run.

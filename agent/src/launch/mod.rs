@@ -8,6 +8,7 @@ pub mod args;
 mod children;
 mod connection;
 mod facts;
+pub(crate) mod kill_socket;
 pub mod runtime;
 mod store;
 pub mod wire;

@@ -3,6 +3,7 @@
 use super::children::{Children, Reaped, group_lives, signal_group};
 use super::connection::{Connection, FromClient};
 use super::facts;
+use super::kill_socket;
 use super::machine::{Client, Effect, End, Event, Job, Machine, MachineSettings, Purpose, Signal};
 use super::store::{Found, Store};
 use super::wire::{Heard, say};
@@ -130,6 +131,9 @@ pub async fn run_to_code(settings: LaunchSettings) -> Result<u8, LaunchError> {
     let (to, mut from_clients) = mpsc::channel(256);
     let (to_ended, mut from_ended) = mpsc::channel(16);
     let (mut launcher, first) = Launcher::new(&settings, store, found, to_ended)?;
+    if let Err(error) = kill_socket::listen(&settings.socket, launcher.kill_target.clone()) {
+        tracing::warn!(%error, "cannot open the kill socket, so a hung volume may keep the database from being killed");
+    }
     launcher.perform(first);
     if let Some(trouble) = survivor {
         launcher.handle(Event::Trouble(trouble));
@@ -156,7 +160,7 @@ pub async fn run_to_code(settings: LaunchSettings) -> Result<u8, LaunchError> {
         }
     }
     let code = launcher.end().await;
-    if let Err(error) = std::fs::remove_file(&settings.socket) {
+    if let Err(error) = std::fs::remove_file(&settings.socket).and(kill_socket::remove(&settings.socket)) {
         tracing::warn!(%error, "cannot remove the socket");
     }
     Ok(code)
@@ -166,6 +170,7 @@ struct Launcher {
     machine: Machine,
     store: Store,
     children: Children,
+    kill_target: kill_socket::Target,
     connections: BTreeMap<Client, Connection>,
     next_client: u64,
     /// Databases that have ended, but not yet all of their process group.
@@ -214,6 +219,7 @@ impl Launcher {
             machine,
             store,
             children: Children::new(settings.adopt_orphans),
+            kill_target: kill_socket::Target::default(),
             connections: BTreeMap::new(),
             next_client: 1,
             dying: Vec::new(),
@@ -256,6 +262,7 @@ impl Launcher {
                 let started = write_files(&self.roots, &files).and_then(|()| self.children.spawn(job, &program, false));
                 Some(match started {
                     Ok(pid) => {
+                        self.kill_target.set(Some(pid));
                         tracing::info!(pid, program = told(&program.argv), "database started");
                         if let Err(error) = Survivor::of(pid).write(&self.survivor_file) {
                             tracing::warn!(%error, "cannot save the database's PID");
@@ -386,6 +393,7 @@ impl Launcher {
                 });
             }
             None => {
+                self.kill_target.set(None);
                 let kills = facts::memory_kills(self.memory_events.as_deref());
                 let end = End {
                     code,

@@ -609,3 +609,26 @@ async fn a_database_that_crashes_while_the_launcher_ends_gives_its_own_exit_code
     signal(database, "KILL");
     assert_eq!(launcher.wait().code(), Some(128 + 9));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn launcher_that_hangs_in_a_write_still_kills_its_database() {
+    let bench = Bench::new();
+    let _launcher = bench.launch("pod-1");
+    let agent = bench.agent().await;
+    // The launcher writes this file right after a start. Without a reader, opening it never returns.
+    let pid_file = bench.path("state/running");
+    assert!(std::process::Command::new("mkfifo").arg(&pid_file).status().unwrap().success());
+    let client = agent.client.clone();
+    let request = start(bench.database(), "pod-1");
+    tokio::spawn(async move { client.ask(request).await });
+    bench.wait_for_log(&["start"]);
+    std::fs::remove_file(pid_file).unwrap();
+
+    let database = bench.database_pid();
+    let socket = std::os::unix::net::UnixDatagram::unbound().unwrap();
+    wait_for("the database to die", || {
+        socket.send_to(database.to_string().as_bytes(), bench.path("sock.kill")).unwrap();
+        let status = std::fs::read_to_string(format!("/proc/{database}/status")).unwrap_or_default();
+        status.is_empty() || status.contains("zombie")
+    });
+}
