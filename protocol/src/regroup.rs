@@ -46,6 +46,11 @@ pub struct GroupReport {
     /// Why the preparation for the promised generation, or the start of its group, has failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
+    /// Whether the end of what it had received cannot be read. Unstable, like all of [`crate::internal`].
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    pub torn_log: bool,
 }
 
 impl GroupReport {

@@ -192,6 +192,18 @@ fn missing_member_is_named_and_left_out_only_after_an_approval() {
 }
 
 #[test]
+fn approval_names_the_members_with_a_torn_relay_log() {
+    let mut cluster = outage();
+    cluster.world.pilots.remove(&name(2));
+    let before = cluster.condition(GROUP_DOWN.name);
+    assert!(!before.message.contains("torn"), "{before:?}");
+    group(&mut cluster, 1).torn_log = true;
+    let after = cluster.condition(GROUP_DOWN.name);
+    assert!(after.message.contains("The relay log is torn on c-1,"), "{after:?}");
+    assert_eq!(after.approval, before.approval);
+}
+
+#[test]
 fn member_that_cannot_be_prepared_can_be_left_out() {
     let mut cluster = compared([7, 9, 8]);
     let report = group(&mut cluster, 2);

@@ -27,10 +27,18 @@ pub(super) fn report_missing<L>(cx: &Context<'_, L>, plan: &mut Plan, attendance
         return Ok(None);
     }
     let names = attendance.missing_names(" and ");
-    let problem = format!(
+    let mut problem = format!(
         "no replication group is running, and {reasons}. A missing member may have the only copy of acknowledged writes. If \
          all return with their data, the group starts by itself and nothing is lost"
     );
+    let torn = attendance.present.iter().filter(|member| member.report.torn_log);
+    let torn = torn.map(|member| member.name.as_str()).collect::<Vec<_>>().join(" and ");
+    if !torn.is_empty() {
+        problem = format!(
+            "{problem}. The relay log is torn on {torn}, as after a power cut, so the last writes that arrived there \
+             cannot be read"
+        );
+    }
     if !can_act_on_approval(cx) {
         let message = format!(
             "{problem}. Too few pilots are reachable to go on without {names}: run `pilot replace` for each member that will \

@@ -38,6 +38,8 @@ pub(super) enum Step {
     /// Stop replication, unless the server's group has changed since it was seen in this one.
     Leave(Option<GroupName>),
     Join,
+    /// Apply the backlog while there is no group to join.
+    Drain,
     /// Compare the holdings with the peers' again.
     Compare,
     /// Let an adopted server take writes outside any group.
@@ -84,6 +86,9 @@ impl Membership {
                 self.stop(&mut connection).await?;
             }
             Step::Join if is_outside => pause = self.join(&mut connection, &server, notes.ledger, endpoints).await?,
+            Step::Drain if is_outside => {
+                self.drain(&mut connection).await?;
+            }
             Step::Compare if is_outside => {
                 let executed = read::executed(&mut connection).await?;
                 let peers = peers::read_with_sets(&self.mysql, server.peer.id, endpoints).await;
@@ -103,7 +108,7 @@ impl Membership {
                     connection.execute("SET GLOBAL super_read_only = ON").await?;
                 }
             }
-            Step::Leave(_) | Step::Join | Step::Compare | Step::ServeAlone | Step::Protect => {}
+            Step::Leave(_) | Step::Join | Step::Drain | Step::Compare | Step::ServeAlone | Step::Protect => {}
         }
         connection.close().await;
         Ok(pause)
@@ -128,7 +133,7 @@ impl Membership {
         }
         let executed = read::executed(connection).await?;
         let mut facts = self.process.facts();
-        facts.has_torn_relay_log = end == RelayLog::Torn;
+        facts.has_torn_relay_log |= end == RelayLog::Torn;
         facts.is_drained = true;
         facts.waiting = None;
         Ok(executed)

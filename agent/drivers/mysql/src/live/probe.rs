@@ -37,10 +37,13 @@ const LAGGING_AFTER: Duration = Duration::from_secs(2);
 const LAGGING_BACKLOG: u64 = 100;
 /// For how long a probe waits for optional facts from the volume.
 const VOLUME_WITHIN: Duration = Duration::from_secs(1);
+/// Usually a join or a regroup has applied a restarted server's backlog by then.
+const DRAIN_AFTER: Duration = Duration::from_secs(20);
 
 /// The process that is being probed.
 pub(super) struct Watched {
     pid: u32,
+    since: Instant,
     process: Arc<Process>,
     connection: Option<Connection>,
     peers: Peers,
@@ -60,6 +63,7 @@ impl Watched {
         mysql.live.shared().process = Some(process.clone());
         Self {
             pid,
+            since: Instant::now(),
             _chores: chores::start(mysql, &process),
             process,
             connection: None,
@@ -170,8 +174,17 @@ impl Watched {
         }
     }
 
+    /// Only the applier finds a torn relay log. The user must know of one before approving a start without a member.
+    fn is_drain_due(&self, seen: &Observation) -> bool {
+        let was_in_group = seen.ledger.last.is_some() && seen.view.state_of(seen.id) == State::Offline;
+        was_in_group && !seen.has_left && self.since.elapsed() >= DRAIN_AFTER && !self.process.facts().is_drained
+    }
+
     fn take_step(&mut self, mysql: &Mysql, seen: &Observation) {
         let mut step = next_step(seen);
+        if step.is_none() && self.is_drain_due(seen) {
+            step = Some(Step::Drain);
+        }
         if self.consensus.is_stalled() && !seen.has_left {
             tracing::warn!("the group makes no progress, so this member leaves it");
             step = Some(Step::Leave(seen.view.group));
@@ -295,6 +308,9 @@ impl Mysql {
         let mut figures = figures::of_probe(seen);
         figures.extend(facts.figures.iter().cloned());
         state.load = facts.data_size;
+        if let Some(group) = &mut report.group {
+            group.torn_log = facts.has_torn_relay_log;
+        }
         if let Some(findings) = &facts.findings
             && report.role == Some(MemberRole::Primary)
         {
