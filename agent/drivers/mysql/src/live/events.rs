@@ -15,6 +15,7 @@ use steps::database::mysql::group::{GroupName, Lineage};
 const KEY: &str = "LEFT(SHA2(CONCAT_WS('.', HEX(EVENT_SCHEMA), HEX(EVENT_NAME), HEX(DEFINER), \
     UNIX_TIMESTAMP(LAST_ALTERED)), 256), 24)";
 const NO_SUCH_TABLE: u16 = 1146;
+const LOCK_WAIT_TIMEOUT: u16 = 1205;
 
 /// Whether each event is enabled, by its key.
 type Record = BTreeMap<String, bool>;
@@ -98,7 +99,7 @@ async fn lineage(connection: &mut Connection) -> Result<Option<Lineage>, SqlErro
     Ok(Server::read_without_statistics(connection).await?.peer.view.group.map(GroupName::lineage))
 }
 
-/// Gives replicated events their recorded status. One that fails does not hold up the others.
+/// Gives replicated events their recorded status. One that the server refuses does not hold up the others.
 pub(crate) async fn resume(admin: &mut Connection, lineage: Lineage) -> Result<(), SqlError> {
     let record = read_record(admin, lineage).await?;
     let mut result = Ok(());
@@ -106,8 +107,13 @@ pub(crate) async fn resume(admin: &mut Connection, lineage: Lineage) -> Result<(
         if let Some(enable) = event.change(&record) {
             // This blocks other sessions' DDL. A body that a user swapped in after the check would run as the former definer.
             admin.execute("LOCK INSTANCE FOR BACKUP").await?;
-            result = result.and(alter(admin, &event, enable).await);
+            let altered = alter(admin, &event, enable).await;
             admin.execute("UNLOCK INSTANCE").await?;
+            // Each further event would wait as long for a client's backup lock, and delay the other chores.
+            if altered.as_ref().is_err_and(|error| error.code() == Some(LOCK_WAIT_TIMEOUT)) {
+                return altered;
+            }
+            result = result.and(altered);
         }
     }
     result

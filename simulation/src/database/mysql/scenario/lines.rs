@@ -58,6 +58,7 @@ pub const SESSIONS: &[Story] = &[
     (Members(3), "switchover_spares_a_schema_change", |s| Box::pin(sessions::schema_change_is_spared(s))),
     (Members(3), "switchover_spares_a_large_write", |s| Box::pin(sessions::large_write_is_spared(s))),
     (Members(3), "inbound_channel_follows_a_switchover", |s| Box::pin(sessions::channel_follows(s))),
+    (Members(3), "switchover_unblocks_an_inbound_channel", |s| Box::pin(sessions::channel_is_unblocked(s))),
     (Members(3), "idle_readers_do_not_block_a_failover", |s| Box::pin(sessions::idle_readers_are_disconnected(s))),
     (Members(3), "blocked_primary_is_reported", |s| Box::pin(sessions::blocked_primary_is_reported(s))),
     WRITE,

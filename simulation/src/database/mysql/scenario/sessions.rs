@@ -2,7 +2,9 @@
 
 use super::failover::kill_primary;
 use super::{MySql, application, member, primary};
+use crate::database::mysql::plain::PlainServer;
 use crate::database::mysql::pymysql::{Connection, PATIENT};
+use crate::sandbox::addresses;
 use crate::scenario::sandbox::command::pilot;
 use crate::scenario::sandbox::voters::operations::switch_to;
 use crate::scenario::sandbox::voters::{Inspector, await_condition, await_no_condition, eventually, secondaries};
@@ -126,9 +128,24 @@ pub(super) async fn events_follow(stage: &mut Stage) -> Result<(), StoryError> {
     };
     switch_to::<MySql>(stage, &second).await?;
     check(primary(stage)?).await?;
+    switch_under_backup_lock(stage, &first).await?;
+    check(primary(stage)?).await?;
+    MySql::await_clean(stage).await?;
     kill_primary(stage).await?;
     check(primary(stage)?).await?;
     primary(stage)?.execute("DROP EVENT shop.`a'``b`").await
+}
+
+/// Holds the backup lock on the successor until an attempt of its pilot to resume the events has timed out.
+async fn switch_under_backup_lock(stage: &Stage, successor: &str) -> Result<(), StoryError> {
+    const WAITING: &str = "SELECT COUNT(*) FROM performance_schema.processlist WHERE INFO LIKE 'ALTER DEFINER%'";
+    MySql::await_clean(stage).await?;
+    let backup = member(stage, successor)?;
+    backup.execute("LOCK INSTANCE FOR BACKUP").await?;
+    pilot(stage, &format!("switchover {successor}")).await?;
+    await_rows(&backup, WAITING, json!([[1]])).await?;
+    await_rows(&backup, WAITING, json!([[0]])).await?;
+    backup.execute("UNLOCK INSTANCE").await
 }
 
 /// A channel keeps the primary until the successor has it too, and then moves. Its source refuses the login, so it keeps connecting.
@@ -151,6 +168,52 @@ pub(super) async fn channel_follows(stage: &mut Stage) -> Result<(), StoryError>
         member(stage, pod)?.execute("STOP REPLICA FOR CHANNEL 'old'; RESET REPLICA ALL FOR CHANNEL 'old'").await?;
     }
     Ok(())
+}
+
+/// The applier of a channel waits for a client's row lock. The switchover ends that client, and each change is applied once.
+pub(super) async fn channel_is_unblocked(stage: &mut Stage) -> Result<(), StoryError> {
+    const CHANGE: &str = "UPDATE shop.piped SET n = n + 1";
+    let (first, second) = prepare(stage, "piped").await?;
+    let mut server = start_source(stage, [&first, &second]).await?;
+    let source = server.connect();
+    member(stage, &first)?.execute("START REPLICA FOR CHANNEL 'pipe'").await?;
+    let holder = application(stage, &first).await?;
+    holder.execute("BEGIN; SELECT * FROM shop.piped FOR UPDATE").await?;
+    source.execute(CHANGE).await?;
+    await_rows(&primary(stage)?, "SELECT COUNT(*) > 0 FROM performance_schema.data_lock_waits", json!([[1]])).await?;
+
+    pilot(stage, &format!("switchover {second}")).await?;
+    must(holder.execute("COMMIT").await.is_err(), "the client that held the lock is still connected")?;
+    source.execute(CHANGE).await?;
+    await_rows(&primary(stage)?, "SELECT n FROM shop.piped", json!([[3]])).await?;
+    for pod in [&first, &second] {
+        member(stage, pod)?.execute("STOP REPLICA FOR CHANNEL 'pipe'; RESET REPLICA ALL FOR CHANNEL 'pipe'").await?;
+    }
+    server.stop().await
+}
+
+/// Starts a server outside the cluster with a copy of `shop.piped`, and defines the channel `pipe` from it on these pods.
+async fn start_source(stage: &Stage, pods: [&String; 2]) -> Result<PlainServer, StoryError> {
+    let options = stage.sandbox.options();
+    let address = addresses::spare(options.octet, 0);
+    let mut server = PlainServer::new(&stage.sandbox, "source", address, options.layout.volume("source"))?;
+    server.initialize().await?;
+    server.start(&["--gtid-mode=ON", "--enforce-gtid-consistency=ON", "--server-id=7"]).await?;
+    let password = format!("{:032x}", rand::random::<u128>());
+    let setup = format!(
+        "SET sql_log_bin = 0; CREATE DATABASE shop; \
+         CREATE TABLE shop.piped (id INT PRIMARY KEY, n INT); INSERT INTO shop.piped VALUES (1, 1); \
+         CREATE USER feed IDENTIFIED BY '{password}'; GRANT REPLICATION SLAVE ON *.* TO feed"
+    );
+    server.connect().execute(&setup).await?;
+    let define = format!(
+        "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '{address}', SOURCE_USER = 'feed', SOURCE_PASSWORD = '{password}', \
+         SOURCE_SSL = 1, SOURCE_AUTO_POSITION = 1 FOR CHANNEL 'pipe'"
+    );
+    for pod in pods {
+        member(stage, pod)?.execute(&define).await?;
+    }
+    Ok(server)
 }
 
 /// An idle primary that would refuse or block a write is reported.
