@@ -6,6 +6,7 @@ use crate::wire::{Connection, CqlError};
 use crate::{Cassandra, access};
 use driver_core::BoxFuture;
 use driver_core::internal::HealthDriver;
+use policies::internal::health::FailoverMode;
 use protocol::database::{DatabasePhase, DatabaseState, RingStatus};
 use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, VolumeCondition};
 use std::net::{IpAddr, SocketAddr};
@@ -28,6 +29,7 @@ pub(crate) struct Health {
     /// `None` unless the member serves.
     pub(crate) replicas: Option<Replicas>,
     pub(crate) volume: VolumeCondition,
+    pub(crate) failover: FailoverMode,
     /// Whether the last check found that the server finishes no write.
     pub(crate) is_stuck: bool,
     /// The number of members whose pilots report their volume, and of the unwritable ones among them.
@@ -126,6 +128,10 @@ impl HealthDriver for Cassandra {
             }
             local
         })
+    }
+
+    fn set_failover_mode(&self, mode: FailoverMode) {
+        self.known_health().failover = mode;
     }
 
     fn set_health(&self, own: &MemberHealth, peers: &HealthReports) {

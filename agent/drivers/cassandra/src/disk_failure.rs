@@ -5,7 +5,11 @@
 
 use crate::tools;
 use driver_core::ToolRunner;
+use driver_core::volume::{ORDINARY, Volume};
+use policies::internal::health::FailoverMode;
 use protocol::internal::health::VolumeCondition;
+use std::io;
+use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -13,35 +17,110 @@ use tokio::time::Instant;
 const RESTART_AFTER: Duration = Duration::from_secs(20);
 /// A server that still works after this long was not harmed. A port that closes later was closed for another reason.
 const UNHARMED_AFTER: Duration = Duration::from_secs(60);
+/// The file in the configuration directory that names a process whose volume has failed. It outlives the pilot's container.
+const NOTE: &str = "disk-failure";
+const NOTE_BYTES: u64 = 16;
+
+/// What a probe has found the server doing.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Server {
+    Serving,
+    Disabled,
+    /// It is starting, joining or leaving, or a new pilot cannot tell yet.
+    Undecided,
+}
+
+/// The facts of one probe.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Sample {
+    pub(crate) at: Instant,
+    pub(crate) volume: VolumeCondition,
+    pub(crate) server: Server,
+    pub(crate) failover: FailoverMode,
+}
 
 /// The volume's history during one process.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) enum DiskFailure {
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum History {
     #[default]
-    None,
+    Sound,
     /// Writes may fail.
-    Present,
-    /// Writes have worked again `since` then. The server has been disabled in every probe after `last_worked`.
-    Repaired { since: Instant, last_worked: Instant },
+    Failed,
+    /// Writes work again. The server has served in every probe after `last_out`, and been disabled in every one after `last_enabled`.
+    Repaired { last_out: Instant, last_enabled: Instant },
+}
+
+impl History {
+    /// Takes in one probe, and returns whether the server must be restarted.
+    fn advance(&mut self, sample: Sample) -> bool {
+        let now = sample.at;
+        let afresh = Self::Repaired { last_out: now, last_enabled: now };
+        match (sample.volume, *self) {
+            (VolumeCondition::Full | VolumeCondition::ReadOnly | VolumeCondition::Failing, _) => *self = Self::Failed,
+            (VolumeCondition::Hung | VolumeCondition::Slow | VolumeCondition::Unknown, _) | (_, Self::Sound) => {}
+            (VolumeCondition::Ok, Self::Failed) => *self = afresh,
+            (VolumeCondition::Ok, Self::Repaired { last_out, last_enabled }) => match sample.server {
+                Server::Disabled
+                    if sample.failover == FailoverMode::Automatic && now - last_enabled >= RESTART_AFTER =>
+                {
+                    *self = afresh;
+                    return true;
+                }
+                Server::Disabled => *self = Self::Repaired { last_out: now, last_enabled },
+                Server::Serving if now - last_out >= UNHARMED_AFTER => *self = Self::Sound,
+                Server::Serving => *self = Self::Repaired { last_out, last_enabled: now },
+                Server::Undecided => *self = afresh,
+            },
+        }
+        false
+    }
+}
+
+/// That history, and its note for the next pilot.
+#[derive(Debug, Default)]
+pub(crate) struct DiskFailure {
+    history: History,
+    /// Whether the note names this process. `None` until the first probe.
+    is_noted: Option<bool>,
 }
 
 impl DiskFailure {
-    /// Takes in one probe, and returns whether the server must be restarted.
-    pub(crate) fn needs_restart(&mut self, now: Instant, volume: VolumeCondition, is_disabled: bool) -> bool {
-        match (volume, *self) {
-            (VolumeCondition::Full | VolumeCondition::ReadOnly | VolumeCondition::Failing, _) => *self = Self::Present,
-            (VolumeCondition::Hung | VolumeCondition::Slow | VolumeCondition::Unknown, _) | (_, Self::None) => {}
-            (VolumeCondition::Ok, Self::Present) => *self = Self::Repaired { since: now, last_worked: now },
-            (VolumeCondition::Ok, Self::Repaired { last_worked, .. }) if is_disabled => {
-                if now - last_worked >= RESTART_AFTER {
-                    *self = Self::Repaired { since: now, last_worked: now };
-                    return true;
-                }
-            }
-            (VolumeCondition::Ok, Self::Repaired { since, .. }) if now - since >= UNHARMED_AFTER => *self = Self::None,
-            (VolumeCondition::Ok, Self::Repaired { since, .. }) => *self = Self::Repaired { since, last_worked: now },
+    /// Takes in one probe of the process `pid`, and returns whether it must be restarted. `config` is not on the data volume.
+    pub(crate) fn needs_restart(&mut self, config: &Path, pid: u32, sample: Sample) -> bool {
+        let note = config.join(NOTE);
+        if self.is_noted.is_none() && read_note(&note) == Some(pid) {
+            self.history = History::Failed;
         }
-        false
+        let needs_restart = self.history.advance(sample);
+        let has_failed = self.history != History::Sound;
+        if self.is_noted.replace(has_failed) != Some(has_failed)
+            && let Err(error) = write_note(&note, has_failed.then_some(pid))
+        {
+            tracing::warn!(%error, path = %note.display(), "cannot update the note of a disk failure");
+        }
+        needs_restart
+    }
+}
+
+/// The database container can replace both the note and its directory.
+fn files_around(note: &Path) -> Volume<'_> {
+    Volume::around(note, 2)
+}
+
+fn read_note(note: &Path) -> Option<u32> {
+    let bytes = files_around(note).read(note, NOTE_BYTES).ok()?;
+    String::from_utf8(bytes).ok()?.parse().ok()
+}
+
+fn write_note(note: &Path, pid: Option<u32>) -> io::Result<()> {
+    let files = files_around(note);
+    match pid {
+        Some(pid) => {
+            files.create_directories(note.parent().unwrap_or(note))?;
+            files.replace(note, pid.to_string().as_bytes(), ORDINARY)
+        }
+        None if read_note(note).is_some() => files.remove_file(note),
+        None => Ok(()),
     }
 }
 
@@ -59,34 +138,58 @@ pub(crate) async fn restart(runner: &dyn ToolRunner, pid: u32) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use FailoverMode::{Automatic, Manual};
+    use Server::{Disabled, Serving, Undecided};
     use VolumeCondition::{Full, Ok};
 
-    /// The seconds of the probes that restart the server.
-    fn restarts(probes: &[(u64, VolumeCondition, bool)]) -> Vec<u64> {
+    type Probe = (u64, VolumeCondition, Server);
+
+    /// The seconds of the probes in which a new pilot in this pod restarts the server.
+    fn restarts_in(pod: &Path, pid: u32, failover: FailoverMode, probes: &[Probe]) -> Vec<u64> {
         let start = Instant::now();
         let mut failure = DiskFailure::default();
         let mut restarts = Vec::new();
-        for &(second, volume, is_disabled) in probes {
-            if failure.needs_restart(start + Duration::from_secs(second), volume, is_disabled) {
+        for &(second, volume, server) in probes {
+            let sample = Sample { at: start + Duration::from_secs(second), volume, server, failover };
+            if failure.needs_restart(&pod.join("config"), pid, sample) {
                 restarts.push(second);
             }
         }
         restarts
     }
 
+    fn restarts(failover: FailoverMode, probes: &[Probe]) -> Vec<u64> {
+        let pod = tempfile::tempdir().expect("a directory");
+        restarts_in(pod.path(), 7, failover, probes)
+    }
+
     #[test]
-    fn disabled_server_restarts_once_the_volume_has_room() {
-        assert_eq!(restarts(&[(0, Full, true), (90, Full, true), (91, Ok, true), (111, Ok, true)]), [111]);
+    fn disabled_server_restarts_once_it_has_room_unless_manual() {
+        let probes = [(0, Full, Disabled), (90, Full, Disabled), (91, Ok, Disabled), (111, Ok, Disabled)];
+        assert_eq!(restarts(Automatic, &probes), [111]);
+        assert!(restarts(Manual, &probes).is_empty());
     }
 
     #[test]
     fn one_bad_probe_restarts_nothing() {
-        assert!(restarts(&[(0, Full, false), (1, Ok, false), (40, Ok, false), (41, Ok, true)]).is_empty());
+        let probes = [(0, Full, Serving), (1, Ok, Serving), (40, Ok, Serving), (41, Ok, Disabled)];
+        assert!(restarts(Automatic, &probes).is_empty());
     }
 
     #[test]
     fn port_that_a_user_has_closed_stays_closed() {
-        assert!(restarts(&[(0, Ok, true), (90, Ok, true)]).is_empty());
-        assert!(restarts(&[(0, Full, false), (1, Ok, false), (61, Ok, false), (90, Ok, true)]).is_empty());
+        let pod = tempfile::tempdir().expect("a directory");
+        let probes = [(0, Full, Serving), (1, Ok, Serving), (61, Ok, Serving), (90, Ok, Disabled)];
+        assert!(restarts_in(pod.path(), 7, Automatic, &probes).is_empty());
+        assert!(restarts_in(pod.path(), 7, Automatic, &[(0, Ok, Disabled), (90, Ok, Disabled)]).is_empty());
+    }
+
+    #[test]
+    fn next_pilot_restarts_only_the_process_whose_volume_failed() {
+        let pod = tempfile::tempdir().expect("a directory");
+        assert!(restarts_in(pod.path(), 7, Automatic, &[(0, Full, Disabled)]).is_empty());
+        let probes = [(0, Ok, Undecided), (70, Ok, Undecided), (71, Ok, Disabled), (90, Ok, Disabled)];
+        assert_eq!(restarts_in(pod.path(), 7, Automatic, &probes), [90]);
+        assert!(restarts_in(pod.path(), 8, Automatic, &probes).is_empty());
     }
 }

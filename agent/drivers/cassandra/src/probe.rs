@@ -3,6 +3,7 @@
 use crate::commits::Replicas;
 use crate::cql::Node;
 use crate::datacenters::View;
+use crate::disk_failure::{Sample, Server};
 use crate::facts::{self, Door, Signs, see};
 use crate::modes::Modes;
 use crate::roles::Found;
@@ -110,7 +111,7 @@ impl Cassandra {
         state.disk = memory.disk.refresh(move || disk(&volume)).await;
         self.known_health().replicas = Replicas::of(&state);
         if let ProcessState::Running { pid, .. } = look.process
-            && self.needs_restart(memory, door)
+            && self.needs_restart(memory, door, *pid)
         {
             disk_failure::restart(look.tools.as_ref(), *pid).await;
         }
@@ -124,12 +125,21 @@ impl Cassandra {
     }
 
     /// Whether a disk error has disabled the server, and the volume works again.
-    fn needs_restart(&self, memory: &mut Memory, door: Door) -> bool {
+    fn needs_restart(&self, memory: &mut Memory, door: Door, pid: u32) -> bool {
         let health = self.known_health();
         // A pilot that started after the error has never seen the port open.
         let has_closed = door == Door::Closed && memory.modes.known() == Some(facts::Mode::Member);
-        let is_disabled = has_closed || health.is_stuck || memory.phase == DatabasePhase::Unresponsive;
-        memory.disk_failure.needs_restart(Instant::now(), health.volume, is_disabled)
+        let server = if has_closed || health.is_stuck || memory.phase == DatabasePhase::Unresponsive {
+            Server::Disabled
+        } else if memory.phase == DatabasePhase::Serving {
+            Server::Serving
+        } else {
+            Server::Undecided
+        };
+        let sample = Sample { at: Instant::now(), volume: health.volume, server, failover: health.failover };
+        // The mesh's thread takes this lock too, and must not wait for a file.
+        drop(health);
+        memory.disk_failure.needs_restart(&self.settings.config, pid, sample)
     }
 
     /// Has the database's figures read now and then, beside the looks and in a session of their own.

@@ -14,6 +14,7 @@ use crate::driver::Driver;
 use crate::machine::SharedClock;
 use crate::pilot::Pilot;
 use device::Device;
+use policies::internal::health::FailoverMode;
 use protocol::internal::health::HealthReports;
 use protocol::time::{Millis, Timestamp};
 use std::net::IpAddr;
@@ -30,6 +31,7 @@ pub(super) struct Vitals {
     device: Option<Device>,
     /// What the driver was given last.
     told_driver: HealthReports,
+    failover_mode: Option<FailoverMode>,
 }
 
 /// A probe's end of the queue.
@@ -50,7 +52,13 @@ impl Recorder {
 impl Vitals {
     pub(super) fn new(clock: SharedClock) -> Self {
         let (sender, queue) = mpsc::channel();
-        Self { queue, recorder: Recorder { queue: sender, clock }, device: None, told_driver: HealthReports::new() }
+        Self {
+            queue,
+            recorder: Recorder { queue: sender, clock },
+            device: None,
+            told_driver: HealthReports::new(),
+            failover_mode: None,
+        }
     }
 
     /// Starts measuring the volume that holds the pilot's state directory.
@@ -84,9 +92,13 @@ impl Vitals {
         }
     }
 
-    /// Gives the driver the members' health, if that has changed.
+    /// Gives the driver the failover mode and the members' health, if they have changed.
     pub(super) fn update_driver(&mut self, driver: &dyn Driver, pilot: &Pilot, now: Timestamp) {
         let Some(driver) = driver.health() else { return };
+        let mode = health::failover_mode(pilot);
+        if self.failover_mode.replace(mode) != Some(mode) {
+            driver.set_failover_mode(mode);
+        }
         let Some(own) = health::published(pilot) else { return };
         let name = &pilot.id().name;
         let mut reports = health::reports(pilot, now);

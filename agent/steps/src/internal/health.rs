@@ -1,6 +1,7 @@
 //! Passes measurements of the volume and of commits to a [`Pilot`], and reads its health reports.
 
 use crate::pilot::Pilot;
+use policies::internal::health::FailoverMode;
 use protocol::internal::health::{HealthReports, MemberHealth};
 use protocol::time::Timestamp;
 
@@ -29,4 +30,9 @@ pub fn published(pilot: &Pilot) -> Option<&MemberHealth> {
 /// Whether the member's volume takes no writes while those of a majority do. Clients should then use the others.
 pub fn is_sidelined(pilot: &Pilot) -> bool {
     pilot.is_sidelined(&pilot.id().name)
+}
+
+/// The `health.failover` of the pilot's current policy.
+pub fn failover_mode(pilot: &Pilot) -> FailoverMode {
+    pilot.failover_mode()
 }

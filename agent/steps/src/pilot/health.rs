@@ -1,7 +1,9 @@
 //! The health of this pilot's member and of its peers: their volumes, and whether they commit.
 
 use super::Pilot;
-use policies::internal::health::{CommitMonitor, DeviceCounters, FlushError, Space, VolumeMonitor, settings};
+use policies::internal::health::{
+    CommitMonitor, DeviceCounters, FailoverMode, FlushError, Space, VolumeMonitor, settings,
+};
 use policies::plan::{Reason, Rule, Verdict};
 use protocol::id::PilotName;
 use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, VolumeCondition, is_news};
@@ -132,6 +134,10 @@ impl Pilot {
         reports.retain(|name, _| self.view.hears(name));
         reports.extend(self.own_health(now).map(|own| (self.own().clone(), own)));
         reports
+    }
+
+    pub(crate) fn failover_mode(&self) -> FailoverMode {
+        settings(&self.setup.rules.policy).failover
     }
 
     pub(crate) fn published_health(&self) -> Option<&MemberHealth> {

@@ -1,6 +1,7 @@
 //! The part of a driver that checks whether clients can commit.
 
 use crate::BoxFuture;
+use policies::internal::health::FailoverMode;
 use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth};
 use std::net::IpAddr;
 
@@ -19,4 +20,7 @@ pub trait HealthDriver: Send + Sync {
     ///
     /// A driver uses it to keep a sick member from being elected, and from slowing the others.
     fn set_health(&self, _own: &MemberHealth, _peers: &HealthReports) {}
+
+    /// Receives the policy's `health.failover`, before the first health report and whenever it changes. Must not block.
+    fn set_failover_mode(&self, _mode: FailoverMode) {}
 }
