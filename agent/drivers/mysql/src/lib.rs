@@ -4,6 +4,7 @@
 //! launcher starts the server through `pilot mysql`, which first builds any new data directory beside the live one.
 
 mod access;
+mod accounts;
 mod archive;
 mod backup;
 mod container;

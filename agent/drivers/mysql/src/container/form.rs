@@ -2,8 +2,9 @@
 
 use super::private::{self, PrivateServer};
 use super::start::{link_image_socket, superuser};
-use super::{TaskError, accounts, announce, failed, installed_version, program_path};
+use super::{TaskError, announce, failed, installed_version, program_path};
 use crate::access::generated_password;
+use crate::accounts;
 use crate::launch::{Launch, VARIABLE};
 use crate::volume::{FORM, Staged, new_member_id};
 use driver_core::credentials::Credentials;

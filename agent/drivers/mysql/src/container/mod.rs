@@ -1,6 +1,5 @@
 //! `pilot mysql`: what the launcher runs in the database's container, which has the server.
 
-pub(crate) mod accounts;
 mod clone;
 mod config;
 mod form;

@@ -3,10 +3,10 @@
 //! It listens on one Unix socket in a closed directory. Its `--init-file` adds an account with a random password, so it can be
 //! administered whatever accounts its data has.
 
-use super::accounts::{self, PRIVATE_USER};
 use super::config::{self, INIT_FILE, OPTION_FILE, Options};
 use super::{TaskError, failed, program, write_private};
 use crate::access::{SOCKET, generated_password};
+use crate::accounts::{self, PRIVATE_USER};
 use crate::launch::Launch;
 use crate::sql::{Connection, Endpoint, Security, SqlError, UNLIMITED};
 use driver_core::credentials::Credentials;

@@ -1,8 +1,9 @@
 //! Starts the server, closed to clients and in no group. Only its pilot bootstraps or joins one.
 
 use super::config::{self, INIT_FILE, OPTION_FILE};
-use super::{TaskError, accounts, clone, failed, form, persisted, program, unflushed, write_private};
+use super::{TaskError, clone, failed, form, persisted, program, unflushed, write_private};
 use crate::access::SOCKET;
+use crate::accounts;
 use crate::launch::{Launch, MAY_CLONE, MAY_FORM, Progress};
 use crate::volume::{FORM, JOIN, TLS};
 use bootstrap::database::Protection;

@@ -8,7 +8,7 @@ use super::process::Duty;
 use super::{LiveError, replication};
 use crate::Mysql;
 use crate::access::{REPLICATION_USER, generated_password, replication_for};
-use crate::container::accounts::pilot_grants;
+use crate::accounts::pilot_grants;
 use crate::prepare::is_usable;
 use crate::sql::{Connection, SqlError, account, identifier, literal};
 use driver_core::credentials::Credentials;

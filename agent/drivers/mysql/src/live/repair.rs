@@ -5,7 +5,7 @@
 use super::local_account;
 use super::read::Server;
 use crate::access::{Access, replication_for};
-use crate::container::accounts::{PILOT_GRANTS, REPLICATION_GRANT, for_member};
+use crate::accounts::{PILOT_GRANTS, REPLICATION_GRANT, for_member};
 use crate::sql::{Connection, Endpoint, Security, SqlError, account};
 use driver_core::credentials::Credentials;
 use std::collections::BTreeMap;

@@ -7,7 +7,7 @@ use crate::sql::{SESSION, account, literal};
 use driver_core::credentials::Credentials;
 
 /// The account through which a task administers a private server.
-pub(super) const PRIVATE_USER: &str = "pilotmesh_private";
+pub(crate) const PRIVATE_USER: &str = "pilotmesh_private";
 
 /// What the pilot may do. It can read no table of the user's: `REFERENCES` and `EVENT` let it list tables and events.
 pub(crate) const PILOT_GRANTS: &[&str] = &[
@@ -49,7 +49,7 @@ fn define(name: &str, password: &str, requirement: &str) -> Vec<String> {
 }
 
 /// Defines an account with all privileges.
-pub(super) fn administrator(user: &Credentials, host: &str) -> Vec<String> {
+pub(crate) fn administrator(user: &Credentials, host: &str) -> Vec<String> {
     let name = account(&user.username, host);
     let mut statements = define(&name, &user.password, "");
     statements.push(format!("GRANT ALL ON *.* TO {name} WITH GRANT OPTION"));
@@ -57,7 +57,7 @@ pub(super) fn administrator(user: &Credentials, host: &str) -> Vec<String> {
 }
 
 /// Gives each `root` without a password, as adopted or restored data may have one, that of this administrator at `localhost`.
-pub(super) fn protect_root(administrator: &str) -> Vec<String> {
+pub(crate) fn protect_root(administrator: &str) -> Vec<String> {
     let read_digest = format!(
         "SELECT HEX(authentication_string) INTO @hash FROM mysql.user WHERE User = {} AND Host = 'localhost'",
         literal(administrator)
@@ -89,7 +89,7 @@ pub(crate) fn for_member(pilot: &Credentials) -> Vec<String> {
 ///
 /// After a statement that fails, the server skips the rest and runs without those accounts. So the user's password policy does
 /// not apply within the file.
-pub(super) fn init_file(statements: &[String]) -> String {
+pub(crate) fn init_file(statements: &[String]) -> String {
     let mut text =
         format!("{SESSION}, SESSION group_concat_max_len = 65536, SESSION sql_log_bin = 0;\n{READ_POLICY};\n");
     for statement in execute("@relax").iter().chain(statements).chain(&execute("@restore")) {
