@@ -1,6 +1,6 @@
 //! The entry of MySQL in the registry of drivers.
 
-use crate::container::Task;
+use crate::command::Task;
 use crate::overrides::Overrides;
 use crate::settings::{Settings, Tls};
 use crate::{Certificate, Mysql, NAME, backup};

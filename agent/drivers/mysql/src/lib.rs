@@ -7,6 +7,7 @@ mod access;
 mod accounts;
 mod archive;
 mod backup;
+mod command;
 mod container;
 mod entry;
 mod launch;

@@ -60,7 +60,7 @@ pub(super) async fn stage(launch: &Launch, member: String) -> Result<(), TaskErr
 /// Clones the running member into `data` in the staging directory of this kind.
 ///
 /// The live server refuses `CLONE LOCAL` below its `datadir`, so it cannot do this itself if that is the whole volume.
-pub(super) async fn copy_own(launch: &Launch, kind: &str) -> Result<(), TaskError> {
+pub(crate) async fn copy_own(launch: &Launch, kind: &str) -> Result<(), TaskError> {
     let volume = launch.files.volume();
     let lock = launch.files.staging_dir(RECIPIENT).with_extension("lock");
     let _turn = lock_file(volume, &lock).await.map_err(failed("lock", &lock))?;

@@ -1,37 +1,23 @@
 //! `pilot mysql`: what the launcher runs in the database's container, which has the server.
 
-mod clone;
+pub(crate) mod clone;
 mod config;
 mod form;
 mod persisted;
 mod private;
 pub(crate) mod replay;
-mod restore;
-mod start;
+pub(crate) mod restore;
+pub(crate) mod start;
 mod unflushed;
 
 use crate::access::PRIVATE;
 use crate::launch::{Launch, Progress, VARIABLE};
 use crate::sql::SqlError;
-use driver_core::task;
 use driver_core::volume::Volume;
 use policies::version::Version;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-
-/// A task of `pilot mysql`.
-#[derive(Debug, Clone, clap::Subcommand)]
-pub(crate) enum Task {
-    /// Initialize or clone the data if the pilot has allowed it, and replace this process with the server.
-    Start,
-    /// Finish a decommission that the coordinator has granted.
-    Leave,
-    /// Clone the running member into the staging directory of this kind.
-    Copy { kind: String },
-    #[command(flatten)]
-    Backup(restore::BackupTask),
-}
 
 /// Why a task failed.
 #[derive(Debug, thiserror::Error)]
@@ -48,19 +34,6 @@ pub(crate) enum TaskError {
 pub(crate) fn failed(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> TaskError + use<> {
     let path = path.to_owned();
     move |source| TaskError::Io { doing, path, source }
-}
-
-impl Task {
-    /// Runs the task. `Start` returns only if it fails.
-    pub(crate) async fn run(self) -> Result<(), TaskError> {
-        let launch: Launch = task::description(VARIABLE).map_err(TaskError::Refused)?;
-        match self {
-            Self::Start => start::run(&launch).await,
-            Self::Copy { kind } => clone::copy_own(&launch, &kind).await,
-            Self::Leave => crate::leave::run(&launch).await,
-            Self::Backup(task) => task.run(&launch).await,
-        }
-    }
 }
 
 /// The path of the server's program.

@@ -21,7 +21,7 @@ use std::{env, fs, io};
 /// Where the official image's clients expect the socket.
 const IMAGE_SOCKET: &str = "/var/run/mysqld/mysqld.sock";
 
-pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
+pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     let files = &launch.files;
     provide_data(launch).await?;
     let member = files.member().map_err(failed("inspect", &files.data_dir))?;

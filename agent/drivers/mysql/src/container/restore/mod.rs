@@ -46,7 +46,7 @@ pub(crate) enum BackupTask {
 
 impl BackupTask {
     /// Runs the task. It fails if another attempt may succeed, and prints a refusal if none will.
-    pub(super) async fn run(self, launch: &Launch) -> Result<(), TaskError> {
+    pub(crate) async fn run(self, launch: &Launch) -> Result<(), TaskError> {
         let staging = launch.files.staging(Reseed::Restore.word());
         let _turn = staging.take_turn().await.map_err(failed("lock", &staging.directory()))?;
         let result = match self {
