@@ -2,7 +2,6 @@
 
 use super::{Postgres, all_pods, await_on_all, has_marker, insert_marker, session, timeline};
 use crate::database::postgresql::sql::{PATIENT, SqlError, first};
-use crate::scenario::sandbox::command::pilot;
 use crate::scenario::sandbox::voters::backup::refusal;
 use crate::scenario::sandbox::voters::faults::{self, kill_servers};
 use crate::scenario::sandbox::voters::{HELD_FOR, Inspector, WITHIN, await_condition, eventually, secondaries, writer};
@@ -11,6 +10,7 @@ use crate::scenario::steps as shared;
 use policies::job::backup::RESTORE_FAILED;
 use std::slice;
 use std::time::{Duration, Instant};
+use tokio::process::Command;
 
 const WAITING_COMMITS: &str =
     "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query LIKE 'INSERT%'";
@@ -109,10 +109,11 @@ pub(super) async fn outranks_a_failed_restore(stage: &mut Stage) -> Result<(), S
     Postgres::await_clean(stage).await?;
     refusal(stage, "restore latest --only mistyped").await?;
     await_condition(stage, RESTORE_FAILED).await?;
+    let survivor = Postgres::leader(stage).await?;
+    let url = stage.pod(&survivor)?.state_url();
     faults::take_down(stage, &secondaries::<Postgres>(stage).await?).await?;
     let headline = eventually(async || {
-        // Without a coordinator, the command prints the status and fails.
-        let status = pilot(stage, "status").await.unwrap_or_else(|error| error.to_string());
+        let status = status(&url).await?;
         let headline = status.lines().next().unwrap_or_default().to_owned();
         must(headline.contains("needs you") && !headline.contains("mistyped"), format!("the status is: {status}"))?;
         Ok(headline)
@@ -122,4 +123,11 @@ pub(super) async fn outranks_a_failed_restore(stage: &mut Stage) -> Result<(), S
     Postgres::await_clean(stage).await?;
     stage.evidence.fact("the headline in an outage after a failed restore", headline?, true);
     Ok(())
+}
+
+/// What `pilot status` prints. Its exit code is ignored, because it is not zero without a coordinator.
+async fn status(url: &str) -> Result<String, StoryError> {
+    let mut command = Command::new(std::env::current_exe().map_err(failed)?);
+    let output = command.args(["pilot", "status", "--url", url]).output().await.map_err(failed)?;
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
