@@ -9,6 +9,7 @@ use engine::world::database::Model;
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use protocol::internal::health::VolumeCondition;
+use steps::database::mysql::observe::CAUGHT_UP_BACKLOG;
 use summary::internal::sample;
 
 const MODELS: [&str; 4] = ["etcd", "mongodb", "mysql", "postgresql"];
@@ -54,6 +55,15 @@ fn role_leaves_a_sick_volume_and_the_member_returns() {
             at_rest(&mut world, 120_000);
         }
     }
+}
+
+#[test]
+fn group_leaves_a_hung_primary_although_all_secondaries_lag() {
+    let mut world = rested("mysql", 1);
+    world.stall_mysql_appliers(true);
+    // The client commits once a second.
+    pass(&mut world, (CAUGHT_UP_BACKLOG + 60) * 1_000);
+    fails_over(&mut world, Hung, 60_000);
 }
 
 #[test]

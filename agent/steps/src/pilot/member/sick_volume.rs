@@ -160,15 +160,25 @@ impl Pilot {
             database.is_some_and(|database| database.phase == DatabasePhase::Serving && !database.terminating);
         let is_unfit = admin.is_some_and(|admin| admin.unfit_successor.is_some());
         let caught_up_at = self.sick_volume.caught_up.get(name);
+        let is_secondary = admin.is_some_and(|admin| admin.role == Some(MemberRole::Secondary));
         let has_failed = self.hand_over_status().is_some_and(|status| status.failed.contains(name));
         Peer {
             name,
             health: if self.view.lonely { None } else { self.health_of_peer(name) },
             is_serving,
             is_voter: !is_serving || admin.is_none_or(|admin| admin.voter),
-            is_caught_up: caught_up_at.is_some_and(|at| now.since(*at) < CAUGHT_UP_LASTS),
+            is_caught_up: caught_up_at.is_some_and(|at| now.since(*at) < CAUGHT_UP_LASTS)
+                || (is_secondary && self.accepts_backlog()),
             is_last_resort: has_failed || is_unfit || caught_up_at != Some(&now),
         }
+    }
+
+    /// Whether a lagging secondary will do. In a replication group it receives every commit, and applies its backlog when elected.
+    ///
+    /// That can take long, so a primary that is only slow does not begin such a move.
+    fn accepts_backlog(&self) -> bool {
+        let must_move = self.health.condition != VolumeCondition::Slow || self.sick_volume.handing_over_since.is_some();
+        self.traits.regroups && must_move
     }
 
     fn any_peer_is_stalled(&self) -> bool {
