@@ -2,5 +2,4 @@
 
 pub mod health;
 pub mod membership;
-pub mod postgresql;
 pub mod primary;

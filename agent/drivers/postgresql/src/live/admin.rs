@@ -14,8 +14,8 @@ use std::error::Error;
 use std::net::IpAddr;
 use std::time::Duration;
 use steps::database::postgresql::identity;
+use steps::database::postgresql::internal::name_of;
 use steps::database::postgresql::voter::{Input, Refusal, Request, Voter};
-use steps::internal::postgresql::name_of;
 use tokio::time::{Instant, sleep};
 
 /// The pilot cancels a hand-over after 30 seconds, and the voter forgets other requests then.

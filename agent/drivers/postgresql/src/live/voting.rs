@@ -17,10 +17,10 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 use steps::database::postgresql::Lineage;
+use steps::database::postgresql::internal::{is_election_due, with_pod};
 use steps::database::postgresql::members::{Address, Peer};
 use steps::database::postgresql::peer::Envelope;
 use steps::database::postgresql::voter::{Input, Output, Request, Voter};
-use steps::internal::postgresql::{is_election_due, with_pod};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 

@@ -1,6 +1,8 @@
 //! The decisions of a PostgreSQL member's pilot. The driver and the simulator run the same [`voter::Voter`].
 
 pub mod identity;
+#[doc(hidden)]
+pub mod internal;
 pub mod members;
 pub mod observation;
 pub mod peer;

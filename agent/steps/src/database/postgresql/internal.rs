@@ -1,4 +1,4 @@
-//! What the PostgreSQL driver needs of a voter beyond its public methods.
+//! What the PostgreSQL driver needs of a voter beyond its public methods. **Unstable:** any release may change it.
 
 use crate::database::postgresql::members::Address;
 use crate::database::postgresql::voter::Voter;
