@@ -1,13 +1,15 @@
-//! Upgrades the pilots of a running mesh from the last release to this checkout and back, as `kubectl set image` does.
+//! Upgrades the pilots of a running mesh from each release to this checkout and back, as `kubectl set image` does.
 //!
-//! The pods run this program as their model database, so it has no test harness.
+//! The pods run this program as their model database, so it needs its own `main`.
 
 #[path = "support/released.rs"]
 mod released;
 
 use bootstrap::pod::{DATABASE, PILOT};
+use libtest_mimic::{Arguments, Completion, Trial};
 use protocol::database::DatabasePhase;
 use protocol::view::Liveness;
+use released::{RELEASES, Release};
 use serde_json::json;
 use simulation::kubernetes::{PatchKind, Request};
 use simulation::sandbox::client::{Protocol, RowWriter, WriterSettings};
@@ -44,16 +46,21 @@ fn main() -> ExitCode {
     if let Some(code) = multicall::run_as_pilot() {
         return code;
     }
-    if !std::env::args().any(|argument| argument == "--ignored" || argument == "--include-ignored") {
-        println!("test upgrade_and_rollback ... ignored, builds the last release: `cargo e2e --shard compatibility`");
-        return ExitCode::SUCCESS;
-    }
-    let Some(program) = released::pilot() else { return ExitCode::SUCCESS };
+    let trial = |release: Release| {
+        let name = format!("upgrade_and_rollback_{}", release.name());
+        Trial::ignorable_test(name, move || Ok(upgrade_from(release))).with_ignored_flag(true)
+    };
+    // One cluster at a time.
+    let arguments = Arguments { test_threads: Some(1), ..Arguments::from_args() };
+    libtest_mimic::run(&arguments, RELEASES.into_iter().map(trial).collect()).exit_code()
+}
+
+fn upgrade_from(release: Release) -> Completion {
+    let Some(program) = release.pilot() else { return Completion::ignored_with("this clone lacks the release") };
     let old = Build { image: "pilot:released", program, prefix: "" };
     let new = Build { image: "pilot:next", program: std::env::current_exe().expect("this program"), prefix: "pilot" };
     tokio::runtime::Runtime::new().expect("a runtime").block_on(upgrade_and_rollback(&old, &new));
-    println!("test upgrade_and_rollback ... ok");
-    ExitCode::SUCCESS
+    Completion::Completed
 }
 
 async fn upgrade_and_rollback(old: &Build, new: &Build) {

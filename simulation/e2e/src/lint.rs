@@ -74,7 +74,7 @@ fn span(file: &str) -> Value {
 }
 
 fn message(level: &str, span: &Value) -> String {
-    let message = json!({ "level": level, "spans": [span], "rendered": "the finding" });
+    let message = json!({ "level": level, "message": "a lint", "spans": [span], "rendered": "the finding" });
     json!({ "reason": "compiler-message", "message": message }).to_string()
 }
 
