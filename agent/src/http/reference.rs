@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 
 /// How the committed files are renewed.
-pub const REGENERATE: &str = "REGENERATE=1 cargo test -p agent --test reference";
+pub const REGENERATE: &str = "REGENERATE=1 cargo test -p agent --test agent reference";
 
 const INTRODUCTION: &str = "\
 # HTTP endpoints and cluster state

@@ -11,7 +11,7 @@ fn cli_reference_is_current() {
     }
     assert!(
         std::fs::read_to_string(&path).unwrap_or_default() == markdown(),
-        "docs/reference/cli.md is stale: run `REGENERATE=1 cargo test -p agent --test cli_reference` and commit it"
+        "docs/reference/cli.md is stale: run `REGENERATE=1 cargo test -p agent --test agent cli_reference` and commit it"
     );
 }
 

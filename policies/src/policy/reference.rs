@@ -6,7 +6,7 @@ use crate::policy::{API_VERSION, KIND, MAX_NAME_CHARS, RULES, Repair, UNSUPPORTE
 use serde_json::{Map, Value as Json, json};
 
 /// How both files are made anew; said in them and by the test that finds them stale.
-pub const REGENERATE: &str = "REGENERATE=1 cargo test -p policies --test reference";
+pub const REGENERATE: &str = "REGENERATE=1 cargo test -p policies --test decisions reference";
 
 /// Durations as a schema can check them; which length is allowed is checked at load.
 const DURATION_PATTERN: &str = "^([0-9]+ *(ms|msec|s|sec|secs|m|min|mins|h|hr|hour|hours|d|day|days) *)+$";
