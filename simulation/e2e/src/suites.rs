@@ -143,7 +143,7 @@ pub(crate) const SUITES: &[Suite] = &[
     Suite {
         name: "compatibility",
         tier: Tier::E2e,
-        about: "the Rust API, flags, schemas and StatefulSets against the last release, and an upgrade from it and back",
+        about: "the Rust API, flags, schemas and StatefulSets against each release, and an upgrade from it and back",
         inputs: CODE,
         command: ".ci/semver-checks --install; \
                   cargo test --workspace --no-fail-fast --test compatibility --test compatibility_upgrade -- --include-ignored",

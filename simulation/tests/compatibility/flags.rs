@@ -1,7 +1,7 @@
 //! Every documented subcommand and flag of the release still exists, with its variable, default and values.
 
-use crate::released::run;
-use crate::{Pilot, assert_accepted};
+use crate::released::{Release, run};
+use crate::{Pilot, assert_compatible};
 use std::collections::BTreeSet;
 
 /// What the help texts say, as one sentence for each fact.
@@ -118,14 +118,18 @@ impl Interface {
 }
 
 #[test]
-#[ignore = "builds the last release: `cargo e2e --shard compatibility`"]
+#[ignore = "builds the releases: `cargo e2e --shard compatibility`"]
 fn every_released_command_and_flag_remains() {
-    let Some(released) = Pilot::released() else { return };
+    assert_compatible(interface_breaks);
+}
+
+fn interface_breaks(release: Release) -> Option<Vec<String>> {
+    let released = Pilot::Released(release.pilot()?);
     let old = Interface::of(&released);
     for expected in ["pilot agent --set [env: PILOT_SET=]", "pilot backup show argument 2 [default: latest]"] {
         assert!(old.offers.contains(expected), "the help was misread: {:#?}", old.offers);
     }
-    assert_accepted(Interface::of(&Pilot::Current).breaks(&old));
+    Some(Interface::of(&Pilot::Current).breaks(&old))
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Compares what this checkout promises with what the last release did: Rust API, flags, schemas and StatefulSets.
+//! Compares what this checkout promises with what each release did: Rust API, flags, schemas and StatefulSets.
 
 mod flags;
 #[path = "../support/released.rs"]
@@ -8,37 +8,19 @@ mod rustdoc;
 mod schemas;
 mod stateful_sets;
 
+use crate::released::{RELEASES, Release};
 use std::path::PathBuf;
 use std::process::Command;
 
-/// Deliberate differences from the release: part of the line that a test prints, and why no user is harmed.
-///
-/// Empty the list when [`released::RELEASE`] changes.
-const ACCEPTED: &[(&str, &str)] = &[
-    (
-        r#"/spec/backup has the new rule "!has(self.kmsKey)"#,
-        "the rule restricts only kmsKey and storageClass, which the release does not have",
-    ),
-    (
-        r#"/spec/backup has the new rule "!has(self.storageClass)"#,
-        "the rule restricts only storageClass, which the release does not have",
-    ),
-    (
-        r#"/spec/restoreFrom has the new rule "!has(self.time)"#,
-        "the rule restricts only time, which the release does not have",
-    ),
-    (r#"/spec has the new rule "!has(self.ring)"#, "the rules restrict only ring, which the release does not have"),
-    ("constructible_struct_adds_field: field Pool.zone", "only this repository's own scenarios build a sandbox `Pool`"),
-];
-
-fn assert_accepted(mut differences: Vec<String>) {
-    differences.retain(|difference| !ACCEPTED.iter().any(|(accepted, _)| difference.contains(accepted)));
-    assert!(
-        differences.is_empty(),
-        "incompatible with {}. Undo each change, or add it to ACCEPTED with a reason:\n{}",
-        released::RELEASE,
-        differences.join("\n")
-    );
+/// Fails if `breaks` finds any for a release. It returns `None` if it has reported the comparison as skipped.
+fn assert_compatible(breaks: impl Fn(Release) -> Option<Vec<String>>) {
+    let mut lines = Vec::new();
+    for release in RELEASES {
+        for line in breaks(release).unwrap_or_default() {
+            lines.push(format!("{}: {line}", release.name()));
+        }
+    }
+    assert!(lines.is_empty(), "undo these changes, which are incompatible with a release:\n{}", lines.join("\n"));
 }
 
 /// A build of `pilot`.
@@ -48,11 +30,6 @@ enum Pilot {
 }
 
 impl Pilot {
-    /// `None` if the test was reported as skipped.
-    fn released() -> Option<Self> {
-        released::pilot().map(Self::Released)
-    }
-
     fn command(&self) -> Command {
         let mut command;
         match self {

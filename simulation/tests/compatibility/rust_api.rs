@@ -1,45 +1,93 @@
-//! Rust code that compiled against the release's libraries still compiles.
+//! Rust code that compiled against a release's libraries still compiles.
 
-use crate::assert_accepted;
-use crate::released::{self, CHECKOUT};
-use crate::rustdoc::Workspace;
+use crate::assert_compatible;
+use crate::released::{CHECKOUT, Release, Target};
+use crate::rustdoc::{self, Workspace};
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
+use tempfile::NamedTempFile;
 
 /// The exit code with which `cargo-semver-checks` reports incompatible changes.
 const INCOMPATIBLE: i32 = 100;
 
-#[test]
-#[ignore = "documents the last release: `cargo e2e --shard compatibility`"]
-fn every_released_public_path_remains() {
-    let Some((old, new)) = workspaces() else { return };
-    let released = old.public_paths();
-    // Users reach this method only through a re-export from another crate.
-    assert!(released.contains("agent::pilot::Pilot::handle"), "the documents were misread");
-    println!("{} public paths", released.len());
-    assert_accepted(released.difference(&new.public_paths()).map(|path| format!("removed: {path}")).collect());
+/// The one break that was released, and is in the changelog. Removing the field would now break later releases.
+const POOL_ZONE: &str = "constructible_struct_adds_field: field Pool.zone";
+const RELEASE_BEFORE_POOL_ZONE: &str = "8af56bc3";
+
+/// What the libraries of one source tree offer.
+struct Api {
+    paths: BTreeSet<String>,
+    /// The input of `cargo-semver-checks`.
+    document: NamedTempFile,
+}
+
+impl Api {
+    fn read(documents: &Path) -> Self {
+        let workspace = Workspace::read(documents);
+        let paths = workspace.public_paths();
+        let document = NamedTempFile::with_suffix(".json").expect("a file");
+        std::fs::write(document.path(), workspace.into_document().to_string()).expect("a file");
+        Self { paths, document }
+    }
+
+    fn current() -> Self {
+        let target = Target::lock();
+        Self::read(&rustdoc::generate(target.cargo("doc", Path::new(CHECKOUT)), &target.path))
+    }
+
+    /// `None` if the test was reported as skipped.
+    fn released(release: Release) -> Option<Self> {
+        let source = release.source()?;
+        let documents = release.cache().join(format!("rustdoc-{}", rustdoc::FORMAT_VERSION));
+        let target = Target::lock();
+        if documents.exists() {
+            return Some(Self::read(&documents));
+        }
+        let generated = rustdoc::generate(target.cargo("doc", &source), &target.path);
+        // Reading checks the format, so it comes before caching.
+        let api = Self::read(&generated);
+        std::fs::rename(generated, documents).expect("a rename");
+        Some(api)
+    }
 }
 
 #[test]
-#[ignore = "documents the last release: `cargo e2e --shard compatibility`"]
-fn libraries_pass_cargo_semver_checks() {
-    let Some(tool) = tool() else { return };
-    let Some((old, new)) = workspaces() else { return };
-    let mut differences = Vec::new();
-    for library in old.roots.keys() {
-        differences.extend(semver_checks(&tool, library, old, new));
-    }
-    assert_accepted(differences);
+#[ignore = "documents the releases: `cargo e2e --shard compatibility`"]
+fn libraries_keep_their_paths_and_pass_semver_checks() {
+    let tool = tool();
+    let new: LazyCell<Api> = LazyCell::new(Api::current);
+    assert_compatible(|release| {
+        let old = Api::released(release)?;
+        // Users reach this method only through a re-export from another crate.
+        assert!(old.paths.contains("agent::pilot::Pilot::handle"), "the documents were misread");
+        println!("{}: {} public paths", release.name(), old.paths.len());
+        let mut breaks: Vec<String> = old.paths.difference(&new.paths).map(|path| format!("removed: {path}")).collect();
+        if let Some(tool) = &tool {
+            breaks.extend(semver_checks(tool, &old, &new));
+        }
+        if release.name() == RELEASE_BEFORE_POOL_ZONE {
+            breaks.retain(|finding| finding != POOL_ZONE);
+        }
+        Some(breaks)
+    });
+}
+
+#[test]
+#[ignore = "runs cargo: `cargo e2e --shard compatibility`"]
+fn internal_item_counts_only_if_it_is_re_exported() {
+    let api = example("pub mod internal { pub struct Shared; pub struct Offered; } pub use internal::Offered;", "");
+    assert_eq!(Vec::from_iter(&api.paths), ["outer::Offered"]);
 }
 
 #[test]
 #[ignore = "runs cargo: `cargo e2e --shard compatibility`"]
 fn moved_item_keeps_its_paths() {
-    let paths = example(DEFINED, "").public_paths();
+    let paths = example(DEFINED, "").paths;
     assert_eq!(Vec::from_iter(&paths), ["outer::Settings", "outer::Settings::port", "outer::Settings::size"]);
-    assert!(example(MOVED, DEFINED).public_paths().is_superset(&paths));
-    assert!(!example(MOVED, "pub struct Settings;").public_paths().contains("outer::Settings::port"));
+    assert!(example(MOVED, DEFINED).paths.is_superset(&paths));
+    assert!(!example(MOVED, "pub struct Settings;").paths.contains("outer::Settings::port"));
 }
 
 #[test]
@@ -47,19 +95,16 @@ fn moved_item_keeps_its_paths() {
 fn moved_item_is_compatible_until_it_gains_a_field() {
     let Some(tool) = tool() else { return };
     let old = example(DEFINED, "");
-    assert_eq!(semver_checks(&tool, "outer", &old, &example(MOVED, DEFINED)), [""; 0]);
+    assert_eq!(semver_checks(&tool, &old, &example(MOVED, DEFINED)), [""; 0]);
     let grown = example(MOVED, &DEFINED.replace("pub port: u16", "pub port: u16, pub tls: bool"));
-    assert_eq!(
-        semver_checks(&tool, "outer", &old, &grown),
-        ["outer: constructible_struct_adds_field: field Settings.tls"]
-    );
+    assert_eq!(semver_checks(&tool, &old, &grown), ["constructible_struct_adds_field: field Settings.tls"]);
 }
 
 const DEFINED: &str = "#[derive(Clone)] pub struct Settings { pub port: u16 } impl Settings { pub fn size(&self) {} }";
 const MOVED: &str = "pub use inner::Settings;";
 
 /// A workspace in which the crate `outer` depends on the crate `inner`.
-fn example(outer: &str, inner: &str) -> Workspace {
+fn example(outer: &str, inner: &str) -> Api {
     let root = tempfile::tempdir().expect("a directory");
     let package = |name| format!("[package]\nname = '{name}'\nedition = '2024'\n[lib]\npath = 'lib.rs'\n");
     std::fs::create_dir(root.path().join("inner")).expect("a directory");
@@ -73,54 +118,40 @@ fn example(outer: &str, inner: &str) -> Workspace {
     }
     let mut cargo = Command::new(env!("CARGO"));
     cargo.current_dir(&root).args(["doc", "--offline", "--target-dir", "target"]);
-    Workspace::document(cargo, &root.path().join("target"))
-}
-
-/// The release and this checkout. `None` if the test was reported as skipped.
-fn workspaces() -> Option<&'static (Workspace, Workspace)> {
-    static WORKSPACES: OnceLock<(Workspace, Workspace)> = OnceLock::new();
-    let source = released::source()?;
-    let document = |tree: &Path, target: &str| {
-        let target = released::cache().join(target);
-        Workspace::document(released::cargo("doc", tree, &target), &target)
-    };
-    Some(WORKSPACES.get_or_init(|| (document(source, "doc-released"), document(Path::new(CHECKOUT), "doc-current"))))
+    Api::read(&rustdoc::generate(cargo, &root.path().join("target")))
 }
 
 /// `None` if the test was reported as skipped.
 fn tool() -> Option<PathBuf> {
     let output = Command::new(Path::new(CHECKOUT).join(".ci/semver-checks")).output().expect("the script starts");
     if !output.status.success() {
-        summary::skipped(1, "cargo-semver-checks", &String::from_utf8_lossy(&output.stderr));
+        summary::internal::missing_tool("cargo-semver-checks", &String::from_utf8_lossy(&output.stderr));
         return None;
     }
     Some(String::from_utf8_lossy(&output.stdout).trim().into())
 }
 
 /// One line for each finding, without its position in the source.
-fn semver_checks(tool: &Path, library: &str, old: &Workspace, new: &Workspace) -> Vec<String> {
+fn semver_checks(tool: &Path, old: &Api, new: &Api) -> Vec<String> {
     let directory = tempfile::tempdir().expect("a directory");
     let mut command = Command::new(tool);
     // Otherwise a step such as 0.1 to 0.2 counts as major, and allows everything.
     command.current_dir(&directory).args(["semver-checks", "--color=never", "--release-type=minor"]);
-    for (side, workspace) in [("baseline", old), ("current", new)] {
-        let file = directory.path().join(format!("{side}.json"));
-        std::fs::write(&file, workspace.document_of(library).to_string()).expect("a file");
-        command.arg(format!("--{side}-rustdoc")).arg(file);
-    }
+    command.arg("--baseline-rustdoc").arg(old.document.path());
+    command.arg("--current-rustdoc").arg(new.document.path());
     let output = command.output().expect("cargo-semver-checks starts");
     let report = String::from_utf8_lossy(&output.stdout);
     let log = String::from_utf8_lossy(&output.stderr);
-    println!("{library}:\n{report}{log}");
+    println!("{report}{log}");
     if output.status.success() {
         return Vec::new();
     }
-    let findings = findings(library, &report);
+    let findings = findings(&report);
     assert!(output.status.code() == Some(INCOMPATIBLE) && !findings.is_empty(), "cargo-semver-checks failed");
     findings
 }
 
-fn findings(library: &str, report: &str) -> Vec<String> {
+fn findings(report: &str) -> Vec<String> {
     let mut findings = Vec::new();
     for section in report.split("--- failure ").skip(1) {
         let lint = section.split(':').next().unwrap_or_default();
@@ -134,7 +165,7 @@ fn findings(library: &str, report: &str) -> Vec<String> {
                     finding = before;
                 }
             }
-            findings.push(format!("{library}: {lint}: {finding}"));
+            findings.push(format!("{lint}: {finding}"));
         }
     }
     findings

@@ -6,7 +6,7 @@
 use crate::released::run;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The flags that `cargo-semver-checks` itself gives rustdoc.
@@ -14,7 +14,7 @@ const FLAGS: &str =
     "-Zunstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow";
 
 /// The version of rustdoc's format for which [`ID_FIELDS`] is complete.
-const FORMAT_VERSION: u64 = 57;
+pub(crate) const FORMAT_VERSION: u64 = 57;
 /// The fields in which a number is the ID of an item.
 const ID_FIELDS: [&str; 7] = ["fields", "id", "implementations", "impls", "items", "tuple", "variants"];
 
@@ -31,7 +31,7 @@ enum Identity {
 #[derive(Default)]
 pub(crate) struct Workspace {
     /// The ID of each crate's root module.
-    pub(crate) roots: BTreeMap<String, usize>,
+    roots: BTreeMap<String, usize>,
     index: Map<String, Value>,
     paths: Map<String, Value>,
     ids: BTreeMap<Identity, usize>,
@@ -41,19 +41,24 @@ pub(crate) struct Workspace {
     header: Value,
 }
 
+/// Runs a `cargo doc` command that builds in `target`, and returns the directory with the documents.
+pub(crate) fn generate(mut cargo_doc: Command, target: &Path) -> PathBuf {
+    let output = target.join("doc");
+    if output.exists() {
+        // It may hold crates that no longer exist.
+        std::fs::remove_dir_all(&output).expect("the old documents are removed");
+    }
+    // A stable rustdoc writes JSON only with this variable.
+    cargo_doc.env("RUSTC_BOOTSTRAP", "1").env("RUSTDOCFLAGS", FLAGS);
+    run(cargo_doc.args(["--workspace", "--lib", "--no-deps"]));
+    output
+}
+
 impl Workspace {
-    /// Runs a `cargo doc` command that builds in `target`.
-    pub(crate) fn document(mut cargo_doc: Command, target: &Path) -> Self {
-        let output = target.join("doc");
-        if output.exists() {
-            // It may hold crates that no longer exist.
-            std::fs::remove_dir_all(&output).expect("the old documents are removed");
-        }
-        // A stable rustdoc writes JSON only with this variable.
-        cargo_doc.env("RUSTC_BOOTSTRAP", "1").env("RUSTDOCFLAGS", FLAGS);
-        run(cargo_doc.args(["--workspace", "--lib", "--no-deps"]));
+    /// Reads the output of [`generate`]. Modules named `internal` count as private.
+    pub(crate) fn read(output: &Path) -> Self {
         let mut documents = BTreeMap::new();
-        for entry in std::fs::read_dir(&output).expect("rustdoc's output") {
+        for entry in std::fs::read_dir(output).expect("rustdoc's output") {
             let name = entry.expect("an entry").file_name().to_string_lossy().into_owned();
             if let Some(library) = name.strip_suffix(".json") {
                 let text = std::fs::read(output.join(&name)).expect("a file");
@@ -102,6 +107,9 @@ impl Workspace {
             item["links"] = json!({});
             if let Some(is_crate) = item.pointer_mut("/inner/module/is_crate") {
                 *is_crate = json!(false);
+                if item["name"] == "internal" {
+                    item["visibility"] = json!("crate");
+                }
             }
             renumber(&mut item, false, &mut new_id);
             self.index.insert(key, item);
@@ -118,15 +126,24 @@ impl Workspace {
         self.dependencies.len()
     }
 
-    /// The document of this crate, as if it defined everything that it can reach in the workspace.
-    pub(crate) fn document_of(&self, library: &str) -> Value {
-        let root = self.roots[library];
-        let mut document = self.header.clone();
-        document["root"] = json!(root);
-        document["index"] = self.index.clone().into();
-        document["index"][root.to_string()]["inner"]["module"]["is_crate"] = json!(true);
-        document["paths"] = self.paths.clone().into();
-        document["external_crates"] = (1..).map(|id: usize| id.to_string()).zip(self.dependencies.clone()).collect();
+    /// The document of one crate that has each library as a module, so that a single run of the tool checks them all.
+    pub(crate) fn into_document(mut self) -> Value {
+        let id = self.ids.len();
+        let libraries: Vec<usize> = self.roots.values().copied().collect();
+        let mut root = self.index[&libraries[0].to_string()].clone();
+        root["id"] = json!(id);
+        root["name"] = json!("workspace");
+        root["attrs"] = json!([]);
+        root["inner"]["module"]["is_crate"] = json!(true);
+        root["inner"]["module"]["items"] = json!(libraries);
+        self.index.insert(id.to_string(), root);
+        self.paths.insert(id.to_string(), json!({ "crate_id": 0, "path": ["workspace"], "kind": "module" }));
+
+        let mut document = self.header;
+        document["root"] = json!(id);
+        document["index"] = self.index.into();
+        document["paths"] = self.paths.into();
+        document["external_crates"] = (1..).map(|id: usize| id.to_string()).zip(self.dependencies).collect();
         document
     }
 

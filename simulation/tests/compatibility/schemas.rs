@@ -2,14 +2,17 @@
 //!
 //! The comparison is structural. It allows new optional fields and wider bounds, and reports any other change.
 
-use crate::released::{self, CHECKOUT, run};
-use crate::{Pilot, assert_accepted};
+use crate::released::{CHECKOUT, Release, run};
+use crate::{Pilot, assert_compatible};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
 
 /// Keywords that constrain nothing, or only through a `$ref`.
 const ANNOTATIONS: [&str; 7] = ["$comment", "$defs", "$id", "$schema", "definitions", "description", "title"];
+
+/// The keyword for a CRD's CEL rules.
+const RULES: &str = "x-kubernetes-validations";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Direction {
@@ -23,7 +26,11 @@ enum Direction {
 #[test]
 #[ignore = "needs the Git history: `cargo e2e --shard compatibility`"]
 fn published_schemas_stay_compatible() {
-    let Some(source) = released::source() else { return };
+    assert_compatible(schema_breaks);
+}
+
+fn schema_breaks(release: Release) -> Option<Vec<String>> {
+    let source = release.source()?;
     let mut files = vec!["bootstrap/chart/values.schema.json".to_owned()];
     for entry in std::fs::read_dir(source.join("docs/reference")).expect("a directory") {
         let name = entry.expect("an entry").file_name().to_string_lossy().into_owned();
@@ -39,13 +46,17 @@ fn published_schemas_stay_compatible() {
         let new = read(&Path::new(CHECKOUT).join(&file));
         differences.extend(breaks(&file, direction, &old, &new));
     }
-    assert_accepted(differences);
+    Some(differences)
 }
 
 #[test]
-#[ignore = "builds the last release: `cargo e2e --shard compatibility`"]
+#[ignore = "builds the releases: `cargo e2e --shard compatibility`"]
 fn crds_stay_compatible() {
-    let Some(released) = Pilot::released() else { return };
+    assert_compatible(crd_breaks);
+}
+
+fn crd_breaks(release: Release) -> Option<Vec<String>> {
+    let released = Pilot::Released(release.pilot()?);
     let current = crds(&Pilot::Current);
     let mut differences = Vec::new();
     for old in crds(&released) {
@@ -68,7 +79,7 @@ fn crds_stay_compatible() {
             differences.extend(breaks(name, Direction::Input, old, new));
         }
     }
-    assert_accepted(differences);
+    Some(differences)
 }
 
 fn read(file: &Path) -> Value {
@@ -101,6 +112,38 @@ fn breaks(name: &str, direction: Direction, old: &Value, new: &Value) -> Vec<Str
     Comparison { direction, old_root: old, new_root: new, entered: Vec::new() }.schema(&format!("{name}: "), old, new)
 }
 
+/// The CEL rules of the schema `new` that may reject an object that `old` accepted.
+fn new_rules(path: &str, old: &Value, new: &Value) -> Vec<String> {
+    let is_unset = |field: &str| old["properties"][field].is_null() && new["properties"][field]["default"].is_null();
+    let mut found = Vec::new();
+    for entry in items(&new[RULES]) {
+        let rule = entry["rule"].as_str().expect("a rule");
+        let is_released = items(&old[RULES]).iter().any(|released| released["rule"] == rule);
+        let is_for_new_fields = guarding_fields(rule).is_some_and(|fields| fields.into_iter().all(is_unset));
+        if !is_released && !is_for_new_fields {
+            found.push(format!("{path} has the new rule {rule}"));
+        }
+    }
+    found
+}
+
+/// The fields without which a rule always holds: `a` and `b` in `!has(self.a) && !has(self.b) || ...`.
+fn guarding_fields(rule: &str) -> Option<Vec<&str>> {
+    // A conditional binds more loosely than `||`.
+    if rule.contains(" ? ") {
+        return None;
+    }
+    let mut fields = Vec::new();
+    for term in rule.split(" || ").next()?.split(" && ") {
+        let field = term.strip_prefix("!has(self.")?.strip_suffix(')')?;
+        if !field.chars().all(char::is_alphanumeric) {
+            return None;
+        }
+        fields.push(field);
+    }
+    Some(fields)
+}
+
 struct Comparison<'a> {
     direction: Direction,
     old_root: &'a Value,
@@ -121,7 +164,9 @@ impl<'a> Comparison<'a> {
         let keywords: BTreeSet<&String> = old_keywords.keys().chain(new_keywords.keys()).collect();
         let mut found = Vec::new();
         for keyword in keywords {
-            if !ANNOTATIONS.contains(&keyword.as_str()) {
+            if keyword == RULES {
+                found.extend(new_rules(path, old, new));
+            } else if !ANNOTATIONS.contains(&keyword.as_str()) {
                 found.extend(self.keyword(path, keyword, &old[keyword], &new[keyword]));
             }
         }
@@ -145,11 +190,6 @@ impl<'a> Comparison<'a> {
                 return missing(old, new).map(|name| format!("{path} now requires {name}")).collect();
             }
             "required" => return missing(new, old).map(|name| format!("{path} may now lack {name}")).collect(),
-            "x-kubernetes-validations" => {
-                let is_new = |rule: &&Value| !items(old).iter().any(|old| old["rule"] == rule["rule"]);
-                let added = items(new).iter().filter(is_new);
-                return added.map(|rule| format!("{path} has the new rule {}", rule["rule"])).collect();
-            }
             "default" => old == new,
             "nullable" | "x-kubernetes-preserve-unknown-fields" if is_input => *old != true || *new == true,
             _ if old.is_null() => new.is_null(),
@@ -245,4 +285,22 @@ fn output_that_becomes_optional_is_found() {
         breaks("x", Direction::Output, &old, &new),
         [r#"x: /epoch had type "integer", has ["integer","null"]"#, r#"x:  may now lack "epoch""#]
     );
+}
+
+#[test]
+fn new_rule_may_restrict_only_new_fields() {
+    let old = json!({ "properties": { "old": {} } });
+    for (rule, is_compatible) in [
+        ("!has(self.new)", true),
+        ("!has(self.new) || self.old > 1", true),
+        ("!has(self.new) && !has(self.old)", false),
+        ("!has(self.new) || self.old > 1 ? false : true", false),
+        ("!has(self.old.size)", false),
+        ("!has(self.defaulted) || self.old > 1", false),
+        ("self.old > 1", false),
+    ] {
+        let mut new = json!({ "properties": { "old": {}, "new": {}, "defaulted": { "default": 1 } } });
+        new[RULES] = json!([{ "rule": rule }]);
+        assert_eq!(breaks("x", Direction::Input, &old, &new).is_empty(), is_compatible, "{rule}");
+    }
 }

@@ -2,8 +2,8 @@
 //!
 //! The suite `chart` checks that the chart renders what `pilot render` does.
 
-use crate::released::{self, run};
-use crate::{Pilot, assert_accepted};
+use crate::released::{Release, run};
+use crate::{Pilot, assert_compatible};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -24,15 +24,19 @@ const COMMANDS: [&str; 7] = [
 ];
 
 #[test]
-#[ignore = "builds the last release: `cargo e2e --shard compatibility`"]
+#[ignore = "builds the releases: `cargo e2e --shard compatibility`"]
 fn released_inputs_render_the_same_stateful_sets() {
-    let Some(source) = released::source() else { return };
-    let Some(released) = Pilot::released() else { return };
+    assert_compatible(rendering_breaks);
+}
+
+fn rendering_breaks(release: Release) -> Option<Vec<String>> {
+    let source = release.source()?;
+    let released = Pilot::Released(release.pilot()?);
     let scratch = tempfile::tempdir().expect("a directory");
     let mut differences = Vec::new();
     for words in COMMANDS {
         let mut compared = 0;
-        for input in inputs(source) {
+        for input in inputs(&source) {
             let case = format!("pilot {words} -f {}", input.display());
             let input = source.join(input);
             let Ok(old) = stateful_sets(&released, words, &input) else { continue };
@@ -49,7 +53,7 @@ fn released_inputs_render_the_same_stateful_sets() {
         assert!(compared > 0, "the release accepts no input for `pilot {words}`");
         println!("pilot {words}: {compared} inputs");
     }
-    assert_accepted(differences);
+    Some(differences)
 }
 
 /// Relative to `source`.

@@ -1,67 +1,136 @@
-//! The release that this checkout must stay compatible with. It is built once, below `target/tmp`.
+//! The releases that this checkout must stay compatible with. Each is built once, below `target/tmp`.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
 
-/// The commit of that release.
-pub(crate) const RELEASE: &str = "8af56bc392b0fd2d5b389b883f60ff995fffc106";
+/// The newest comes first.
+pub(crate) const RELEASES: [Release; 2] = [
+    Release {
+        commit: "f98e953ae52a9339e5ae15186a614384a546895d",
+        version: "0.2.0",
+        pilot_variable: "PILOT_E2E_RELEASED_PILOT_F98E953A",
+    },
+    Release {
+        commit: "8af56bc392b0fd2d5b389b883f60ff995fffc106",
+        version: "0.1.0",
+        pilot_variable: "PILOT_E2E_RELEASED_PILOT",
+    },
+];
 
 /// The root of this checkout.
 pub(crate) const CHECKOUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// The directory for everything that is derived from the release.
-pub(crate) fn cache() -> PathBuf {
-    Path::new(env!("CARGO_TARGET_TMPDIR")).join("compatibility").join(RELEASE)
+#[derive(Clone, Copy)]
+pub(crate) struct Release {
+    commit: &'static str,
+    /// What its `pilot version` prints.
+    version: &'static str,
+    /// The variable that names a prebuilt `pilot` of this release.
+    pilot_variable: &'static str,
 }
 
-/// The release's source tree. If Git does not have it, reports the test as skipped.
-pub(crate) fn source() -> Option<&'static Path> {
-    static SOURCE: OnceLock<Option<PathBuf>> = OnceLock::new();
-    let source = SOURCE.get_or_init(extract).as_deref();
-    if source.is_none() {
-        summary::skipped(1, "compatibility", &format!("this clone lacks {RELEASE}: run `git fetch --unshallow`"));
+impl Release {
+    /// The abbreviated commit.
+    pub(crate) fn name(self) -> &'static str {
+        &self.commit[..8]
     }
-    source
+
+    /// The directory for everything that is derived from this release.
+    pub(crate) fn cache(self) -> PathBuf {
+        cache().join(self.commit)
+    }
+
+    /// The source tree. If Git does not have it, reports the test as skipped.
+    pub(crate) fn source(self) -> Option<PathBuf> {
+        let _lock = lock("source");
+        let source = self.cache().join("source");
+        if source.exists() {
+            return Some(source);
+        }
+        let lookup = Command::new("git").args(["-C", CHECKOUT, "cat-file", "-e", self.commit]).output();
+        if !lookup.is_ok_and(|lookup| lookup.status.success()) {
+            let reason = format!("this clone lacks {}: run `git fetch --unshallow`", self.name());
+            summary::skipped(1, "compatibility", &reason);
+            return None;
+        }
+        // An interrupted run must not leave a partial tree under the final name.
+        let partial = self.cache().join("partial");
+        let archive = self.cache().join("source.tar");
+        std::fs::create_dir_all(&partial).expect("a directory");
+        run(Command::new("git").args(["-C", CHECKOUT, "archive", self.commit, "--output"]).arg(&archive));
+        run(Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(&partial));
+        std::fs::rename(&partial, &source).expect("a rename");
+        Some(source)
+    }
+
+    /// The `pilot` that this release's variable names, or else one built from [`Self::source`].
+    pub(crate) fn pilot(self) -> Option<PathBuf> {
+        let program = match std::env::var_os(self.pilot_variable) {
+            Some(given) => PathBuf::from(given),
+            None => self.build_pilot()?,
+        };
+        let program = program.canonicalize().unwrap_or_else(|error| panic!("{}: {error}", program.display()));
+        let version = run(Command::new(&program).arg("version"));
+        assert!(version.contains(self.version), "{} must name a build of {}", self.pilot_variable, self.name());
+        Some(program)
+    }
+
+    fn build_pilot(self) -> Option<PathBuf> {
+        let source = self.source()?;
+        let program = self.cache().join("pilot");
+        let target = Target::lock();
+        if !program.exists() {
+            run(target.cargo("build", &source).args(["--package", "agent", "--bin", "pilot"]));
+            std::fs::rename(target.path.join("debug/pilot"), &program).expect("a rename");
+        }
+        Some(program)
+    }
 }
 
-fn extract() -> Option<PathBuf> {
-    let source = cache().join("source");
-    if source.exists() {
-        return Some(source);
-    }
-    let lookup = Command::new("git").args(["-C", CHECKOUT, "cat-file", "-e", RELEASE]).output();
-    if !lookup.is_ok_and(|lookup| lookup.status.success()) {
-        return None;
-    }
-    // An interrupted run must not leave a partial tree under the final name.
-    let partial = cache().join("partial");
-    let archive = cache().join("source.tar");
-    std::fs::create_dir_all(&partial).expect("a directory");
-    run(Command::new("git").args(["-C", CHECKOUT, "archive", RELEASE, "--output"]).arg(&archive));
-    run(Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(&partial));
-    std::fs::rename(&partial, &source).expect("a rename");
-    Some(source)
+/// Exclusive use of the target directory that all trees share, so that their dependencies are built once.
+pub(crate) struct Target {
+    pub(crate) path: PathBuf,
+    _lock: File,
 }
 
-/// The release's `pilot`, or the one that `PILOT_E2E_RELEASED_PILOT` names. Skips as [`source`] does.
-pub(crate) fn pilot() -> Option<PathBuf> {
-    if let Some(given) = std::env::var_os("PILOT_E2E_RELEASED_PILOT") {
-        return Some(Path::new(&given).canonicalize().expect("PILOT_E2E_RELEASED_PILOT names a file"));
+impl Target {
+    pub(crate) fn lock() -> Self {
+        Self { path: cache().join("target"), _lock: lock("target") }
     }
-    let target = cache().join("target");
-    run(cargo("build", source()?, &target).args(["--package", "agent", "--bin", "pilot"]));
-    Some(target.join("debug/pilot").canonicalize().expect("the built pilot"))
+
+    /// An unoptimized cargo command for `tree`.
+    ///
+    /// First removes the workspace's own artifacts, because cargo would take those of another tree for up to date.
+    pub(crate) fn cargo(&self, subcommand: &str, tree: &Path) -> Command {
+        if self.path.exists() {
+            run(cargo("clean", tree, &self.path).arg("--workspace"));
+        }
+        cargo(subcommand, tree, &self.path)
+    }
 }
 
-/// An unoptimized cargo command. Each tree needs its own `target`, because cargo does not tell two trees apart.
-pub(crate) fn cargo(subcommand: &str, tree: &Path, target: &Path) -> Command {
+fn cache() -> PathBuf {
+    Path::new(env!("CARGO_TARGET_TMPDIR")).join("compatibility")
+}
+
+/// Excludes other threads and processes until the file is dropped.
+fn lock(name: &str) -> File {
+    std::fs::create_dir_all(cache()).expect("a directory");
+    let file = File::create(cache().join(format!("{name}.lock"))).expect("a file");
+    file.lock().expect("a lock");
+    file
+}
+
+fn cargo(subcommand: &str, tree: &Path, target: &Path) -> Command {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.current_dir(tree).args([subcommand, "--locked", "--target-dir"]).arg(target);
     cargo.args(["--config", "profile.dev.debug=0", "--config", "profile.dev.incremental=false"]);
-    for package in ["protocol", "policies", "steps", "engine"] {
+    for package in ["protocol", "policies", "steps", "engine", "election"] {
         cargo.arg("--config").arg(format!("profile.dev.package.{package}.opt-level=0"));
     }
+    // Only rustdoc's JSON needs this, but the procedural macros are rebuilt whenever it changes.
+    cargo.env("RUSTC_BOOTSTRAP", "1");
     // Build scripts watch the variables that cargo sets for this test, and would run again.
     for (name, _) in std::env::vars() {
         if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
