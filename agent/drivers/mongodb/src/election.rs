@@ -189,7 +189,7 @@ async fn freeze_rival(access: &Access, server: Endpoint) -> Result<Client, WireE
     Ok(client)
 }
 
-/// Keeps a secondary from standing for so long. Zero lets it stand again.
+/// Keeps a secondary from standing for at least so long: the server keeps a freeze that ends later. Zero lets it stand again.
 pub(crate) async fn freeze(client: &mut Client, seconds: i32) -> Result<(), WireError> {
     within(ASK_WITHIN, client.admin(doc! { "replSetFreeze": seconds })).await.map(drop)
 }
