@@ -79,6 +79,10 @@ impl HealthDriver for Search {
         })
     }
 
+    fn has_only_copy(&self) -> bool {
+        self.shared().has_only_copy
+    }
+
     fn set_health(&self, own: &MemberHealth, peers: &HealthReports) {
         let volumes = || peers.values().chain([own]).map(|member| member.volume);
         let sick_volumes = volumes().filter(|volume| volume.is_sick()).count();

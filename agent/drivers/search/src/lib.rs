@@ -101,6 +101,8 @@ struct Shared {
     is_quiet: bool,
     /// Whether the last probe found the node in a cluster with a manager.
     is_in_cluster: bool,
+    /// Whether it found a shard whose only active copy is on this node.
+    has_only_copy: bool,
     /// The number of members whose volume is sick.
     sick_volumes: usize,
     /// Whether any member's volume is unwritable.
@@ -154,6 +156,7 @@ impl Search {
         report.roles.clone_from(&self.member.roles);
         report.awaits_data_node = contact == Contact::SecurityPending && !holds_data(&report.roles);
         shared.figures = figures::of(report);
+        shared.has_only_copy = prober.has_only_copy();
         shared.is_in_cluster = contact == Contact::InCluster;
         let is_busy = matches!(state.phase, DatabasePhase::Starting | DatabasePhase::Joining | DatabasePhase::Leaving)
             || (report.draining && report.drain_blocked.is_none());

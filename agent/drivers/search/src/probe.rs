@@ -161,6 +161,12 @@ impl Prober {
         Ok(())
     }
 
+    /// Whether this node has the only active copy of a shard.
+    pub(super) fn has_only_copy(&self) -> bool {
+        let (Some(reader), Some(snapshot)) = (&self.reader, &self.snapshot) else { return false };
+        snapshot.view.shards.iter().any(|shard| shard.started.len() == 1 && shard.started.contains(&reader.node))
+    }
+
     /// Logs each error once. Some are expected until the server has started.
     fn log(&mut self, error: &ApiError) {
         let text = error.to_string();

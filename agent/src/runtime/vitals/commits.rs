@@ -25,6 +25,8 @@ pub(super) async fn run(
     while member.wait_for(is_running).await.is_ok() {
         let next = Instant::now() + COMMIT_PROBE_INTERVAL;
         let result = check(driver.clone(), &runtime, address).await;
+        let has_only_copy = driver.health().is_some_and(|health| health.has_only_copy());
+        recorder.record(Measurement::OnlyCopy(has_only_copy));
         if !recorder.record(Measurement::Commit(result)) {
             return;
         }

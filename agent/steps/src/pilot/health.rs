@@ -20,6 +20,8 @@ pub enum Measurement {
     Device(DeviceCounters),
     /// A check for commits has ended.
     Commit(CommitProbe),
+    /// Whether the member holds the only copy of some data.
+    OnlyCopy(bool),
 }
 
 #[derive(Debug, Clone, Default)]
@@ -30,6 +32,7 @@ pub(super) struct Health {
     pub(super) condition: VolumeCondition,
     /// False until the first measurement. Until then, nothing is reported.
     pub(super) is_measured: bool,
+    pub(super) has_only_copy: bool,
     peers: HealthReports,
     /// What was gossiped last.
     published: Option<MemberHealth>,
@@ -53,6 +56,7 @@ impl Pilot {
                 self.health.volume.record_device(at, counters, settings(&self.setup.rules.policy))
             }
             Measurement::Commit(result) => self.health.commits.record(at, result),
+            Measurement::OnlyCopy(has_only_copy) => self.health.has_only_copy = has_only_copy,
         }
     }
 

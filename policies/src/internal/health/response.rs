@@ -27,8 +27,10 @@ pub struct SickMember<'a> {
     pub is_voter: bool,
     /// Whether a write waits for every copy of its data, and not only for a majority.
     pub every_write_waits: bool,
-    /// Whether the others have all of its data.
+    /// Whether the others have all of its replicated data.
     pub is_dispensable: bool,
+    /// Whether it holds data that has no other copy, as the user may have chosen.
+    pub has_only_copy: bool,
     /// Whether its device completes enough work to explain slow flushes.
     pub is_busy: bool,
     /// Whether its last check for commits has failed or is late.
@@ -143,6 +145,9 @@ fn obstacle(own: &SickMember<'_>, peers: &[Peer<'_>], better: &[&Peer<'_>], poli
     if own.health.volume != VolumeCondition::Slow {
         return None;
     }
+    if own.has_only_copy {
+        return Some(Obstacle::Indispensable);
+    }
     if own.is_busy && !(own.is_primary && own.health.commits == CommitState::Stalled) {
         return Some(Obstacle::Busy);
     }
@@ -161,7 +166,7 @@ fn is_in_the_way(own: &SickMember<'_>, better: &[&Peer<'_>]) -> bool {
         // Such a database moves its data off a full member, which must run for that.
         return false;
     }
-    if own.every_write_waits && own.health.volume == VolumeCondition::Slow {
+    if own.every_write_waits && matches!(own.health.volume, VolumeCondition::Slow | VolumeCondition::Hung) {
         return own.health.commits != CommitState::Unknown
             || any_peer(CommitState::Ok)
             || any_peer(CommitState::Stalled);

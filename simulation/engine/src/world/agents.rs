@@ -495,7 +495,9 @@ impl World {
         let replaced = data.is_some_and(|data| self.oracle.retired.contains(&data.identity));
         // Such a database serves nothing, and could only crash again.
         let wiped = data.is_none() && !self.database_runs(name.as_str());
-        if self.pods.get(name).is_some_and(stays) && !outlived && !replaced && !wiped {
+        // Its pilot has killed it for its slow volume, and keeps it from restarting.
+        let slow = self.sick_volumes.was_slow(name);
+        if self.pods.get(name).is_some_and(stays) && !outlived && !replaced && !wiped && !slow {
             self.oracle.broken(Rule::Local, format!("{name} stops its database although its pod is not told to end"));
         }
     }

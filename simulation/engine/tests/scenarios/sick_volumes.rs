@@ -1,4 +1,4 @@
-//! Volumes that hang, crawl, fill up or fail under a database with a primary.
+//! Volumes that hang, crawl, fill up or fail.
 
 use crate::support::{at_rest, pass, seeds, sound, until};
 use VolumeCondition::{Failing, Full, Hung, ReadOnly, Slow};
@@ -160,4 +160,29 @@ fn sick_volumes_among_other_faults_lose_no_write() {
             sound(&world);
         }
     }
+}
+
+/// A search cluster whose last node has a slow volume for 15 minutes, and has been stopped for it.
+fn without_slow_node() -> World {
+    let mut world = rested("elasticsearch", 1);
+    break_volume(&mut world, 2, Slow, 900_000);
+    until(&mut world, 60_000, "it is killed", |world| !world.database_runs("db-2"));
+    pass(&mut world, 30_000);
+    assert!(!world.database_runs("db-2"));
+    world
+}
+
+#[test]
+fn slow_search_node_stays_out_until_its_volume_recovers() {
+    let mut world = without_slow_node();
+    assert!(!world.run_while_not(800_000, all_run));
+    until(&mut world, 120_000, "it returns", all_run);
+    at_rest(&mut world, 600_000);
+}
+
+#[test]
+fn slow_search_node_returns_when_another_is_lost() {
+    let mut world = without_slow_node();
+    world.act(&Action::LoseNode(0, 300_000));
+    until(&mut world, 90_000, "it returns", |world| world.database_runs("db-2"));
 }

@@ -16,6 +16,11 @@ pub trait HealthDriver: Send + Sync {
     /// call after six seconds, which counts as a failure. Cancelled calls must not pile up in the server.
     fn probe_commit(&self, address: IpAddr) -> BoxFuture<'_, CommitProbe>;
 
+    /// Whether the last probe found data of which only this member has a copy. Must not block.
+    fn has_only_copy(&self) -> bool {
+        false
+    }
+
     /// Receives this member's health and that of its reachable peers, whenever one changes. Must not block.
     ///
     /// A driver uses it to keep a sick member from being elected, and from slowing the others.

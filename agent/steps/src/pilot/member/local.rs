@@ -336,6 +336,7 @@ impl Pilot {
     pub(crate) fn may_try_to_start(&self, now: Timestamp) -> bool {
         self.local.acts.is_empty()
             && !self.local.join_retry.is_active()
+            && !self.stays_out()
             && self.local.pauses.over(Chore::Start, now)
             && self.local.pauses.over(Chore::MoveAside, now)
     }

@@ -14,5 +14,6 @@ pub mod mute;
 pub(super) mod observed;
 pub(super) mod returning;
 pub(super) mod sick_volume;
+mod stay_out;
 mod stop;
 mod upgrade_pause;

@@ -1,5 +1,6 @@
 //! Gathers the facts for [`respond`], and carries out its decision. Nothing here waits for a write to the volume.
 
+use crate::effect::LocalAct;
 use crate::pilot::Pilot;
 use policies::internal::health::{Peer, Response, SickMember, respond, settings};
 use policies::plan::Verdict;
@@ -16,6 +17,9 @@ use std::time::Duration;
 const CAUGHT_UP_LASTS: Duration = Duration::from_secs(30);
 /// The pause before a server that still runs is killed again.
 const KILL_AGAIN_AFTER: Duration = Duration::from_secs(5);
+/// The time from SIGTERM to SIGKILL, for a server that can close its connections without its volume.
+const DISCONNECTS_WITHIN: Duration = Duration::from_secs(15);
+const STAYS_OUT: &str = "its pilot keeps the server stopped until the volume recovers or the other members need it";
 
 /// An obstacle that lasts this long ends an attempt to hand over. The next one gets its full time.
 const ABANDON_AFTER: Duration = Duration::from_secs(10);
@@ -34,6 +38,8 @@ pub(crate) struct SickVolume {
     killed_in_stall: Option<u32>,
     /// The process group to kill after this step.
     kill: Option<u32>,
+    /// While the member stays out, when the others were last known to serve all data without it.
+    pub(super) spared_at: Option<Timestamp>,
 }
 
 /// What the running server last said about itself. On a hung volume it may stop answering.
@@ -44,12 +50,21 @@ struct Server {
     term: Option<u64>,
     is_voter: bool,
     is_dispensable: bool,
-    killed_at: Option<Timestamp>,
+    /// When SIGKILL is due if the process still runs. `None` until the pilot has begun to stop it.
+    next_kill: Option<Timestamp>,
 }
 
 impl SickVolume {
     pub(crate) fn response(&self) -> Option<String> {
+        if self.spared_at.is_some() {
+            return Some(STAYS_OUT.to_owned());
+        }
         self.response.as_ref().map(ToString::to_string)
+    }
+
+    pub(super) fn end_absence(&mut self) {
+        self.spared_at = None;
+        self.response = None;
     }
 
     pub(crate) fn resigned_within(&self, now: Timestamp, period: Duration) -> Option<VolumeCondition> {
@@ -84,6 +99,7 @@ impl Pilot {
         }
         self.remember_server();
         self.remember_caught_up_peers(now);
+        self.review_absence(now);
         if self.sick_volume.killed_in_stall.is_some() && !self.any_peer_is_stalled() {
             self.sick_volume.killed_in_stall = None;
         }
@@ -109,7 +125,7 @@ impl Pilot {
         let Some(response) = self.decide_response(now, &server, is_primary) else { return };
         match &response {
             // A killed process stays until its last write has returned.
-            Response::Report(_) | Response::HandOver(_) if server.killed_at.is_some() => return,
+            Response::Report(_) | Response::HandOver(_) if server.next_kill.is_some() => return,
             Response::Report(_) => self.sick_volume.expire_hand_over(now),
             Response::HandOver(successor) => {
                 self.sick_volume.handing_over_since.get_or_insert(now);
@@ -141,15 +157,17 @@ impl Pilot {
             every_write_waits: !self.traits.has_primary && derived.as_ref().is_some_and(|admin| !admin.holds_no_data),
             is_voter: derived.map_or(server.is_voter, |admin| admin.voter),
             is_dispensable: server.is_dispensable,
+            has_only_copy: self.health.has_only_copy,
             is_busy: self.health.volume.is_busy(),
             commits_are_overdue: self.health.commits.is_overdue(now),
             kill_did_not_help: self.sick_volume.killed_in_stall.is_some_and(|pid| pid != server.pid),
             handing_over_for: self.sick_volume.handing_over_since.map(|since| now.since(since)),
         };
-        let names = self.durable.roster.iter().map(|voter| &voter.name);
-        let peers: Vec<Peer<'_>> =
-            names.filter(|name| *name != self.own()).map(|name| self.describe_peer(now, name)).collect();
-        Some(respond(&own, &peers, settings(&self.setup.rules.policy)))
+        Some(respond(&own, &self.describe_peers(now), settings(&self.setup.rules.policy)))
+    }
+
+    pub(super) fn describe_peers(&self, now: Timestamp) -> Vec<Peer<'_>> {
+        self.others_of_the_roster().map(|name| self.describe_peer(now, name)).collect()
     }
 
     fn describe_peer<'a>(&'a self, now: Timestamp, name: &'a PilotName) -> Peer<'a> {
@@ -194,11 +212,24 @@ impl Pilot {
 
     fn kill_server(&mut self, now: Timestamp) {
         let Some(server) = &mut self.sick_volume.server else { return };
-        if server.killed_at.is_none_or(|at| now.since(at) >= KILL_AGAIN_AFTER) {
-            server.killed_at = Some(now);
-            self.sick_volume.kill = Some(server.pid);
-            self.sick_volume.killed_in_stall = Some(server.pid);
+        if server.next_kill.is_some_and(|at| now < at) {
+            return;
         }
+        self.sick_volume.killed_in_stall = Some(server.pid);
+        if server.next_kill.is_none() && !self.traits.has_primary {
+            if self.health.condition == VolumeCondition::Hung {
+                // After SIGKILL its connections would stay open until the disk answers, and its peers would wait for their timeouts.
+                server.next_kill = Some(now.plus(DISCONNECTS_WITHIN));
+                let restart = self.local_effect(LocalAct::Restart);
+                self.out.push(restart);
+                return;
+            }
+            if self.health.condition == VolumeCondition::Slow {
+                self.sick_volume.spared_at = Some(now);
+            }
+        }
+        server.next_kill = Some(now.plus(KILL_AGAIN_AFTER));
+        self.sick_volume.kill = Some(server.pid);
     }
 
     fn remember_server(&mut self) {
@@ -210,8 +241,10 @@ impl Pilot {
         };
         self.sick_volume.server.take_if(|server| Some(server.pid) != pid);
         let Some(pid) = pid else { return };
-        if self.phase() == DatabasePhase::Serving {
-            self.sick_volume.server.get_or_insert(Server { pid, is_voter: true, ..Server::default() });
+        if self.phase() == DatabasePhase::Serving && self.sick_volume.server.is_none() {
+            self.sick_volume.server = Some(Server { pid, is_voter: true, ..Server::default() });
+            // A server that has rejoined may hold the only copy of new data.
+            self.sick_volume.spared_at = None;
         }
         let Some(server) = &mut self.sick_volume.server else { return };
         if !self.traits.has_primary {

@@ -25,6 +25,7 @@ fn response(
         is_primary: true,
         is_voter: true,
         is_dispensable: true,
+        has_only_copy: false,
         is_busy: false,
         commits_are_overdue: false,
         kill_did_not_help: false,
@@ -142,6 +143,8 @@ fn slow_copy_that_every_write_waits_for_is_stopped_unless_idle_or_busy() {
         (Slow, Stalled, true, Response::Report(Obstacle::Busy)),
         (Full, Stalled, false, Response::Report(Obstacle::NotInTheWay)),
         (Hung, Stalled, false, Response::Stop),
+        (Hung, CommitState::Ok, false, Response::Stop),
+        (Hung, Unknown, false, Response::Report(Obstacle::NotInTheWay)),
     ] {
         let found = response(volume, &[MemberHealth { commits, ..well() }, well()], |own, _, _| {
             own.is_primary = false;
@@ -150,4 +153,14 @@ fn slow_copy_that_every_write_waits_for_is_stopped_unless_idle_or_busy() {
         });
         assert_eq!(found, expected, "{volume}, {commits:?}");
     }
+}
+
+#[test]
+fn only_copy_keeps_serving_from_a_slow_volume() {
+    let found = response(Slow, &[MemberHealth { commits: CommitState::Ok, ..well() }, well()], |own, _, _| {
+        own.is_primary = false;
+        own.every_write_waits = true;
+        own.has_only_copy = true;
+    });
+    assert_eq!(found, Response::Report(Obstacle::Indispensable));
 }

@@ -42,6 +42,10 @@ impl SickVolumes {
         self.faults.get(pod).copied().filter(|(_, until)| now < *until)
     }
 
+    pub(crate) fn was_slow(&self, pod: &PilotName) -> bool {
+        matches!(self.faults.get(pod), Some((VolumeCondition::Slow, _)))
+    }
+
     /// When the volume takes up a write to a preallocated file. `None` if the write fails.
     pub(crate) fn write_starts(&self, pod: &PilotName, now: u64) -> Option<u64> {
         let Some((condition, until)) = self.fault(pod, now) else { return Some(now) };
