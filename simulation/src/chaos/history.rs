@@ -131,6 +131,27 @@ impl History {
         outcome
     }
 
+    /// Makes the final reads of these rows in one request, and records each. Nothing is recorded if it fails.
+    pub(super) async fn read_many(&self, connection: &Connection, keys: &[u64]) -> Result<(), CallError> {
+        let invoked = self.now();
+        let answer = tokio::time::timeout(REQUEST_TIMEOUT, connection.client.read_many(keys)).await;
+        let present = answer.map_err(CallError::failed)??;
+        let mut operations = self.lock();
+        let completed = self.now();
+        for &key in keys {
+            let reply = if present.contains(&key) { Reply::Present } else { Reply::Absent };
+            operations.push(Operation {
+                invoked,
+                completed,
+                caller: Caller::ReadBack,
+                member: connection.member,
+                call: Call::Read { key },
+                outcome: Outcome::Ok(reply),
+            });
+        }
+        Ok(())
+    }
+
     /// The times of the acknowledged updates since this time, in order.
     pub(super) fn commits(&self, since: Duration) -> Vec<Duration> {
         self.commits_of(since, |_| true)
@@ -340,6 +361,15 @@ mod tests {
         async fn read(&self, _key: u64) -> Result<bool, CallError> {
             Ok(false)
         }
+    }
+
+    #[tokio::test]
+    async fn batch_records_each_missing_row() {
+        let history = History::new();
+        let connection = Connection { member: IpAddr::from([127, 64, 0, 1]), client: Box::new(Silent) };
+        history.read_many(&connection, &[1, 2]).await.unwrap();
+        let outcomes: Vec<Outcome> = history.operations().into_iter().map(|operation| operation.outcome).collect();
+        assert_eq!(outcomes, [Outcome::Ok(Reply::Absent), Outcome::Ok(Reply::Absent)]);
     }
 
     #[tokio::test]

@@ -1,7 +1,7 @@
 //! Reads every row, register and account once more, after the cluster has converged.
 
 use super::clients::connect;
-use super::history::{Call, Caller, History, Operation, Outcome};
+use super::history::{Call, Caller, Connection, History, Operation, Outcome};
 use super::workload::Workload;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 const READERS_PER_MEMBER: usize = 3;
+const ROWS_PER_BATCH: usize = 50;
 /// A reader gives up after this many errors in a row.
 const MOST_ERRORS: u32 = 20;
 
@@ -53,6 +54,9 @@ fn final_reads(operations: &[Operation]) -> Vec<Call> {
 
 /// Returns the number of calls that it gave up on.
 async fn read(workload: Arc<dyn Workload>, history: Arc<History>, member: SocketAddr, mut calls: Vec<Call>) -> usize {
+    if let Some(connection) = connect(workload.as_ref(), member).await {
+        calls = read_in_batches(&history, &connection, calls).await;
+    }
     let mut errors = 0;
     while errors < MOST_ERRORS {
         if let Some(connection) = connect(workload.as_ref(), member).await {
@@ -69,4 +73,27 @@ async fn read(workload: Arc<dyn Workload>, history: Arc<History>, member: Socket
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
     calls.len()
+}
+
+/// Reads the rows among `calls`. Returns the other calls, and the reads of the batches that failed.
+async fn read_in_batches(history: &History, connection: &Connection, calls: Vec<Call>) -> Vec<Call> {
+    let mut rows = Vec::new();
+    let mut left = Vec::new();
+    for call in calls {
+        if let Call::Read { key } = call {
+            rows.push(key);
+        } else {
+            left.push(call);
+        }
+    }
+    let mut errors = 0;
+    for batch in rows.chunks(ROWS_PER_BATCH) {
+        if errors < MOST_ERRORS {
+            let Err(error) = history.read_many(connection, batch).await else { continue };
+            tracing::warn!(%error, "a batch of final reads failed, so its rows are read one by one");
+            errors += 1;
+        }
+        left.extend(batch.iter().map(|&key| Call::Read { key }));
+    }
+    left
 }

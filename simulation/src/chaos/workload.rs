@@ -212,6 +212,17 @@ pub trait Client: Send + Sync {
     /// Whether a row exists.
     async fn read(&self, key: u64) -> Result<bool, CallError>;
 
+    /// Those of these rows that exist, read from the same copies as by [`Self::read`]. Only the final reads use it.
+    async fn read_many(&self, keys: &[u64]) -> Result<Vec<u64>, CallError> {
+        let mut present = Vec::new();
+        for key in keys {
+            if self.read(*key).await? {
+                present.push(*key);
+            }
+        }
+        Ok(present)
+    }
+
     /// Reads a register. Required unless the promise is [`CasPromise::Unsupported`].
     async fn read_register(&self, _key: u64) -> Result<Option<u64>, CallError> {
         Err(CallError::failed("this database has no registers"))

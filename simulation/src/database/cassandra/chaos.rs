@@ -141,6 +141,20 @@ impl Client for CqlClient {
         Ok(number(&columns) == Some(key))
     }
 
+    async fn read_many(&self, keys: &[u64]) -> Result<Vec<u64>, CallError> {
+        let ids: Vec<String> = keys.iter().map(u64::to_string).collect();
+        let cql = format!("SELECT id, value FROM chaos.rows WHERE id IN ({})", ids.join(", "));
+        let result = self.execute(cql, Consistency::Quorum).await?.into_rows_result().map_err(CallError::failed)?;
+        let mut present = Vec::new();
+        for row in result.rows::<(i64, Option<i64>)>().map_err(CallError::failed)? {
+            let (id, value) = row.map_err(CallError::failed)?;
+            if value == Some(id) {
+                present.push(id.cast_unsigned());
+            }
+        }
+        Ok(present)
+    }
+
     async fn read_register(&self, key: u64) -> Result<Option<u64>, CallError> {
         let cql = format!("SELECT value FROM chaos.registers WHERE id = {key}");
         Ok(number(&self.query(cql, Consistency::Serial).await?))

@@ -83,6 +83,19 @@ impl Client for KeyClient {
         Ok(self.get(&row(key)).await? == Some(key))
     }
 
+    async fn read_many(&self, keys: &[u64]) -> Result<Vec<u64>, CallError> {
+        let ranges: Vec<Value> = keys.iter().map(|key| json!({ "request_range": only(&row(*key)) })).collect();
+        let transaction = json!({ "success": ranges });
+        let answer = self.0.ask_once(TRANSACTION, &transaction, REQUEST_TIMEOUT).await.map_err(CallError::failed)?;
+        let mut present = Vec::new();
+        for (index, &key) in keys.iter().enumerate() {
+            if value(&answer["responses"][index]["response_range"]) == Some(key) {
+                present.push(key);
+            }
+        }
+        Ok(present)
+    }
+
     async fn read_register(&self, key: u64) -> Result<Option<u64>, CallError> {
         self.get(&register(key)).await
     }

@@ -168,6 +168,16 @@ impl Client for DocumentClient {
         Ok(self.get(ROWS, key).await?.is_object())
     }
 
+    async fn read_many(&self, keys: &[u64]) -> Result<Vec<u64>, CallError> {
+        let ids: Vec<String> = keys.iter().map(u64::to_string).collect();
+        let filter = json!({ "_id": { "$in": ids } });
+        let concern = json!({ "level": "linearizable" });
+        let body = json!({ "find": ROWS, "filter": filter, "batchSize": keys.len() + 1, "readConcern": concern });
+        let reply = self.0.command(DATABASE, "find", body, REQUEST_TIMEOUT).await.map_err(CallError::failed)?;
+        let found = reply["cursor"]["firstBatch"].as_array().ok_or_else(|| CallError::failed(&reply))?;
+        Ok(keys.iter().copied().filter(|key| found.contains(&with_id(*key))).collect())
+    }
+
     async fn read_register(&self, key: u64) -> Result<Option<u64>, CallError> {
         Ok(value(&self.get(REGISTERS, key).await?))
     }

@@ -194,6 +194,15 @@ impl Client for SqlClient {
         Ok(read_current(&self.own, &format!("SELECT COUNT(*) FROM {CHAOS}.{ROWS} WHERE id = {key}")).await? == 1)
     }
 
+    async fn read_many(&self, keys: &[u64]) -> Result<Vec<u64>, CallError> {
+        let ids: Vec<String> = keys.iter().map(u64::to_string).collect();
+        let ids = ids.join(", ");
+        let query = format!("SELECT COALESCE(GROUP_CONCAT(id), '') FROM {CHAOS}.{ROWS} WHERE id IN ({ids})");
+        let answer = read_current(&self.own, &query).await?;
+        let found = answer.as_str().ok_or_else(|| CallError::failed(&answer))?;
+        found.split_terminator(',').map(|id| id.parse::<u64>().map_err(CallError::failed)).collect()
+    }
+
     async fn read_register(&self, key: u64) -> Result<Option<u64>, CallError> {
         let query = format!("SELECT value FROM {CHAOS}.registers WHERE id = {key}");
         Ok(read_current(&self.primary, &query).await?.as_u64())

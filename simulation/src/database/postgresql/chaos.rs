@@ -230,6 +230,16 @@ impl Client for SqlClient {
         Ok(count == "1")
     }
 
+    async fn read_many(&self, keys: &[u64]) -> Result<Vec<u64>, CallError> {
+        let ids: Vec<String> = keys.iter().map(u64::to_string).collect();
+        let ids = ids.join(", ");
+        let sql = format!("SELECT coalesce(string_agg(id::text, ','), '') FROM {SCHEMA}.{ROWS} WHERE id IN ({ids})");
+        await_barrier(&self.own, commit_barrier(&self.primary).await?).await?;
+        let found = query(&self.own, &sql).await?;
+        commit_barrier(&self.primary).await?;
+        found.split_terminator(',').map(|id| id.parse::<u64>().map_err(CallError::failed)).collect()
+    }
+
     async fn read_register(&self, key: u64) -> Result<Option<u64>, CallError> {
         Ok(query(&self.primary, &lock_register(key)).await?.parse().ok())
     }

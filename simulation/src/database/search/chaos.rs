@@ -130,6 +130,23 @@ impl Client for DocumentClient {
         Ok(value(self.get(&format!("row-{key}")).await?.as_ref()) == Some(key))
     }
 
+    async fn read_many(&self, keys: &[u64]) -> Result<Vec<u64>, CallError> {
+        let ids: Vec<String> = keys.iter().map(|key| format!("row-{key}")).collect();
+        let path = format!("{INDEX}/_mget?preference=_local");
+        let answer = self.0.ask(Method::POST, &path, json!({ "ids": ids })).await.map_err(CallError::failed)?;
+        let mut present = Vec::new();
+        for (index, &key) in keys.iter().enumerate() {
+            let document = &answer["docs"][index];
+            if !document["found"].is_boolean() {
+                return Err(CallError::failed(document));
+            }
+            if value(Some(document)) == Some(key) {
+                present.push(key);
+            }
+        }
+        Ok(present)
+    }
+
     async fn read_register(&self, key: u64) -> Result<Option<u64>, CallError> {
         Ok(value(self.get(&format!("register-{key}")).await?.as_ref()))
     }
