@@ -1,6 +1,6 @@
 //! The Helm chart: with a real Helm it makes what `pilot render` makes of the same words, and refuses what that refuses.
 //!
-//! Where there is no Helm these tests say `NOT SHOWN`. `PILOT_FETCH_HELM=1` has one built (`.ci/helm`).
+//! If `PATH` has no Helm, `.ci/helm` installs one into the cache.
 
 #![allow(clippy::unwrap_used, reason = "a test says what it expects by unwrapping it")]
 
@@ -44,11 +44,7 @@ fn root() -> PathBuf {
 
 /// Where Helm is, or why there is none.
 static HELM: LazyLock<Result<PathBuf, String>> = LazyLock::new(|| {
-    let mut finder = Command::new(root().join(".ci/helm"));
-    if std::env::var_os("PILOT_FETCH_HELM").is_none() {
-        finder.arg("present");
-    }
-    let output = finder.output().map_err(|error| format!(".ci/helm: {error}"))?;
+    let output = Command::new(root().join(".ci/helm")).output().map_err(|error| format!(".ci/helm: {error}"))?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
     if output.status.success() { Ok(text(&output.stdout).into()) } else { Err(text(&output.stderr)) }
 });
@@ -58,7 +54,7 @@ fn helm() -> Option<Command> {
     match &*HELM {
         Ok(program) => Some(Command::new(program)),
         Err(why) => {
-            summary::skipped(1, "the Helm chart", why);
+            summary::internal::missing_tool("the Helm chart", why);
             None
         }
     }
@@ -75,6 +71,8 @@ fn template_for(version: &str, mut helm: Command, release: &str, values: &str) -
     let mut child = helm
         .args(["template", release, "chart", "--namespace", NAMESPACE, "--kube-version", version, "--values", "-"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
+        // Garbage collection only costs time in a process this short.
+        .env("GOGC", "off")
         .env("HELM_CACHE_HOME", home.join("cache"))
         .env("HELM_CONFIG_HOME", home.join("config"))
         .env("HELM_DATA_HOME", home.join("data"))

@@ -10,11 +10,12 @@ shift
 complete=$directory/complete
 [ ! -f "$complete" ] || exit 0
 if ! command -v micromamba >/dev/null; then
-  echo "micromamba is not in PATH" >&2
+  echo "micromamba is not in PATH: see the prerequisites in CONTRIBUTING.md" >&2
   exit 1
 fi
 mkdir -p "$(dirname "$directory")"
-exec 9>"$directory.lock"
+# One installation at a time, because they share micromamba's package cache.
+exec 9>"$(dirname "$directory")/conda.lock"
 flock 9
 [ ! -f "$complete" ] || exit 0
 
@@ -27,7 +28,12 @@ for package in "$@"; do
   esac
 done
 rm -rf "$directory"
-micromamba create --quiet --yes --prefix "$directory" --override-channels --channel conda-forge "${from_conda[@]}" >&2
+# With --quiet, micromamba would not say why it failed.
+if ! output=$(micromamba create --yes --prefix "$directory" --override-channels --channel conda-forge "${from_conda[@]}" 2>&1); then
+  echo "$output" >&2
+  echo "micromamba cannot install ${from_conda[*]}: ${output##*$'\n'}" >&2
+  exit 1
+fi
 if [ ${#from_pypi[@]} -gt 0 ]; then
   "$directory/bin/python" -m pip install --quiet --only-binary :all: --root-user-action ignore "${from_pypi[@]}" >&2
 fi

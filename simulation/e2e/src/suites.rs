@@ -115,9 +115,9 @@ pub(crate) const SUITES: &[Suite] = &[
     Suite {
         name: "chart",
         tier: Tier::E2e,
-        about: "the Helm chart against `pilot render`; builds Helm if there is none",
+        about: "the Helm chart against `pilot render`",
         inputs: EVERYTHING,
-        command: "PILOT_FETCH_HELM=1 cargo test --workspace --test bootstrap chart::",
+        command: "cargo test --workspace --test bootstrap chart::",
     },
     Suite {
         name: "sandbox-cli",
@@ -550,7 +550,7 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::ByName,
         about: "integration tests of policies, bootstrap and agent: launcher, state files, decisions, Helm chart",
         inputs: EVERYTHING,
-        command: "PILOT_FETCH_HELM=1 cargo test -p policies -p bootstrap -p steps -p agent --test '*'",
+        command: "cargo test -p policies -p bootstrap -p steps -p agent --test '*'",
     },
     Suite {
         name: "model-kubernetes",

@@ -115,7 +115,7 @@ async fn directory_without_hard_links() {
     strace.args(["-f", "-e", "trace=linkat", "-e", "inject=linkat:error=EOPNOTSUPP"]).env("PILOT_TEST_NO_LINKS", "1");
     strace.arg(std::env::current_exe().unwrap()).args(["--ignored", "directory_without_hard_links"]);
     let Ok(output) = strace.output() else {
-        return summary::skipped(1, "backups without hard links", "install strace");
+        return summary::internal::missing_tool("backups without hard links", "install strace");
     };
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(text.contains(" 1 passed"), "{text}{}", String::from_utf8_lossy(&output.stderr));

@@ -23,7 +23,10 @@ fn model_cluster() -> Sandbox {
 /// Whether these programs are installed. Otherwise reports the test as skipped.
 fn has(programs: &[&str]) -> bool {
     let missing = programs.iter().find(|program| Command::new(program).arg("--version").output().is_err());
-    missing.inspect(|program| summary::skipped(1, "monitoring", &format!("{program} is not in PATH"))).is_none()
+    if let Some(program) = missing {
+        summary::internal::missing_tool("monitoring", &format!("{program} is not in PATH"));
+    }
+    missing.is_none()
 }
 
 fn free_port() -> u16 {
@@ -41,7 +44,7 @@ fn curl(url: &str, arguments: &[&str]) -> Result<Value, String> {
 fn rendered(values: &str) -> Option<Value> {
     let helm = Command::new(format!("{ROOT}/.ci/helm")).output().expect("bash");
     if !helm.status.success() {
-        summary::skipped(1, "monitoring", &String::from_utf8_lossy(&helm.stderr));
+        summary::internal::missing_tool("monitoring", &String::from_utf8_lossy(&helm.stderr));
         return None;
     }
     let arguments = format!(

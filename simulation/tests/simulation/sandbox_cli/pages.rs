@@ -18,7 +18,7 @@ fn told(begin: &str) -> &'static str {
 fn what_the_pages_do_with_other_programs_can_be_done() {
     let found = Command::new("sh").args(["-ec", "\"$0\"; command -v curl jq >&2", FINDER]).output().expect("sh starts");
     if !found.status.success() {
-        summary::skipped(1, "documented commands for the sandbox", "install kubectl, curl and jq");
+        summary::internal::missing_tool("documented commands for the sandbox", "install kubectl, curl and jq");
         return;
     }
     let kubectl = text(&found.stdout);

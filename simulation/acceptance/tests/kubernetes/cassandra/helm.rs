@@ -59,7 +59,7 @@ fn helm(arguments: &[&str], input: &str) -> Result<String, String> {
 /// What these stories need.
 pub(crate) fn needs() -> Result<(), String> {
     must(Path::new(CHART).is_dir(), format!("the chart is not at {CHART}"))?;
-    helm(&["version", "--short"], "").map(|_| ()).map_err(|error| format!("needs Helm (.ci/helm builds one): {error}"))
+    helm(&["version", "--short"], "").map(|_| ()).map_err(|error| format!("needs Helm (.ci/helm installs one): {error}"))
 }
 
 /// The value that names the Secrets of [`Story::put_passwords`].

@@ -73,7 +73,7 @@ mod tests {
         fs::write(folder.path().join("Calls.java"), include_str!("Calls.java")).expect("the source");
         let version = Command::new("javac").arg("-version").output();
         if !version.is_ok_and(|version| version.stdout.starts_with(b"javac 17")) {
-            return summary::skipped(1, "the embedded class matches its source", "it is built with javac 17");
+            return summary::internal::missing_tool("the embedded class", "put javac 17 first in PATH");
         }
         let mut javac = Command::new("javac");
         javac.args(["--release", "8", "-g:none", "Calls.java"]).current_dir(&folder);
