@@ -1,0 +1,71 @@
+name: Quick starts
+
+on:
+  push:
+    branches: [main]
+  schedule:
+    # The official images change without a commit here.
+    - cron: "17 4 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  pilot:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup default 1.95
+      - run: cargo build --locked --profile dist -p agent --bin pilot --target x86_64-unknown-linux-gnu
+        env:
+          RUSTFLAGS: -C target-feature=+crt-static
+      - uses: actions/upload-artifact@v4
+        with:
+          name: pilot
+          path: target/x86_64-unknown-linux-gnu/dist/pilot
+
+  quick-start:
+    needs: pilot
+    strategy:
+      fail-fast: false
+      matrix:
+        database: [cassandra, search, etcd, mongodb, mysql, postgresql]
+    # This runner has kind, kubectl and Helm.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    env:
+      KUBECONFIG: ${{ github.workspace }}/kubeconfig
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          name: pilot
+      - name: Create a cluster with a node for each member
+        run: |
+          sudo sysctl vm.max_map_count=262144 fs.inotify.max_user_instances=512
+          kind create cluster --wait 5m --config - <<END
+          apiVersion: kind.x-k8s.io/v1alpha4
+          kind: Cluster
+          nodes: [{role: control-plane}, {role: worker}, {role: worker}, {role: worker}]
+          END
+      - name: Install the CLI and load the pilot image
+        run: |
+          sudo install pilot /usr/local/bin
+          pilot image "registry.example/pilot:$(pilot version | cut -d ' ' -f 2)" --output pilot.tar
+          kind load image-archive pilot.tar
+      - run: .ci/quick-start ${{ matrix.database }}
+      - name: Show the pods and their logs
+        if: failure()
+        run: |
+          kubectl -n shop describe pods
+          kubectl -n shop logs statefulset/orders --all-pods --all-containers --ignore-errors --tail 200
