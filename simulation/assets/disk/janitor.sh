@@ -16,6 +16,7 @@ rm -f "$2"
 # A server's children may have overwritten the variable with their titles.
 kill_tree() {
   kill -STOP "$1" || return
+  # shellcheck disable=SC2013 # The IDs are separated by spaces.
   for child in $(cat "/proc/$1"/task/*/children); do
     kill_tree "$child"
   done

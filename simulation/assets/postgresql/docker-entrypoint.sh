@@ -78,6 +78,7 @@ initialize() {
 
   local -x PGPASSWORD=${PGPASSWORD:-$POSTGRES_PASSWORD}
   pg_ctl start --wait --options "${*@Q} --listen_addresses= --port=${PGPORT:-5432}"
+  # shellcheck disable=SC2097,SC2098 # It connects to `postgres`, and passes the previous value as the name.
   POSTGRES_DB=postgres docker_process_sql -v name="$POSTGRES_DB" <<'END'
 SELECT format('CREATE DATABASE %I', :'name') WHERE :'name' NOT IN (SELECT datname FROM pg_database) \gexec
 END
