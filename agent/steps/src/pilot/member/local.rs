@@ -158,7 +158,7 @@ impl Pilot {
         } else {
             Duration::from_secs(5)
         };
-        let record_due = !done || held_member || unsure || awaits_record;
+        let record_due = !done || held_member || unsure || awaits_record || self.stays_out();
         if !record_due && !claim_due {
             return;
         }
