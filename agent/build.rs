@@ -5,8 +5,9 @@ use std::process::Command;
 
 fn main() {
     println!("cargo::rerun-if-changed=layout.ld");
-    // Cargo does not name custom profiles here. Only `dist` optimizes for size.
-    let is_deployed = var("OPT_LEVEL").is_ok_and(|level| level == "s");
+    // Cargo does not name custom profiles here. The deployed pilot is static, and optimized for size.
+    let is_static = var("CARGO_ENCODED_RUSTFLAGS").is_ok_and(|flags| flags.contains("+crt-static"));
+    let is_deployed = is_static && var("OPT_LEVEL").is_ok_and(|level| level == "s");
     // The script needs lld, which is this target's default linker.
     let uses_lld = var("TARGET").is_ok_and(|target| target == "x86_64-unknown-linux-gnu");
     if let Ok(directory) = var("CARGO_MANIFEST_DIR")
@@ -22,8 +23,7 @@ fn main() {
 
 /// The version of glibc that is linked in, if it is this machine's. One before 2.36 would crash on packed relocations.
 fn static_libc_version() -> Option<(u32, u32)> {
-    let is_static = var("CARGO_ENCODED_RUSTFLAGS").ok()?.contains("+crt-static");
-    if !is_static || var("HOST") != var("TARGET") || var("RUSTC_LINKER").is_ok() {
+    if var("HOST") != var("TARGET") || var("RUSTC_LINKER").is_ok() {
         return None;
     }
     let output = Command::new("getconf").arg("GNU_LIBC_VERSION").output().ok()?;

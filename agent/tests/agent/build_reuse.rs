@@ -1,12 +1,12 @@
-//! The README's second command reuses what its first has compiled.
+//! The README's test command reuses what its tour has compiled.
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
-/// One line for each crate that a build of these packages compiles, with its features.
-fn crates(packages: &str) -> BTreeSet<String> {
+/// One line for each crate that the workspace reaches through these kinds of dependencies, with its features.
+fn crates(edges: &str) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
-        .args(["tree", "--locked", packages, "--edges=normal,build", "--prefix=none", "--format={p} [{f}]"])
+        .args(["tree", "--locked", "--workspace", "--edges", edges, "--prefix=none", "--format={p} [{f}]"])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()
         .expect("cargo runs");
@@ -15,12 +15,12 @@ fn crates(packages: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn pilot_and_sandbox_build_shared_crates_with_the_same_features() {
-    let pilot = crates("--package=agent");
-    let workspace = crates("--workspace");
-    let rebuilt: Vec<&String> = pilot.difference(&workspace).collect();
+fn tour_and_tests_build_shared_crates_with_the_same_features() {
+    let tour = crates("normal,build");
+    let tests = crates("normal,build,dev");
+    let rebuilt: Vec<&String> = tour.difference(&tests).collect();
     assert!(
         rebuilt.is_empty(),
-        "the workspace enables more features of {rebuilt:#?}: add them to the last dependencies in agent/Cargo.toml"
+        "the tests enable more features of {rebuilt:#?}: add them to the last dependencies in simulation/Cargo.toml"
     );
 }

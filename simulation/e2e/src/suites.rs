@@ -529,12 +529,12 @@ pub(crate) const SUITES: &[Suite] = &[
         tier: Tier::Soak,
         about: "the README's tour on each database, with the README's command",
         inputs: REAL,
-        command: "cargo run --release --bin sandbox && cargo run --release --bin sandbox -- --database opensearch && \
-                  cargo run --release --bin sandbox -- --database elasticsearch && \
-                  cargo run --release --bin sandbox -- --database etcd && \
-                  cargo run --release --bin sandbox -- --database mongodb && \
-                  cargo run --release --bin sandbox -- --database mysql && \
-                  cargo run --release --bin sandbox -- --database postgresql",
+        command: "cargo run --bin sandbox && cargo run --bin sandbox -- --database opensearch && \
+                  cargo run --bin sandbox -- --database elasticsearch && \
+                  cargo run --bin sandbox -- --database etcd && \
+                  cargo run --bin sandbox -- --database mongodb && \
+                  cargo run --bin sandbox -- --database mysql && \
+                  cargo run --bin sandbox -- --database postgresql",
     },
     Suite {
         name: "pages",

@@ -301,7 +301,7 @@ mod tests {
     #[test]
     fn whatever_the_page_tells_to_measure_is_understood() {
         let lines = include_str!("../../../docs/reference/benchmarks.md").lines();
-        let lines: Vec<&str> = lines.filter(|line| line.starts_with("cargo run --release --bin bench")).collect();
+        let lines: Vec<&str> = lines.filter(|line| line.starts_with("cargo run --bin bench")).collect();
         assert!(!lines.is_empty());
         for line in lines {
             let words = line.split("  #").next().unwrap_or(line).split_whitespace().skip_while(|word| *word != "bench");
