@@ -146,8 +146,8 @@ impl<M: Machine> Agent<M> {
             }
             self.follow_role();
             self.update_probe_target();
-            if let Some(admin) = self.executor.driver.admin() {
-                admin.set_recorded_identity(steps::internal::membership::recorded_identity(&self.pilot));
+            if let Some(health) = self.executor.driver.health() {
+                health.set_recorded_identity(steps::internal::membership::recorded_identity(&self.pilot));
             }
             if let Some(mesh) = &self.executor.driver_mesh {
                 mesh.set_claim(self.pilot.confirmed_claim());

@@ -2,7 +2,6 @@
 
 use crate::{BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
-use protocol::id::DatabaseIdentity;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
 use protocol::regroup::Peer;
@@ -21,12 +20,6 @@ pub trait AdminDriver: Send + Sync {
 
     /// Receives the other pods whenever gossip changes, if the family regroups. They may be the same as before. Must not block.
     fn set_peers(&self, _peers: Vec<Peer>) {}
-
-    /// Receives the host ID that the cluster state records for this pod, after every event. Must not block.
-    ///
-    /// Unstable, like all of [`crate::internal`].
-    #[doc(hidden)]
-    fn set_recorded_identity(&self, _identity: Option<&DatabaseIdentity>) {}
 
     /// Makes the next call towards `goal` through the member at `address`. Does nothing if no call is due.
     ///

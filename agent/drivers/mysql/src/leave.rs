@@ -10,6 +10,7 @@ use crate::sql::{Endpoint, SqlError, within};
 use crate::volume::LEFT;
 use bootstrap::database::mysql::PORT;
 use std::time::Duration;
+use steps::database::mysql::internal::can_step_down;
 use steps::database::mysql::join;
 use steps::database::mysql::view::{self, Peer};
 use tokio::time::{Instant, sleep};
@@ -53,7 +54,7 @@ async fn require_other_copy(launch: &Launch) -> Result<(), TaskError> {
     let deadline = Instant::now() + SUCCESSOR_WITHIN;
     while Instant::now() < deadline {
         let own = within(READ_WITHIN, Server::read_without_statistics(&mut connection)).await?.peer;
-        if join::can_step_down(own.id, &own.view) {
+        if can_step_down(own.id, &own.view) {
             replication::stop(&mut connection).await?;
         } else if has_other_copy(launch, &own).await {
             connection.close().await;

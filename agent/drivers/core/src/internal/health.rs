@@ -2,6 +2,7 @@
 
 use crate::BoxFuture;
 use policies::internal::health::FailoverMode;
+use protocol::id::DatabaseIdentity;
 use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth};
 use std::net::IpAddr;
 
@@ -28,4 +29,9 @@ pub trait HealthDriver: Send + Sync {
 
     /// Receives the policy's `health.failover`, before the first health report and whenever it changes. Must not block.
     fn set_failover_mode(&self, _mode: FailoverMode) {}
+
+    /// Receives the host ID that the cluster state records for this pod, after every event. Must not block.
+    ///
+    /// A driver uses it to keep clients from committing on a member that is not recorded.
+    fn set_recorded_identity(&self, _identity: Option<&DatabaseIdentity>) {}
 }

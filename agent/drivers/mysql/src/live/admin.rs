@@ -5,7 +5,6 @@ use super::membership::Membership;
 use crate::{Mysql, NAME};
 use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
-use protocol::id::DatabaseIdentity;
 use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::primary::Successor;
@@ -25,10 +24,6 @@ impl AdminDriver for Mysql {
 
     fn set_peers(&self, peers: Vec<Peer>) {
         self.live.shared().pods = peers;
-    }
-
-    fn set_recorded_identity(&self, identity: Option<&DatabaseIdentity>) {
-        *super::lock(&self.live.recorded) = identity.cloned();
     }
 
     /// Members join and leave by themselves, so no goal is ever due.

@@ -9,6 +9,7 @@ use crate::Mysql;
 use crate::sql::{Connection, SqlError, within};
 use driver_core::BoxFuture;
 use driver_core::internal::HealthDriver;
+use protocol::id::DatabaseIdentity;
 use protocol::internal::health::{CommitProbe, HealthReports, MemberHealth, VolumeCondition};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -125,5 +126,9 @@ impl HealthDriver for Mysql {
         let mut shared = self.live.shared();
         shared.volume = own.volume;
         shared.fitness = Fitness::of(own);
+    }
+
+    fn set_recorded_identity(&self, identity: Option<&DatabaseIdentity>) {
+        *super::lock(&self.live.recorded) = identity.cloned();
     }
 }

@@ -19,6 +19,7 @@ use protocol::launcher::ProcessState;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use steps::database::mysql::internal::course;
 use steps::database::mysql::join::{Course, Obstacle};
 use steps::database::mysql::observe::Observation;
 use steps::database::mysql::view::State;
@@ -249,7 +250,7 @@ fn next_step(seen: &Observation) -> Option<Step> {
     if seen.is_standalone {
         return if seen.is_open { None } else { Some(Step::ServeAlone) };
     }
-    match seen.course() {
+    match course(seen) {
         Course::Leave => Some(Step::Leave(seen.view.group)),
         Course::Prepare => Some(Step::Join),
         Course::Wait if seen.holdings.is_some() => Some(Step::Compare),

@@ -54,13 +54,6 @@ pub fn may_leave(id: Uuid, own: &View, peers: &[Peer]) -> bool {
     peers.iter().any(|peer| peer.id == primary.id && is_online_in(view, peer) && peer.backlog == 0)
 }
 
-/// Whether it is the primary, and the group elects another if it stops replication. Unstable, like all of [`crate::internal`].
-#[doc(hidden)]
-pub fn can_step_down(id: Uuid, own: &View) -> bool {
-    let is_primary = own.primary().is_some_and(|primary| primary.id == id);
-    is_primary && own.has_majority() && own.online().any(|member| member.id != id)
-}
-
 /// Whether a peer is in a later generation than this view's.
 pub fn is_superseded(own: &View, peers: &[Peer]) -> bool {
     let Some(group) = own.group else { return false };

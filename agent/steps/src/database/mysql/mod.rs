@@ -3,6 +3,8 @@
 
 pub mod group;
 pub mod gtid;
+#[doc(hidden)]
+pub mod internal;
 pub mod join;
 pub mod observe;
 pub mod regroup;

@@ -1,7 +1,7 @@
 //! Turns what a probe has seen of one member into the pilot's reports.
 
 use super::group::GroupName;
-use super::join::{self, Course, Obstacle};
+use super::join::{self, Obstacle};
 use super::regroup::Ledger;
 use super::uuid::Uuid;
 use super::view::{self, Member, Peer, State, View};
@@ -100,16 +100,6 @@ impl Observation {
         let is_online = self.view.state_of(self.id) == State::Online && self.has_majority();
         let keeps_promise = self.view.group.is_some_and(|group| group.generation() >= self.ledger.floor());
         !self.has_left && !self.is_new && (self.is_standalone || (is_online && keeps_promise))
-    }
-
-    /// What it does about its membership. Unstable, like all of [`crate::internal`].
-    #[doc(hidden)]
-    pub fn course(&self) -> Course {
-        // It admits no clients, so writes would wait for a coordinator. It rejoins as a secondary.
-        if self.is_new && join::can_step_down(self.id, &self.view) {
-            return Course::Leave;
-        }
-        join::course(self.id, &self.view, self.ledger.floor(), &self.peers)
     }
 
     /// Whether it calls itself the primary, which may be out of date.

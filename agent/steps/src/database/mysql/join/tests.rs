@@ -1,6 +1,7 @@
 use super::*;
 use crate::database::mysql::fixtures::{group, host, id, peers, up_to, view};
 use crate::database::mysql::gtid::Source;
+use crate::database::mysql::internal::can_step_down;
 
 fn pair() -> Vec<Peer> {
     peers(&view(1, 4, &[0, 1]), &[0, 1])
@@ -136,4 +137,12 @@ fn primary_leaves_only_once_its_successor_has_no_backlog() {
     assert!(!may_leave(id(2), &after, &[]), "its own view may be out of date");
     successor[0].backlog = 1;
     assert!(!may_leave(id(2), &after, &successor));
+}
+
+#[test]
+fn primary_stays_while_the_majority_needs_its_vote() {
+    let mut three = view(1, 3, &[0, 1, 2]);
+    assert!(can_step_down(id(0), &three));
+    three.members[2].state = State::Unreachable;
+    assert!(!can_step_down(id(0), &three));
 }

@@ -10,6 +10,7 @@ use protocol::internal::command::Call;
 use protocol::named_call::NamedCall;
 use protocol::regroup::Group;
 use steps::database::mysql::group::GroupName;
+use steps::database::mysql::internal::{can_step_down, course};
 use steps::database::mysql::join::{self, Admission, Course, Obstacle};
 use steps::database::mysql::observe::Observation;
 use steps::database::mysql::view::State;
@@ -30,7 +31,7 @@ impl World {
         if seen.has_left || seen.is_standalone {
             return;
         }
-        let course = seen.course();
+        let course = course(&seen);
         if course == Course::Leave {
             self.stop_group_replication(&pod);
         } else if course == Course::Prepare {
@@ -123,7 +124,7 @@ impl World {
             return self.leave_fails(pod, NO_ANSWER);
         };
         let Some(seen) = self.observe_mysqld(pod) else { return self.errand_again(errand) };
-        if !seen.has_left && join::can_step_down(seen.id, &seen.view) {
+        if !seen.has_left && can_step_down(seen.id, &seen.view) {
             self.stop_group_replication(pod);
             return self.errand_again(errand);
         }
