@@ -110,9 +110,10 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
     findings
 }
 
-/// Whether this is the refusal of a switchover or a job. The request has ended, and its command and the history say why.
+/// Whether this is the refusal of a switchover, a job or a backup. The request has ended, and its command and the history say why.
 fn is_refused_request(notice: &Notice) -> bool {
-    notice.refused && notice.condition.is_none() && notice.rule == Rule::JobRequested.word()
+    let is_request = notice.rule == Rule::JobRequested.word() || notice.rule == Rule::Backup.word();
+    is_request && notice.refused && notice.condition.is_none()
 }
 
 /// Whether clients cannot write now.

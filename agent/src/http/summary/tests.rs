@@ -71,10 +71,12 @@ fn unknown_condition_needs_the_user_but_a_past_refusal_does_not() {
 
 #[test]
 fn failing_job_needs_the_user_but_a_refused_request_does_not() {
-    let refusal = Notice { rule: "JobRequested".into(), refused: true, ..Notice::default() };
-    let failing = Notice { condition: Some("JobFailing".into()), ..refusal.clone() };
-    assert_eq!(summary(|state| overview(state).notices.push(refusal)).level, Level::Healthy);
-    assert_eq!(summary(|state| overview(state).notices.push(failing)).level, Level::Attention);
+    for (rule, condition) in [("JobRequested", "JobFailing"), ("Backup", "BackupFailed")] {
+        let refusal = Notice { rule: rule.into(), refused: true, ..Notice::default() };
+        let failing = Notice { condition: Some(condition.into()), ..refusal.clone() };
+        assert_eq!(summary(|state| overview(state).notices.push(refusal)).level, Level::Healthy);
+        assert_eq!(summary(|state| overview(state).notices.push(failing)).level, Level::Attention);
+    }
 }
 
 #[test]
