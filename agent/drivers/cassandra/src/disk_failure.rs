@@ -19,7 +19,9 @@ const RESTART_AFTER: Duration = Duration::from_secs(20);
 const UNHARMED_AFTER: Duration = Duration::from_secs(60);
 /// The file in the configuration directory that names a process whose volume has failed. It outlives the pilot's container.
 const NOTE: &str = "disk-failure";
-const NOTE_BYTES: u64 = 16;
+/// The file beside it with a process ID and the capacity of that process's volume.
+const CAPACITY_NOTE: &str = "disk-capacity";
+const NOTE_BYTES: u64 = 32;
 
 /// What a probe has found the server doing.
 #[derive(Debug, Clone, Copy)]
@@ -35,6 +37,8 @@ pub(crate) enum Server {
 pub(crate) struct Sample {
     pub(crate) at: Instant,
     pub(crate) volume: VolumeCondition,
+    /// The volume's size in bytes.
+    pub(crate) capacity: Option<u64>,
     pub(crate) server: Server,
     pub(crate) failover: FailoverMode,
 }
@@ -82,6 +86,8 @@ pub(crate) struct DiskFailure {
     history: History,
     /// Whether the note names this process. `None` until the first probe.
     is_noted: Option<bool>,
+    /// The volume's capacity at the first probe or after its last growth.
+    capacity: Option<u64>,
 }
 
 impl DiskFailure {
@@ -89,6 +95,10 @@ impl DiskFailure {
     pub(crate) fn needs_restart(&mut self, config: &Path, pid: u32, sample: Sample) -> bool {
         let note = config.join(NOTE);
         if self.is_noted.is_none() && read_note(&note) == Some(pid) {
+            self.history = History::Failed;
+        }
+        // The volume may have been full too briefly to be measured, or while no pilot ran.
+        if self.has_grown_while_disabled(config, pid, sample) {
             self.history = History::Failed;
         }
         let needs_restart = self.history.advance(sample);
@@ -100,6 +110,29 @@ impl DiskFailure {
         }
         needs_restart
     }
+
+    /// Follows the volume's capacity, and returns true once for each growth that finds the server disabled.
+    fn has_grown_while_disabled(&mut self, config: &Path, pid: u32, sample: Sample) -> bool {
+        let is_disabled = match sample.server {
+            Server::Disabled => true,
+            Server::Serving => false,
+            Server::Undecided => return false,
+        };
+        let Some(capacity) = sample.capacity else { return false };
+        let note = config.join(CAPACITY_NOTE);
+        if self.capacity.is_none() {
+            self.capacity = read_capacity(&note, pid);
+        }
+        // On a file system that shares a pool, the capacity varies a little by itself.
+        let has_grown = self.capacity.is_some_and(|before| capacity.saturating_sub(before) > before / 100);
+        if has_grown || self.capacity.is_none() {
+            self.capacity = Some(capacity);
+            if let Err(error) = write_text(&note, &format!("{pid} {capacity}")) {
+                tracing::warn!(%error, path = %note.display(), "cannot note the volume's capacity");
+            }
+        }
+        has_grown && is_disabled
+    }
 }
 
 /// The database container can replace both the note and its directory.
@@ -107,19 +140,30 @@ fn files_around(note: &Path) -> Volume<'_> {
     Volume::around(note, 2)
 }
 
-fn read_note(note: &Path) -> Option<u32> {
+fn read_text(note: &Path) -> Option<String> {
     let bytes = files_around(note).read(note, NOTE_BYTES).ok()?;
-    String::from_utf8(bytes).ok()?.parse().ok()
+    String::from_utf8(bytes).ok()
+}
+
+fn write_text(note: &Path, text: &str) -> io::Result<()> {
+    let files = files_around(note);
+    files.create_directories(note.parent().unwrap_or(note))?;
+    files.replace(note, text.as_bytes(), ORDINARY)
+}
+
+fn read_capacity(note: &Path, pid: u32) -> Option<u64> {
+    let text = read_text(note)?;
+    text.strip_prefix(&format!("{pid} "))?.parse().ok()
+}
+
+fn read_note(note: &Path) -> Option<u32> {
+    read_text(note)?.parse().ok()
 }
 
 fn write_note(note: &Path, pid: Option<u32>) -> io::Result<()> {
-    let files = files_around(note);
     match pid {
-        Some(pid) => {
-            files.create_directories(note.parent().unwrap_or(note))?;
-            files.replace(note, pid.to_string().as_bytes(), ORDINARY)
-        }
-        None if read_note(note).is_some() => files.remove_file(note),
+        Some(pid) => write_text(note, &pid.to_string()),
+        None if read_note(note).is_some() => files_around(note).remove_file(note),
         None => Ok(()),
     }
 }
@@ -150,7 +194,7 @@ mod tests {
         let mut failure = DiskFailure::default();
         let mut restarts = Vec::new();
         for &(second, volume, server) in probes {
-            let sample = Sample { at: start + Duration::from_secs(second), volume, server, failover };
+            let sample = Sample { at: start + Duration::from_secs(second), volume, capacity: None, server, failover };
             if failure.needs_restart(&pod.join("config"), pid, sample) {
                 restarts.push(second);
             }
@@ -168,6 +212,37 @@ mod tests {
         let probes = [(0, Full, Disabled), (90, Full, Disabled), (91, Ok, Disabled), (111, Ok, Disabled)];
         assert_eq!(restarts(Automatic, &probes), [111]);
         assert!(restarts(Manual, &probes).is_empty());
+    }
+
+    /// Whether a new pilot restarts the server, if it finds these capacities 30 seconds apart and never a full volume.
+    fn restarts_with_capacities(pod: &Path, pid: u32, probes: &[(u64, Server)]) -> bool {
+        let mut at = Instant::now();
+        let mut failure = DiskFailure::default();
+        probes.iter().any(|&(capacity, server)| {
+            at += Duration::from_secs(30);
+            let sample = Sample { at, volume: Ok, capacity: Some(capacity), server, failover: Automatic };
+            failure.needs_restart(&pod.join("config"), pid, sample)
+        })
+    }
+
+    #[test]
+    fn growth_restarts_only_a_server_that_it_finds_disabled() {
+        for (capacity, server, expected) in [(2_000, Disabled, true), (2_000, Serving, false), (1_005, Disabled, false)]
+        {
+            let pod = tempfile::tempdir().expect("a directory");
+            let probes = [(1_000, Serving), (capacity, server), (capacity, Disabled), (capacity, Disabled)];
+            assert_eq!(restarts_with_capacities(pod.path(), 7, &probes), expected, "{capacity}, {server:?}");
+        }
+    }
+
+    #[test]
+    fn growth_while_no_pilot_ran_restarts_the_same_process() {
+        for (pid, expected) in [(7, true), (8, false)] {
+            let pod = tempfile::tempdir().expect("a directory");
+            assert!(!restarts_with_capacities(pod.path(), 7, &[(1_000, Serving)]));
+            let probes = [(2_000, Undecided), (2_000, Disabled), (2_000, Disabled)];
+            assert_eq!(restarts_with_capacities(pod.path(), pid, &probes), expected, "{pid}");
+        }
     }
 
     #[test]

@@ -111,7 +111,7 @@ impl Cassandra {
         state.disk = memory.disk.refresh(move || disk(&volume)).await;
         self.known_health().replicas = Replicas::of(&state);
         if let ProcessState::Running { pid, .. } = look.process
-            && self.needs_restart(memory, door, *pid)
+            && self.needs_restart(memory, door, *pid, state.disk.as_ref().map(|disk| disk.total))
         {
             disk_failure::restart(look.tools.as_ref(), *pid).await;
         }
@@ -125,7 +125,7 @@ impl Cassandra {
     }
 
     /// Whether a disk error has disabled the server, and the volume works again.
-    fn needs_restart(&self, memory: &mut Memory, door: Door, pid: u32) -> bool {
+    fn needs_restart(&self, memory: &mut Memory, door: Door, pid: u32, capacity: Option<u64>) -> bool {
         let health = self.known_health();
         // A pilot that started after the error has never seen the port open.
         let has_closed = door == Door::Closed && memory.modes.known() == Some(facts::Mode::Member);
@@ -136,7 +136,7 @@ impl Cassandra {
         } else {
             Server::Undecided
         };
-        let sample = Sample { at: Instant::now(), volume: health.volume, server, failover: health.failover };
+        let sample = Sample { at: Instant::now(), volume: health.volume, capacity, server, failover: health.failover };
         // The mesh's thread takes this lock too, and must not wait for a file.
         drop(health);
         memory.disk_failure.needs_restart(&self.settings.config, pid, sample)
