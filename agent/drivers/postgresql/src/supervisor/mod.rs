@@ -81,7 +81,7 @@ struct Supervisor {
     duties: Duties,
     failures: Failures,
     rewind_mark: RewindMark,
-    /// The last action has sealed the data, and no other action or early start has followed.
+    /// The last action has sealed the data, and no other action, exit or early start has followed.
     may_start_early: bool,
     upgrade: Upgrade,
     retry_at: Instant,
@@ -286,6 +286,9 @@ impl Supervisor {
         // The pilot repeats its commands.
         if self.upgrade.is_converting {
             return Ok(());
+        }
+        if event == Event::Exited {
+            self.may_start_early = false;
         }
         let effects = self.gate.handle(event);
         let begins_rewind = effects.iter().any(|effect| matches!(effect, Effect::Run(Action::Rewind(_))));
