@@ -32,8 +32,8 @@ const LAST_WORD: Duration = Duration::from_secs(10);
 #[command(
     name = "cargo e2e",
     after_help = "\
-The `kubernetes-*` suites run on the cluster that KUBECONFIG names. They need PILOT_E2E_PILOT_IMAGE, and
-kubernetes-conformance needs CONFORMANCE_IMAGE. A test that lacks a prerequisite names it in a line that starts with
+The `kubernetes-*` suites run on the cluster that KUBECONFIG names, or else start one on this machine if you are
+root: see docs/development/kubernetes.md. A test that lacks a prerequisite names it in a line that starts with
 NOT SHOWN, and its suite counts as skipped.
 
 Results are cached in target/e2e/results.json. A suite that passed runs again only if its inputs changed.
