@@ -92,6 +92,13 @@ macro_rules! power_cuts {
 /// and compiles many crates again. The simulator and the model check have a profile of their own, so they use `-p`.
 pub(crate) const SUITES: &[Suite] = &[
     Suite {
+        name: "documentation",
+        tier: Tier::ByName,
+        about: "the manual's links, layout and examples",
+        inputs: EVERYTHING,
+        command: "cargo test --workspace --test acceptance -- pages::",
+    },
+    Suite {
         name: "units",
         tier: Tier::E2e,
         about: "unit tests of every crate, with all their cases",

@@ -100,7 +100,7 @@ fn suite_names_are_unique() {
 
 #[test]
 fn every_released_name_selects_its_suite_in_both_commands() {
-    let released = "units crates model-kubernetes model-database sandbox-cli decoders fuzz scenarios in-process \
+    let released = "units documentation crates model-kubernetes model-database sandbox-cli decoders fuzz scenarios in-process \
         swarm fresh-seeds planted mutants cassandra-driver cassandra-interrupted cassandra-config cassandra-tls \
         stories-first stories-slow stories-jobs stories-upgrade stories-stock pages tour kubernetes-conformance \
         kubernetes-readme kubernetes-manifest kubernetes-adopt kubernetes-inject kubernetes-document \
