@@ -6,6 +6,11 @@
 #[doc(hidden)]
 pub mod internal {
     pub use crate::world::fault::volumes::{break_volume, coordinator, measure_health, primary};
+
+    /// This server leaves its replication group, as at a clean shutdown.
+    pub fn leave_group(world: &mut crate::world::World, ordinal: u32) {
+        world.leave_group_cleanly(ordinal);
+    }
 }
 pub mod kubernetes;
 pub mod world;

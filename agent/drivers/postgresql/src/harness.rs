@@ -169,11 +169,6 @@ impl Link {
         self.send(Request::Probe(stamp));
     }
 
-    /// Reports that a majority is running without a primary.
-    pub fn election_due(&self) {
-        self.send(Request::ElectionDue);
-    }
-
     /// Reports how far the members have flushed their WAL.
     pub fn retention(&self, flushed: Vec<(VoterId, Lsn)>) {
         let mut retention = Retention::default();
@@ -221,5 +216,16 @@ impl Reports {
         {
             self.works.push(activity.work);
         }
+    }
+}
+
+/// Items that only pilotmesh's own tests use. **Unstable:** any release may change them.
+#[doc(hidden)]
+pub mod internal {
+    use super::{Link, Request};
+
+    /// Reports that a majority is running without a primary.
+    pub fn election_due(link: &Link) {
+        link.send(Request::ElectionDue);
     }
 }

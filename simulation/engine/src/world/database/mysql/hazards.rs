@@ -60,9 +60,8 @@ impl World {
         }
     }
 
-    /// This server leaves its group, as at a clean shutdown. Unstable: any release may change this item.
-    #[doc(hidden)]
-    pub fn stop_mysql_replication(&mut self, ordinal: u32) {
+    /// This server leaves its group, as at a clean shutdown.
+    pub(crate) fn leave_group_cleanly(&mut self, ordinal: u32) {
         let Some(pod) = pod_name(ordinal) else { return };
         self.stop_group_replication(&pod);
     }
