@@ -105,6 +105,7 @@ fn backup_survives_every_fault_in_every_step() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn rollback_survives_every_fault_in_every_step() {
     let mut start = backed_up(1);
     request(&mut start, "replace");
@@ -138,6 +139,7 @@ fn half_restored(seed: u64) -> World {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn incomplete_restore_holds_backups_until_one_succeeds() {
     let world = &mut half_restored(7);
     let before = world.backups.complete.clone();
@@ -206,6 +208,7 @@ fn staging_ends_if_a_member_stays_unreachable() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn request_that_is_written_again_runs_once() {
     let world = &mut backed_up(10);
     world.request("backup", Some(r#"{"id": "1", "action": "restore"}"#));
@@ -229,6 +232,7 @@ fn pause_does_not_hide_an_overdue_backup() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn unapproved_rollback_changes_nothing_and_can_be_cancelled() {
     let world = &mut backed_up(2);
     request(world, "replace");
@@ -257,6 +261,7 @@ fn paused_backup_resumes() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn failing_schedule_is_reported_then_recovers_and_prunes() {
     let world = &mut with_backups(Options::calm(3, 3), Some("*/2 * * * *"));
     world.backups.failing = Some((Step::Upload, Failure::transient("the server is down")));
@@ -271,6 +276,7 @@ fn failing_schedule_is_reported_then_recovers_and_prunes() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn restore_from_is_retried_until_it_succeeds_and_never_again() {
     let world = &mut with_backups(Options::calm(4, 3), None);
     world.backups.restore_from = Some("old/latest".to_owned());
@@ -316,6 +322,7 @@ fn invalid_request_is_answered_and_blocks_nothing() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn scheduled_backups_go_on_after_random_faults() {
     for seed in sample(1, 0..20) {
         let options = Options::swarm(seed);

@@ -11,6 +11,7 @@ use summary::internal::sample;
 const FOR_GOOD: u64 = 3_600_000;
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f13_a_coordinator_that_all_hear_and_that_hears_nobody_is_replaced_and_does_not_come_back() {
     for seed in sample(1, 0..3) {
         let mut world = founded(160 + seed, 5);
@@ -39,6 +40,7 @@ fn f40_pods_deleted_together_are_back_long_before_their_grace_is_over() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f45_a_member_on_a_lost_node_stays_a_member_its_pod_stays_and_the_others_serve() {
     for seed in sample(1, 0..3) {
         let mut world = founded(170 + seed, 5);
@@ -126,6 +128,7 @@ fn f20_a_pod_that_a_kubelet_starts_once_more_from_an_old_list_keeps_the_next_one
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f43_a_coordinator_on_a_machine_that_hardly_runs_is_replaced_by_nobody_but_a_coordinator() {
     let mut world = founded(190, 5);
     let slow = world.coordinator_ordinal().expect("one coordinates");

@@ -49,6 +49,7 @@ fn f36_a_pilot_that_hangs_costs_its_database_nothing() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f38_a_member_whose_disk_is_lost_is_never_started_empty_and_waits_for_a_person() {
     let mut world = founded(143, 3);
     let before = world.kubernetes().record().map(|r| r.members.clone());
@@ -84,6 +85,7 @@ fn f38_a_member_whose_disk_is_lost_is_replaced_once_a_person_approves_it() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f39_of_two_lost_disks_neither_is_started_empty() {
     let mut world = founded(144, 3);
     world.act(&Action::LoseVolume(0));
@@ -155,6 +157,7 @@ fn f41_while_three_of_five_are_down_nobody_is_restarted_or_sent_away() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f56_a_memory_lost_or_replaced_by_an_older_copy_costs_no_epoch_and_no_member() {
     for ruin in [Action::LoseMemory, Action::RollBackMemory] {
         let mut world = founded(151, 5);
@@ -232,6 +235,7 @@ fn a_cluster_that_was_switched_off_as_a_whole_has_missed_nothing() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f47_an_absence_is_counted_on_by_whoever_coordinates_next() {
     let mut world = world(Options { tombstones: Some(600), ..Options::calm(1_473, 4) });
     at_rest(&mut world, 400_000);

@@ -93,6 +93,7 @@ fn suffer(world: &mut World, seed: u64, rounds: u32) {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn simultaneous_scale_outs_take_turns() {
     for seed in seeds(SEEDS) {
         let mut world = standing(Options::large(seed, 3), beside_rival(seed));
@@ -110,6 +111,7 @@ fn simultaneous_scale_outs_take_turns() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn scale_in_takes_turns_with_a_scale_out_in_a_ring_of_three_datacenters() {
     for seed in seeds(SEEDS) {
         let mut world = standing(Options::large(seed, 4), beside_rival(seed).with_plain("vms", 3));
@@ -122,6 +124,7 @@ fn scale_in_takes_turns_with_a_scale_out_in_a_ring_of_three_datacenters() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn pods_of_a_new_datacenter_are_ready_only_after_an_interrupted_rebuild_has_finished() {
     for seed in seeds(SEEDS) {
         let options = Options { maintained: true, ..Options::calm(seed, 3) };
@@ -157,6 +160,7 @@ fn pods_of_a_new_datacenter_are_ready_only_after_an_interrupted_rebuild_has_fini
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn restarts_and_a_replacement_go_on_while_the_other_datacenter_is_unreachable() {
     for seed in seeds(SEEDS) {
         let mut world = standing(Options { approves: true, ..Options::large(seed, 4) }, beside_rival(seed));
@@ -185,6 +189,7 @@ fn restarts_and_a_replacement_go_on_while_the_other_datacenter_is_unreachable() 
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn removed_datacenter_starts_nothing_and_its_last_claim_blocks_no_other() {
     for seed in seeds(SEEDS) {
         let options = Options { maintained: true, ..Options::large(seed, 3) };

@@ -6,6 +6,7 @@ use engine::world::schedule::Action;
 use policies::document::Kept;
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn the_size_that_a_document_asks_for_is_followed_wherever_it_is_kept() {
     for kept in Kept::ALL {
         let mut world = world(Options { document: Some(kept), ..Options::calm(3, 3) });

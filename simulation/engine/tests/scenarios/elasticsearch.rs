@@ -82,6 +82,7 @@ fn moments() -> [Named; 4] {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f48_two_leave_while_another_is_down_and_whenever_the_coordinator_ends_no_exclusion_stays() {
     for (number, (moment, is_there)) in sample(1, moments().into_iter().enumerate()) {
         let mut world = of(480 + number as u64, 5);
@@ -114,6 +115,7 @@ fn there_and_back_with(cut: CutCall) {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f48_whatever_call_of_a_join_or_a_leave_is_cut_off_at_whatever_moment_it_ends_the_same() {
     let others = [MemberCallKind::Reroute, MemberCallKind::Hold, MemberCallKind::Release];
     for kind in sample(1, MemberCallKind::OF_ELASTICSEARCH.into_iter().filter(|kind| !others.contains(kind))) {
@@ -135,6 +137,7 @@ fn f49_a_roll_restarts_nobody_who_has_the_last_copy_of_anything_and_ends() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f49_a_roll_goes_on_where_an_index_has_no_replicas_or_more_than_there_are_nodes() {
     for replicas in [0, 5] {
         let mut world = of(491, 3);
@@ -147,6 +150,7 @@ fn f49_a_roll_goes_on_where_an_index_has_no_replicas_or_more_than_there_are_node
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f49_while_data_is_not_served_nobody_is_restarted_and_a_template_that_broke_a_node_heals_it() {
     let mut world = of(492, 3);
     world.act(&Action::Replicas(0));
@@ -162,6 +166,7 @@ fn f49_while_data_is_not_served_nobody_is_restarted_and_a_template_that_broke_a_
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_leave_waits_while_all_other_disks_are_full_and_ends_when_there_is_room() {
     // With the shorter one its pod ends meanwhile, and comes back with shards on its disk that nobody gives back to it.
     for grace in [1_200, 120] {
@@ -238,6 +243,7 @@ fn raising_the_size_during_a_drain_keeps_the_member() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn allocation_is_held_for_a_restart_and_resumes_after_a_cut_call() {
     for (kind, moment) in
         [MemberCallKind::Hold, MemberCallKind::Release].into_iter().zip([Moment::Applied, Moment::Unsent])
@@ -269,6 +275,7 @@ fn running_cluster_is_adopted_and_can_then_grow() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f39_of_three_nodes_two_lose_their_volumes_and_nothing_is_done_that_discards_data() {
     let mut world = of(496, 3);
     let (nodes, record) = (ids(&world), world.kubernetes().record().map(|r| r.members.clone()));
@@ -287,6 +294,7 @@ fn f39_of_three_nodes_two_lose_their_volumes_and_nothing_is_done_that_discards_d
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_swarm_of_faults_on_elasticsearch_breaks_no_rule() {
     for seed in sample(1, 1_000..1_020) {
         let options = Options::elasticsearch(seed);
@@ -311,6 +319,7 @@ const MENDED: [(u64, &str); 2] = [
 ];
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn seeds_that_once_showed_a_bug_on_elasticsearch_show_none() {
     for (seed, bug) in sample(1, MENDED) {
         let options = Options::elasticsearch(seed);
@@ -320,6 +329,7 @@ fn seeds_that_once_showed_a_bug_on_elasticsearch_show_none() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn the_same_seed_gives_the_same_run_on_elasticsearch() {
     let hash = |seed| run(Options::elasticsearch(seed)).hash;
     assert_eq!(hash(7), hash(7));

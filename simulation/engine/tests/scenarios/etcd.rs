@@ -43,6 +43,7 @@ fn lost_answer(kind: MemberCallKind) -> Action {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_cluster_of_etcd_forms_grows_and_shrinks_and_takes_a_kept_claim_again_under_a_new_id() {
     let mut world = world(etcd(Options::calm(1, 3)));
     at_rest(&mut world, 400_000);
@@ -127,6 +128,7 @@ fn f50_a_member_cut_off_during_its_own_removal_and_back_later_is_stopped_and_its
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f39_of_three_voters_two_lose_their_volumes_and_nothing_is_done_that_discards_data() {
     let mut world = of(502, 3);
     let (members, record) = (ids(&world), world.kubernetes().record().map(|r| r.members.clone()));
@@ -247,6 +249,7 @@ fn recovers_from(world: &mut World, survivor: &str, before: &BTreeMap<String, St
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn two_wiped_members_wait_for_the_third_and_recover_from_it() {
     let mut world = with_user(511, 3);
     let members = ids(&world);
@@ -263,6 +266,7 @@ fn two_wiped_members_wait_for_the_third_and_recover_from_it() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn recovery_starts_from_the_survivor_that_lags_least() {
     for (lagging, best) in [(3, "db-4"), (4, "db-3")] {
         let mut world = with_user(512, 5);
@@ -329,16 +333,19 @@ fn recovery_with_fault_at_each_step(fault: &Action) {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn recovery_survives_a_killed_coordinator_at_each_step() {
     recovery_with_fault_at_each_step(&Action::KillAgent(Whom::Coordinator));
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn recovery_survives_the_survivors_killed_pilot_at_each_step() {
     recovery_with_fault_at_each_step(&Action::KillAgent(Whom::Ordinal(2)));
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn recovery_survives_the_survivors_deleted_pod_at_each_step() {
     recovery_with_fault_at_each_step(&Action::DeletePod(2));
 }
@@ -405,6 +412,7 @@ const MENDED: [(u64, &str); 4] = [
 ];
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn seeds_that_once_showed_a_bug_on_etcd_show_none() {
     for (seed, bug) in sample(1, MENDED) {
         let options = Options::etcd(seed);
@@ -414,6 +422,7 @@ fn seeds_that_once_showed_a_bug_on_etcd_show_none() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn the_same_seed_gives_the_same_run_on_etcd() {
     let hash = |seed| run(Options::etcd(seed)).hash;
     assert_eq!(hash(7), hash(7));

@@ -48,6 +48,7 @@ fn f22_a_size_that_a_stale_front_end_still_shows_sends_nobody_away() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f23_a_count_that_was_raised_is_not_lowered_by_who_still_reads_the_one_before() {
     let mut world = founded(320, 3);
     world.act(&Action::StaleReads(Whom::Coordinator, 200_000));
@@ -71,6 +72,7 @@ fn f24_an_ending_that_the_coordinator_never_saw_changes_nothing_of_how_it_ends()
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f51_whatever_the_api_refuses_in_the_middle_of_a_change_the_change_is_carried_on_afterwards() {
     for (number, door) in sample(1, Door::ALL.into_iter().enumerate()) {
         let mut world = founded(340 + number as u64, 3);
@@ -104,6 +106,7 @@ fn f52_a_coordinator_whose_reads_stand_still_for_twenty_minutes_notices_and_make
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f55_whatever_a_second_operator_sets_again_and_again_costs_no_member_its_data() {
     let mut world = founded(361, 4);
     let before = members(&world);
@@ -143,6 +146,7 @@ fn f55_a_pod_that_somebody_has_made_by_hand_under_the_next_name_is_left_alone() 
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn of_two_front_ends_one_lags_and_whoever_reads_both_decides_on_nothing_that_he_knows_better() {
     for seed in sample(1, 370..374) {
         let mut world = founded(seed, 3);

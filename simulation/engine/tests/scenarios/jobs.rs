@@ -20,6 +20,7 @@ fn working_on(world: &World, kind: JobKind) -> Option<u32> {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn scaling_out_and_in_resurrects_rows_only_without_cleanup() {
     let without = run(Planted::CleanupOff.options(1));
     assert_eq!(without.verdict.map(|(rule, _)| rule), Some(Rule::Stale));

@@ -10,6 +10,7 @@ fn is_reported(world: &World) -> bool {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn interrupted_join_is_never_retried_on_top_of_its_data() {
     for interruption in [Action::FailMove(3), Action::KillDatabase(3)] {
         let mut world = founded(138, 3);

@@ -6,6 +6,7 @@ use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn thirty_members_whose_power_was_cut_come_back_under_one_coordinator_and_bear_its_death() {
     let mut world = world(Options::large(170, 30));
     at_rest(&mut world, 600_000);

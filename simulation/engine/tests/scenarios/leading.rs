@@ -19,6 +19,7 @@ fn f01_a_killed_coordinator_is_replaced_and_no_database_restarts() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f02_a_coordinator_stopped_in_the_middle_of_a_join_writes_nothing_when_it_goes_on() {
     let mut world = founded(5, 3);
     world.act(&Action::Scale(5));
@@ -35,6 +36,7 @@ fn f02_a_coordinator_stopped_in_the_middle_of_a_join_writes_nothing_when_it_goes
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f03_a_write_that_arrives_two_minutes_late_is_refused_by_the_stamp() {
     let mut refused = 0;
     for seed in 0..4 {
@@ -109,6 +111,7 @@ fn f06_a_coordinator_restarted_within_its_lease_takes_a_new_epoch() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f07_clocks_that_run_apart_and_wall_clocks_that_jump_take_no_lease_early() {
     let mut calm = founded(10, 5);
     let before = epoch(&calm);
@@ -155,6 +158,7 @@ fn holder(world: &World) -> u32 {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn who_has_forgotten_its_promise_refuses_the_coordinator_of_before_who_still_believes_in_its_lease() {
     for forget in [Action::LoseMemory, Action::RollBackMemory] {
         let mut calm = Options::calm(12, 5);
@@ -178,6 +182,7 @@ fn who_has_forgotten_its_promise_refuses_the_coordinator_of_before_who_still_bel
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f16_pilots_of_two_builds_hold_a_cluster_together_through_an_upgrade_and_back() {
     for seed in sample(1, 0..2) {
         let mut world = founded(1_600 + seed, 5);

@@ -64,6 +64,7 @@ fn scheduled_repair_finishes_despite_faults_and_scaling() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn major_upgrade_finishes_despite_faults_and_scaling() {
     let mut rolled_out = world(maintained(1));
     at_rest(&mut rolled_out, 10 * MINUTE);
@@ -100,6 +101,7 @@ fn pause_survives_failover_and_crashed_databases_still_restart() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn stopped_cluster_drains_promptly_and_returns_with_the_same_members() {
     let calm = |members| Options { grace: 600, ..Options::calm(3, members) };
     for (options, replicas) in [

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use summary::internal::sample;
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_cluster_forms_grows_and_shrinks_and_takes_a_kept_claim_again() {
     let mut world = founded(1, 3);
     assert_eq!(size(&world), 3);
@@ -75,6 +76,7 @@ fn f25_a_size_that_was_asked_for_and_taken_back_before_anybody_saw_it_leaves_eve
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f26_of_members_with_one_and_two_digits_the_highest_number_leaves() {
     let mut world = world(Options::large(131, 12));
     at_rest(&mut world, 600_000);
@@ -119,6 +121,7 @@ fn f32_a_template_put_back_in_the_middle_of_a_roll_restarts_nobody_more_than_twi
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f33_the_same_size_reached_on_other_ways_ends_the_same_and_then_nothing_happens() {
     for way in sample(1, 0..20) {
         let mut chance = Chance::of(way, "way to four members");
@@ -143,6 +146,7 @@ fn f33_the_same_size_reached_on_other_ways_ends_the_same_and_then_nothing_happen
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f44_evictions_that_a_budget_refuses_hold_up_nothing_else_and_are_not_asked_for_in_a_storm() {
     let mut world = founded(135, 3);
     let (before, starts) = (epoch(&world), world.database_starts());
@@ -214,6 +218,7 @@ fn f47_two_leave_although_streams_fail_and_a_pod_ends_while_it_leaves() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn nobody_joins_or_leaves_while_members_disagree_about_the_schema() {
     for wanted in [5, 3] {
         let mut world = founded(139, 4);
@@ -230,6 +235,7 @@ fn nobody_joins_or_leaves_while_members_disagree_about_the_schema() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_set_made_smaller_than_half_at_once_needs_nobody_though_no_leave_ends_within_the_grace_of_its_pod() {
     let mut world = founded(146, 7);
     world.act(&Action::Scale(3));
@@ -239,6 +245,7 @@ fn a_set_made_smaller_than_half_at_once_needs_nobody_though_no_leave_ends_within
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_member_that_a_user_wants_gone_is_there_as_long_as_another_one_is_away() {
     let mut world = founded(147, 4);
     world.act(&Action::LoseNode(1, 400_000));
@@ -251,6 +258,7 @@ fn a_member_that_a_user_wants_gone_is_there_as_long_as_another_one_is_away() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_leaver_whose_node_was_without_power_is_told_its_new_address() {
     let mut world = founded(148, 5);
     world.act(&Action::Scale(3));
@@ -275,6 +283,7 @@ fn a_join_whose_streams_break_off_begins_anew_and_ends() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f31_a_template_whose_image_cannot_be_had_costs_one_member_at_most_and_the_next_template_heals_it() {
     for next in [0, 1] {
         let mut world = founded(139, 4);

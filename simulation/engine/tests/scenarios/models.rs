@@ -21,6 +21,7 @@ fn hash(mut world: World) -> u64 {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn the_model_alone_decides_how_a_run_goes() {
     let options = |database| Options { database, approves: true, ..Options::large(7, 4) };
     let mut hashes = BTreeSet::new();

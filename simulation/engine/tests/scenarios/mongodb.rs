@@ -214,6 +214,7 @@ fn entry_of_an_abandoned_join_is_removed() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn slow_initial_sync_has_no_vote_and_is_not_restarted_by_a_rollout() {
     let mut world = with_pilots(7, 3);
     world.lengthen_initial_sync(1_500_000);
@@ -389,6 +390,7 @@ fn lost_majority_is_held_and_recovered_from_the_newest_survivor_after_an_approva
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn same_seed_gives_the_same_run() {
     let hash = |seed| run_on(model().options(seed), model()).hash;
     assert_eq!(hash(7), hash(7));

@@ -247,6 +247,7 @@ fn member_that_needs_purged_logs_is_cloned_again() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn interrupted_clone_starts_over_and_a_slow_one_is_left_alone() {
     let mut world = trio(13);
     world.lengthen_mysql_clones(700_000);
@@ -323,6 +324,7 @@ fn adopted_server_serves_alone_until_its_tables_allow_a_group() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn tenth_member_does_not_begin_to_clone() {
     let mut world = settled(Options::large(19, 9));
     world.act(&Action::Scale(10));
@@ -397,6 +399,7 @@ fn power_cut_of_all_with_an_unrecorded_joiner_needs_no_approval() {
 
 /// The only recorded member restarts during an API outage, and the joiner is alone in the group until its pod is deleted too.
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn regroup_waits_for_a_joiner_that_was_seen_as_primary() {
     let schedule = vec![
         (18_306, Action::NoStoreQuorum(59_625)),
@@ -415,6 +418,7 @@ fn regroup_waits_for_a_joiner_that_was_seen_as_primary() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn seed_determines_the_run() {
     let [one, other] = [7, 7].map(|seed| run_on(mysql().options(seed), mysql()).hash);
     assert_eq!(one, other);

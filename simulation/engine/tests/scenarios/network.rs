@@ -59,6 +59,7 @@ fn f12_of_two_halves_at_most_one_acts() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f13_one_way_cuts_that_come_and_go_do_not_pass_the_lease_to_and_fro() {
     let mut world = founded(163, 5);
     let before = epoch(&world);
@@ -73,6 +74,7 @@ fn f13_one_way_cuts_that_come_and_go_do_not_pass_the_lease_to_and_fro() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f13_two_sides_that_only_one_pilot_hears_both_of_do_not_pass_the_lease_to_and_fro() {
     for bridge in sample(1, 0..5) {
         let mut world = founded(166, 5);

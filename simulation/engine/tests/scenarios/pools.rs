@@ -30,6 +30,7 @@ fn restarting(world: &World) -> Option<String> {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn pools_are_resized_added_and_removed_without_losing_documents() {
     let mut world = formed([3, 2, 0, 0]);
     for sizes in [[5, 3, 0, 0], [3, 0, 1, 2], [3, 2, 0, 0]] {
@@ -46,6 +47,7 @@ fn pools_are_resized_added_and_removed_without_losing_documents() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn sizes_that_lose_the_quorum_a_role_or_a_copy_are_refused() {
     let mut world = formed([3, 2, 0, 0]);
     for (sizes, why) in [([1, 2, 0, 0], "quorum needs 2"), ([3, 1, 0, 0], "2 copies"), ([3, 0, 2, 0], "`ingest`")] {
@@ -58,6 +60,7 @@ fn sizes_that_lose_the_quorum_a_role_or_a_copy_are_refused() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn managers_restart_after_all_data_nodes() {
     let mut world = formed([3, 2, 1, 0]);
     world.act(&Action::Template(1));
@@ -72,6 +75,7 @@ fn managers_restart_after_all_data_nodes() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn two_lost_data_nodes_are_replaced_while_the_managers_have_a_quorum() {
     let mut world = formed([3, 3, 0, 0]);
     for ordinal in [0, 1] {
@@ -86,6 +90,7 @@ fn two_lost_data_nodes_are_replaced_while_the_managers_have_a_quorum() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn swarm_of_faults_with_pools_breaks_no_rule() {
     for seed in sample(1, 0..6) {
         let options = Options::pooled(seed);

@@ -286,6 +286,7 @@ fn standby_that_is_ahead_on_the_old_timeline_is_rewound_before_it_connects() {
 
 /// Covers a winner that promotes and dies unseen, and a pilot or supervisor that acts on an old term when it thaws.
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn failover_survives_a_second_fault_at_each_step() {
     let mut world = cluster(13, 3);
     let [primary, one, other] = roles(&world);

@@ -35,6 +35,7 @@ fn way(world: &mut World, action: &Action) -> Vec<[usize; 4]> {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn racks_grow_and_shrink_in_turn() {
     let mut world = founded(3, &[1, 2]);
     let mut steps = [[1, 1, 1, 0], [2, 1, 1, 0], [2, 2, 1, 0], [2, 2, 2, 0], [3, 2, 2, 0]];
@@ -48,6 +49,7 @@ fn racks_grow_and_shrink_in_turn() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn the_members_of_a_rack_that_is_added_join_before_others_leave_and_so_where_one_is_given_up() {
     let mut world = founded(6, &[1]);
     let added = [[3, 3, 0, 0], [3, 3, 1, 0], [3, 3, 2, 0], [3, 2, 2, 0], [2, 2, 2, 0]];
@@ -57,6 +59,7 @@ fn the_members_of_a_rack_that_is_added_join_before_others_leave_and_so_where_one
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn nobody_leaves_for_a_rack_whose_zone_is_dark() {
     let mut world = founded(4, &[1]);
     world.act(&Action::LoseNode(machine(2, 0), 900_000));
@@ -68,6 +71,7 @@ fn nobody_leaves_for_a_rack_whose_zone_is_dark() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn fewer_members_than_racks_are_refused_and_sizes_of_single_sets_are_set_back() {
     let mut world = founded(4, &[1, 2, 3]);
     let before = world.identities();
@@ -80,6 +84,7 @@ fn fewer_members_than_racks_are_refused_and_sizes_of_single_sets_are_set_back() 
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn sets_that_are_deleted_are_made_again_although_the_majority_went_with_them() {
     let mut world = founded(6, &[1, 2]);
     let before = world.identities();
@@ -93,6 +98,7 @@ fn sets_that_are_deleted_are_made_again_although_the_majority_went_with_them() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_pod_of_a_deleted_set_that_serves_on_keeps_the_one_above_it_away_for_ten_minutes_and_not_for_its_grace() {
     let mut world = world(Options { grace: 3_600, ..Options::calm(7, 6) }.with_racks(&[1, 2]));
     at_rest(&mut world, WITHIN);
@@ -121,6 +127,7 @@ fn drift_is_corrected_and_restarts_nobody() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn all_racks_follow_the_first_template_and_its_pilots() {
     let mut world = founded(4, &[1, 2]);
     let mut starts = world.database_starts();
@@ -134,6 +141,7 @@ fn all_racks_follow_the_first_template_and_its_pilots() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_record_that_is_lost_is_written_anew_with_the_members_of_all_racks() {
     let mut world = founded(5, &[1, 2]);
     let before = world.identities();

@@ -42,6 +42,7 @@ fn f53_whatever_write_is_done_and_its_answer_lost_is_found_done_and_not_done_twi
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn the_same_seed_gives_the_same_run() {
     for seed in sample(1, [0, 7]) {
         assert_eq!(run(Options::swarm(seed)).hash, run(Options::swarm(seed)).hash);
@@ -49,6 +50,7 @@ fn the_same_seed_gives_the_same_run() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn a_swarm_of_faults_breaks_no_rule() {
     for seed in sample(1, 1_000..1_020) {
         let options = Options::swarm(seed);
@@ -88,6 +90,7 @@ const SECOND: [&str; 13] = [
 ];
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn seeds_that_once_showed_a_bug_show_none() {
     for (seed, bug) in sample(1, MENDED) {
         let families = if (1_000..20_000).contains(seed) { &FIRST[..] } else { &SECOND[..] };

@@ -44,6 +44,7 @@ fn fails_over(world: &mut World, condition: VolumeCondition, length: u64) {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn role_leaves_a_sick_volume_and_the_member_returns() {
     for model in MODELS {
         let healthy = rested(model, 1);
@@ -58,6 +59,7 @@ fn role_leaves_a_sick_volume_and_the_member_returns() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn group_leaves_a_hung_primary_although_all_secondaries_lag() {
     let mut world = rested("mysql", 1);
     world.stall_mysql_appliers(true);
@@ -133,6 +135,7 @@ fn member_starts_at_once_after_its_volume_is_repaired() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn sick_volumes_among_other_faults_lose_no_write() {
     for seed in seeds(2) {
         for model in MODELS {
@@ -173,6 +176,7 @@ fn without_slow_node() -> World {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn slow_search_node_stays_out_until_its_volume_recovers() {
     let mut world = without_slow_node();
     assert!(!world.run_while_not(800_000, all_run));

@@ -41,6 +41,7 @@ fn join_completes_behind_a_3s_webhook_on_pvcs() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn scaling_and_rollout_complete_behind_30s_webhooks() {
     let mut world = founded(901, 3);
     let before = epoch(&world);
@@ -65,6 +66,7 @@ fn join_completes_behind_a_3s_webhook_that_covers_the_lease() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn scaling_and_failover_complete_with_slow_reads() {
     for (doors, delay) in
         sample(1, [(&[Door::Claims][..], 5_000), (&[Door::Claims, Door::Pods], 30_000), (&OBJECTS, 10_000)])

@@ -44,6 +44,7 @@ fn boundaries(mut world: World) -> Vec<World> {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f57_an_upgrade_with_a_crash_at_each_boundary_comes_to_its_end_one_member_after_the_other() {
     let before = founded(570, 3);
     let identities = before.identities();
@@ -65,6 +66,7 @@ fn f57_an_upgrade_with_a_crash_at_each_boundary_comes_to_its_end_one_member_afte
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f57_a_downgrade_in_the_middle_leaves_who_cannot_go_back_serving_and_the_upgrade_can_go_on() {
     let mut world = founded(571, 3);
     world.act(&Action::Template(holding(1)));
@@ -84,6 +86,7 @@ fn f57_a_downgrade_in_the_middle_leaves_who_cannot_go_back_serving_and_the_upgra
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f57_a_downgrade_after_the_end_costs_one_member_at_most_and_the_right_image_heals_it() {
     let mut world = founded(572, 3);
     world.act(&Action::Template(holding(1)));
@@ -114,6 +117,7 @@ fn f57_an_image_put_back_before_the_data_was_written_anew_is_started_on_it() {
 }
 
 #[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn f57_an_image_that_skips_a_release_is_not_started_and_the_one_between_heals_it() {
     let mut world = founded(574, 3);
     let starts = world.database_starts();
