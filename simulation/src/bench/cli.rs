@@ -19,7 +19,7 @@ use std::time::Duration;
 /// Benchmark real pilots on the model database: failure detection, failover, memory, CPU, traffic and API requests.
 ///
 /// Progress goes to standard error and the results to standard output. Results depend on this machine and its load,
-/// which is reported with each figure. Use a release build.
+/// which is reported with each figure. Name a `dist` build with --pilot.
 #[derive(Debug, Parser)]
 #[command(
     name = "bench",
