@@ -13,6 +13,8 @@ POD_NET=10.244
 SERVICE_NET=10.96
 
 export KUBERNETES_BOX=$BOX KUBECONFIG=$PKI/admin.conf PATH=$BIN:$PATH
+# Otherwise, every call of ctr warns about cgroup v1.
+export CONTAINERD_SUPPRESS_DEPRECATION_WARNINGS=true
 
 fail() {
   echo "Kubernetes box: $*" >&2
