@@ -35,6 +35,8 @@ cat >"$directory/containerd.toml" <<END
 version = 3
 root = "/var/lib/containerd"
 state = "/run/containerd"
+# This plugin would create /opt/containerd on the machine.
+disabled_plugins = ["io.containerd.internal.v1.opt"]
 [grpc]
   address = "/run/containerd/containerd.sock"
 [plugins.'io.containerd.cri.v1.images']
