@@ -84,7 +84,7 @@ fn main() -> ExitCode {
         .unwrap_or_else(|error| error.exit());
     let tier = if line.soak { Tier::Soak } else { Tier::E2e };
     if line.list {
-        list(tier, &line.databases);
+        list(tier, &line.shards, &line.databases);
         return ExitCode::SUCCESS;
     }
     let unknown: Vec<&str> =
@@ -153,8 +153,12 @@ fn main() -> ExitCode {
 }
 
 /// Prints one line per suite, starting with those that this command runs.
-fn list(tier: Tier, databases: &[String]) {
-    let mut suites: Vec<&Suite> = SUITES.iter().filter(|suite| suite.covers(databases)).collect();
+fn list(tier: Tier, shards: &[String], databases: &[String]) {
+    let mut suites: Vec<&Suite> = if shards.is_empty() {
+        SUITES.iter().filter(|suite| suite.covers(databases)).collect()
+    } else {
+        to_run(shards, databases, tier)
+    };
     suites.sort_by_key(|suite| suite.tier != tier);
     for suite in suites {
         let command = match suite.tier {
