@@ -210,7 +210,10 @@ fn unrecorded_host_id<'a>(cx: &Context<'_>, name: &PilotName, report: &'a Report
     let phase = report.database.phase;
     // In a replication group, a joiner serves only once it is recorded.
     let awaits_record = world.traits().regroups && phase == DatabasePhase::Joining;
-    let identity = report.database.identity.as_ref().filter(|_| phase == DatabasePhase::Serving || awaits_record)?;
+    if phase != DatabasePhase::Serving && !awaits_record {
+        return None;
+    }
+    let identity = report.database.identity.as_ref()?;
     // A copy of another member's volume reports that member's host ID.
     let is_known =
         record.retired.contains_key(identity) || record.members.values().any(|member| member.identity == *identity);
