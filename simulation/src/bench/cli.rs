@@ -257,7 +257,7 @@ fn tell(cli: &Cli, results: &Results) {
         return;
     }
     println!("profile {}, {cores} cores, every measurement {} times, idle for {} s", profile(), cli.repeat, cli.idle);
-    if profile() != "release" {
+    if cli.pilot.is_none() && profile() != "release" {
         println!("not a release build: the memory and CPU figures are not representative");
     }
     print!("{}", table(&results.figures));
