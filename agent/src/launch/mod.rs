@@ -9,6 +9,7 @@ mod children;
 mod connection;
 mod facts;
 pub(crate) mod kill_socket;
+mod open_files;
 pub mod runtime;
 mod store;
 pub mod wire;

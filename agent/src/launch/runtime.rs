@@ -5,6 +5,7 @@ use super::connection::{Connection, FromClient};
 use super::facts;
 use super::kill_socket;
 use super::machine::{Client, Effect, End, Event, Job, Machine, MachineSettings, Purpose, Signal};
+use super::open_files;
 use super::store::{Found, Store};
 use super::wire::{Heard, say};
 use crate::state_file::StateFileError;
@@ -117,6 +118,7 @@ pub async fn run_to_code(settings: LaunchSettings) -> Result<u8, LaunchError> {
     // its grace is over. Where a pod is deleted just as it starts, that word comes within milliseconds.
     let mut terminate = signal(SignalKind::terminate()).map_err(attempt("install the SIGTERM handler"))?;
     let mut interrupt = signal(SignalKind::interrupt()).map_err(attempt("install the SIGINT handler"))?;
+    open_files::raise_limit();
     std::fs::create_dir_all(&settings.state_dir)
         .map_err(attempt(format!("create {}", settings.state_dir.display())))?;
     // The files are locked: from here on no other launcher uses this volume, nor this socket.

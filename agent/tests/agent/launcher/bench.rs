@@ -5,6 +5,7 @@ use agent::launch_client::{LauncherClient, LauncherEvent};
 use protocol::id::{DatabaseIdentity, OperationId, Uid};
 use protocol::launcher::{Ask, Care, DatabaseProgram, LauncherStatus, ProcessState, Program, Reply, StartPermission};
 use protocol::time::Millis;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -38,6 +39,8 @@ pub(crate) fn be_a_launcher() {
     let Ok(dir) = std::env::var("LAUNCHER_TEST_DIR").map(PathBuf::from) else {
         return;
     };
+    // The soft limit of a container under containerd 2.
+    setrlimit(Resource::Nofile, Rlimit { current: Some(1024), ..getrlimit(Resource::Nofile) }).unwrap();
     let of = |name: &str| std::env::var(name).unwrap();
     let settings = LaunchSettings {
         grace: Duration::from_millis(of("LAUNCHER_TEST_GRACE").parse().unwrap()),

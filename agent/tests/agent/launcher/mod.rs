@@ -50,6 +50,18 @@ async fn nothing_starts_before_a_permission_and_then_it_runs() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn database_is_not_held_to_a_low_soft_limit_of_open_files() {
+    let bench = Bench::new();
+    let _launcher = bench.launch("pod-1");
+    let mut agent = bench.agent().await;
+    agent.start(bench.database(), "pod-1").await;
+    let limits = std::fs::read_to_string(format!("/proc/{}/limits", agent.running().await)).unwrap();
+    let line = limits.lines().find_map(|line| line.strip_prefix("Max open files")).unwrap();
+    let numbers: Vec<u64> = line.split_whitespace().filter_map(|word| word.parse().ok()).collect();
+    assert_eq!(numbers[0], numbers[1].min(1 << 20), "{line}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_permission_for_another_pod_is_worthless() {
     let bench = Bench::new();
     let mut launcher = bench.launch("pod-1");
