@@ -20,6 +20,8 @@ mod image;
 mod install;
 mod job;
 mod log_filter;
+#[cfg(target_env = "gnu")]
+mod name_service;
 mod objects;
 mod paint;
 mod pause;
@@ -308,6 +310,10 @@ pub fn main() -> ExitCode {
 
 /// Runs what these arguments say, the program's name first: for a binary that carries the pilot among other things.
 pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> ExitCode {
+    #[cfg(target_env = "gnu")]
+    if cfg!(target_feature = "crt-static") {
+        name_service::use_built_in_sources();
+    }
     let matches = container::add_commands(command(), registry::ALL).get_matches_from(args);
     let invocation = Invocation::parse(&matches).unwrap_or_else(|error| error.exit());
     invocation.run(&matches)
