@@ -1,7 +1,9 @@
 //! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
 
+mod headroom;
 mod health;
 mod reading;
 
+pub use headroom::{MemoryShortage, memory_shortage};
 pub use health::HealthDriver;
 pub use reading::VolumeReading;
