@@ -106,6 +106,7 @@ pub struct InjectArgs {
     #[arg(long)]
     pub remove: bool,
     /// Also print everything else that the pilots need: RBAC, the default policy, and a Job that creates the mesh key.
+    /// If the members need a headless Service for their names, complete or add it.
     #[arg(long, conflicts_with_all = ["remove", "component"])]
     pub all: bool,
     /// Add no discovery Service. The StatefulSet's own must be headless and set `publishNotReadyAddresses`.

@@ -99,6 +99,11 @@ rules:
       not replace the configuration file in which the pilot sets addresses, passwords
       and TLS
     remedy: remove the option, and put the file's content in `settings`
+  cautions:
+    unlisted: .*
+    risky: []
+    directories: ""
+    sizes: []
   writtenPaths: null
   jvmVariable: JVM_OPTS
   backupPlugins: []

@@ -145,6 +145,11 @@ rules:
     unless: "|[^/].*|/(tmp|usr/share/(open|elastic)search)(/.*)?"
     rule: be a directory that the server's user can create
     remedy: mount a volume there, or remove it
+  cautions:
+    unlisted: .*
+    risky: []
+    directories: ""
+    sizes: []
   writtenPaths: >-
     /usr/share/(open|elastic)search/config(/(opensearch-security(/(internal_users|roles|roles_mapping)\.yml)?|users|users_roles|roles\.yml|unicast_hosts\.txt))?/?
   jvmVariable: ES_JAVA_OPTS

@@ -100,6 +100,15 @@ rules:
     unless: (?i)|0|f|false
     rule: be false, because no backup or recovery has the keys of the v2 API
     remedy: move those keys and their clients to the v3 API first
+  cautions:
+    unlisted: experimental-.*
+    risky: []
+    directories: ""
+    sizes:
+    - names: quota-backend-bytes
+      unit: 1
+      of: volume
+      percent: 50
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []

@@ -123,6 +123,25 @@ rules:
       be omitted, because MongoDB 7.0 and later always have a journal and reject this
       setting
     remedy: remove it
+  cautions:
+    unlisted: setParameter\.featureFlag.*
+    risky:
+    - names: auditLog\.destination
+      unless: ""
+      rule: >-
+        be omitted, because the official image has no audit log, and does not start
+        with it
+      remedy: remove auditLog, unless your image has it
+    directories: ""
+    sizes:
+    - names: storage\.wiredTiger\.engineConfig\.cacheSizeGB
+      unit: 1073741824
+      of: memory
+      percent: 80
+    - names: replication\.oplogSizeMB
+      unit: 1048576
+      of: volume
+      percent: 50
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []

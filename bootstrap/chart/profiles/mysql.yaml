@@ -124,6 +124,8 @@ rendering:
   archivesLog: true
   bindingHasUri: true
   hasOwnFileFormat: true
+  joinedSettings: >-
+    (loose_)?(sql_mode|log_output|optimizer_(switch|trace|trace_features)|myisam_recover_options|(admin_|group_replication_recovery_)?tls_version|disabled_storage_engines|(protocol|group_replication_recovery)_compression_algorithms|authentication_policy|session_track_system_variables|log_error_suppression_list|innodb_monitor_enable|(replica|slave)_type_conversions)
   socketDir: /var/run/mysqld
 rules:
   foreignImages: >-
@@ -173,7 +175,7 @@ rules:
       remove it. On 8.4, mysql_native_password=ON admits accounts that use the old
       plugin
   - names: >-
-      query_cache_\w+|expire_logs_days|skip_host_cache|(master|relay_log)_info_repository|transaction_write_set_extraction|binlog_transaction_dependency_tracking|innodb_file_format|innodb_large_prefix|ignore_db_dir
+      query_cache_\w+|skip_character_set_client_handshake|abort_slave_event_count|avoid_temporal_upgrade|binlog_transaction_dependency_tracking|bootstrap|character_set_client_handshake|date_format|datetime_format|default_authentication_plugin|des_key_file|disable_partition_engine_check|disconnect_slave_event_count|expire_logs_days|ignore_builtin_innodb|ignore_db_dir|innodb|innodb_checksums|innodb_file_format|innodb_file_format_check|innodb_file_format_max|innodb_large_prefix|innodb_locks_unsafe_for_binlog|innodb_stats_sample_pages|innodb_support_xa|innodb_undo_logs|internal_tmp_disk_storage_engine|language|log_bin_use_v1_row_events|log_builtin_as_identified_by_password|log_syslog|log_syslog_facility|log_syslog_include_pid|log_syslog_tag|log_warnings|master_info_file|master_info_repository|max_tmp_tables|metadata_locks_cache_size|metadata_locks_hash_instances|multi_range_count|myisam_repair_threads|new|no_dd_upgrade|old|old_passwords|old_style_user_limits|partition|query_cache_limit|query_cache_min_res_unit|query_cache_size|query_cache_type|query_cache_wlock_invalidate|relay_log_info_file|relay_log_info_repository|secure_auth|show_compatibility_56|show_old_temporals|skip_host_cache|slave_rows_search_algorithms|ssl|sync_frm|temp_pool|time_format|transaction_write_set_extraction
     unless: ""
     rule: be omitted, because MySQL 8.4 and later do not start with it
     remedy: remove it
@@ -197,6 +199,20 @@ rules:
     unless: (?i)|0|off|no|false|disabled
     rule: be omitted, because a backup does not include the keyring
     remedy: use an encrypted StorageClass. Decrypt any existing tables before you remove it
+  cautions:
+    unlisted: (loose|skip|disable|enable|maximum)_.*|.*\..*
+    risky: []
+    directories: (loose_)?tmpdir
+    sizes:
+    - names: >-
+        (loose_)?(innodb_(buffer_pool|log_buffer)_size|key_buffer_size|temptable_max_ram|group_replication_message_cache_size)
+      unit: 1
+      of: memory
+      percent: 80
+    - names: (loose_)?innodb_(redo_log_capacity|log_file_size)
+      unit: 1
+      of: volume
+      percent: 50
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []

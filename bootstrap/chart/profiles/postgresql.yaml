@@ -155,6 +155,29 @@ rules:
     unless: "|5432"
     rule: be 5432, which is the port of every member
     remedy: remove it together with any other targetPort in your Services
+  cautions:
+    unlisted: .*
+    risky:
+    - names: io_method
+      unless: (?i)worker|sync
+      rule: >-
+        not be io_uring, which the seccomp profile RuntimeDefault of current container
+        runtimes blocks, so that the server does not start
+      remedy: remove it, unless your pods' profile allows io_uring
+    directories: ""
+    sizes:
+    - names: shared_buffers|wal_buffers
+      unit: 8192
+      of: memory
+      percent: 75
+    - names: (maintenance_|autovacuum_|logical_decoding_)?work_mem
+      unit: 1024
+      of: memory
+      percent: 50
+    - names: (max|min)_wal_size|(max_slot_)?wal_keep_size
+      unit: 1048576
+      of: volume
+      percent: 50
   writtenPaths: null
   jvmVariable: ""
   backupPlugins: []

@@ -1,7 +1,7 @@
 {{/* Fails with every reason why the pods could not start, as `pilot render` does. Each template below prints one error per line. */}}
 {{- define "pilotmesh.checkStart" -}}
 {{- $errors := "" -}}
-{{- range list "image" "resource" "jvm" "settings" "given" "pod" }}{{ $errors = print $errors "\n" (include (printf "pilotmesh.%sErrors" .) $) }}{{ end -}}
+{{- range list "image" "resource" "jvm" "settings" "given" "number" "directory" "pod" }}{{ $errors = print $errors "\n" (include (printf "pilotmesh.%sErrors" .) $) }}{{ end -}}
 {{- with regexFindAll "\\S.*" $errors -1 }}{{ fail (join "\n" .) }}{{ end -}}
 {{- end -}}
 

@@ -5,6 +5,7 @@ named pilotmesh.FAMILY.*, which are in _FAMILY.tpl. The first call also normaliz
 {{- define "pilotmesh.profile" -}}
 {{- $profile := include "pilotmesh.profileFile" . -}}
 {{- if not (hasKey . "IgnoredSettings") -}}
+{{- $_ := set . "SettingsAreText" (kindIs "string" .Values.settings) -}}
 {{- $_ := set . "IgnoredSettings" (include "pilotmesh.normalize" (dict "values" .Values "db" (fromYaml $profile))) -}}
 {{- end -}}
 {{- $profile -}}

@@ -37,8 +37,10 @@ overrides: |
 {{- with .Values.settings }}{{ dict "settings" . | toJson | sha256sum | trunc 16 }}{{ end -}}
 {{- end -}}
 
-{{/* The profile lists all stock settings that are dropped. */}}
+{{/* Drops nothing, but restores the mode `off`, which Helm reads as false. */}}
 {{- define "pilotmesh.mongodb.dropStockSettings" -}}
+{{- $profiling := .settings.operationProfiling -}}
+{{- if and (kindIs "map" $profiling) (eq (toJson $profiling.mode) "false") }}{{ $_ := set $profiling "mode" "off" }}{{ end -}}
 {{- end -}}
 
 {{/* The warnings in the release's notes. */}}

@@ -23,6 +23,12 @@ domain: {{ include "pilotmesh.name" . }}-members.{{ .Release.Namespace }}.svc
 overrides: |
   [mysqld]
   {{- range $name, $value := . }}
+  {{- /* In a my.cnf, a repeated line replaces the earlier one. */}}
+  {{- if and $value (kindIs "slice" $value) (not $.SettingsAreText) (include "pilotmesh.matches" (list $db.rendering.joinedSettings $name)) }}
+  {{- $words := list }}
+  {{- range $value }}{{ $words = append $words (kindIs "bool" . | ternary (empty . | ternary "OFF" "ON") (include "pilotmesh.scalar" (list .))) }}{{ end }}
+  {{- $value = join "," $words }}
+  {{- end }}
   {{- range kindIs "slice" $value | ternary $value (list $value) }}
   {{ include "pilotmesh.mysql.option" (list $name .) }}
   {{- end }}

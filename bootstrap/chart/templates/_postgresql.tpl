@@ -139,6 +139,7 @@ spec:
 
 {{/* The warnings in the release's notes. */}}
 {{- define "pilotmesh.postgresql.warnings" -}}
+{{- include "pilotmesh.postgresql.imageWarnings" . -}}
 {{- $count := int64 .Values.members -}}
 {{- if and .Release.IsInstall (eq (mod $count 2) 0) -}}
 members is {{ $count }}, which tolerates no more failures than {{ sub $count 1 }}: use an odd number.
@@ -216,18 +217,48 @@ Variable {{ .name }} has no effect: the pilot chooses the data directory, and pa
 {{- regexFind `(^|/)(postgres|postgresql|postgis):[0-9]+([-_.]|$)|:([^/]*[-_.])?pg[0-9]+([-_.]|$)` $image | trimAll "-_." | regexFind "[0-9]+$" -}}
 {{- end -}}
 
+{{/* Takes an image. Not empty if it is built on Alpine. */}}
+{{- define "pilotmesh.postgresql.isAlpine" -}}
+{{- if regexMatch `:[^/]*alpine|timescale/timescaledb(:|@|$)` . }}true{{ end -}}
+{{- end -}}
+
+{{/* Takes an image. Prints the release of Debian or Alpine that its tag names, if any. */}}
+{{- define "pilotmesh.postgresql.release" -}}
+{{- splitList "@" . | first | regexFind `:[^/]*$` | regexFind `[-:](bullseye|bookworm|trixie|forky|alpine[0-9.]+)(-|$)` | trimAll "-:" -}}
+{{- end -}}
+
+{{/* The warnings about a change of the image's distribution, or of its release. */}}
+{{- define "pilotmesh.postgresql.imageWarnings" -}}
+{{- $image := .Values.image | default "" -}}
+{{- with .Values.upgradeFrom -}}
+{{- $isPostgis := and (regexMatch `postgis/postgis(:|@|$)` .) (not (include "pilotmesh.postgresql.isAlpine" .)) -}}
+{{- if or $isPostgis (ne (include "pilotmesh.postgresql.release" .) (include "pilotmesh.postgresql.release" $image)) -}}
+The images before and after the upgrade may be built on different releases of their distribution, and the old binaries then do not start: compare their /etc/os-release.
+{{ end -}}
+{{- end -}}
+{{- range dig "spec" "template" "spec" "containers" list (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pilotmesh.name" .)) -}}
+{{- if and (eq .name "database") (ne (include "pilotmesh.postgresql.isAlpine" .image) (include "pilotmesh.postgresql.isAlpine" $image)) -}}
+The image seems to have another C library than {{ .image }}. That sorts text differently, so queries can miss rows: roll back, or run REINDEX in every database once all members have restarted.
+{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{- define "pilotmesh.postgresql.checkUpgrade" -}}
 {{- with .Values.upgradeFrom -}}
 {{- $db := include "pilotmesh.profile" $ | fromYaml -}}
 {{- $image := $.Values.image | default "" -}}
 {{- $old := include "pilotmesh.postgresql.major" . -}}
 {{- $new := include "pilotmesh.postgresql.major" $image | default ($.Values.version | default $db.versions.default | splitList "." | first) -}}
+{{- $oldRelease := include "pilotmesh.postgresql.release" . -}}
+{{- $newRelease := include "pilotmesh.postgresql.release" $image -}}
 {{- if or (include "pilotmesh.matches" (list $db.rules.foreignImages .)) (and $old (not (include "pilotmesh.matches" (list $db.rules.tags $old)))) -}}
 {{- fail "upgradeFrom must be an image of a supported version with the official layout: name the image that runs now" -}}
 {{- else if and $old (ge (atoi $old) (atoi $new)) -}}
 {{- fail "upgradeFrom must be an image of an earlier major version: set the new version too, or remove it" -}}
-{{- else if ne (regexMatch ":[^/]*alpine" .) (regexMatch ":[^/]*alpine" $image) -}}
+{{- else if ne (include "pilotmesh.postgresql.isAlpine" .) (include "pilotmesh.postgresql.isAlpine" $image) -}}
 {{- fail "upgradeFrom must be built on the same distribution as the new image, in which its binaries run: choose the new image of the variant that runs now" -}}
+{{- else if and $oldRelease $newRelease (ne $oldRelease $newRelease) (not (include "pilotmesh.postgresql.isAlpine" $image)) -}}
+{{- fail "upgradeFrom must be built on the same release of Debian as the new image, whose libraries its binaries use: choose the new image with the suffix of the one that runs now" -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

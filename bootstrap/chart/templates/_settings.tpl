@@ -6,15 +6,28 @@
 {{- end }}
 {{- $all := include "pilotmesh.allSettings" . | fromJson }}
 {{- if and $all (ne (toString .Values.checkSettings) "false") }}
-  {{- $version := (include "pilotmesh.imageFacts" . | fromYaml).supported | default .Values.version | default $db.versions.default }}
-  {{- $exact := .Files.Get (printf "settings/%s-%s.yaml" $db.name (splitList "." $version | first)) }}
-  {{- $text := "" }}
-  {{- range $path, $_ := .Files.Glob (printf "settings/%s-*" $db.name) }}{{ $text = $exact | default ($.Files.Get $path) }}{{ end }}
-  {{- $catalog := dict "db" $db "version" $version "isExact" $exact "text" $text "lines" (fromYaml $text) "types" (.Files.Get "settings/types.yaml" | fromYaml) }}
+  {{- $catalog := include "pilotmesh.catalog" . | fromJson }}
+  {{- $catalog = merge $catalog (dict "db" $db "lines" (fromYaml $catalog.text) "types" (.Files.Get "settings/types.yaml" | fromYaml)) }}
   {{- range $field, $settings := $all }}
     {{- include "pilotmesh.nestedSettingsErrors" (dict "catalog" $catalog "field" $field "prefix" "" "settings" $settings) }}
   {{- end }}
 {{- end }}
+{{- end -}}
+
+{{/* The server's `version`, and the `text` of its catalog or else of the newest, as JSON. */}}
+{{- define "pilotmesh.catalog" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- $version := (include "pilotmesh.imageFacts" . | fromYaml).supported | default .Values.version | default $db.versions.default -}}
+{{- $exact := .Files.Get (printf "settings/%s-%s.yaml" $db.name (splitList "." $version | first)) -}}
+{{- $text := "" -}}
+{{- range $path, $_ := .Files.Glob (printf "settings/%s-*" $db.name) }}{{ $text = $exact | default ($.Files.Get $path) }}{{ end -}}
+{{- dict "version" $version "isExact" (not (empty $exact)) "text" $text | toJson -}}
+{{- end -}}
+
+{{/* Takes a catalog's lines and a name. Not empty if that is a field of a setting whose content the catalog does not describe. */}}
+{{- define "pilotmesh.isUnchecked" -}}
+{{- $words := splitList "." (last .) -}}
+{{- range until (len $words) }}{{ if hasPrefix "any" (get (first $) (slice $words 0 . | join ".")) }}true{{ end }}{{ end -}}
 {{- end -}}
 
 {{- define "pilotmesh.nestedSettingsErrors" -}}
@@ -23,10 +36,7 @@
   {{- $name := print $.prefix $key }}
   {{- $line := get $catalog.lines $name }}
   {{- $isInvalid := and (not $line) (include "pilotmesh.matches" (list $catalog.db.rules.invalidSettings $name)) }}
-  {{- $isUnchecked := false }}
-  {{- $words := splitList "." $name }}
-  {{- range until (len $words) }}{{ $isUnchecked = or $isUnchecked (hasPrefix "any" (get $catalog.lines (slice $words 0 . | join "."))) }}{{ end }}
-  {{- if and $isUnchecked (not $line) }}
+  {{- if and (not $line) (include "pilotmesh.isUnchecked" (list $catalog.lines $name)) }}
   {{- else if and (kindIs "map" $value) (or (contains (printf "\n%s." $name) $catalog.text) (not (or $line $isInvalid))) }}
     {{- include "pilotmesh.nestedSettingsErrors" (dict "catalog" $catalog "field" $.field "prefix" (print $name ".") "settings" $value) }}
   {{- else if $line }}

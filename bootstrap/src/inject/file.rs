@@ -1,6 +1,6 @@
 //! Injection into a file: one StatefulSet of it is changed, all other documents pass as they were written.
 
-use super::select;
+use super::{deployment, select};
 use crate::database::input::other_operator;
 use crate::database::{self, Profile};
 use crate::injection::companions::{identity, is_generated_for};
@@ -10,6 +10,7 @@ use crate::injection::{self, Extras, INJECTED, Options, inject_with, remove, war
 use crate::manifest::print::{self, PrintError};
 use crate::manifest::read::{self, Document, Tree};
 use crate::manifest::tree::{Map, Value};
+use crate::names;
 use policies::fault::{Fault, FaultKind, Faults, Position};
 use policies::file::{Node, Written};
 use policies::policy::yaml::Dialect;
@@ -79,8 +80,11 @@ pub fn derives_settings(
 
 pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &Extras) -> Result<Done, Faults> {
     let (mut documents, trees) = read_file(text, source)?;
-    let (mut number, object) =
-        choose(&documents, options.set.as_deref()).map_err(|fault| faults(source, vec![fault]))?;
+    let chosen = choose(&documents, options.set.as_deref());
+    let (mut number, object) = chosen.map_err(|fault| {
+        let of_deployment = deployment_obstacles(&documents, &trees, options, extras);
+        faults(source, of_deployment.filter(|_| fault.kind == FaultKind::Missing).unwrap_or_else(|| vec![fault]))
+    })?;
     let others = documents.iter().filter_map(|document| document.object.as_ref());
     let others: Vec<&Map> = others.filter(|other| shares_namespace(other, object)).collect();
     let root = trees[number].node.as_ref();
@@ -92,14 +96,14 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &E
         let (kind, name) = identity(&companion);
         // A Job's name changes with its content.
         let is_earlier = |old: &Map| {
-            // A ConfigMap of the user's comes back with the `ring` section added.
-            let is_replaceable =
-                belongs_to(old, &done.object) || (kind == "ConfigMap" && shares_namespace(old, &done.object));
+            // A ConfigMap of the user's comes back with the `ring` section added, and a headless Service completed.
+            let is_replaceable = belongs_to(old, &done.object)
+                || (["ConfigMap", "Service"].contains(&kind) && shares_namespace(old, &done.object));
             is_replaceable && identity(old).0 == kind && (kind == "Job" || identity(old).1 == name)
         };
         let earlier = documents.iter().position(|document| document.object.as_ref().is_some_and(is_earlier));
         match (earlier, kind) {
-            (None, "Service") => done.notes.push(format!("Service {name} is added, so that pilots find each other before any pod is ready")),
+            (None, "Service") => done.notes.push(format!("Service {name} is added, {}", purpose(name, &done.object))),
             (None, "ConfigMap") if options.settings.as_deref() != Some(name) => done.notes.push(format!(
                 "applying this sets ConfigMap {name} to the default policy: to keep your own, add it to the input or pass --policy-configmap"
             )),
@@ -116,6 +120,27 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &E
     }
     finish(before, &documents, number, done.object, done.notes)
         .map_err(|error| faults(source, vec![injection::unwritable(&error)]))
+}
+
+/// Every reason why the file's Deployment of a database gets no pilots, if it has one.
+fn deployment_obstacles(documents: &[Document], trees: &[Tree], options: &Options, extras: &Extras) -> Option<Vec<Fault>> {
+    let objects = documents.iter().zip(trees).filter_map(|(document, tree)| Some((document.object.as_ref()?, tree)));
+    let (object, tree) = objects.clone().find(|(object, _)| deployment::runs_database(object, options, extras))?;
+    // The Deployment itself would count as another part of its cluster.
+    let is_other = |other: &&Map| identity(other) != identity(object) && shares_namespace(other, object);
+    let others: Vec<&Map> = objects.map(|(other, _)| other).filter(is_other).collect();
+    Some(deployment::obstacles(object, &others, &|at| place(tree.node.as_ref(), at), options, extras))
+}
+
+/// Why a Service is added to this StatefulSet.
+fn purpose(service: &str, set: &Map) -> &'static str {
+    if service == names::write_service(name(set)) {
+        "which leads clients to the primary"
+    } else if service == names::read_service(name(set)) {
+        "which leads clients to the secondaries"
+    } else {
+        "so that pilots find each other before any pod is ready"
+    }
 }
 
 /// Whether two objects can end up in the same namespace.
@@ -282,7 +307,7 @@ fn instead_of_a_set(object: &Map) -> Option<&'static str> {
     match identity(object).0 {
         "StatefulSet" => Some("set its apiVersion to apps/v1, and give it a spec.selector"),
         "Deployment" | "DaemonSet" | "ReplicationController" => {
-            Some("convert it, so that each member has its own name and PVC")
+            Some("convert it, so that each member has its own name and PVC. Those PVCs start empty: to keep its data, see docs/tasks/adopt.md")
         }
         "Kustomization" => Some("pass the output of `kubectl kustomize`"),
         kind => database::of_kind(kind).map(|_| "use `pilot render` for a cluster resource"),

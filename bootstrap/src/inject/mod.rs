@@ -4,6 +4,7 @@
 //! and keeps the user's later edits.
 
 mod component;
+mod deployment;
 mod file;
 mod pools;
 

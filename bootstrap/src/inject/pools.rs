@@ -96,7 +96,7 @@ impl Group {
         }
         let found = quiet(&Vec::from_iter(namespaces).join(", "));
         let rule = "be the same in all pools of a cluster, which share its Secrets and Role";
-        let remedy = "leave the cluster as it is, and restore a backup into a new one";
+        let remedy = "leave the cluster as it is, and restore a snapshot into a new one";
         Err(faults(source, vec![conflict("metadata.namespace", &found, rule, remedy)]))
     }
 

@@ -64,7 +64,7 @@ impl Judge<'_> {
                 let remedy = if kind == "StatefulSet" && self.profile.pool_kind == PoolKind::Independent {
                     format!("adopt them together: add --all and --pool {}", quiet(name))
                 } else {
-                    "leave both as they are, and restore a backup into a new cluster with pools or racks".to_owned()
+                    format!("leave both as they are, and {}", self.injection.data_transfer())
                 };
                 self.object(&keys(&["metadata", "name"]), &found, rule, &remedy);
             }

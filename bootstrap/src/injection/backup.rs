@@ -52,7 +52,7 @@ impl Judge<'_> {
                 "use an image of your own that has it, or list it under `plugins` in a driver.yaml in the input";
             self.object(&at, "the official image", &rule, remedy);
         }
-        self.notes.extend(crate::identity::warning(self.profile, backup, self.set, &facts.container));
+        self.notes.extend(crate::identity::warnings(self.profile, backup, self.set, &facts.container));
         if let Some(mount) = backup.database_mount(self.profile) {
             let mut at = in_container(&facts.container, &["volumeMounts"]);
             at.push(Step::item("mountPath", mount.get("mountPath").and_then(Value::text).unwrap_or_default()));

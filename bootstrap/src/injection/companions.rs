@@ -154,9 +154,12 @@ fn role_services(setup: &Setup<'_>, judge: &Judge<'_>, set: &str) -> Vec<Map> {
 }
 
 fn discovery(setup: &Setup<'_>, profile: &Profile, set: &str, selector: Option<&Map>) -> Map {
+    headless(setup, profile, &names::discovery(set), selector)
+}
+
+/// A Service that lists the pods before they are ready.
+pub(super) fn headless(setup: &Setup<'_>, profile: &Profile, name: &str, selector: Option<&Map>) -> Map {
     let spec = map! { "clusterIP": "None", "publishNotReadyAddresses": true, "ports": member_ports(profile) };
-    let object = setup
-        .object("v1", "Service", &names::discovery(set))
-        .with("spec", Some(spec.with("selector", selector.cloned())));
+    let object = setup.object("v1", "Service", name).with("spec", Some(spec.with("selector", selector.cloned())));
     object.about("Pilots use this Service to find each other before any pod is ready.")
 }

@@ -1,12 +1,12 @@
 //! Which container of a set is the database, on which claim its data is, and as whom it runs.
 
-use super::Options;
 use super::edit::{Step, find, keys};
 use super::facts::{Judge, in_container, in_pod};
+use super::{Injection, Options};
 use crate::manifest::tree::{Map, Value};
 use crate::profile::image::Image;
 use crate::profile::rules::ImageKind;
-use policies::fault::quoted;
+use policies::fault::{quiet, quoted};
 
 /// Where the data volume is mounted.
 pub(crate) struct Data {
@@ -21,6 +21,15 @@ pub(crate) struct Data {
     pub(crate) inner_mount: Option<Map>,
     /// A directory that must stay off the PVC.
     pub(crate) scratch: Option<String>,
+}
+
+/// The remedy for data in PVCs that come from no claim template.
+pub(crate) fn rebind_remedy(injection: &dyn Injection, claims: &str) -> String {
+    format!(
+        "A new claim template starts empty, so first bind the volume of PVC {claims} to the template's PVC through \
+         volumeName, by the steps in docs/tasks/adopt.md#move-a-volume-to-a-statefulset. Or leave the server running, and {}",
+        injection.data_transfer()
+    )
 }
 
 impl Judge<'_> {
@@ -99,9 +108,7 @@ impl Judge<'_> {
             ImageKind::Unknown => self.notes.push(profile.unknown_version(image)),
             ImageKind::Foreign => {
                 let remedy = if adopts {
-                    "this layout cannot be adopted, so leave the image as it is: take a snapshot, and restore it into a new \
-                     cluster of the same version or a newer one"
-                        .to_owned()
+                    format!("this layout cannot be adopted, so leave the image as it is, and {}", self.injection.data_transfer())
                 } else {
                     format!("use {} for a new cluster, and never on this image's data", profile.image)
                 };
@@ -164,12 +171,21 @@ impl Judge<'_> {
                 &mounts_at,
                 &found,
                 &format!("not be a separate volume ({path} has to {rule})"),
-                "move it to the data PVC first",
+                "while the member is stopped, copy its files to the same path on the data PVC, and only then remove the mount",
             );
         }
         if chosen.at(&["subPathExpr"]).is_some() || chosen.at(&["readOnly"]) == Some(&Value::Flag(true)) {
             let rule = "be writable and use a fixed path, because the pilot stores its state files there";
-            self.conflict(&mounts_at, "read-only or uses subPathExpr", rule, "remove readOnly and subPathExpr");
+            let remedy = if options.adopt && chosen.at(&["subPathExpr"]).is_some() {
+                format!(
+                    "without subPathExpr the server would start on an empty directory. If its value is the same in every \
+                     pod, write that as subPath. Otherwise leave the pods running, and {}",
+                    injection.data_transfer()
+                )
+            } else {
+                "remove readOnly and subPathExpr".to_owned()
+            };
+            self.conflict(&mounts_at, "read-only or uses subPathExpr", rule, &remedy);
         }
         let mut data = Data {
             claim: chosen.name()?.to_owned(),
@@ -185,12 +201,15 @@ impl Judge<'_> {
 
     fn no_claim(&mut self, container: &str, mounts: &[Value], options: &Options) {
         let at = keys(&["spec", "volumeClaimTemplates"]);
+        let claims = Vec::from_iter(self.plain_claims(container).into_iter().map(|(name, _)| quiet(name))).join(", ");
+        let add = format!("add a volumeClaimTemplate and mount it at {} in container {container}", self.profile.data_dir);
         let remedy = if options.adopt {
-            "this cluster cannot be adopted, because a new volume would start empty: leave it as it is, and restore a backup \
-             into a new cluster"
-                .to_owned()
+            format!(
+                "this cluster cannot be adopted, because a new volume would start empty: leave it running, and {}",
+                self.injection.data_transfer()
+            )
         } else {
-            format!("add a volumeClaimTemplate and mount it at {} in container {container}", self.profile.data_dir)
+            add.clone()
         };
         let on = mounts
             .iter()
@@ -210,6 +229,11 @@ impl Judge<'_> {
                 self.conflict(&at, &format!("missing {wanted}"), rule, "correct the name, or mount it");
             }
             (Some(_) | None, None) => {
+                let remedy = match (claims.is_empty(), options.adopt) {
+                    (true, _) => remedy,
+                    (false, true) => format!("it needs a volumeClaimTemplate. {}", rebind_remedy(self.injection, &claims)),
+                    (false, false) => format!("{add}. To keep the data in PVC {claims}, pass --adopt for the steps"),
+                };
                 self.missing(&at, "give each member a PVC for its data", &remedy);
             }
         }
@@ -238,7 +262,7 @@ impl Judge<'_> {
         };
         let at = in_container(container, &["securityContext", "runAsUser"]);
         let image_ids = self.injection.image_ids(self, container);
-        let remedy = format!("set it to the image's user, which is {} in the official image", image_ids.0);
+        let remedy = format!("set it to the image's user, which is {} unless you have changed it", image_ids.0);
         let stays_root = options.adopt && self.injection.runs_as_root(self, container);
         match user.map(Value::whole) {
             Some(Some(0)) if !stays_root => {

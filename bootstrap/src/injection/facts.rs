@@ -146,9 +146,9 @@ impl Judge<'_> {
         }
         self.earlier_secrets(options);
         self.foreign_names();
-        self.network();
+        self.network(options);
         self.retention();
-        let set = self.name().map(|own| self.extras.group.as_ref().map_or(own, |group| group.first.clone()));
+        let set = self.name(options).map(|own| self.extras.group.as_ref().map_or(own, |group| group.first.clone()));
         let (service, needs_discovery) = self.service();
         let container = self.container(options);
         let data = container.as_deref().and_then(|container| self.data(container, options));
@@ -164,8 +164,11 @@ impl Judge<'_> {
             self.check_pool(container, options);
             let injection = self.injection;
             injection.check_container(self, container, data.as_ref().map(|data| data.path.as_str()), options);
-            if let Some(data) = &data {
-                translation = injection.translate(self, container, &data.path, options);
+            // Without a claim template, the rest is still checked, so that one run reports every obstacle.
+            let plain = self.plain_claims(container).first().map(|(_, path)| *path);
+            let usual = Some(self.profile.data_dir).filter(|_| !options.adopt);
+            if let Some(path) = data.as_ref().map(|data| data.path.as_str()).or(plain).or(usual) {
+                translation = injection.translate(self, container, path, options);
             }
             if options.adopt {
                 self.whole_cluster(container, options);
@@ -208,7 +211,7 @@ impl Judge<'_> {
         }
     }
 
-    fn name(&mut self) -> Option<String> {
+    fn name(&mut self, options: &Options) -> Option<String> {
         let at = keys(&["metadata", "name"]);
         match find(self.set, &at).and_then(Value::text) {
             Some(name) if names::is_service(name) && name.len() <= names::MAX_SET_CHARS => Some(name.to_owned()),
@@ -218,7 +221,12 @@ impl Judge<'_> {
                     names::MAX_SET_CHARS
                 );
                 let found = quoted(name);
-                self.refuse(&at, FaultKind::OutOfBounds, &found, &rule, "choose another name");
+                let remedy = if options.adopt {
+                    format!("do not rename it, which gives the pods empty volumes. Leave it running, and {}", self.injection.data_transfer())
+                } else {
+                    "choose another name".to_owned()
+                };
+                self.refuse(&at, FaultKind::OutOfBounds, &found, &rule, &remedy);
                 None
             }
             None => {
@@ -300,7 +308,7 @@ impl Judge<'_> {
         }
     }
 
-    fn network(&mut self) {
+    fn network(&mut self, options: &Options) {
         let at = in_pod(&["hostNetwork"]);
         if find(self.set, &at) == Some(&Value::Flag(true)) {
             let rule = format!(
@@ -309,7 +317,12 @@ impl Judge<'_> {
                 pod::STREAM_PORT,
                 pod::GOSSIP_PORT
             );
-            self.conflict(&at, "true", &rule, "remove it");
+            let remedy = if options.adopt {
+                "first make sure that no member or client uses a node's address. Then remove it, and roll that out"
+            } else {
+                "remove it"
+            };
+            self.conflict(&at, "true", &rule, remedy);
         }
         for kind in ["initContainers", "containers"] {
             for container in self.set.list_at(&["spec", "template", "spec", kind]) {
@@ -431,6 +444,18 @@ impl<'a> Judge<'a> {
 
     pub(crate) fn mount_paths(&self, container: &str) -> Vec<&'a str> {
         self.in_database(container, "volumeMounts").iter().filter_map(|mount| mount.text_at(&["mountPath"])).collect()
+    }
+
+    /// The name and the mount path of each PVC that a container mounts and that comes from no claim template.
+    pub(super) fn plain_claims(&self, container: &str) -> Vec<(&'a str, &'a str)> {
+        let volumes = self.set.list_at(&["spec", "template", "spec", "volumes"]);
+        let mut claims = Vec::new();
+        for mount in self.in_database(container, "volumeMounts") {
+            let volume = volumes.iter().find(|volume| volume.name() == mount.name());
+            let claim = volume.and_then(|volume| volume.text_at(&["persistentVolumeClaim", "claimName"]));
+            claims.extend(claim.zip(mount.text_at(&["mountPath"]).map(|path| path.trim_end_matches('/'))));
+        }
+        claims
     }
 
     pub(crate) fn claim_templates(&self) -> Vec<&'a str> {

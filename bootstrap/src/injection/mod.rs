@@ -6,11 +6,14 @@
 
 pub(crate) mod adoption;
 mod backup;
+mod cautions;
+mod changes;
 pub(crate) mod companions;
 pub(crate) mod database;
 pub mod edit;
 mod environment;
 pub(crate) mod facts;
+pub(crate) mod member_service;
 pub(crate) mod mounted;
 pub(crate) mod pools;
 mod requests;
@@ -32,6 +35,7 @@ use crate::names;
 use crate::pod::{self, PilotParts, Sidecar};
 use crate::profile::Profile;
 use crate::ring::Ring;
+use companions::identity;
 use edit::{Change, Editor, Step, alike, find, keys, merged, record, recorded, undo};
 use environment::Names;
 use facts::{Facts, Judge, in_container, in_pod};
@@ -143,10 +147,16 @@ pub(crate) fn inject_with(
     // Who was adopted keeps its own configuration for good: without it the database would not start on its data.
     let options = &Options { adopt: options.adopt || adopted, ..options.clone() };
     let dropped = backup::dropped(object, extras);
+    let before = Value::Map(object.clone());
     let Removed { object, mut notes } = remove(object, place)?;
     notes.extend(dropped);
-    let root = Value::Map(object);
+    let mut root = Value::Map(object);
     let (profile, injection) = select(&root, options, extras);
+    let repair = member_service::repair((profile, injection), &mut root, others, options, extras);
+    notes.extend(repair.as_ref().map(|repair| repair.note.clone()));
+    let repaired = repair.map(|repair| repair.service);
+    let is_repaired = |other: &Map| repaired.as_ref().is_some_and(|service| identity(service) == identity(other));
+    let others: Vec<&Map> = others.iter().copied().filter(|other| !is_repaired(other)).chain(&repaired).collect();
     let brought: Vec<String> = earlier.iter().map(|earlier| earlier.name.clone()).collect();
     let mut judge = Judge {
         profile,
@@ -154,7 +164,7 @@ pub(crate) fn inject_with(
         extras,
         notes: Vec::new(),
         set: &root,
-        others,
+        others: &others,
         place,
         faults: Vec::new(),
         had_pilots,
@@ -194,10 +204,16 @@ pub(crate) fn inject_with(
         annotations.set(INJECTED, json(&record(&log)).map_err(|error| vec![unwritable(&error)])?);
     }
     notes.extend(warnings::of(&judge, &facts, &object));
+    if had_pilots {
+        notes.extend(warnings::changed_user(&judge, &facts, &before));
+    } else if options.adopt {
+        notes.extend(changes::of_adoption(&judge, &facts, &log));
+    }
     if judge.is_additional_pool() {
         return Ok((Injected { object, notes }, pools::binding(&judge, &facts)));
     }
     let mut companions = companions::objects(&judge, &facts, &object, options);
+    companions.extend(repaired.clone());
     if facts.translation.is_none() {
         companions.extend(companions::driver_settings(&judge, &parts, &object, &mut notes));
     }

@@ -64,7 +64,7 @@ impl<'a> Judge<'a> {
     pub(super) fn check_pool(&mut self, container: &str, options: &Options) {
         let Some(group) = &self.extras.group else { return };
         let (at, own) = (keys(&["metadata", "name"]), self.own_name());
-        let elsewhere = "leave the cluster as it is, and restore a backup into a new one";
+        let elsewhere = &format!("leave the cluster as it is, and {}", self.injection.data_transfer());
         if self.profile.pool_kind == PoolKind::Racks {
             let rule = format!("be the whole cluster, because {} has no pools", self.profile.title);
             return self.conflict(&at, "one of several StatefulSets", &rule, elsewhere);

@@ -83,6 +83,12 @@ pub(crate) trait Injection: Sync {
     /// Adds the last edits and notes, after the launcher has replaced the container's command.
     fn finish(&self, _work: &mut Work, _parts: &PilotParts) {}
 
+    /// What an adoption changes in the server and its data. Each item completes "adoption".
+    fn adoption_changes(&self) -> &'static [&'static str];
+
+    /// How to move the data of a server that has no pilots, and so no backup that they could restore. It completes "and".
+    fn data_transfer(&self) -> &'static str;
+
     /// What to do before a cluster that pilots initialized runs without them.
     fn removal_note(&self) -> &'static str;
 
@@ -116,7 +122,17 @@ pub(crate) trait Injection: Sync {
         false
     }
 
-    /// Whether clients cannot find the primary themselves, so that `--all` adds a write and a read Service.
+    /// Whether running members have stored each other's DNS names, so that an adoption must keep `serviceName`.
+    fn stores_member_hosts(&self) -> bool {
+        false
+    }
+
+    /// Whether a client can find the primary through any member.
+    fn clients_discover_members(&self) -> bool {
+        false
+    }
+
+    /// Whether some clients cannot find the primary themselves, so that `--all` adds a write and a read Service.
     fn needs_role_services(&self) -> bool {
         false
     }

@@ -1,55 +1,20 @@
 //! What a StatefulSet needs if its members know each other by DNS name, and serve only as a majority.
 
 use super::Options;
-use super::companions::{can_discover, identity, selects};
 use super::edit::keys;
 use super::facts::{Judge, in_container, orphan_command};
-use crate::manifest::{Map, Value};
+use crate::manifest::Map;
+use crate::pod;
 use crate::resource::voters::even_size_warning;
-use crate::{names, pod};
 use policies::fault::quiet;
-use protocol::primary::ROLE_LABEL;
-
-/// The headless Service that gives the members their names.
-pub(crate) fn member_service<'a>(judge: &mut Judge<'a>) -> Option<&'a str> {
-    let (set, at) = (judge.set, keys(&["spec", "serviceName"]));
-    let Some(service) = set.text_at(&["spec", "serviceName"]).filter(|name| !name.is_empty()) else {
-        judge.missing(
-            &at,
-            "name a headless Service, which gives the members their DNS names",
-            "create one, and name it",
-        );
-        return None;
-    };
-    let rule = "select the pods and have clusterIP: None and publishNotReadyAddresses: true, because members must resolve \
-                each other before they are ready";
-    match judge.other("Service", service) {
-        Some(object) if can_discover(object, set) => {}
-        Some(object) => {
-            let remedy = if object.get("spec").and_then(|spec| spec.text_at(&["clusterIP"])) == Some("None") {
-                "set these in the Service".to_owned()
-            } else {
-                format!(
-                    "set these in the Service if it does not exist yet. Otherwise its clusterIP is immutable: keep it for \
-                     clients, name a new Service here, and before you apply, run `{}`, which keeps pods and PVCs",
-                    orphan_command(set)
-                )
-            };
-            judge.conflict(&at, &format!("Service {}", quiet(service)), rule, &remedy);
-        }
-        None => {
-            judge.notes.push(format!("check Service {}, which is not in the input: it must {rule}", quiet(service)))
-        }
-    }
-    Some(service)
-}
 
 /// Checks the order in which Kubernetes starts and replaces the pods of a running cluster.
 pub(crate) fn check_pod_order(judge: &mut Judge<'_>) {
     if judge.set.text_at(&["spec", "podManagementPolicy"]) != Some("Parallel") {
         let rule = "be Parallel, or after an outage the first pod waits for a majority that is never started";
         let remedy = format!(
-            "the field is immutable, so set it in the file, run `{}`, which keeps pods and PVCs, and apply the file",
+            "the field is immutable, so set it in the file, check that spec.replicas there is the current count, run `{}`, \
+             which keeps pods and PVCs, and apply the file",
             orphan_command(judge.set)
         );
         judge.object(&keys(&["spec", "podManagementPolicy"]), "OrderedReady", rule, &remedy);
@@ -85,36 +50,6 @@ pub(crate) fn check_size(judge: &mut Judge<'_>, options: &Options, most: u32, li
 /// The warning for an even `spec.replicas`.
 pub(crate) fn size_warning(judge: &Judge<'_>) -> Option<String> {
     even_size_warning("spec.replicas", replicas(judge)?)
-}
-
-/// Which Services lead to the primary, and which of the user's do not.
-pub(crate) fn service_notes(judge: &Judge<'_>) -> Vec<String> {
-    let mut notes = Vec::new();
-    let set = judge.own_name();
-    notes.push(format!(
-        "only the primary accepts writes. With --all, Service {} leads to it, and {} to the secondaries",
-        quiet(&names::write_service(set)),
-        quiet(&names::read_service(set))
-    ));
-    for service in judge.others.iter().copied().filter(|object| reaches_all_members(judge, object)) {
-        let (_, name) = identity(service);
-        let remedy = if judge.set.text_at(&["spec", "serviceName"]) == Some(name) {
-            "move its clients to a Service for the primary".to_owned()
-        } else {
-            format!("once the pods have pilots, add `{ROLE_LABEL}: primary` to its selector")
-        };
-        notes
-            .push(format!("warning: Service {} also leads to secondaries, which reject writes: {remedy}", quiet(name)));
-    }
-    notes
-}
-
-fn reaches_all_members(judge: &Judge<'_>, object: &Map) -> bool {
-    let (kind, name) = identity(object);
-    let selector = object.get("spec").and_then(|spec| spec.at(&["selector"])).and_then(Value::map);
-    kind == "Service"
-        && name != names::discovery(judge.own_name())
-        && selector.is_some_and(|labels| !labels.is_empty() && selects(labels, judge.set))
 }
 
 /// The volume with the certificate, if the cluster has one. A `request` for TLS is met or refused.

@@ -64,6 +64,21 @@ pub(super) fn of(judge: &Judge<'_>, facts: &Facts, injected: &Map) -> Vec<String
     warnings
 }
 
+/// A warning if another variant of the image gives the members another user than they had `before`.
+pub(super) fn changed_user(judge: &Judge<'_>, facts: &Facts, before: &Value) -> Option<String> {
+    let at = in_container(&facts.container, &["securityContext", "runAsUser"]);
+    let (old, new) = (find(before, &at)?.whole()?, facts.run_as.get("runAsUser")?.whole()?);
+    if old == new || find(judge.set, &at).is_some() {
+        return None;
+    }
+    Some(format!(
+        "warning: runAsUser changes from {old} to {new}, so the image seems to be built on another distribution. Existing data \
+         belongs to the old user, and another C library sorts text differently, which corrupts indexes: keep the variant \
+         that runs now, or {}",
+        judge.injection.data_transfer()
+    ))
+}
+
 /// Warns of each key that a mapping has twice.
 pub(crate) fn repeated_keys(node: &Node, warnings: &mut Vec<String>) {
     let mut seen = BTreeSet::new();

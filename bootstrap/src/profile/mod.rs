@@ -1,5 +1,6 @@
 //! What shared code knows about a database.
 
+pub(crate) mod cautions;
 pub(crate) mod image;
 pub(crate) mod requests;
 pub(crate) mod rules;
@@ -118,6 +119,9 @@ pub(crate) struct Rendering {
     /// Whether the configuration file is not YAML. The chart then reads it with the family's `readSettings`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_own_file_format: bool,
+    /// The settings whose value is a list with commas, in a file in which any other list repeats its setting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) joined_settings: Option<&'static str>,
     /// Where the image's clients look for the server's socket. The volume `tmp` is mounted there too, to make it writable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) socket_dir: Option<&'static str>,
@@ -135,6 +139,7 @@ impl Rendering {
         members_uri: None,
         has_own_pod_parts: false,
         has_own_file_format: false,
+        joined_settings: None,
         socket_dir: None,
     };
 

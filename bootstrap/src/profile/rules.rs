@@ -1,6 +1,7 @@
 //! What a database cannot start with. The rules are data, so that `pilot render`, `pilot inject` and the chart share them.
 
 use super::Profile;
+use super::cautions::Cautions;
 use super::image::Image;
 use super::requests::{Request, assignments};
 use crate::manifest::Value;
@@ -33,6 +34,8 @@ pub(crate) struct Rules {
     pub(crate) security_remedy: &'static str,
     /// The settings, variables and JVM properties with which the database does not start, or not as configured.
     pub(crate) harmful: &'static [Harmful],
+    /// The settings that get a warning.
+    pub(crate) cautions: Cautions,
     /// The paths in the image that the pilot writes to, if there are any.
     pub(crate) written_paths: Option<&'static str>,
     /// The variable from which the database takes JVM options.

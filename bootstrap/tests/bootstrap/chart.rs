@@ -19,6 +19,7 @@ use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 
 mod backup;
+mod cautions;
 mod checks;
 mod customize;
 mod etcd;
@@ -353,17 +354,27 @@ fn an_upgrade_neither_hides_racks_from_their_pilots_nor_shares_out_another_size_
 }
 
 /// The notes of an install or an upgrade. `helm template` omits them, so a copy of the chart includes them in a manifest.
-fn notes(mut helm: Command, arguments: &[&str]) -> String {
-    let chart = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chart-with-notes");
-    if chart.exists() {
-        std::fs::remove_dir_all(&chart).unwrap();
-    }
-    assert!(Command::new("cp").arg("-R").arg(root().join("bootstrap/chart")).arg(&chart).status().unwrap().success());
-    let manifest = r#"notes: {{ include (print .Template.BasePath "/NOTES.txt") . | toJson }}"#;
-    std::fs::write(chart.join("templates/notes.yaml"), manifest).unwrap();
-    helm.args(["template", "orders"]).arg(&chart).args(["--namespace", NAMESPACE, "--kube-version", "1.37.0"]);
-    helm.args(["--show-only", "templates/notes.yaml", "--values"]).arg(root().join("docs/examples/orders-values.yaml"));
-    let output = helm.args(arguments).output().unwrap();
+fn notes(helm: Command, arguments: &[&str]) -> String {
+    notes_of(helm, include_str!("../../../docs/examples/orders-values.yaml"), arguments)
+}
+
+/// The same for these values.
+fn notes_of(mut helm: Command, values: &str, arguments: &[&str]) -> String {
+    static CHART: LazyLock<PathBuf> = LazyLock::new(|| {
+        let chart = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chart-with-notes");
+        if chart.exists() {
+            std::fs::remove_dir_all(&chart).unwrap();
+        }
+        assert!(Command::new("cp").arg("-R").arg(root().join("bootstrap/chart")).arg(&chart).status().unwrap().success());
+        let manifest = r#"notes: {{ include (print .Template.BasePath "/NOTES.txt") . | toJson }}"#;
+        std::fs::write(chart.join("templates/notes.yaml"), manifest).unwrap();
+        chart
+    });
+    helm.args(["template", "orders"]).arg(&*CHART).args(["--namespace", NAMESPACE, "--kube-version", "1.37.0"]);
+    helm.args(["--show-only", "templates/notes.yaml", "--values", "-"]).args(arguments);
+    let mut child = helm.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    child.stdin.take().unwrap().write_all(values.as_bytes()).unwrap();
+    let output = child.wait_with_output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     objects(&String::from_utf8(output.stdout).unwrap())[0]["notes"].as_str().unwrap().to_owned()
 }

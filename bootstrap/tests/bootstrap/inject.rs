@@ -8,11 +8,14 @@ use bootstrap::manifest::{Value, print, read};
 use bootstrap::pod::Sidecar;
 use proptest::prelude::*;
 
+mod adoption;
 mod etcd;
 mod mongodb;
 mod mysql;
 mod postgresql;
 mod ring;
+mod services;
+mod settings;
 mod translated;
 use crate::support::golden;
 

@@ -20,8 +20,8 @@ pub(super) fn starts_as_before(judge: &mut Judge<'_>, container: &str) {
     let entry = command.is_empty() || matches!(command.as_slice(), [one] if ENTRY_POINT.contains(&one.as_str()));
     if !entry {
         let rule = "be absent (an adopted database is started by the image's entry point)";
-        let remedy = "move its settings to environment variables (CASSANDRA_*, JVM_EXTRA_OPTS) or an init container, and \
-         roll that out first";
+        let remedy = "move all its settings, also those for passwords and TLS, to environment variables (CASSANDRA_*, \
+         JVM_EXTRA_OPTS) or an init container, and roll that out first";
         judge.conflict(&in_container(container, &["command"]), &quoted(&command.join(" ")), rule, remedy);
     }
     // `-R` lets it run as root, which it does not.

@@ -119,6 +119,17 @@ impl Injection for Cassandra {
          (--settings-configmap)"
     }
 
+    fn adoption_changes(&self) -> &'static [&'static str] {
+        &[
+            "overrides CASSANDRA_SEEDS, and keeps your other settings, the roles and each keyspace's replication",
+            "lets the pilots decommission a member when you scale in, and run the cleanup and the repairs of the policy",
+        ]
+    }
+
+    fn data_transfer(&self) -> &'static str {
+        "stream a snapshot into a new cluster with sstableloader"
+    }
+
     fn removal_note(&self) -> &'static str {
         "if the pilots initialized this cluster, Cassandra starts only with the same names. Before you apply \
          this, set these variables in the database container: CASSANDRA_CLUSTER_NAME as in `nodetool \

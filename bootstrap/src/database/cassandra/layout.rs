@@ -52,7 +52,7 @@ fn mount_parent(judge: &mut Judge<'_>, container: &str, data: &mut Data, parent:
             &at,
             &found,
             "leave the first to the pilot",
-            "mount it at its subdirectory commitlog instead",
+            &format!("mount the first at {parent}/commitlog instead, with the subPath commitlog"),
         );
     }
     if judge.extras.restore_from.is_some() {

@@ -4,6 +4,7 @@ use super::inject::DEAD_VARIABLES;
 use super::{CLIENT_TLS, INTERNODE_TLS};
 use crate::manifest::node::NodeExt;
 use crate::profile::Protection;
+use crate::profile::cautions::Cautions;
 use crate::profile::requests::Request;
 use crate::profile::rules::{Harmful, Rules};
 use crate::resource::reader::{Found, Reader};
@@ -59,6 +60,7 @@ pub(super) const RULES: Rules = Rules {
         rule: "not replace the configuration file in which the pilot sets addresses, passwords and TLS",
         remedy: "remove the option, and put the file's content in `settings`",
     }],
+    cautions: Cautions::NONE,
     written_paths: None,
     jvm_variable: "JVM_OPTS",
     backup_plugins: &[],

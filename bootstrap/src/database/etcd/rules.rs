@@ -1,6 +1,7 @@
 //! The images that a pilot cannot run, and what asks for passwords or TLS.
 
 use crate::profile::Protection;
+use crate::profile::cautions::{Capacity, Cautions, Size};
 use crate::profile::requests::Request;
 use crate::profile::rules::{Harmful, Rules};
 
@@ -25,6 +26,13 @@ const REQUESTS: &[Request] = &[
     Request { names: "ETCD_(LISTEN|ADVERTISE)_CLIENT_URLS", unless: PLAIN_URLS, needs: Protection::ClientTls },
 ];
 
+const CAUTIONS: Cautions = Cautions {
+    unlisted: "experimental-.*",
+    // A defragmentation or a backup needs room for a second copy.
+    sizes: &[Size { names: "quota-backend-bytes", unit: 1, of: Capacity::Volume, percent: 50 }],
+    ..Cautions::NONE
+};
+
 pub(super) const RULES: Rules = Rules {
     // Any other image works if it has `etcd` and `etcdutl` in its PATH.
     foreign_images: ".*gardener.*",
@@ -43,6 +51,7 @@ pub(super) const RULES: Rules = Rules {
         rule: "be false, because no backup or recovery has the keys of the v2 API",
         remedy: "move those keys and their clients to the v3 API first",
     }],
+    cautions: CAUTIONS,
     written_paths: None,
     jvm_variable: "",
     backup_plugins: &[],

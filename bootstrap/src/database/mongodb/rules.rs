@@ -1,6 +1,7 @@
 //! The images that a pilot cannot run, and what asks for passwords or TLS.
 
 use crate::profile::Protection;
+use crate::profile::cautions::{Capacity, Cautions, Size};
 use crate::profile::requests::Request;
 use crate::profile::rules::{Harmful, Rules};
 
@@ -32,6 +33,26 @@ const REQUESTS: &[Request] = &[
         needs: Protection::ClientTls,
     },
 ];
+
+const CAUTIONS: Cautions = Cautions {
+    unlisted: r"setParameter\.featureFlag.*",
+    risky: &[Harmful {
+        names: r"auditLog\.destination",
+        unless: "",
+        rule: "be omitted, because the official image has no audit log, and does not start with it",
+        remedy: "remove auditLog, unless your image has it",
+    }],
+    sizes: &[
+        Size {
+            names: r"storage\.wiredTiger\.engineConfig\.cacheSizeGB",
+            unit: 1 << 30,
+            of: Capacity::Memory,
+            percent: 80,
+        },
+        Size { names: r"replication\.oplogSizeMB", unit: 1 << 20, of: Capacity::Volume, percent: 50 },
+    ],
+    ..Cautions::NONE
+};
 
 pub(super) const RULES: Rules = Rules {
     // Any other image works if it has `mongod` in its PATH.
@@ -69,6 +90,7 @@ pub(super) const RULES: Rules = Rules {
             remedy: "remove it",
         },
     ],
+    cautions: CAUTIONS,
     written_paths: None,
     jvm_variable: "",
     backup_plugins: &[],
@@ -78,5 +100,8 @@ pub(super) const RULES: Rules = Rules {
         ("mongodb.com", "MongoDB's enterprise operator"),
     ],
     operator_fields: "the replica set's size is `members`, its configuration is `settings`, and certificates are `tls`",
-    catalogs: &[("7", include_str!("../../../chart/settings/mongodb-7.yaml"))],
+    catalogs: &[
+        ("7", include_str!("../../../chart/settings/mongodb-7.yaml")),
+        ("8", include_str!("../../../chart/settings/mongodb-8.yaml")),
+    ],
 };

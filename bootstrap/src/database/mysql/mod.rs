@@ -62,6 +62,7 @@ pub static PROFILE: Profile = Profile {
         archives_log: true,
         binding_has_uri: true,
         has_own_file_format: true,
+        joined_settings: Some(settings::JOINED),
         socket_dir: Some("/var/run/mysqld"),
         ..Rendering::PLAIN
     },

@@ -2,13 +2,14 @@
 
 use super::option_file::{OptionFileError, numbered_settings};
 use super::render::Driver;
-use super::settings::is_name;
+use super::settings::{JOINED, is_name};
 use super::spec::{MySqlCluster, Spec, Tls};
 use super::{MOST_MEMBERS, MySql, PROFILE, check, is_owned};
 use crate::manifest::Map;
 use crate::manifest::node::NodeExt;
 use crate::manifest::read::syntax;
 use crate::profile::Profile;
+use crate::profile::rules::matches;
 use crate::resource::read::all;
 use crate::resource::reader::{Found, Reader, Section};
 use crate::resource::voters::{self, Validation, read_one_certificate};
@@ -24,6 +25,9 @@ const VALIDATION: Validation = Validation {
     memory_rule: "be set, because the size of InnoDB's buffer pool is derived from it",
     version_remedy: "write all three numbers",
 };
+
+/// The column of an option that comes from the text of a `my.cnf`. No item of a list in YAML starts there.
+const FILE_COLUMN: u64 = 1;
 
 impl Resource for MySql {
     fn parse(&self, profile: &'static Profile, root: &Node, source: &str) -> Result<Cluster, Faults> {
@@ -79,7 +83,7 @@ impl Resource for MySql {
 fn mapping_of(text: &str) -> Result<Node, OptionFileError> {
     let mut entries: Vec<Entry> = Vec::new();
     for (line, setting) in numbered_settings(text)? {
-        let at = Position { line, column: 1 };
+        let at = Position { line, column: FILE_COLUMN };
         let value = Node { at, value: setting.value.map_or(Written::Flag(true), Written::Text) };
         let Some(earlier) = entries.iter_mut().find(|entry| entry.name() == setting.name) else {
             entries.push(Entry { key: Node { at, value: Written::Text(setting.name) }, value });
@@ -102,9 +106,16 @@ fn read_driver(reader: &mut Reader, spec: &Section<'_>) -> Option<Driver> {
     Some(Driver {
         domain: String::new(),
         settings: all(settings)?.filter(|settings| !settings.is_empty()),
+        joined: spec.get("settings").map(|found| joined_lists(found.node)).unwrap_or_default(),
         authentication: accounts?,
         tls: all(certificate)?.map(|client| Tls { client }),
     })
+}
+
+/// The options that are written as a list and take it as one value. In a `my.cnf`, a repeated line replaces the earlier one.
+fn joined_lists(settings: &Node) -> Vec<String> {
+    let is_list = |entry: &&Entry| entry.value.items().iter().any(|item| item.at.column != FILE_COLUMN);
+    settings.entries().iter().filter(is_list).map(Entry::name).filter(|name| matches(JOINED, name)).collect()
 }
 
 fn read_settings(reader: &mut Reader, found: &Found<'_>) -> Option<Map> {

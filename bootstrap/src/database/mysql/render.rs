@@ -18,6 +18,8 @@ pub(super) struct Driver {
     /// The DNS name of the headless Service.
     pub(super) domain: String,
     pub(super) settings: Option<Map>,
+    /// The settings whose list becomes one line.
+    pub(super) joined: Vec<String>,
     pub(super) authentication: Authentication,
     pub(super) tls: Option<Tls>,
 }
@@ -27,7 +29,7 @@ impl DatabaseSpec for Driver {
         Ok(accounts::mounts(&PROFILE, PROFILE.data_dir, true, self.tls.is_some())
             .with("application", self.application().map(|_| pod::APPLICATION_AT))
             .with("domain", Some(&self.domain))
-            .with("overrides", self.settings.as_ref().map(overrides)))
+            .with("overrides", self.settings.as_ref().map(|settings| overrides(settings, &self.joined))))
     }
 
     fn driver_comment(&self) -> &'static str {
@@ -49,13 +51,19 @@ impl DatabaseSpec for Driver {
 }
 
 /// The option file for `settings`, sorted by name as in the chart.
-fn overrides(settings: &Map) -> String {
+fn overrides(settings: &Map, joined: &[String]) -> String {
     let mut all = Vec::new();
     for entry in settings.entries() {
-        if let Value::List(items) = &entry.value {
-            all.extend(items.iter().map(|item| setting(&entry.key, item)));
-        } else {
+        let Value::List(items) = &entry.value else {
             all.push(setting(&entry.key, &entry.value));
+            continue;
+        };
+        let lines: Vec<Setting> = items.iter().map(|item| setting(&entry.key, item)).collect();
+        if joined.contains(&entry.key) {
+            let values: Vec<&str> = lines.iter().map(Setting::text).collect();
+            all.push(Setting::new(&entry.key, Some(&values.join(","))));
+        } else {
+            all.extend(lines);
         }
     }
     all.sort_by(|one, other| one.name.cmp(&other.name));

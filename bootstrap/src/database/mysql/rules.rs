@@ -1,6 +1,7 @@
 //! The images that a pilot cannot run, what requests TLS, and the options that a group cannot work with.
 
 use crate::profile::Protection;
+use crate::profile::cautions::{Capacity, Cautions, Size};
 use crate::profile::requests::Request;
 use crate::profile::rules::{Harmful, Rules};
 
@@ -38,7 +39,8 @@ const HARMFUL: &[Harmful] = &[
         remedy: "remove it. On 8.4, mysql_native_password=ON admits accounts that use the old plugin",
     },
     Harmful {
-        names: r"query_cache_\w+|expire_logs_days|skip_host_cache|(master|relay_log)_info_repository|transaction_write_set_extraction|binlog_transaction_dependency_tracking|innodb_file_format|innodb_large_prefix|ignore_db_dir",
+        // `bootstrap/tools/catalogs.py` writes the file.
+        names: concat!(r"query_cache_\w+|skip_character_set_client_handshake|", include_str!("removed_options.txt")),
         unless: "",
         rule: "be omitted, because MySQL 8.4 and later do not start with it",
         remedy: "remove it",
@@ -75,6 +77,22 @@ const HARMFUL: &[Harmful] = &[
     },
 ];
 
+const CAUTIONS: Cautions = Cautions {
+    // The server ignores an unknown option with `loose_`. A name with a dot belongs to a component.
+    unlisted: r"(loose|skip|disable|enable|maximum)_.*|.*\..*",
+    directories: "(loose_)?tmpdir",
+    sizes: &[
+        Size {
+            names: "(loose_)?(innodb_(buffer_pool|log_buffer)_size|key_buffer_size|temptable_max_ram|group_replication_message_cache_size)",
+            unit: 1,
+            of: Capacity::Memory,
+            percent: 80,
+        },
+        Size { names: "(loose_)?innodb_(redo_log_capacity|log_file_size)", unit: 1, of: Capacity::Volume, percent: 50 },
+    ],
+    ..Cautions::NONE
+};
+
 pub(super) const RULES: Rules = Rules {
     foreign_images: ".*(bitnami|mariadb|percona|sclorg/|rhel[0-9]+/|mysql-router|mysql-operator|mysql-cluster).*",
     tags: r"8|8\.4(\..*)?|9(\..*)?",
@@ -88,6 +106,7 @@ pub(super) const RULES: Rules = Rules {
     requests: REQUESTS,
     security_remedy: "set `tls`, which is possible only when the cluster is created",
     harmful: HARMFUL,
+    cautions: CAUTIONS,
     written_paths: None,
     jvm_variable: "",
     backup_plugins: &[],

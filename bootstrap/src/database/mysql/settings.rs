@@ -96,6 +96,13 @@ pub(super) const OWNED: &[&str] = &[
     "user",
 ];
 
+/// The options whose value is a list with commas. The server keeps only the last of several lines.
+pub(super) const JOINED: &str = "(loose_)?(sql_mode|log_output|optimizer_(switch|trace|trace_features)|myisam_recover_options|\
+                                 (admin_|group_replication_recovery_)?tls_version|disabled_storage_engines|\
+                                 (protocol|group_replication_recovery)_compression_algorithms|authentication_policy|\
+                                 session_track_system_variables|log_error_suppression_list|innodb_monitor_enable|\
+                                 (replica|slave)_type_conversions)";
+
 /// What may precede an option's name. The chart's `_mysql.tpl` has the same list.
 const MODIFIERS: [&str; 5] = ["loose_", "skip_", "disable_", "enable_", "maximum_"];
 

@@ -23,7 +23,7 @@ pub(super) fn version(reader: &mut Reader, spec: &Found<'_>) {
     }
 }
 
-pub(super) fn previous_image(reader: &mut Reader, spec: &Found<'_>, version: &str) {
+pub(super) fn previous_image(reader: &mut Reader, spec: &Found<'_>, version: &str, warnings: &mut Vec<String>) {
     let Some(found) = spec.find("upgradeFrom") else { return };
     let previous = found.node.scalar().unwrap_or_default();
     let image = spec.node.scalar_at("image").unwrap_or_else(|| PROFILE.image.to_owned());
@@ -31,6 +31,7 @@ pub(super) fn previous_image(reader: &mut Reader, spec: &Found<'_>, version: &st
     if let Some((rule, remedy)) = upgrade::objection(&previous, &image, major) {
         reader.beyond(&found, rule, remedy);
     }
+    warnings.extend(upgrade::release_warning(&previous, &image).map(str::to_owned));
 }
 
 /// Without a certificate, such a rule matches nothing, and its clients would connect without TLS.

@@ -59,7 +59,7 @@ impl Resource for PostgreSql {
         voters::warn_of_even_size(spec, warnings);
         accounts::check(reader, spec);
         check::version(reader, spec);
-        check::previous_image(reader, spec, version);
+        check::previous_image(reader, spec, version, warnings);
         check::rules_without_tls(reader, spec);
         check::durability(spec, warnings);
         check::variables(spec, warnings);

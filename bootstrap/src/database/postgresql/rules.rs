@@ -1,6 +1,7 @@
 //! The images that a pilot cannot run, what requests TLS, and the settings that replication cannot work with.
 
 use crate::profile::Protection;
+use crate::profile::cautions::{Capacity, Cautions, Size};
 use crate::profile::requests::Request;
 use crate::profile::rules::{Harmful, Rules};
 
@@ -75,6 +76,32 @@ const HARMFUL: &[Harmful] = &[
     },
 ];
 
+const CAUTIONS: Cautions = Cautions {
+    risky: &[Harmful {
+        names: "io_method",
+        unless: "(?i)worker|sync",
+        rule: "not be io_uring, which the seccomp profile RuntimeDefault of current container runtimes blocks, so that the \
+               server does not start",
+        remedy: "remove it, unless your pods' profile allows io_uring",
+    }],
+    sizes: &[
+        Size { names: "shared_buffers|wal_buffers", unit: 8 << 10, of: Capacity::Memory, percent: 75 },
+        Size {
+            names: "(maintenance_|autovacuum_|logical_decoding_)?work_mem",
+            unit: 1 << 10,
+            of: Capacity::Memory,
+            percent: 50,
+        },
+        Size {
+            names: "(max|min)_wal_size|(max_slot_)?wal_keep_size",
+            unit: 1 << 20,
+            of: Capacity::Volume,
+            percent: 50,
+        },
+    ],
+    ..Cautions::NONE
+};
+
 pub(super) const RULES: Rules = Rules {
     foreign_images: ".*(bitnami|cloudnative-pg|crunchy|enterprisedb|kartoza|percona|rhel[0-9]+/|sclorg/|spilo|timescaledb-ha).*",
     tags: r"1[78](\..*)?",
@@ -87,6 +114,7 @@ pub(super) const RULES: Rules = Rules {
     requests: REQUESTS,
     security_remedy: "set `tls`, which is possible only when the cluster is created",
     harmful: HARMFUL,
+    cautions: CAUTIONS,
     written_paths: None,
     jvm_variable: "",
     backup_plugins: &[],

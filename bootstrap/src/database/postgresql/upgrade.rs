@@ -59,7 +59,22 @@ pub(super) fn is_supported(major: u32) -> bool {
 
 /// Whether this image is built on Alpine, whose user and C library differ from those of the other variants.
 pub(super) fn is_alpine(image: &str) -> bool {
-    Image::parse(image).tag.is_some_and(|tag| tag.contains("alpine"))
+    let image = Image::parse(image);
+    image.repository.ends_with("timescale/timescaledb") || image.tag.is_some_and(|tag| tag.contains("alpine"))
+}
+
+/// The release of Debian or Alpine that an image's tag names.
+fn release_of(image: &str) -> Option<&str> {
+    Image::parse(image).tag?.split('-').find(|word| matches(r"bullseye|bookworm|trixie|forky|alpine[0-9.]+", word))
+}
+
+/// A warning if the names of the images before and after an upgrade suggest different releases of their distribution.
+pub(super) fn release_warning(previous: &str, image: &str) -> Option<&'static str> {
+    let is_postgis = Image::parse(previous).repository.ends_with("postgis/postgis") && !is_alpine(previous);
+    (is_postgis || release_of(previous) != release_of(image)).then_some(
+        "the images before and after the upgrade may be built on different releases of their distribution, and the old \
+         binaries then do not start: compare their /etc/os-release",
+    )
 }
 
 /// The rule that `previous` breaks as the image before an upgrade to `image`, and the remedy.
@@ -74,6 +89,10 @@ pub(super) fn objection(previous: &str, image: &str, major: Option<u32>) -> Opti
     if is_alpine(previous) != is_alpine(image) {
         let rule = "be built on the same distribution as the new image, in which its binaries run";
         return Some((rule, "choose the new image of the variant that runs now"));
+    }
+    if !is_alpine(image) && release_of(previous).zip(release_of(image)).is_some_and(|(old, new)| old != new) {
+        let rule = "be built on the same release of Debian as the new image, whose libraries its binaries use";
+        return Some((rule, "choose the new image with the suffix of the one that runs now"));
     }
     None
 }

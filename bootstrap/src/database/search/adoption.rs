@@ -30,8 +30,8 @@ impl Product {
         for part in ["command", "args"] {
             if !judge.in_database(container, part).is_empty() {
                 let rule = "be absent, because an adopted server is started by the image's entrypoint";
-                let remedy = "move its settings to variables, install its plugins in your own image or in an init container, and \
-                              roll that out first";
+                let remedy = "move all its settings, also those for passwords and TLS, to variables, install its plugins in your \
+                              own image or in an init container, and roll that out first";
                 judge.conflict(&in_container(container, &[part]), "set", rule, remedy);
             }
         }

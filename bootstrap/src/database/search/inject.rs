@@ -173,6 +173,18 @@ impl Injection for Product {
             .with("config", Some(format!("{}/config", pod::RUN_AT)))
     }
 
+    fn adoption_changes(&self) -> &'static [&'static str] {
+        &[
+            "ignores cluster.initial_master_nodes, and keeps your other settings, the users and the certificates",
+            "lets the pilots write the cluster settings cluster.metadata.pilotmesh.*, cluster.routing.allocation.enable, and \
+             include._id and exclude._id below cluster.routing.allocation. A node that they have not admitted gets no shards",
+        ]
+    }
+
+    fn data_transfer(&self) -> &'static str {
+        "take a snapshot, and restore it into a new cluster of the same version or a newer one"
+    }
+
     fn removal_note(&self) -> &'static str {
         "the pilots appended the cluster ID to the cluster name. Before you apply this, set cluster.name to the \
          `cluster_name` that `GET /` reports, so that restarted members rejoin the others, and remove \

@@ -2,6 +2,7 @@
 
 use crate::manifest::node::NodeExt;
 use crate::profile::Protection;
+use crate::profile::cautions::Cautions;
 use crate::profile::requests::Request;
 use crate::profile::rules::{Harmful, Rules};
 use policies::file::Node;
@@ -94,6 +95,7 @@ pub(super) const OPENSEARCH: Rules = Rules {
     security_remedy: "set `authentication` and `tls` (with `tls.client` for HTTPS), and then remove it. A cluster that \
                       already runs without them cannot get them, so migrate its data to a new one",
     harmful: HARMFUL,
+    cautions: Cautions::NONE,
     written_paths: Some(
         r"/usr/share/(open|elastic)search/config(/(opensearch-security(/(internal_users|roles|roles_mapping)\.yml)?|users|users_roles|roles\.yml|unicast_hosts\.txt))?/?",
     ),

@@ -1,10 +1,11 @@
 //! The checks for a well-formed resource whose pods could still not start. The chart's `_check.tpl` makes the same ones.
 
+pub(crate) mod cautions;
 pub(crate) mod given;
 pub(crate) mod jvm;
 pub(crate) mod kubernetes;
 mod pod;
-mod settings;
+pub(crate) mod settings;
 
 use super::reader::{Found, Reader};
 use super::{Cluster, Quantity, Resource};
@@ -38,8 +39,11 @@ pub(crate) fn run(
     let version = image(&mut reader, &spec, warnings).or_else(|| spec.node.scalar_at("version"));
     let version = version.as_deref().unwrap_or(profile.versions.default);
     if spec.node.scalar_at("checkSettings").as_deref() != Some("false") {
-        settings::check(&mut reader, &spec, version);
+        settings::check(&mut reader, &spec, version, warnings);
         given::check_harm(&mut reader, &spec);
+        if let Some(cluster) = cluster.filter(|_| is_well_formed) {
+            cautions::check(&mut reader, &spec, cluster, warnings);
+        }
     }
     let mut limits = Vec::from_iter(memory(&mut reader, &spec, DATABASE_MEMORY));
     for pool in spec.find("pools").iter().flat_map(Found::items) {
@@ -52,7 +56,7 @@ pub(crate) fn run(
     resource.check(&mut reader, &spec, version, warnings);
     if let Some(cluster) = cluster.filter(|_| is_well_formed) {
         pod::check(&mut reader, &spec, cluster);
-        warnings.extend(pod::shared_identity(cluster));
+        warnings.extend(pod::identity_warnings(cluster));
     }
     let is_exposed = spec.node.scalar_at("service.type").is_some_and(|kind| kind != "ClusterIP");
     if is_exposed && spec.node.scalar_at("network.clients").as_deref() != Some("anybody") {

@@ -81,9 +81,9 @@ pub(super) fn check(reader: &mut Reader, spec: &Found<'_>, cluster: &Cluster) {
     }
 }
 
-/// A warning if the database container gets the cloud identity that only the pilot needs for backups.
-pub(super) fn shared_identity(cluster: &Cluster) -> Option<String> {
-    let backup = cluster.spec.features.backup.as_ref()?;
-    let set = Value::from(cluster.render().ok()?.pop()?);
-    crate::identity::warning(cluster.profile, backup, &set, DATABASE)
+/// The warnings about the cloud identity that the pilot needs for backups.
+pub(super) fn identity_warnings(cluster: &Cluster) -> Vec<String> {
+    let Some(backup) = &cluster.spec.features.backup else { return Vec::new() };
+    let Some(set) = cluster.render().ok().and_then(|mut objects| objects.pop()) else { return Vec::new() };
+    crate::identity::warnings(cluster.profile, backup, &Value::from(set), DATABASE)
 }

@@ -1,12 +1,14 @@
 //! The names and values of database settings, checked against the catalogs in `chart/settings`.
 
+use super::given;
 use crate::manifest::node::NodeExt;
+use crate::profile::Profile;
 use crate::profile::rules::matches;
 use crate::resource::reader::{Found, Reader};
-use policies::fault::{FaultKind, MAX_FAULTS, quiet};
+use policies::fault::{FaultKind, MAX_FAULTS, Position, quiet};
 use policies::file::{Entry, Node, Written};
 use policies::policy::nearest;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const TYPES: &str = include_str!("../../../chart/settings/types.yaml");
 
@@ -20,24 +22,62 @@ struct Catalog<'a> {
     types: BTreeMap<String, (String, String)>,
 }
 
-pub(super) fn check(reader: &mut Reader, spec: &Found<'_>, version: &str) {
-    let catalogs = reader.profile.rules.catalogs;
-    let exact = catalogs.iter().find(|(major, _)| version.split('.').next() == Some(major));
-    let lines = exact.or(catalogs.last()).into_iter().flat_map(|(_, text)| text.lines());
-    let catalog = Catalog {
-        version,
-        is_exact: exact.is_some(),
-        settings: lines.filter_map(|line| line.split_once(": ")).collect(),
-        types: serde_saphyr::from_str(TYPES).unwrap_or_default(),
-    };
+pub(super) fn check(reader: &mut Reader, spec: &Found<'_>, version: &str, warnings: &mut Vec<String>) {
+    let catalog = Catalog::of(reader.profile, version);
     let pools = spec.find("pools").map(|pools| pools.items()).unwrap_or_default();
     let of_pools = pools.iter().filter_map(|pool| pool.find("settings"));
     for field in ["settings", "clusterSettings"].into_iter().filter_map(|field| spec.find(field)).chain(of_pools) {
         catalog.check_all(reader, &field, "", field.node);
     }
+    let names: BTreeSet<String> = given::settings(spec, "settings").into_iter().map(|given| given.name).collect();
+    warnings.extend(names.iter().filter_map(|name| catalog.unlisted(reader.profile, name)));
 }
 
-impl Catalog<'_> {
+/// Warnings for all that the catalog has against these names and values.
+pub(crate) fn doubts(profile: &'static Profile, version: &str, settings: &[(String, String)]) -> Vec<String> {
+    let catalog = Catalog::of(profile, version);
+    let text = |text: &str| Node { at: Position::START, value: Written::Text(text.to_owned()) };
+    let mut warnings = Vec::new();
+    for (name, value) in settings {
+        let entry = Entry { key: text(name), value: text(value) };
+        let node = Node { at: Position::START, value: Written::Map(vec![entry]) };
+        let mut reader = Reader { profile, faults: Vec::new() };
+        catalog.check_all(&mut reader, &Found { path: String::new(), node: &node }, "", &node);
+        warnings.extend(match reader.faults.first() {
+            Some(fault) => Some(format!("setting {} must {}, or the server may not start", quiet(name), fault.rule)),
+            None => catalog.unlisted(profile, name),
+        });
+    }
+    warnings
+}
+
+impl<'a> Catalog<'a> {
+    fn of(profile: &Profile, version: &'a str) -> Self {
+        let catalogs = profile.rules.catalogs;
+        let exact = catalogs.iter().find(|(major, _)| version.split('.').next() == Some(major));
+        let lines = exact.or(catalogs.last()).into_iter().flat_map(|(_, text)| text.lines());
+        Self {
+            version,
+            is_exact: exact.is_some(),
+            settings: lines.filter_map(|line| line.split_once(": ")).collect(),
+            types: serde_saphyr::from_str(TYPES).unwrap_or_default(),
+        }
+    }
+
+    /// The warning for a name that the catalog lacks, but that a plugin or a later release may have.
+    fn unlisted(&self, profile: &Profile, name: &str) -> Option<String> {
+        if self.settings.contains_key(name) || self.is_unchecked(name) || matches(profile.rules.cautions.unlisted, name)
+        {
+            return None;
+        }
+        Some(format!(
+            "setting {} is not a known setting of {} {}: remove it unless your image has it, or the server does not start",
+            quiet(name),
+            profile.title,
+            quiet(self.version)
+        ))
+    }
+
     fn check_all(&self, reader: &mut Reader, field: &Found<'_>, prefix: &str, node: &Node) {
         for entry in node.entries() {
             let name = format!("{prefix}{}", entry.name());

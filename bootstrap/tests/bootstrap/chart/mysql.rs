@@ -69,6 +69,16 @@ fn text_of_an_option_file_keeps_its_server_options() {
 }
 
 #[test]
+fn list_of_modes_is_one_value_but_repeated_lines_stay() {
+    let overrides = |fields: &str| driver(&accepted(&MYSQL, fields))["overrides"].clone();
+    let lists = "settings: {sql-mode: [STRICT_TRANS_TABLES, NO_ZERO_DATE], plugin_load_add: [a.so, b.so]}";
+    let expected = "[mysqld]\nplugin_load_add=a.so\nplugin_load_add=b.so\nsql_mode=STRICT_TRANS_TABLES,NO_ZERO_DATE\n";
+    assert_eq!(overrides(lists), expected);
+    let file = "[mysqld]\nsql_mode=TRADITIONAL\nsql_mode=ANSI\n";
+    assert_eq!(overrides(&format!("settings: {}", json!(file))), file);
+}
+
+#[test]
 fn specs_that_cannot_work_are_refused() {
     for (fields, expected) in [
         ("settings: {loose-group-replication-bootstrap-group: true}", "managed by the pilot"),
@@ -79,6 +89,9 @@ fn specs_that_cannot_work_are_refused() {
         ("settings: {MaxConnections: 1}", "the name of an option"),
         ("settings: {max_conections: 1}", "did you mean max_connections?"),
         ("settings: {query_cache_size: 0}", "do not start with it"),
+        ("settings: {myisam-repair-threads: 2}", "do not start with it"),
+        ("settings: {avoid_temporal_upgrade: true}", "do not start with it"),
+        ("settings: {tmpdir: '/tmp:/srv/tmp'}", "root file system is read-only"),
         ("settings: {default_storage_engine: MyISAM}", "be InnoDB"),
         ("settings: '!include /etc/other.cnf'", "an include"),
         ("env: [{name: MYSQL_SSL_CERT, value: /c}]", "`tls.client`"),

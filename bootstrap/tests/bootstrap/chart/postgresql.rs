@@ -140,6 +140,8 @@ fn specs_that_cannot_work_are_refused() {
         ("upgradeFrom: postgres:18.4", "an earlier major version"),
         ("upgradeFrom: postgres:16.4", "a supported version"),
         ("upgradeFrom: postgres:17.10-alpine", "the same distribution"),
+        ("upgradeFrom: postgres:17.10\nimage: timescale/timescaledb:2.23.0-pg18", "the same distribution"),
+        ("upgradeFrom: postgres:17.10-bookworm\nimage: postgres:18.6-trixie", "the same release of Debian"),
         ("image: postgres:16.4", "supported version"),
         ("image: bitnami/postgresql:17.5.0", "layout of the official"),
         ("authentication: {secret: one, superuser: one}", "a Secret of its own"),

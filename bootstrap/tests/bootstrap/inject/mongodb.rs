@@ -1,7 +1,7 @@
 //! Injection into MongoDB StatefulSets, and their adoption.
 
 use super::translated::{assert_refused, driver, overrides, pod, volume};
-use super::{adopting, injected, options, set};
+use super::{adopting, injected, options, refused, set};
 use bootstrap::inject::{Extras, Options, inject_file, inject_file_with, remove_file};
 use serde_json::json;
 
@@ -270,4 +270,34 @@ fn name_of_the_key_files_volume_is_reserved_only_for_mongodb() {
     let other =
         text.replace(ARGS, "").replace("mongo:8.0.23", "cassandra:5.0").replace("/data/db", "/var/lib/cassandra");
     assert!(injected(&other, &options()).contains("--database=cassandra"));
+}
+
+#[test]
+fn remedy_for_a_server_with_passwords_keeps_them_on() {
+    let root = "{ name: MONGO_INITDB_ROOT_USERNAME, value: a }, { name: MONGO_INITDB_ROOT_PASSWORD, value: b }";
+    let standalone = with_variable(&PLAIN.replace(ARGS, "").replace("replicas: 3", "replicas: 1"), root);
+    let host = "orders-0.orders.shop.svc.cluster.local:27017";
+    for (text, expected) in [
+        (standalone.clone(), "keep --auth and the variables, add --replSet rs0 and --keyFile together"),
+        (standalone.clone(), host),
+        (standalone.replace("replicas: 1", "replicas: 2"), "mongodump"),
+        (with_variable(PLAIN, root), "add --keyFile with the same key"),
+        (with_flags("--auth"), "add --keyFile with the same key"),
+        (with_flags("--auth --clusterAuthMode x509"), "one after another"),
+        (with_variable(&with_script("/start.sh"), root), "above all --auth and --keyFile"),
+    ] {
+        let errors = refused(&text, &with_user());
+        assert!(errors.contains(expected), "{errors}");
+        assert!(!errors.contains("transitionToAuth") && !errors.contains("do not enforce"), "{errors}");
+    }
+}
+
+#[test]
+fn converted_server_of_the_manual_is_adopted_with_its_key() {
+    let page = include_str!("../../../../docs/databases/mongodb/adopt.md");
+    let (_, rest) = page.split_once("   ```yaml\n").unwrap();
+    let converted: serde_json::Value = serde_saphyr::from_str(rest.split_once("   ```").unwrap().0).unwrap();
+    let mut object = json!(set(PLAIN));
+    object["spec"]["template"]["spec"] = converted;
+    assert_eq!(key(&injected(&object.to_string(), &with_user())), ["orders-key", "key"]);
 }

@@ -199,7 +199,7 @@ fn database_that_was_supported_earlier_is_still_chosen() {
 
 #[test]
 fn service_with_a_cluster_address_is_kept_for_clients() {
-    assert_refused(&changed("  clusterIP: None\n", ""), &adopt(), "name a new Service here");
+    assert_refused(&changed("  clusterIP: None\n", ""), &adopt(), "name it here");
     assert_refused(&changed("  publishNotReadyAddresses: true\n", ""), &adopt(), "set these in the Service");
 }
 

@@ -4,8 +4,8 @@ use super::launch::Launch;
 use crate::database::etcd::{CLIENT_PORT, METRICS_PORT, PEER_PORT};
 use crate::injection::Options;
 use crate::injection::facts::Judge;
+use crate::injection::member_service;
 use crate::injection::start::{POD, is_known};
-use crate::injection::voters;
 use crate::manifest::Value;
 use crate::names;
 use crate::profile::rules::matches;
@@ -14,7 +14,8 @@ use policies::fault::quiet;
 /// Where Bitnami's image expects its volume. Its scripts always use `data` in it.
 pub(super) const BITNAMI_VOLUME: &str = "/bitnami/etcd";
 /// The remedy for a running cluster that cannot be expressed.
-pub(super) const MIGRATE: &str = "leave this cluster as it is, and restore a snapshot of it into a new one";
+pub(super) const MIGRATE: &str = "leave this cluster as it is, restore a snapshot of it with etcdutl into a new StatefulSet \
+                                  without pilots, and adopt that";
 /// The names in the volume that the pilot uses.
 const TAKEN: [&str; 7] = [".", "..", "before-upgrade", "launcher", "pilot", "retired", "staged"];
 
@@ -59,7 +60,7 @@ pub(super) fn data_directory(
 /// The DNS name below which the members have their URLs.
 pub(super) fn domain(judge: &mut Judge<'_>, launch: &Launch, options: &Options) -> Option<String> {
     let set = judge.set;
-    let service = voters::member_service(judge)?;
+    let service = member_service::check(judge, options)?;
     let url = launch.get("initial-advertise-peer-urls").unwrap_or_default();
     // The domain must not depend on the number of replicas, which changes.
     let url = if options.adopt { with_pod_name(judge, url) } else { for_any_pod(judge, url) };

@@ -14,7 +14,7 @@ use crate::injection::adoption::hosts;
 use crate::injection::edit::keys;
 use crate::injection::facts::{Judge, in_container};
 use crate::injection::translation::Translation;
-use crate::injection::{Injection, Options};
+use crate::injection::{Injection, Options, member_service, voters};
 use crate::manifest::{Map, Value};
 use crate::pod::{self, PilotParts};
 use crate::profile::image::Image;
@@ -39,11 +39,15 @@ impl Injection for Etcd {
         let launch = Launch::read(judge, container);
         for problem in &launch.problems {
             let rule = "show how etcd is started, because the launcher starts it in place of this command";
-            let remedy = "run etcd directly, with its flags in args or in ETCD_* variables. In a running cluster, keep their \
-                          values and roll that out first";
+            let remedy = "run etcd directly, with its flags in args or in ETCD_* variables. In a running cluster, keep every \
+                          value that etcd logs at its start, above all data-dir and the certificates, and roll that out first";
             judge.conflict(&in_container(container, &["command"]), problem, rule, remedy);
         }
         if !launch.problems.is_empty() {
+            member_service::check(judge, options);
+            if options.adopt {
+                voters::check_pod_order(judge);
+            }
             return None;
         }
         if options.adopt {
@@ -54,6 +58,9 @@ impl Injection for Etcd {
         let client_tls = security::client_volume(judge, &launch, options);
         let internode_tls = security::peer_volume(judge, &launch, options);
         let overrides = overrides::of(judge, &launch, options);
+        let flags =
+            overrides.entries().iter().filter_map(|flag| Some((flag.key.clone(), flag.value.text()?.to_owned())));
+        judge.review_settings(container, data, &Vec::from_iter(flags));
         let settings = Map::default()
             .with("data", layout::data_directory(judge, &launch, data, options))
             .with("domain", layout::domain(judge, &launch, options))
@@ -91,6 +98,23 @@ impl Injection for Etcd {
 
     fn instead_of_command(&self) -> &'static str {
         "the launcher starts etcd itself, with the flags that it finds there and does not manage"
+    }
+
+    fn adoption_changes(&self) -> &'static [&'static str] {
+        &[
+            "starts etcd without the image's entry point, and keeps the keys, the users and your compaction flags",
+            "turns pre-vote on and sets GOMEMLIMIT from the memory limit, unless you have set them, and serves metrics on \
+             port 2381",
+            "lets the pilots add and remove members, move the leader, and defragment the members",
+        ]
+    }
+
+    fn data_transfer(&self) -> &'static str {
+        "restore a snapshot with etcdutl into a new StatefulSet without pilots, which you then adopt"
+    }
+
+    fn stores_member_hosts(&self) -> bool {
+        true
     }
 
     fn removal_note(&self) -> &'static str {

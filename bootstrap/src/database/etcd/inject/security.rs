@@ -61,8 +61,8 @@ pub(super) fn check_passwords(judge: &mut Judge<'_>, launch: &Launch, options: &
     }
     if requires_client_certificates(launch) {
         let flag = if launch.is_on(CLIENT_CERT_AUTH) { CLIENT_CERT_AUTH } else { "trusted-ca-file" };
-        let remedy =
-            "give every client a password, and then remove client-cert-auth and trusted-ca-file and pass --tls-secret";
+        let remedy = "give every client a password, and check that `etcdctl auth status` shows authentication as on. Only then \
+                      remove client-cert-auth and trusted-ca-file, and pass --tls-secret";
         launch.refuse(judge, flag, GATEWAY_RULE, remedy);
     }
 }

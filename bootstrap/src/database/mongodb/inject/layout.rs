@@ -7,8 +7,8 @@ use crate::database::mongodb::PORT;
 use crate::injection::Options;
 use crate::injection::edit::keys;
 use crate::injection::facts::{Judge, in_env};
+use crate::injection::member_service;
 use crate::injection::start::POD;
-use crate::injection::voters;
 use crate::names;
 use crate::profile::rules::matches;
 use policies::fault::{quiet, quoted};
@@ -79,7 +79,7 @@ pub(super) fn replica_set(judge: &mut Judge<'_>, launch: &Launch<'_>) -> String 
 /// the same.
 pub(super) fn domain(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Options) -> Option<String> {
     let set = judge.set;
-    let service = voters::member_service(judge)?;
+    let service = member_service::check(judge, options)?;
     let is_of_service = |domain: &&str| names::is_subdomain(domain) && domain.split('.').next() == Some(service);
     let rule = format!("give the members the host POD.{}, or a longer form of it", quiet(service));
     let annotation = keys(&["metadata", "annotations", DOMAIN]);

@@ -14,20 +14,26 @@ mod scripts;
 mod security;
 mod topology;
 
-use super::{MongoDb, check, render};
+use super::{MongoDb, check, is_owned, render};
 use crate::injection::adoption::hosts;
 use crate::injection::facts::{Judge, in_container};
 use crate::injection::translation::Translation;
-use crate::injection::{Injection, Options};
+use crate::injection::{Injection, Options, member_service, voters};
 use crate::manifest::{Map, Value};
 use crate::pod::PilotParts;
 use crate::profile::image::Image;
 use command::Starter;
-use launch::Launch;
+use launch::{Launch, text};
 
 /// The variables with which the images' scripts create users and databases.
 const INITIALIZATION: [&str; 4] =
     ["MONGO_INITDB_DATABASE", "MONGODB_USERNAME", "MONGODB_EXTRA_USERNAMES", "MONGODB_METRICS_USERNAME"];
+
+/// An entry point or script may have added `--auth`, so the remedy starts from what the server itself reports.
+const SHOW_START: &str = "add the ConfigMaps with its script and its configuration file to the input. Or remove `command`, so \
+                          that the image's entry point starts mongod, and put its flags in `args`. For a running server, keep \
+                          the variables and every flag that `db.serverCmdLineOpts()` shows, above all --auth and --keyFile, \
+                          and roll that out first";
 
 impl Injection for MongoDb {
     fn recognizes(&self, image: &Image<'_>) -> bool {
@@ -60,15 +66,18 @@ impl Injection for MongoDb {
         }
         for problem in &launch.command.problems {
             let rule = "show how mongod is started, because the launcher starts it in place of this command";
-            let remedy = "add the ConfigMaps with its script and its configuration file to the input, or run mongod directly \
-                          with such a file. In a running cluster, keep every value and roll that out first";
-            judge.conflict(&in_container(container, &["command"]), problem, rule, remedy);
+            judge.conflict(&in_container(container, &["command"]), problem, rule, SHOW_START);
         }
         if !launch.command.problems.is_empty() {
+            member_service::check(judge, options);
+            if options.adopt {
+                voters::check_pod_order(judge);
+            }
             return None;
         }
         if options.adopt {
-            topology::check_adoption(judge, &launch);
+            let wants_passwords = options.credentials.is_some() || security::password_request(judge, &launch).is_some();
+            topology::check_adoption(judge, &launch, wants_passwords);
         }
         if options.adopt && launch.command.has_script {
             let note = "the container's start script is no longer run: the launcher starts mongod with its settings";
@@ -78,6 +87,8 @@ impl Injection for MongoDb {
         let key_file = security::passwords(judge, &launch, options);
         let client_tls = security::tls(judge, &launch, options);
         let overrides = overrides::of(judge, &launch);
+        let own = launch.settings.iter().filter(|(name, _)| !is_owned(name));
+        judge.review_settings(container, data, &Vec::from_iter(own.map(|(name, value)| (name.clone(), text(value)))));
         let settings = Map::default()
             .with("data", layout::data_directory(judge, &launch, data, options))
             .with("domain", layout::domain(judge, &launch, options))
@@ -96,6 +107,7 @@ impl Injection for MongoDb {
                 "container {container} has no memory limit, from which the pilot derives the cache's size"
             ));
         }
+        notes.extend(member_service::role_notes(judge));
         if options.adopt || judge.had_pilots {
             return notes;
         }
@@ -131,6 +143,33 @@ impl Injection for MongoDb {
 
     fn instead_of_command(&self) -> &'static str {
         "the launcher starts mongod itself, with the settings that it finds there and does not manage"
+    }
+
+    fn adoption_changes(&self) -> &'static [&'static str] {
+        &[
+            "starts mongod without the image's entry point, on all addresses, without a Unix socket, and with its log on \
+             standard output. The primary may change more than once",
+            "sizes the cache from the memory limit and shortens the shutdown to 2 seconds, unless you have set those",
+            "creates the user of --credentials-secret and the role pilotmesh, if the replica set has passwords, and turns the \
+             localhost exception off",
+            "lets the pilots add and remove members. The present members keep their IDs, votes and priorities",
+        ]
+    }
+
+    fn data_transfer(&self) -> &'static str {
+        "copy the data into a new cluster with mongodump and mongorestore"
+    }
+
+    fn stores_member_hosts(&self) -> bool {
+        true
+    }
+
+    fn clients_discover_members(&self) -> bool {
+        true
+    }
+
+    fn needs_role_services(&self) -> bool {
+        true
     }
 
     fn removal_note(&self) -> &'static str {

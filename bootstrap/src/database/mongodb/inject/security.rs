@@ -2,6 +2,7 @@
 //!
 //! Members with and without a key, or with and without TLS, cannot communicate. So a running cluster keeps what it has.
 
+use super::command::Starter;
 use super::launch::{Launch, text};
 use super::{key, scripts};
 use crate::database::mongodb::PROFILE;
@@ -14,20 +15,31 @@ use crate::pod;
 use crate::profile::Protection;
 use policies::fault::quiet;
 
-const ENABLE_PASSWORDS: &str = "if you want passwords, first roll out a key file with your current tooling, with and then \
-                                without --transitionToAuth. Otherwise remove the request and the flag";
+const ADD_KEY: &str =
+    "add --keyFile with the same key for all members, keep --auth and the variables, and roll that out first";
+/// Only for members that enforce no passwords, because `--transitionToAuth` admits any client.
+const ENABLE_PASSWORDS: &str = "if you want passwords, create the users, and roll out --keyFile with --transitionToAuth. Once \
+                                every client logs in, roll out the removal of --transitionToAuth. To stay without passwords, \
+                                remove what asks for them";
 const ENABLE_TLS: &str = "if you want TLS, first roll out allowTLS, preferTLS and requireTLS with your current tooling. \
-                          Otherwise remove the request and the flag";
+                          To stay without it, omit --tls-secret, and remove only what has no effect so far";
 
 /// The volume with the key file, if the cluster has passwords.
 pub(super) fn passwords(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Options) -> Option<Map> {
-    let creates_user = || scripts::text(judge).contains("createUser").then(|| "a script with createUser".to_owned());
-    let request = request(launch, Protection::Passwords).or_else(creates_user);
-    check_member_authentication(judge, launch);
+    let request = password_request(judge, launch);
+    let uses_certificates = check_member_authentication(judge, launch);
     if options.adopt && launch.get("security.keyFile").is_none() {
+        // The remedies for these two cases add the key file.
+        if uses_certificates || launch.replica_set().is_none() {
+            return None;
+        }
         let request = request.or_else(|| options.credentials.as_ref().map(|_| "--credentials-secret".to_owned()))?;
-        let rule = "come with a key file, without which the running members do not enforce passwords";
-        refuse(judge, launch, &format!("passwords ({request})"), rule, ENABLE_PASSWORDS);
+        let (rule, remedy) = if enforces_passwords(launch) {
+            ("come with a key file, without which mongod does not start in a replica set", ADD_KEY)
+        } else {
+            ("come with a key file, without which the running members do not enforce passwords", ENABLE_PASSWORDS)
+        };
+        refuse(judge, launch, &format!("passwords ({request})"), rule, remedy);
         return None;
     }
     let Some(credentials) = &options.credentials else {
@@ -53,17 +65,39 @@ pub(super) fn passwords(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Op
     Some(key::volume(judge, launch, credentials))
 }
 
-fn check_member_authentication(judge: &mut Judge<'_>, launch: &Launch<'_>) {
+/// What in the input asks for passwords.
+pub(super) fn password_request(judge: &Judge<'_>, launch: &Launch<'_>) -> Option<String> {
+    let creates_user = || scripts::text(judge).contains("createUser").then(|| "a script with createUser".to_owned());
+    request(launch, Protection::Passwords).or_else(creates_user)
+}
+
+/// Whether mongod runs with `--auth`, which the images' scripts add if the administrator has a password.
+fn enforces_passwords(launch: &Launch<'_>) -> bool {
+    let variable = match launch.command.starter {
+        Starter::Command => None,
+        Starter::EntryPoint => Some("MONGO_INITDB_ROOT_PASSWORD"),
+        Starter::Bitnami => Some("MONGODB_ROOT_PASSWORD"),
+    };
+    let is_set = |name: &str| launch.variable(name).or(launch.variable(&format!("{name}_FILE"))).is_some();
+    variable.is_some_and(is_set) || launch.get("security.authorization").is_some_and(|value| value != "disabled")
+}
+
+/// Refuses what is not a plain key file, and returns whether the members authenticate with certificates.
+fn check_member_authentication(judge: &mut Judge<'_>, launch: &Launch<'_>) -> bool {
+    let mut uses_certificates = false;
     for setting in ["security.clusterAuthMode", "setParameter.clusterAuthMode"] {
         if launch.get(setting).is_some_and(|mode| mode != "keyFile") {
-            let remedy = "change the members to a key file first, or leave this StatefulSet as it is";
+            let remedy = "add --keyFile, and roll out the modes sendX509, sendKeyFile and keyFile one after another, because \
+                          members that are two steps apart reject each other";
             launch.refuse(judge, setting, "use keyFile, which is how members authenticate under a pilot", remedy);
+            uses_certificates = true;
         }
     }
     if launch.get("security.transitionToAuth").is_some_and(|value| value != "false") {
         let rule = "be absent, because clients without a password would be locked out";
         launch.refuse(judge, "security.transitionToAuth", rule, "finish the transition, and remove it");
     }
+    uses_certificates
 }
 
 /// The volume with the certificate, if the cluster has TLS.

@@ -3,6 +3,7 @@
 use super::command::Starter;
 use super::launch::{Launch, REPLICA_SET};
 use super::scripts;
+use crate::database::mongodb::PORT;
 use crate::injection::companions::identity;
 use crate::injection::edit::find;
 use crate::injection::facts::{Judge, in_container, in_pod};
@@ -10,6 +11,8 @@ use crate::injection::voters;
 use crate::manifest::Value;
 use crate::profile::rules::matches;
 use policies::fault::{FaultKind, quiet};
+
+const CONVERSION_GUIDE: &str = "docs/databases/mongodb/adopt.md#convert-a-standalone-server";
 
 /// Refuses a router, a shard, a configuration server and an arbiter.
 pub(super) fn check_role(judge: &mut Judge<'_>, launch: &Launch<'_>) {
@@ -49,11 +52,10 @@ pub(super) fn check_managers(judge: &mut Judge<'_>) {
 }
 
 /// What would harm a running replica set while its pods get their pilots, or afterwards.
-pub(super) fn check_adoption(judge: &mut Judge<'_>, launch: &Launch<'_>) {
+pub(super) fn check_adoption(judge: &mut Judge<'_>, launch: &Launch<'_>, wants_passwords: bool) {
     if launch.replica_set().is_none() {
-        let remedy = "convert the standalone server first: add --replSet, roll that out, and run `rs.initiate()` with the \
-                      pod's DNS name";
-        launch.refuse(judge, REPLICA_SET, "run a replica set", remedy);
+        let remedy = conversion(judge, launch, wants_passwords);
+        launch.refuse(judge, REPLICA_SET, "run a replica set", &remedy);
     }
     voters::check_pod_order(judge);
     let at = in_container(&launch.name, &["lifecycle", "preStop"]);
@@ -73,6 +75,32 @@ pub(super) fn check_adoption(judge: &mut Judge<'_>, launch: &Launch<'_>) {
              `setDefaultRWConcern`, then remove it with `rs.remove()`"
         ));
     }
+}
+
+/// How a running standalone server becomes a replica set. With passwords, mongod refuses `--replSet` without a key file.
+fn conversion(judge: &Judge<'_>, launch: &Launch<'_>, wants_passwords: bool) -> String {
+    let transfer = judge.injection.data_transfer();
+    if judge.set.at(&["spec", "replicas"]).and_then(Value::whole).is_some_and(|replicas| replicas > 1) {
+        return format!("each pod is a standalone server with its own data, so leave them running, and {transfer}");
+    }
+    if launch.command.starter == Starter::Bitnami {
+        return format!(
+            "another architecture gives the standalone server a new PVC, so leave it running, and {transfer}"
+        );
+    }
+    let flags = if wants_passwords {
+        "make sure that every client has a user, keep --auth and the variables, add --replSet rs0 and --keyFile together"
+    } else {
+        "add --replSet rs0"
+    };
+    let namespace = judge.set.text_at(&["metadata", "namespace"]).unwrap_or("NAMESPACE");
+    let service = judge.set.text_at(&["spec", "serviceName"]).unwrap_or("SERVICE");
+    let host =
+        format!("{}-0.{}.{}.svc.cluster.local:{PORT}", quiet(judge.own_name()), quiet(service), quiet(namespace));
+    format!(
+        "convert the standalone server first, as {CONVERSION_GUIDE} shows: {flags}, and roll that out. It then serves no \
+         data until you run `rs.initiate({{_id: \"rs0\", members: [{{_id: 0, host: \"{host}\"}}]}})` as its administrator"
+    )
 }
 
 fn check_bitnami_user(judge: &mut Judge<'_>, launch: &Launch<'_>) {

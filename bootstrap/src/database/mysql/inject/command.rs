@@ -21,8 +21,9 @@ const SHORT: [(&str, &str); 6] = [
 /// Options that may differ between pods, because the pilot replaces them.
 const PER_POD: &str = "server_id|report_host|log_bin|relay_log";
 
-const USE_ARGS: &str = "remove `command`, and pass the options in `args` or in a ConfigMap at /etc/mysql/conf.d. The pilots set \
-                        server_id and replication. Move other steps to an init container or /docker-entrypoint-initdb.d";
+const USE_ARGS: &str = "remove `command`, and pass the options in `args` or in a ConfigMap at /etc/mysql/conf.d. For a running \
+                        server, keep them all, above all datadir and the certificates. The pilots set server_id and \
+                        replication. Move other steps to an init container or /docker-entrypoint-initdb.d";
 
 const SERVER: Server =
     Server { program: "mysqld", starters: r"exec|(.*/)?(docker-)?entrypoint\.sh|(.*/)?mysqld", remedy: USE_ARGS };

@@ -4,7 +4,7 @@ use super::files;
 use crate::database::mysql::{PROFILE, Setting};
 use crate::injection::edit::find;
 use crate::injection::facts::{Judge, in_container};
-use crate::injection::{Options, voters};
+use crate::injection::{Options, member_service, voters};
 use crate::manifest::Value;
 use crate::profile::rules::matches;
 use crate::resource::Quantity;
@@ -73,7 +73,7 @@ pub(super) fn notes(judge: &Judge<'_>, container: &str) -> Vec<String> {
             quoted(path)
         ));
     }
-    notes.extend(voters::service_notes(judge));
+    notes.extend(member_service::role_notes(judge));
     notes
 }
 

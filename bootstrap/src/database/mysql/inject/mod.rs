@@ -13,12 +13,16 @@ use super::{MOST_MEMBERS, MySql, PROFILE, Setting, option_file};
 use crate::injection::facts::{Judge, in_container};
 use crate::injection::start::Obstacle;
 use crate::injection::translation::Translation;
-use crate::injection::{Injection, Options, voters};
+use crate::injection::{Injection, Options, member_service, voters};
 use crate::manifest::Map;
 use crate::names;
 use crate::pod::PilotParts;
 use crate::profile::image::Image;
 use crate::resource::accounts;
+
+/// The variables that the official image sets or reads.
+const READ_VARIABLES: &str = "MYSQL_((DATABASE|USER|PASSWORD|ROOT_PASSWORD|ROOT_HOST)(_FILE)?|ALLOW_EMPTY_PASSWORD|\
+                              RANDOM_ROOT_PASSWORD|ONETIME_PASSWORD|INITDB_SKIP_TZINFO|MAJOR|(SHELL_)?VERSION|PWD|HOST)";
 
 impl Injection for MySql {
     /// The forks are recognized so that their refusal gives the right reason.
@@ -33,6 +37,7 @@ impl Injection for MySql {
     fn check_container(&self, judge: &mut Judge<'_>, container: &str, _: Option<&str>, options: &Options) {
         judge.check_no_driver_file(options);
         security::check_accounts(judge, container, options);
+        judge.review_variables(container, "MYSQL_.*", READ_VARIABLES, "pass their values as options in `args`");
         voters::check_size(judge, options, MOST_MEMBERS, "the largest size of a group");
     }
 
@@ -41,7 +46,7 @@ impl Injection for MySql {
     }
 
     fn translate(&self, judge: &mut Judge<'_>, container: &str, data: &str, options: &Options) -> Option<Translation> {
-        let service = voters::member_service(judge);
+        let service = member_service::check(judge, options);
         let domain = service.map(|name| names::service_host(name, judge.set.text_at(&["metadata", "namespace"])));
         if options.adopt {
             voters::check_pod_order(judge);
@@ -49,6 +54,8 @@ impl Injection for MySql {
         let all = server_options(judge, container)?;
         let client_tls = security::tls(judge, container, &all, options);
         let own = overrides::of(judge, container, &all);
+        let options_with_values = own.iter().map(|option| (option.name.clone(), option.text().to_owned()));
+        judge.review_settings(container, data, &Vec::from_iter(options_with_values));
         let mut settings = Map::default()
             .with("data", layout::data_directory(judge, container, &all, data, options))
             .with("domain", domain);
@@ -60,19 +67,12 @@ impl Injection for MySql {
 
     fn review_configuration(&self, judge: &mut Judge<'_>, container: &str, options: &Options) -> Vec<String> {
         let mut notes = layout::notes(judge, container);
-        if judge.had_pilots {
-            return notes;
+        if !judge.had_pilots && !options.adopt {
+            let note = "the image's entry point initializes only the first member, with your MYSQL_* variables and \
+                        /docker-entrypoint-initdb.d, and the others clone it. Tables need InnoDB and a primary key. If the \
+                        PVCs hold data, use --adopt";
+            notes.push(note.to_owned());
         }
-        let note = if options.adopt {
-            "the server restarts once, with GTIDs and the binary log on, which rejects statements that are unsafe for GTIDs. \
-             It becomes a group once every table uses InnoDB and has a primary key. Until then it serves alone, and \
-             `pilot doctor` names those tables"
-        } else {
-            "the image's entry point initializes only the first member, with your MYSQL_* variables and \
-             /docker-entrypoint-initdb.d, and the others clone it. Tables need InnoDB and a primary key. If the PVCs hold \
-             data, use --adopt"
-        };
-        notes.push(note.to_owned());
         notes
     }
 
@@ -87,6 +87,26 @@ impl Injection for MySql {
 
     fn instead_of_command(&self) -> &'static str {
         "the launcher starts mysqld itself, with these options and those of your option files"
+    }
+
+    fn adoption_changes(&self) -> &'static [&'static str] {
+        &[
+            "stops the server while its pod restarts, and turns GTIDs and the binary log on, which rejects statements that are \
+             unsafe for GTIDs. The logs continue as binlog.*, and the pilots purge them",
+            "sets sync_binlog and innodb_flush_log_at_trx_commit to 1, and removes values of SET PERSIST for options that the \
+             pilot sets",
+            "applies the pilot's defaults to options that you have not set: the buffer pool follows the memory limit, and \
+             skip_name_resolve, skip_replica_start and log_bin_trust_function_creators are on. \
+             docs/databases/mysql/configure.md lists them all",
+            "creates the account of --credentials-secret, pilotmesh_replication and pilotmesh_local@localhost. With \
+             --superuser-secret, it creates that account too, and gives its password to a root that has none",
+            "starts Group Replication once every table uses InnoDB and has a primary key. Until then the server serves alone, \
+             and `pilot doctor` names those tables. Enabled events then run only on the primary",
+        ]
+    }
+
+    fn data_transfer(&self) -> &'static str {
+        "load a dump into a new cluster"
     }
 
     fn removal_note(&self) -> &'static str {

@@ -10,7 +10,8 @@ use policies::fault::{quiet, quoted};
 const SERVER: Server = Server {
     program: "postgres",
     starters: r"exec|(.*/)?docker-entrypoint\.sh|(.*/)?postgres",
-    remedy: "remove `command`, and pass each setting in `args` as -c NAME=VALUE. The pilots set up replication. Move other \
+    remedy: "remove `command`, and pass each setting in `args` as -c NAME=VALUE. For a running server, keep them \
+             all, and set PGDATA to the result of `SHOW data_directory`. The pilots set up replication. Move other \
              steps to an init container or /docker-entrypoint-initdb.d",
 };
 

@@ -14,7 +14,7 @@ use crate::injection::edit::{Step, find, keys};
 use crate::injection::facts::{Judge, in_container, in_pod};
 use crate::injection::start::Obstacle;
 use crate::injection::translation::Translation;
-use crate::injection::{Injection, Options, Work, voters};
+use crate::injection::{Injection, Options, Work, member_service, voters};
 use crate::manifest::{Map, Value};
 use crate::names;
 use crate::pod::PilotParts;
@@ -29,9 +29,6 @@ const UPGRADE_FROM: [&str; 3] = ["metadata", "annotations", "pilotmesh.io/upgrad
 /// The user and group of the images that are built on Alpine.
 const ALPINE_ID: u32 = 70;
 
-const ADOPTED: &str = "the server restarts once, with wal_level=logical and wal_log_hints=on. Its postgresql.conf and \
-                       pg_hba.conf keep applying, except for what the pilot manages, and ALTER SYSTEM is turned off. If \
-                       they turn on ssl or archive_command, pass --tls-secret or set a backup destination instead";
 const NEW: &str = "the image's entry point initializes only the first member, with your POSTGRES_* variables and \
                    /docker-entrypoint-initdb.d, and the others clone it. If the PVCs hold data, use --adopt";
 
@@ -59,7 +56,7 @@ impl Injection for PostgreSql {
 
     fn translate(&self, judge: &mut Judge<'_>, container: &str, data: &str, options: &Options) -> Option<Translation> {
         let namespace = judge.set.text_at(&["metadata", "namespace"]);
-        let domain = voters::member_service(judge).map(|service| names::service_host(service, namespace));
+        let domain = member_service::check(judge, options).map(|service| names::service_host(service, namespace));
         if options.adopt {
             voters::check_pod_order(judge);
         }
@@ -78,6 +75,8 @@ impl Injection for PostgreSql {
             judge.notes.push(note.to_owned());
         }
         let own = review::settings(judge, container, &configuration.settings);
+        let with_values = own.iter().map(|setting| (setting.name.clone(), setting.value.clone()));
+        judge.review_settings(container, data, &Vec::from_iter(with_values));
         let rules = configuration.rules.as_ref().map(|rules| security::access_rules(judge, container, rules));
         let client_tls = security::tls(judge, container, &configuration, options);
         let directory = layout::data_directory(judge, container, &configuration.settings, data, options);
@@ -97,10 +96,10 @@ impl Injection for PostgreSql {
         if find(judge.set, &in_container(container, &["resources", "limits", "memory"])).is_none() {
             notes.push(format!("set a memory limit for container {container}: the pilot sizes shared_buffers from it"));
         }
-        notes.extend(voters::service_notes(judge));
-        if !judge.had_pilots {
-            let note = if options.adopt { ADOPTED } else { NEW };
-            notes.push(note.to_owned());
+        notes.extend(member_service::role_notes(judge));
+        if !judge.had_pilots && !options.adopt {
+            notes.push(NEW.to_owned());
+            notes.extend(review::scripts(judge, container));
         }
         notes
     }
@@ -133,6 +132,26 @@ impl Injection for PostgreSql {
         work.editor.append(&in_pod(&["initContainers"]), "name", container);
         work.editor.append(&mounts, "mountPath", upgrade::mount());
         work.editor.append(&in_pod(&["volumes"]), "name", upgrade::volume());
+    }
+
+    fn adoption_changes(&self) -> &'static [&'static str] {
+        &[
+            "stops the server while its pod restarts, and sets wal_level=logical and wal_log_hints=on, which write more WAL",
+            "keeps postgresql.conf and pg_hba.conf in force, except for what the pilot manages. If they turn on ssl or \
+             archive_command, pass --tls-secret or set a backup destination instead",
+            "moves what ALTER SYSTEM has stored to postgresql.altered.conf, and turns ALTER SYSTEM off",
+            "applies the pilot's defaults to settings that you have not set, such as max_slot_wal_keep_size, and reserves \
+             10 connections. docs/databases/postgresql/configure.md lists them all",
+            "creates the role of --credentials-secret, the role pilotmesh_supervisor and the pilots' replication slots, and \
+             lets only the server's user open the Unix socket",
+            "sets synchronous_commit = on for each subscription that has it off",
+            "makes each commit wait for a standby once you scale out. A failover or switchover then empties unlogged tables, \
+             and loses logical slots that lack the option failover",
+        ]
+    }
+
+    fn data_transfer(&self) -> &'static str {
+        "load a dump into a new cluster"
     }
 
     fn removal_note(&self) -> &'static str {
@@ -181,4 +200,5 @@ fn check_images(judge: &mut Judge<'_>, container: &str) {
     if let Some((rule, remedy)) = upgrade::objection(previous, image, major) {
         judge.conflict(&keys(&UPGRADE_FROM), &quoted(previous), rule, remedy);
     }
+    judge.notes.extend(upgrade::release_warning(previous, image).map(|warning| format!("warning: {warning}")));
 }

@@ -4,6 +4,7 @@ use super::files::value_of;
 use crate::database::postgresql::check::durability_warning;
 use crate::database::postgresql::{PROFILE, Setting, is_owned};
 use crate::injection::facts::{Judge, in_container, in_env};
+use crate::injection::mounted::Mounted;
 use crate::profile::rules::matches;
 use policies::fault::{quiet, quoted};
 use std::collections::BTreeMap;
@@ -13,6 +14,11 @@ const FILES: &str = "config_file|hba_file";
 
 /// The managed settings that `--tls-secret` replaces. Without that flag, they are refused as a request for TLS.
 const CERTIFICATES: &str = "ssl|ssl_(ca|cert|key)_file";
+
+/// The variables that the official image's entry point reads.
+const READ_VARIABLES: &str = "POSTGRES_((PASSWORD|USER|DB|INITDB_ARGS)(_FILE)?|INITDB_WALDIR|HOST_AUTH_METHOD)";
+
+const SCRIPTS: &str = "/docker-entrypoint-initdb.d";
 
 /// A pattern for managed settings whose loss would change what the server does, the reason, and the remedy.
 const REFUSALS: &[(&str, &str, &str)] = &[
@@ -79,6 +85,9 @@ fn is_replaced(name: &str, value: &str) -> bool {
 
 /// Refuses the entry point's variables that cannot stay.
 pub(super) fn variables(judge: &mut Judge<'_>, container: &str) {
+    let instead =
+        "write POSTGRES_DB and POSTGRES_USER for the database and its owner, and pass settings as -c NAME=VALUE";
+    judge.review_variables(container, "POSTGRES(QL)?_.*", READ_VARIABLES, instead);
     for (name, value) in judge.environment(container).variables {
         let Some(value) = value else { continue };
         let at = in_env(container, &name);
@@ -92,4 +101,24 @@ pub(super) fn variables(judge: &mut Judge<'_>, container: &str) {
             }
         }
     }
+}
+
+/// A warning for each initialization script that writes out the data directory's path.
+pub(super) fn scripts(judge: &Judge<'_>, container: &str) -> Vec<String> {
+    let mounted = Mounted { judge, container, remedy: "" };
+    // A script that the input does not show is no obstacle.
+    let scripts = mounted.list(SCRIPTS, |path| path.starts_with(SCRIPTS)).unwrap_or_default();
+    let own = judge.variable(container, "PGDATA").filter(|directory| directory.len() > 1);
+    let mut warnings = Vec::new();
+    for (path, text) in scripts {
+        let names_default = matches("(?s).*/var/lib/postgresql/(data|[0-9]+/docker).*", text);
+        if names_default || own.as_ref().is_some_and(|directory| text.contains(directory.as_str())) {
+            warnings.push(format!(
+                "warning: script {} names the data directory by its path, but scripts run on a staging directory, so what it \
+                 writes there may have no effect: write \"$PGDATA\" in place of the path, in a shell script",
+                quiet(path.trim_start_matches(SCRIPTS).trim_start_matches('/'))
+            ));
+        }
+    }
+    warnings
 }

@@ -1,0 +1,91 @@
+{{/* Settings compared with the pod that they are for, by the profile's `cautions`, as `pilot render` does. One line for each. */}}
+
+{{/* The settings that name a directory on none of the database container's volumes, separated by spaces. */}}
+{{- define "pilotmesh.lackingDirectories" -}}
+{{- $pattern := (include "pilotmesh.profile" . | fromYaml).rules.cautions.directories -}}
+{{- if and $pattern .Values.settings (ne (toString .Values.checkSettings) "false") -}}
+  {{- $all := (include "pilotmesh.given" . | fromJson).all -}}
+  {{- $mounts := list "/dev/shm" -}}
+  {{- range $all }}{{ if eq .field "volumeMounts" }}{{ $mounts = append $mounts (trimSuffix "/" .name | regexQuoteMeta) }}{{ end }}{{ end -}}
+  {{- range $one := $all -}}
+    {{- if and (eq .field "settings") (include "pilotmesh.matches" (list $pattern .name)) -}}
+      {{- range splitList ":" .value -}}
+        {{- if and (hasPrefix "/" .) (not (regexMatch (printf "^(%s)(/|$)" (join "|" $mounts)) .)) }} {{ $one.name }}{{ end -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "pilotmesh.directoryErrors" -}}
+{{- with include "pilotmesh.lackingDirectories" . }}
+  {{- if ((first (include "pilotmesh.podTemplate" $ | fromYaml).spec.containers).securityContext).readOnlyRootFilesystem }}
+    settings.{{ trim . }} must name a directory on a volume of the database container, whose root file system is read-only: remove it, or mount a volume there
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* Takes a prefix, a value and a number. Prints the names of the numbers above it that Helm has read as floating point. */}}
+{{- define "pilotmesh.numbersAbove" -}}
+{{- $value := index . 1 -}}
+{{- if kindIs "map" $value -}}
+  {{- range $key, $inner := $value }}{{ include "pilotmesh.numbersAbove" (list (print (first $) "." $key) $inner (last $)) }}{{ end -}}
+{{- else if kindIs "slice" $value -}}
+  {{- range $value }}{{ include "pilotmesh.numbersAbove" (list (first $) . (last $)) }}{{ end -}}
+{{- else if and (kindIs "float64" $value) (gt (float64 $value) (last .)) }} {{ first . }}
+{{- end -}}
+{{- end -}}
+
+{{/* Rounding takes such a number beyond 64 bits, which no server reads. */}}
+{{- define "pilotmesh.numberErrors" -}}
+{{- with include "pilotmesh.numbersAbove" (list "settings" .Values.settings 18446744073709549568.0) }}
+  {{ trim . }} must be in quotes, because Helm rounds a number this large, and the server then does not start: put it in quotes
+{{- end }}
+{{- end -}}
+
+{{- define "pilotmesh.settingsWarnings" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml }}
+{{- with include "pilotmesh.numbersAbove" (list "settings" .Values.settings 9007199254740991.0) }}
+Helm may have rounded {{ trim . }}: put a number this large in quotes.
+{{- end }}
+{{- with include "pilotmesh.lackingDirectories" . }}
+Setting {{ trim . }} should name a directory on a volume of the database container, because the server does not start unless it can write there: remove it, or mount a volume there.
+{{- end }}
+{{- if and .Values.settings (ne (toString .Values.checkSettings) "false") }}
+  {{- $cautions := $db.rules.cautions }}
+  {{- $catalog := include "pilotmesh.catalog" . | fromJson }}
+  {{- $lines := fromYaml $catalog.text }}
+  {{- range $one := (include "pilotmesh.given" . | fromJson).all }}
+    {{- if eq .field "settings" }}
+      {{- if not (or (hasKey $lines .name) (include "pilotmesh.isUnchecked" (list $lines .name)) (include "pilotmesh.matches" (list $cautions.unlisted .name))) }}
+Setting {{ .name }} is not a known setting of {{ $db.title }} {{ $catalog.version }}: remove it unless your image has it, or the server does not start.
+      {{- end }}
+      {{- with include "pilotmesh.rowFor" (list $cautions.risky .name) | fromJson }}
+        {{- if not (include "pilotmesh.matches" (list .unless $one.value)) }}
+Setting {{ $one.name }} should {{ .rule }}: {{ .remedy }}.
+        {{- end }}
+      {{- end }}
+      {{- with include "pilotmesh.rowFor" (list $cautions.sizes .name) | fromJson }}
+        {{- include "pilotmesh.sizeWarning" (dict "values" $.Values "row" . "setting" $one) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* The warning for a `setting` that exceeds the share that a `row` of the profile's sizes allows. */}}
+{{- define "pilotmesh.sizeWarning" -}}
+{{- $text := .setting.value | upper | nospace }}
+{{- if regexMatch "^[0-9]+(\\.[0-9]+)?[KMGTPE]?B?$" $text }}
+  {{- $number := regexFind "^[0-9.]+" $text }}
+  {{- $suffix := trimPrefix $number $text }}
+  {{- $unit := .row.unit }}
+  {{- if $suffix }}{{ $unit = include "pilotmesh.number" (regexReplaceAll "([A-Z])" (print "1" (trimSuffix "B" $suffix)) "${1}i") }}{{ end }}
+  {{- $isMemory := eq .row.of "memory" }}
+  {{- $capacity := $isMemory | ternary .values.resources.limits.memory .values.storage.size }}
+  {{- $what := $isMemory | ternary "the memory limit" "the volume" }}
+  {{- if gt (mulf $number $unit 100) (mulf (include "pilotmesh.number" $capacity) .row.percent) }}
+Setting {{ .setting.name }} is {{ .setting.value }}, more than {{ .row.percent }}% of {{ $what }} ({{ $capacity }}), so {{ $isMemory | ternary "the container can be killed" "the volume can fill up" }}: lower it, or enlarge {{ $what }}.
+  {{- end }}
+{{- end }}
+{{- end -}}

@@ -1,0 +1,90 @@
+//! A Deployment in place of a StatefulSet. It is refused, together with all that would still be refused after its conversion.
+
+use super::select;
+use crate::injection::companions::identity;
+use crate::injection::database::rebind_remedy;
+use crate::injection::edit::Step;
+use crate::injection::{Extras, Options, inject_with};
+use crate::manifest::tree::{Map, Value, map};
+use crate::names;
+use crate::profile::image::Image;
+use policies::fault::{Fault, FaultKind, Position, quiet};
+
+/// Whether this is a Deployment of the database that the options mean.
+pub(super) fn runs_database(object: &Map, options: &Options, extras: &Extras) -> bool {
+    let (kind, name) = identity(object);
+    if kind != "Deployment" {
+        return false;
+    }
+    if let Some(wanted) = &options.set {
+        return name == wanted;
+    }
+    let workload = Value::from(object.clone());
+    let (_, injection) = select(&workload, options, extras);
+    let containers = workload.list_at(&["spec", "template", "spec", "containers"]);
+    let mut images = containers.iter().filter_map(|container| container.text_at(&["image"]));
+    images.any(|image| injection.recognizes(&Image::parse(image)))
+}
+
+/// Every reason why this Deployment gets no pilots.
+pub(super) fn obstacles(
+    deployment: &Map,
+    others: &[&Map],
+    place: &dyn Fn(&[Step]) -> Position,
+    options: &Options,
+    extras: &Extras,
+) -> Vec<Fault> {
+    let (_, name) = identity(deployment);
+    let (set, claims) = converted(deployment);
+    let (_, injection) = select(&Value::from(set.clone()), options, extras);
+    let convert = "with podManagementPolicy: Parallel, a headless Service and a volumeClaimTemplate";
+    let remedy = match (claims.is_empty(), options.adopt) {
+        (true, true) => format!(
+            "it has no PVC, so a restart may lose its data: leave it running, and {}",
+            injection.data_transfer()
+        ),
+        (true, false) => format!("convert it to a StatefulSet {convert}"),
+        (false, true) => {
+            format!("it needs a StatefulSet {convert}. {}", rebind_remedy(injection, &claims.join(", ")))
+        }
+        (false, false) => format!(
+            "for a new, empty cluster, convert it to a StatefulSet {convert}. To keep the data in PVC {}, pass --adopt for \
+             the steps",
+            claims.join(", ")
+        ),
+    };
+    let mut faults = vec![Fault {
+        at: place(&[]),
+        path: String::new(),
+        kind: FaultKind::Missing,
+        found: format!("a manifest with Deployment {}", quiet(name)),
+        rule: "contain the database's StatefulSet (apps/v1)".to_owned(),
+        remedy,
+    }];
+    let mut further = inject_with(select, extras, &set, others, place, options).err().unwrap_or_default();
+    // The first remedy covers the claim template.
+    further.retain(|fault| fault.path != "spec.volumeClaimTemplates");
+    faults.append(&mut further);
+    faults
+}
+
+/// The StatefulSet that the Deployment would become, and the names of the PVCs that its claim templates replace.
+fn converted(deployment: &Map) -> (Map, Vec<String>) {
+    let workload = Value::from(deployment.clone());
+    let volumes = workload.list_at(&["spec", "template", "spec", "volumes"]);
+    let mut claims = Vec::new();
+    let mut templates = Vec::new();
+    for volume in volumes {
+        if let Some(claim) = volume.text_at(&["persistentVolumeClaim", "claimName"]) {
+            claims.push(quiet(claim));
+            templates.push(map! { "metadata": map! { "name": volume.name().unwrap_or_default() } });
+        }
+    }
+    let mut set = deployment.clone();
+    if let Some(spec) = set.get_mut("spec").and_then(Value::map_mut) {
+        spec.set("serviceName", names::members(identity(deployment).1));
+        spec.set("podManagementPolicy", "Parallel");
+        spec.set("volumeClaimTemplates", templates);
+    }
+    (set, claims)
+}

@@ -1,0 +1,156 @@
+//! The warnings of `pilot render` and of the chart's notes, and the values that Helm reads differently.
+
+use super::spec::{accepted, driver, resource};
+use super::{beside, helm, notes_of, objects, template, values};
+use bootstrap::cluster::Cluster;
+use bootstrap::database::{Profile, etcd, mongodb, mysql, postgresql};
+use serde_json::json;
+
+const LEAST: &str = "pilot: {image: p}\nstorage: {size: 1Gi}\nresources: {limits: {memory: 4Gi}}\n";
+const ACCOUNTS: &str = "authentication: {secret: pilot, superuser: admin}\n";
+
+/// What `pilot render` says about these fields, and what the chart's notes say.
+fn warnings(profile: &Profile, fields: &str) -> Vec<String> {
+    let text = resource(profile, fields);
+    let loaded = Cluster::load(&text, "orders.yaml").unwrap_or_else(|errors| panic!("{errors}"));
+    let values = format!("{}database: {}\n", values(&text), profile.name);
+    let mut all = vec![loaded.warnings.join("\n")];
+    all.extend(helm().map(|helm| notes_of(helm, &values, &[])));
+    all
+}
+
+#[track_caller]
+fn assert_warnings(profile: &Profile, fields: &str, expected: &[&str], unexpected: &[&str]) {
+    for text in warnings(profile, fields) {
+        for part in expected {
+            assert!(text.contains(part), "`{part}` is missing from:\n{text}");
+        }
+        for part in unexpected {
+            assert!(!text.contains(part), "`{part}` is in:\n{text}");
+        }
+    }
+}
+
+#[test]
+fn sizes_beyond_the_pod_get_a_warning() {
+    assert_warnings(
+        &postgresql::PROFILE,
+        "settings: {shared_buffers: 524288, max_wal_size: 16GB, work_mem: 2GB, min_wal_size: 512, wal_buffers: -1}",
+        &[
+            "shared_buffers is 524288, more than 75% of the memory limit (4Gi)",
+            "16GB, more than 50% of the volume (1Gi)",
+        ],
+        &["work_mem", "min_wal_size", "wal_buffers"],
+    );
+    assert_warnings(
+        &mysql::PROFILE,
+        "settings: {innodb-buffer-pool-size: 4g, innodb_redo_log_capacity: 512M}",
+        &["innodb_buffer_pool_size is 4g, more than 80%"],
+        &["innodb_redo_log_capacity"],
+    );
+    assert_warnings(
+        &mongodb::PROFILE,
+        "settings: {storage: {wiredTiger: {engineConfig: {cacheSizeGB: 3.5}}}, replication: {oplogSizeMB: 990}}",
+        &["cacheSizeGB is 3.5, more than 80%", "oplogSizeMB is 990, more than 50%"],
+        &[],
+    );
+    assert_warnings(&etcd::PROFILE, "settings: {quota-backend-bytes: 8589934592}", &["the volume can fill up"], &[]);
+}
+
+#[test]
+fn names_that_the_real_servers_lack_get_a_warning() {
+    assert_warnings(
+        &mysql::PROFILE,
+        "settings: {thread_pool_size: 4, loose_thread_pool_stall_limit: 6, validate_password.length: 9, skip_new: true}",
+        &["thread_pool_size is not a known setting of MySQL 8.4"],
+        &["stall_limit", "validate_password", "skip_new"],
+    );
+    assert_warnings(
+        &mongodb::PROFILE,
+        "settings: {security: {redactClientLogData: true}, auditLog: {destination: console}, \
+         setParameter: {noSuchThing: 1, cursorTimeoutMillis: 9}, systemLog: {component: {query: {verbosity: 1}}}}",
+        &["redactClientLogData is not a known", "noSuchThing is not a known", "has no audit log"],
+        &["cursorTimeoutMillis", "verbosity"],
+    );
+    assert_warnings(
+        &etcd::PROFILE,
+        "settings: {no-such-flag: 1, feature-gates: A=true}",
+        &["no-such-flag is not a known"],
+        &["feature-gates"],
+    );
+    assert_warnings(&etcd::PROFILE, "settings: {no-such-flag: 1}\ncheckSettings: false", &[], &["no-such-flag"]);
+}
+
+#[test]
+fn settings_that_depend_on_the_pod_get_a_warning() {
+    assert_warnings(&postgresql::PROFILE, "settings: {io_method: io_uring}", &["RuntimeDefault"], &[]);
+    let writable =
+        "podTemplate: {spec: {containers: [{name: database, securityContext: {readOnlyRootFilesystem: false}}]}}";
+    assert_warnings(&mysql::PROFILE, &format!("settings: {{tmpdir: /var/tmp}}\n{writable}"), &["tmpdir should"], &[]);
+    let mounted = "pod: {volumes: [{name: a, emptyDir: {}}], volumeMounts: [{name: a, mountPath: /scratch}]}";
+    assert_warnings(&mysql::PROFILE, &format!("settings: {{tmpdir: '/scratch:/tmp'}}\n{mounted}"), &[], &["tmpdir"]);
+}
+
+#[test]
+fn upgrade_between_unlike_tags_gets_a_warning() {
+    let warning = ["/etc/os-release"];
+    for fields in
+        ["upgradeFrom: postgres:17.10-bookworm", "upgradeFrom: postgis/postgis:17-3.5\nimage: postgis/postgis:18-3.6"]
+    {
+        assert_warnings(&postgresql::PROFILE, fields, &warning, &[]);
+    }
+    assert_warnings(
+        &postgresql::PROFILE,
+        "upgradeFrom: postgres:17.10-trixie\nimage: postgres:18.6-trixie",
+        &[],
+        &warning,
+    );
+}
+
+#[test]
+fn chart_warns_if_the_image_changes_the_c_library() {
+    let Some(helm) = helm() else { return };
+    let containers = json!([{ "name": "database", "image": "postgres:18.6-alpine" }]);
+    let set = json!({
+        "apiVersion": "apps/v1",
+        "kind": "StatefulSet",
+        "metadata": { "name": "orders" },
+        "spec": { "replicas": 3, "template": { "spec": { "containers": containers } } },
+    });
+    let there = json!({ "/apis/apps/v1/namespaces/shop/statefulsets/orders": set });
+    for (image, warns) in [("postgres:18.6", true), ("postgres:18.6-alpine3.22", false)] {
+        let values = format!("database: postgresql\nimage: {image}\n{LEAST}{ACCOUNTS}");
+        let notes = notes_of(beside(helm.get_program(), there.clone()), &values, &[]);
+        assert_eq!(notes.contains("another C library"), warns, "{notes}");
+    }
+}
+
+#[test]
+fn azure_identity_needs_the_label_and_the_account() {
+    let parts = ["azure.workload.identity/use", "AZURE_STORAGE_ACCOUNT_NAME"];
+    assert_warnings(&etcd::PROFILE, "backup: {destination: 'az://backups', ambientCredentials: true}", &parts, &[]);
+    let complete = "backup: {destination: 'az://backups', ambientCredentials: true, credentialsSecret: account}\n\
+                    pod: {labels: {azure.workload.identity/use: 'true'}}";
+    assert_warnings(&etcd::PROFILE, complete, &[], &parts);
+}
+
+#[test]
+fn chart_never_rounds_a_number_silently() {
+    let kept = accepted(&mysql::PROFILE, "settings: {max_join_size: '18446744073709551615'}");
+    assert_eq!(driver(&kept)["overrides"], "[mysqld]\nmax_join_size=18446744073709551615\n");
+    let (Some(first), Some(second)) = (helm(), helm()) else { return };
+    let values = |number: u64| format!("database: mysql\n{LEAST}{ACCOUNTS}settings: {{max_join_size: {number}}}");
+    let errors = template(first, "orders", &values(u64::MAX)).unwrap_err();
+    assert!(errors.contains("settings.max_join_size must be in quotes"), "{errors}");
+    let notes = notes_of(second, &values((1 << 53) + 1), &[]);
+    assert!(notes.contains("may have rounded settings.max_join_size"), "{notes}");
+}
+
+#[test]
+fn chart_keeps_the_profiling_mode_off_without_quotes() {
+    for settings in ["{operationProfiling: {mode: off}}", r#""operationProfiling:\n  mode: off""#] {
+        let Some(helm) = helm() else { return };
+        let made = template(helm, "orders", &format!("database: mongodb\n{LEAST}settings: {settings}")).unwrap();
+        assert_eq!(driver(&objects(&made))["overrides"], "operationProfiling:\n  mode: \"off\"\n");
+    }
+}
