@@ -4,7 +4,8 @@ use crate::http::{ApiError, within};
 use crate::launch::WithoutLog;
 use crate::members::{Voter, wire_id};
 use crate::probe::Probe;
-use crate::{Etcd, alarms, join, tool, users};
+use crate::users::Users;
+use crate::{Etcd, alarms, join, tool};
 use driver_core::{AdminDriver, AdminError, BoxFuture, JobContext};
 use protocol::admin::{AdminReport, Goal};
 use protocol::id::OperationId;
@@ -133,7 +134,7 @@ impl Etcd {
             (DISARM, _, _) => alarms::disarm(&mut gateway, &[alarms::NO_SPACE]).await,
             (_, Some(learner), _) if name.starts_with(REMOVE_LEARNER) => Voter::new(gateway).remove(&learner.id).await,
             (ENABLE_AUTHENTICATION, _, Some(pilot)) => {
-                users::set_up(&mut gateway, pilot, self.settings.superuser.as_deref()).await
+                Users::read(pilot, self.settings.superuser.as_deref())?.enable(&mut gateway).await
             }
             _ => Err(ApiError::Unsafe("the driver has no such maintenance".to_owned())),
         }

@@ -120,6 +120,11 @@ impl Gateway {
         Ok(())
     }
 
+    /// Forgets the token, so that the next call logs in.
+    pub(crate) fn log_out(&mut self) {
+        self.login = Login::NotTried;
+    }
+
     /// Makes a call. It is sent again only if etcd has rejected its token, and so has not applied it.
     pub(crate) async fn call<T: DeserializeOwned>(&mut self, path: &'static str, body: Value) -> Result<T, ApiError> {
         if matches!(self.login, Login::NotTried) {

@@ -8,6 +8,7 @@ mod alarms;
 mod backup;
 mod commits;
 mod container;
+mod counter;
 mod entry;
 mod gateway;
 mod hashes;
@@ -19,6 +20,8 @@ mod metrics;
 mod peers;
 mod prepare;
 mod probe;
+mod protobuf;
+mod repair;
 mod settings;
 mod tool;
 mod upgrade;
@@ -59,9 +62,7 @@ use tokio::time::Instant;
 use volume::Files;
 
 const NAME: &str = "etcd";
-/// The number of revisions that a restore or recovery skips, so that no client takes the new history for the one that it knows.
-const BUMP: u64 = 1_000_000_000;
-/// The first release whose tools can do that.
+/// The first release whose tools can skip revisions, so that no client takes a new history for the one that it knows.
 const BUMP_SINCE: &str = "3.5.10";
 /// The name of the snapshot in a backup and in a staging directory.
 const SNAPSHOT_FILE: &str = "snapshot.db";

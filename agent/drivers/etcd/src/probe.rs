@@ -6,6 +6,7 @@ use crate::http::{ApiError, Connection, within};
 use crate::members::{self, Entry};
 use crate::metrics::{self, Metrics};
 use crate::peers::PeerPorts;
+use serde_json::json;
 use std::time::Duration;
 use steps::database::etcd::observe::{Observation, Read};
 use tokio::time::Instant;
@@ -93,7 +94,20 @@ impl Prober {
         match within(limit, self.gateway.log_in()).await {
             // A busy server may not hash a password in time, and still serve.
             Err(ApiError::TimedOut) if has_token => Ok(()),
+            Ok(()) if self.gateway.is_logged_in() => self.require_root().await,
             result => result,
+        }
+    }
+
+    /// A lesser role may allow the probe's reads, but no snapshot or change of members.
+    async fn require_root(&mut self) -> Result<(), ApiError> {
+        match within(REQUEST_WITHIN, self.gateway.command("auth/role/list", json!({}))).await {
+            Err(denied @ ApiError::Denied(_)) => {
+                self.gateway.log_out();
+                Err(denied)
+            }
+            // The reads that follow show whether the member serves.
+            Ok(()) | Err(_) => Ok(()),
         }
     }
 

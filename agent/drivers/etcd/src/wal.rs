@@ -1,44 +1,62 @@
-//! Reads the member's ID from the start of a file of etcd's write-ahead log.
+//! The records in a file of etcd's write-ahead log.
 //!
 //! Each record is a little-endian length, a protobuf message and padding. The second record of every file is the metadata.
 
+use crate::protobuf::Message;
+use crc_fast::{CrcAlgorithm, Digest};
+
+/// The field of a record with its type.
+pub(crate) const TYPE: u64 = 1;
+/// The field with the checksum of all data in the log so far.
+const CHECKSUM: u64 = 2;
+/// The field with the record's own message.
+pub(crate) const DATA: u64 = 3;
 /// The record type of the metadata.
 const METADATA: u64 = 1;
+/// The field of the metadata with the member's ID.
+const MEMBER: u64 = 1;
 
 /// The ID in the first bytes of a log file.
 pub(crate) fn member_id(mut bytes: &[u8]) -> Option<u64> {
     let _checksum = next_record(&mut bytes)?;
-    let mut record = next_record(&mut bytes)?;
-    let kind = number_field(&mut record, 1)?;
-    let _checksum = number_field(&mut record, 2)?;
-    // Field 3 holds a message, whose length follows its tag.
-    let mut metadata = record.strip_prefix(&[3 << 3 | 2]).filter(|_| kind == METADATA)?;
-    let _length = varint(&mut metadata)?;
-    number_field(&mut metadata, 1)
+    let record = next_record(&mut bytes).filter(|record| record.number(TYPE) == Some(METADATA))?;
+    record.message(DATA)?.number(MEMBER)
 }
 
-fn next_record<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
+/// The records of a file, which may be preallocated with zeros. `None` if one is damaged.
+pub(crate) fn decode(mut bytes: &[u8]) -> Option<Vec<Message>> {
+    let mut records = Vec::new();
+    while bytes.first_chunk::<8>().is_some_and(|frame| *frame != [0; 8]) {
+        records.push(next_record(&mut bytes)?);
+    }
+    Some(records)
+}
+
+/// The first file of a log with these records, whose checksums it computes.
+pub(crate) fn encode(records: Vec<Message>) -> Vec<u8> {
+    let mut output = Vec::new();
+    let mut checksum = Digest::new(CrcAlgorithm::Crc32Iscsi);
+    for mut record in records {
+        checksum.update(record.bytes(DATA).unwrap_or_default());
+        record.set_number(CHECKSUM, checksum.finalize());
+        let bytes = record.encode();
+        let padding = bytes.len().next_multiple_of(8) - bytes.len();
+        let mut frame = (bytes.len() as u64).to_le_bytes();
+        if padding > 0 {
+            frame[7] = 0x80 | padding as u8;
+        }
+        output.extend(frame);
+        output.extend(bytes);
+        output.resize(output.len() + padding, 0);
+    }
+    output
+}
+
+fn next_record(bytes: &mut &[u8]) -> Option<Message> {
     let (frame, rest) = bytes.split_first_chunk::<8>()?;
     let length = usize::try_from(u64::from_le_bytes(*frame) & (u64::MAX >> 8)).ok()?;
     *bytes = rest.get(length.checked_next_multiple_of(8)?..)?;
-    rest.get(..length)
-}
-
-fn number_field(bytes: &mut &[u8], field: u8) -> Option<u64> {
-    *bytes = bytes.strip_prefix(&[field << 3])?;
-    varint(bytes)
-}
-
-fn varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut value = 0;
-    for shift in (0..64).step_by(7) {
-        let byte = *bytes.split_off_first()?;
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(value);
-        }
-    }
-    None
+    Message::decode(rest.get(..length)?)
 }
 
 #[cfg(test)]
@@ -58,5 +76,13 @@ pub(crate) mod tests {
             assert_eq!(member_id(&HEAD[..length]), None);
         }
         assert_eq!(member_id(&[0xff; 64]), None);
+    }
+
+    #[test]
+    fn records_are_written_as_etcd_writes_them() {
+        let preallocated = [HEAD, &[0; 64]].concat();
+        let mut records = decode(&preallocated).unwrap();
+        records[1].set_number(CHECKSUM, 0);
+        assert_eq!(encode(records), HEAD);
     }
 }

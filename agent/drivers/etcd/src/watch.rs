@@ -14,6 +14,7 @@ use std::time::Duration;
 use steps::database::etcd::hashes::Comparison;
 use steps::database::etcd::maintenance::Storage;
 use steps::database::etcd::observe::Read;
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 /// The shortest time between two defragmentations of one member.
@@ -37,6 +38,7 @@ pub(crate) struct Watched {
     /// The values that were last written to the volume's notes.
     noted: [Option<String>; 2],
     disk: VolumeReading<Option<Disk>>,
+    repair: Option<JoinHandle<()>>,
 }
 
 /// The state of the periodic comparison.
@@ -65,13 +67,20 @@ impl Etcd {
             applied: (0, Instant::now()),
             noted: [None, None],
             disk: VolumeReading::default(),
+            repair: None,
         };
         let watched = watched.get_or_insert_with(new);
         let files = self.files.clone();
         let disk = watched.disk.refresh(move || files.disk()).await;
         self.shared().disk = disk;
         let mut state = match crate::http::within(look.deadline, watched.prober.probe()).await {
-            Ok(probe) => self.take_probe(probe, watched),
+            Ok(probe) => {
+                let is_due = watched.repair.as_ref().is_none_or(JoinHandle::is_finished);
+                if is_due && probe.seen.is_leader && matches!(probe.seen.read, Read::Denied(_)) {
+                    watched.repair = self.start_repair(look.address);
+                }
+                self.take_probe(probe, watched)
+            }
             Err(error) => {
                 tracing::debug!(%error, "cannot probe etcd");
                 self.forget_probe();

@@ -7,7 +7,7 @@ use crate::http::within;
 use crate::launch::WithoutLog;
 use crate::tool::{self, TaskFailure};
 use crate::volume::Staged;
-use crate::{BUMP, BUMP_SINCE, STAGING_RESERVE};
+use crate::{BUMP_SINCE, STAGING_RESERVE, counter};
 use driver_core::backup::download::Reader;
 use driver_core::backup::{Backup, Result, io_failure};
 use policies::database::etcd::VERSION_RULES;
@@ -15,7 +15,7 @@ use policies::version::Version;
 use protocol::backup::{Action, Failure, Summary};
 use protocol::reseed::Reseed;
 use protocol::restore::{RestoreStep, with_notes};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 /// The workspace entry that says that the staging directory belongs to this task.
 const BEGUN: &str = "begun";
@@ -120,7 +120,8 @@ async fn stage(task: &Task<'_>) -> Result<Staged> {
     let reader = Reader { repository: &repository, backup: &backup, host, meter: task.meter };
     reader.download_to(etcd.files.volume(), &repository.manifest(&backup, host).await?.files, &directory).await?;
 
-    let bump = live_keys(task).await?.header.revision.saturating_sub(revision).saturating_add(BUMP);
+    let highest = live_keys(task).await?.header.revision.max(revision);
+    let bump = counter::after(highest, SystemTime::now()) - revision;
     let launch = etcd.launch(task.context.address, WithoutLog::Fail).map_err(Failure::permanent)?;
     let program = etcd.command(&["stage-restore", &bump.to_string()], &launch).map_err(Failure::permanent)?;
     match tool::run(task.context.tools, &program).await {

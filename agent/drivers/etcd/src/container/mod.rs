@@ -1,9 +1,11 @@
 //! `pilot etcd`: what the launcher runs in the database's container, which has etcd's programs and no shell.
 
+mod bolt;
 mod error;
 mod leave;
 mod private;
 mod program;
+mod raft_index;
 mod stage;
 mod start;
 

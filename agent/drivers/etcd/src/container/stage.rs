@@ -1,17 +1,21 @@
 //! Builds the data directory of a new cluster beside the live one, and proves it in a private server.
 
+use super::bolt::Database;
 use super::error::{TaskError, failed};
 use super::private::{PrivateServer, cluster_flags};
 use super::program::{installed_version, is_at_least, program};
+use super::raft_index;
 use crate::http::{ApiError, within};
 use crate::launch::Launch;
+use crate::users::Users;
 use crate::volume::Staged;
-use crate::{BUMP, BUMP_SINCE, SNAPSHOT_FILE, STAGING_RESERVE, alarms, users};
+use crate::{BUMP_SINCE, SNAPSHOT_FILE, STAGING_RESERVE, alarms, counter};
+use driver_core::internal::memory_shortage;
 use driver_core::volume::ORDINARY;
 use protocol::reseed::Reseed;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 /// The limit for setting up and counting the staged data.
 const PROOF_WITHIN: Duration = Duration::from_secs(300);
@@ -30,7 +34,10 @@ pub(super) async fn form(launch: &Launch) -> Result<(), TaskError> {
 pub(super) async fn restore(launch: &Launch, bump: u64) -> Result<(), TaskError> {
     let staging = Staging::begin(launch, Reseed::Restore.word())?;
     staging.unpack(&[format!("--bump-revision={bump}"), "--mark-compacted".to_owned()])?;
-    staging.prove().await
+    tokio::select! {
+        proven = staging.prove() => proven,
+        shortage = memory_shortage() => Err(TaskError::Refused(shortage.to_string())),
+    }
 }
 
 /// Stages everything that this member has applied. Its server keeps running, and must be idle for want of a majority.
@@ -65,7 +72,9 @@ async fn stage_copy(staging: &Staging<'_>) -> Result<(), TaskError> {
     // Only a streamed snapshot ends with a hash.
     let mut flags = vec!["--skip-hash-check".to_owned()];
     if is_at_least(&installed_version(launch)?, BUMP_SINCE) {
-        flags.extend([format!("--bump-revision={BUMP}"), "--mark-compacted".to_owned()]);
+        let revision = Database::open(&snapshot).and_then(|copy| copy.revision()).map_err(failed("read", &snapshot))?;
+        let bump = counter::after(revision, SystemTime::now()) - revision;
+        flags.extend([format!("--bump-revision={bump}"), "--mark-compacted".to_owned()]);
     }
     staging.unpack(&flags)?;
     staging.prove().await
@@ -74,6 +83,8 @@ async fn stage_copy(staging: &Staging<'_>) -> Result<(), TaskError> {
 struct Staging<'a> {
     launch: &'a Launch,
     directory: PathBuf,
+    /// Whether the data is this cluster's own, whose administrators stay as they are.
+    is_recovery: bool,
     /// A task outlives an agent that is killed, and the next agent starts another.
     _lock: File,
 }
@@ -91,7 +102,7 @@ impl<'a> Staging<'a> {
             Ok(lock)
         };
         let lock = prepare().map_err(failed("prepare", &directory))?;
-        Ok(Self { launch, directory, _lock: lock })
+        Ok(Self { launch, directory, is_recovery: kind == Reseed::Recover.word(), _lock: lock })
     }
 
     /// Turns the snapshot into a data directory.
@@ -102,7 +113,7 @@ impl<'a> Staging<'a> {
         command.args(cluster_flags(self.launch, &self.directory)).args(flags);
         let output = command.output().map_err(failed("run", Path::new(tool)))?;
         if output.status.success() {
-            return Ok(());
+            return self.raise_index();
         }
         let log = self.directory.join("log");
         fs::write(&log, output.stderr).map_err(failed("write", &log))?;
@@ -113,7 +124,15 @@ impl<'a> Staging<'a> {
         )))
     }
 
-    /// Serves the data, gives it this cluster's passwords, and marks it as ready.
+    fn raise_index(&self) -> Result<(), TaskError> {
+        let snapshot = self.directory.join(SNAPSHOT_FILE);
+        let old = Database::open(&snapshot).and_then(|file| file.applied_index()).map_err(failed("read", &snapshot))?;
+        let member = self.directory.join("data/member");
+        raft_index::raise(&member, counter::after(old, SystemTime::now()))
+            .map_err(failed("raise the Raft index in", &member))
+    }
+
+    /// Serves the data, makes the Secrets work with it, and marks it as ready.
     async fn prove(&self) -> Result<(), TaskError> {
         let version = installed_version(self.launch)?.to_string();
         let server = PrivateServer::start(self.launch, &self.directory).await?;
@@ -132,7 +151,12 @@ impl<'a> Staging<'a> {
         // They name members of the old cluster, and would stop all writes in the new one.
         alarms::disarm(&mut root, &[alarms::NO_SPACE, alarms::CORRUPT]).await?;
         if let Some(pilot) = &self.launch.access.credentials {
-            users::set_up(&mut root, pilot, self.launch.superuser.as_deref()).await?;
+            let users = Users::read(pilot, self.launch.superuser.as_deref())?;
+            if self.is_recovery {
+                users.repair(&mut root, &mut server.as_pilot(self.launch), self.launch.adopted).await?;
+            } else {
+                users.set_up(&mut root).await?;
+            }
         }
         let all = server.as_pilot(self.launch).count_keys(0).await.map_err(|error| {
             if matches!(error, ApiError::Denied(_)) && self.launch.access.credentials.is_none() {
