@@ -1,6 +1,7 @@
 //! How the pilot logs in.
 
 use crate::certificate::Bundle;
+use crate::role;
 use crate::wire::{Client, Endpoint, WireError};
 use bson::doc;
 use driver_core::credentials::Credentials;
@@ -75,13 +76,19 @@ impl Access {
         Ok(client)
     }
 
-    /// Connects as the pilot's user, or with the key where that user is missing: during an initial sync, an adoption or
-    /// a change of its password.
+    /// Connects as the pilot's user, or with the key if that user is refused or lacks a privilege. Only a primary can repair
+    /// it, so an election or a recovery must not wait for that.
     pub(crate) async fn connect_as_either(&self, endpoint: &Endpoint) -> Result<Client, WireError> {
         match self.connect(endpoint).await {
-            Err(WireError::Denied(_) | WireError::Server { .. }) => self.connect_as_member(endpoint).await,
-            result => result,
+            Ok(mut client) => {
+                if self.credentials.is_none() || self.key_file.is_none() || role::is_held(&mut client).await? {
+                    return Ok(client);
+                }
+            }
+            Err(WireError::Denied(_) | WireError::Server { .. }) => {}
+            Err(error) => return Err(error),
         }
+        self.connect_as_member(endpoint).await
     }
 }
 

@@ -152,7 +152,12 @@ impl Mongo {
         }
         may_finalize(&members, line).map_err(|why| WireError::Unsafe(why.to_string()))?;
         if compatibility(&mut primary).await?.is_behind(line) {
-            primary.admin(doc! { "setFeatureCompatibilityVersion": line.to_string(), "confirm": true }).await?;
+            let command = doc! {
+                "setFeatureCompatibilityVersion": line.to_string(),
+                "confirm": true,
+                "writeConcern": { "w": "majority" },
+            };
+            primary.admin(command).await?;
         }
         Ok(())
     }

@@ -18,6 +18,7 @@ mod own_entry;
 mod prepare;
 mod primary;
 mod probe;
+mod role;
 mod settings;
 mod steering;
 mod upgrade;

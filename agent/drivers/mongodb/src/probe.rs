@@ -4,7 +4,7 @@ use crate::details::{Details, oplog_end};
 use crate::view::{View, is_set};
 use crate::volume::{Files, MEMBER, SYNCING, identity};
 use crate::wire::{Client, Endpoint, WireError, code, integer, within};
-use crate::{Mongo, endpoint, own_entry, users};
+use crate::{Mongo, endpoint, own_entry, role};
 use bson::doc;
 use std::io;
 use std::net::IpAddr;
@@ -85,8 +85,14 @@ impl Prober {
             Some(session) => session,
             None => within(ANSWER_WITHIN, log_in(mongo, &self.server)).await?,
         };
-        let is_denied = matches!(session.login, Login::Denied(_));
-        let view = within(ANSWER_WITHIN, read_view(&mut session.client, is_denied)).await?;
+        let view = match within(ANSWER_WITHIN, read_view(&mut session)).await {
+            // The user has been dropped or changed since the login, which says nothing about the server.
+            Err(error) if error.has_code(code::UNAUTHORIZED) => {
+                session = within(ANSWER_WITHIN, log_in(mongo, &self.server)).await?;
+                within(ANSWER_WITHIN, read_view(&mut session)).await?
+            }
+            result => result?,
+        };
         let notes = self.update_notes(mongo, &view).await?;
         self.remind(mongo, &view, notes.member).await;
         let id = identity(notes.member.ok_or(ProbeError::Unnamed)?);
@@ -190,7 +196,7 @@ async fn log_in(mongo: &Mongo, server: &Endpoint) -> Result<Session, WireError> 
         Ok(mut client) => match client.admin(doc! { "replSetGetConfig": 1 }).await {
             Err(error) if error.has_code(code::UNAUTHORIZED) => error,
             // A user that exists already may lack the pilot's role.
-            _ if mongo.access.credentials.is_some() && !users::has_role(&mut client).await? => {
+            _ if mongo.access.credentials.is_some() && !role::is_held(&mut client).await? => {
                 WireError::Denied("the user lacks the pilot's role".to_owned())
             }
             Ok(_) | Err(_) => return Ok(session(client, Login::Pilot, LOGIN_EVERY)),
@@ -208,8 +214,9 @@ async fn log_in(mongo: &Mongo, server: &Endpoint) -> Result<Session, WireError> 
     }
 }
 
-async fn read_view(client: &mut Client, is_denied: bool) -> Result<View, WireError> {
-    if !is_denied {
+async fn read_view(session: &mut Session) -> Result<View, WireError> {
+    let client = &mut session.client;
+    if !matches!(session.login, Login::Denied(_)) {
         return View::read(client).await;
     }
     let hello = client.admin(doc! { "hello": 1 }).await?;

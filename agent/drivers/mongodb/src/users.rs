@@ -1,31 +1,11 @@
 //! The pilot's role and user, and the superuser.
 
 use crate::access::{Access, read_user};
+use crate::role::{MONITOR, ROLE, is_named, privileges};
 use crate::wire::{Client, Endpoint, WireError, code, documents};
 use bson::{Document, doc};
 use driver_core::credentials::Credentials;
 use std::path::Path;
-
-/// The pilot's role in the database `admin`.
-const ROLE: &str = "pilotmesh";
-
-/// What the pilot needs beyond `clusterMonitor`. The oplog is the only data that it can read.
-fn privileges() -> Vec<Document> {
-    let on_cluster = [
-        "replSetConfigure",
-        "replSetStateChange",
-        "setFeatureCompatibilityVersion",
-        "rotateCertificates",
-        "fsync",
-        "unlock",
-        "appendOplogNote",
-    ];
-    vec![
-        doc! { "resource": { "cluster": true }, "actions": on_cluster.to_vec() },
-        doc! { "resource": { "db": "local", "collection": "oplog.rs" }, "actions": ["find"] },
-        doc! { "resource": { "db": "", "collection": "" }, "actions": ["listCollections"] },
-    ]
-}
 
 /// In staged data, gives the pilot's user and the superuser the passwords in their Secrets. They keep any further roles. Safe to repeat.
 pub(crate) async fn set_up(client: &mut Client, pilot: &Path, superuser: Option<&Path>) -> Result<(), WireError> {
@@ -41,17 +21,16 @@ pub(crate) async fn set_up(client: &mut Client, pilot: &Path, superuser: Option<
     set_user(client, &pilot, ROLE).await
 }
 
-/// On a live primary, makes the pilot's Secret work. It never changes the password of a user that others may depend on.
+/// On a live primary, makes the pilot's Secret work. It changes no more than that takes, and never the password or the
+/// restrictions of a user that others may depend on.
 pub(crate) async fn repair(access: &Access, primary: &Endpoint) -> Result<(), WireError> {
     let Some(secret) = &access.credentials else { return Ok(()) };
     let pilot = read_user(secret)?;
     let name = pilot.username.as_str();
     let mut client = access.connect_as_member(primary).await?;
     set_role(&mut client).await?;
-    match access.connect(primary).await {
-        Ok(_) => return client.admin(durable(doc! { "grantRolesToUser": name, "roles": [ROLE] })).await.map(drop),
-        Err(WireError::Denied(_) | WireError::Server { .. }) => {}
-        Err(error) => return Err(error),
+    if can_log_in(access, primary).await? {
+        return client.admin(durable(doc! { "grantRolesToUser": name, "roles": [ROLE] })).await.map(drop);
     }
     if has_other_roles(&client.admin(doc! { "usersInfo": name }).await?) {
         return Err(WireError::Unsafe(format!(
@@ -59,34 +38,38 @@ pub(crate) async fn repair(access: &Access, primary: &Endpoint) -> Result<(), Wi
              own: correct the password there, or put a new username there, which the pilot then creates"
         )));
     }
-    set_user(&mut client, &pilot, ROLE).await
+    set_user(&mut client, &pilot, ROLE).await?;
+    // The server answers a login from an address that is not allowed as it answers a wrong password.
+    for (command, subject) in [("updateUser", name), ("updateRole", ROLE)] {
+        if can_log_in(access, primary).await? {
+            return Ok(());
+        }
+        client.admin(durable(doc! { command: subject, "authenticationRestrictions": [] })).await?;
+    }
+    access.connect(primary).await.map(drop)
 }
 
-/// Whether the user of this connection may do all that the pilot does.
-pub(crate) async fn has_role(client: &mut Client) -> Result<bool, WireError> {
-    let status = client.admin(doc! { "connectionStatus": 1 }).await?;
-    Ok(suffices(status.get_document("authInfo")?))
-}
-
-fn suffices(login: &Document) -> bool {
-    documents(login, "authenticatedUserRoles").any(|role| is_role(role, ROLE) || is_role(role, "root"))
+async fn can_log_in(access: &Access, primary: &Endpoint) -> Result<bool, WireError> {
+    match access.connect(primary).await {
+        Ok(_) => Ok(true),
+        Err(WireError::Denied(_) | WireError::Server { .. }) => Ok(false),
+        Err(error) => Err(error),
+    }
 }
 
 /// Reads a reply to `usersInfo`.
 fn has_other_roles(reply: &Document) -> bool {
-    documents(reply, "users").any(|user| documents(user, "roles").any(|role| !is_role(role, ROLE)))
+    documents(reply, "users").any(|user| documents(user, "roles").any(|role| !is_named(role, ROLE)))
 }
 
-fn is_role(role: &Document, name: &str) -> bool {
-    role.get_str("role").is_ok_and(|own| own == name) && role.get_str("db").is_ok_and(|database| database == "admin")
-}
-
+/// An existing role keeps what an administrator has added to it.
 async fn set_role(client: &mut Client) -> Result<(), WireError> {
-    let role = |command: &str| doc! { command: ROLE, "privileges": privileges(), "roles": ["clusterMonitor"] };
-    match client.admin(durable(role("createRole"))).await {
-        Err(error) if error.has_code(code::ROLE_EXISTS) => client.admin(durable(role("updateRole"))).await.map(drop),
-        result => result.map(drop),
+    match client.admin(durable(doc! { "createRole": ROLE, "privileges": privileges(), "roles": [MONITOR] })).await {
+        Err(error) if error.has_code(code::ROLE_EXISTS) => {}
+        result => return result.map(drop),
     }
+    client.admin(durable(doc! { "grantRolesToRole": ROLE, "roles": [MONITOR] })).await?;
+    client.admin(durable(doc! { "grantPrivilegesToRole": ROLE, "privileges": privileges() })).await.map(drop)
 }
 
 async fn set_user(client: &mut Client, user: &Credentials, role: &str) -> Result<(), WireError> {
@@ -121,12 +104,5 @@ mod tests {
         assert!(is_shared(&[ROLE, "clusterMonitor"]));
         assert!(!is_shared(&[ROLE]));
         assert!(!has_other_roles(&doc! { "users": [] }));
-    }
-
-    #[test]
-    fn monitoring_user_needs_the_role() {
-        for (name, expected) in [("clusterMonitor", false), ("root", true), (ROLE, true)] {
-            assert_eq!(suffices(&doc! { "authenticatedUserRoles": roles(&[name]) }), expected, "{name}");
-        }
     }
 }

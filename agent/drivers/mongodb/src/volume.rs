@@ -31,6 +31,10 @@ const NOTES: [&str; 5] = [SYNCING, VERSION, COMPATIBILITY, KNOWN_AS, MEMBER];
 /// The kind of staged data that a new cluster starts from.
 pub(crate) const FORM: &str = "form";
 
+/// A file in `dbPath` that asks the first start after a restore or a recovery for a new oplog. Every release takes a name
+/// with this beginning for part of the data, and moves it with the rest.
+pub(crate) const SEAL: &str = "WiredTiger.pilotmesh-seal";
+
 /// The file that leads to all others. It is installed last.
 const TURTLE: &str = "WiredTiger.turtle";
 /// What the server keeps in `dbPath` beside WiredTiger's files, without `directoryPerDB`.

@@ -1,7 +1,7 @@
 //! The files of a locked server, and the moment that they hold.
 
 use super::server;
-use crate::volume::Files;
+use crate::volume::{Files, SEAL};
 use crate::wire::{Client, WireError};
 use driver_core::backup::log::Point;
 use driver_core::volume::if_found;
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 /// Starts the text form of a [`Moment`].
 const PREFIX: &str = "mongodb-";
 /// What is no data, at the top of `dbPath`.
-const LEFT_OUT: [&str; 3] = ["diagnostic.data", "mongod.lock", "_tmp"];
+const LEFT_OUT: [&str; 4] = ["diagnostic.data", "mongod.lock", "_tmp", SEAL];
 /// Start the names of empty journal files, which come and go.
 const SPARE_JOURNALS: [&str; 2] = ["WiredTigerPreplog", "WiredTigerTmplog"];
 /// Room for the journals of the live server and a private one, beside a copy.

@@ -26,7 +26,8 @@ async fn move_all(access: &Access, local: &mut Client, primary: &mut Client) -> 
         let mut follower = access.connect_as_either(&Endpoint::Host(host.to_owned())).await?;
         follower.admin(doc! { "replSetSyncFrom": source }).await?;
         // It changes its source when the next entry arrives.
-        primary.admin(doc! { "appendOplogNote": 1, "data": { "msg": "a backup begins" } }).await?;
+        let note = doc! { "appendOplogNote": 1, "data": { "msg": "a backup begins" }, "writeConcern": { "w": 1 } };
+        primary.admin(note).await?;
         while replicates_from(&follower.admin(doc! { "replSetGetStatus": 1 }).await?, own) {
             sleep(POLL_EVERY).await;
         }

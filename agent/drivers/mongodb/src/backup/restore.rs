@@ -99,6 +99,7 @@ async fn plan(task: &Task<'_>) -> Result<Vec<String>> {
                 "{} live collections and all users and roles are replaced; the old files are kept on each volume",
                 live.len()
             ));
+            notes.push("change streams cannot resume afterwards: their consumers must read the data again".to_owned());
             notes.push(match task.driver.mongo.access.credentials {
                 Some(_) => "the superuser and the pilot keep the passwords of this cluster's Secrets".to_owned(),
                 None => "this cluster asks for no passwords, whatever users the backup has".to_owned(),

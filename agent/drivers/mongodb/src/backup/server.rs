@@ -11,6 +11,10 @@ use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
 pub(crate) const OPLOG: &str = "oplog.rs";
+/// The collection in `local` with the replica set's configuration.
+pub(crate) const CONFIGURATION: &str = "system.replset";
+/// The collection in `local` with the member's last vote.
+pub(crate) const ELECTION: &str = "replset.election";
 
 /// What drivers remember of a primary. They ignore one that has lower numbers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -139,8 +139,9 @@ async fn upload_in_place(task: &Task<'_>, repository: &Repository, bytes: u64) -
     catch_up(task, &mut client).await?;
     let mut lock = Lock::acquire(volume, client).await.map_err(Failure::transient)?;
     let sent = send_locked(task, repository, &mut lock).await;
-    let mut client = lock.release().await.map_err(Failure::transient)?;
+    let released = lock.release().await;
     let moment = sent?;
+    let mut client = released.map_err(Failure::transient)?;
     await_commit(&mut client, &moment).await?;
     record_base(task, repository, &moment).await
 }

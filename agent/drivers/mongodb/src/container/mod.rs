@@ -3,6 +3,7 @@
 mod config;
 mod error;
 mod leave;
+mod oplog;
 mod private;
 mod program;
 mod reload;

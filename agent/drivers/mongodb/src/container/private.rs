@@ -7,7 +7,7 @@ use super::error::{TaskError, failed};
 use super::program::program;
 use crate::backup::staging::Staging;
 use crate::launch::Launch;
-use crate::settings::oplog_megabytes;
+use crate::settings::{Overrides, oplog_megabytes};
 use crate::wire::{Client, Endpoint, WireError};
 use bson::doc;
 use serde_json::Value;
@@ -25,7 +25,10 @@ pub(super) const HOST: &str = "./mongod.sock";
 /// An election of one takes no time. The start before it, which applies the oplog, has no limit.
 const PRIMARY_WITHIN: Duration = Duration::from_secs(600);
 const POLL_EVERY: Duration = Duration::from_millis(20);
-const PARAMETERS: [&str; 4] = [
+const PARAMETERS: [&str; 6] = [
+    // The live server is in the same container. Each of these is 200 by default.
+    "maxIndexBuildMemoryUsageMegabytes=100",
+    "maxValidateMemoryUsageMB=100",
     "ttlMonitorEnabled=false",
     "disableLogicalSessionCacheRefresh=true",
     "diagnosticDataCollectionEnabled=false",
@@ -41,6 +44,9 @@ const COMPRESSORS: [(&str, &str); 2] = [
     ("/wiredTiger/engineConfig/journalCompressor", "--wiredTigerJournalCompressor"),
     ("/wiredTiger/collectionConfig/blockCompressor", "--wiredTigerCollectionBlockCompressor"),
 ];
+/// The user's parameters without which the server refuses their documents or indexes, or hashes passwords more weakly.
+const INHERITED: [&str; 4] =
+    ["maxBSONDepth", "indexMaxNumGeneratedKeysPerDocument", "scramIterationCount", "scramSHA256IterationCount"];
 /// How long after its connections a dying server may end.
 const EXIT_WITHIN: Duration = Duration::from_secs(2);
 /// The signal with which the kernel ends a process for want of memory.
@@ -71,9 +77,24 @@ struct Process {
 impl PrivateServer {
     /// Starts a server on the staged data, and waits until it answers.
     pub(super) async fn start(launch: &Launch, staging: &Staging<'_>, mode: Mode) -> Result<Self, TaskError> {
-        let home = launch.config.join(format!("private-{}", staging.kind()));
+        let mut flags = Vec::new();
+        if mode == Mode::Member {
+            flags.push(format!("--replSet={}", launch.replica_set));
+            flags.extend(oplog_megabytes(&launch.overrides).map(|size| format!("--oplogSize={size}")));
+        }
+        Self::start_on(launch, staging.kind(), &staging.data(), &flags).await
+    }
+
+    /// Starts a standalone server on the member's own data. Once it has stopped, the data refers to no oplog entry.
+    pub(super) async fn start_for_new_oplog(launch: &Launch) -> Result<Self, TaskError> {
+        let flags = ["--setParameter=takeUnstableCheckpointOnShutdown=true".to_owned()];
+        Self::start_on(launch, "new-oplog", &launch.files.data_dir, &flags).await
+    }
+
+    async fn start_on(launch: &Launch, kind: &str, data: &Path, flags: &[String]) -> Result<Self, TaskError> {
+        let home = launch.config.join(format!("private-{kind}"));
         let directory = closed_directory(&home).map_err(failed("create", &home))?;
-        let mut process = Process::spawn(launch, staging, mode, &home)?;
+        let mut process = Process::spawn(launch, kind, data, flags, &home)?;
         // A socket's whole path may have only 107 bytes.
         let socket = Endpoint::Unix(Path::new("/proc/self/fd").join(directory.as_raw_fd().to_string()).join(HOST));
         loop {
@@ -132,16 +153,17 @@ impl PrivateServer {
 }
 
 impl Process {
-    fn spawn(launch: &Launch, staging: &Staging<'_>, mode: Mode, home: &Path) -> Result<Self, TaskError> {
-        let data = staging.data();
-        fs::create_dir_all(&data).map_err(failed("create", &data))?;
-        // It outlasts the directory, which is removed after a failure.
-        let log = staging.directory().with_extension("log");
+    fn spawn(launch: &Launch, kind: &str, data: &Path, flags: &[String], home: &Path) -> Result<Self, TaskError> {
+        // It outlasts the staging directory, which is removed after a failure.
+        let log = launch.files.staging_dir(kind).with_extension("log");
+        for directory in [data].into_iter().chain(log.parent()) {
+            fs::create_dir_all(directory).map_err(failed("create", directory))?;
+        }
         let output = File::create(&log).map_err(failed("write", &log))?;
         let errors = output.try_clone().map_err(failed("write", &log))?;
         let mut command = program(launch);
         command.current_dir(home);
-        command.arg("--dbpath").arg(&data);
+        command.arg("--dbpath").arg(data);
         command.args(["--bind_ip", HOST, "--nounixsocket", "--oplogMinRetentionHours", "876000"]);
         // The live server has its own cache in the same container.
         command.args(["--wiredTigerCacheSizeGB", "0.25"]);
@@ -149,10 +171,8 @@ impl Process {
             command.args(["--setParameter", parameter]);
         }
         command.args(launch.overrides.get("storage").map(storage_flags).unwrap_or_default());
-        if mode == Mode::Member {
-            command.arg(format!("--replSet={}", launch.replica_set));
-            command.args(oplog_megabytes(&launch.overrides).map(|size| format!("--oplogSize={size}")));
-        }
+        command.args(inherited_flags(&launch.overrides));
+        command.args(flags);
         command.stdin(Stdio::null()).stdout(output).stderr(errors);
         let child = command.spawn().map_err(failed("run", Path::new("mongod")))?;
         Ok(Self { child, log })
@@ -209,6 +229,21 @@ fn storage_flags(storage: &Value) -> Vec<String> {
     flags
 }
 
+/// The flags for the user's other settings that the data may depend on.
+fn inherited_flags(overrides: &Overrides) -> Vec<String> {
+    let setting = |section: &str, name: &str| {
+        let value = overrides.get(section)?.get(name).filter(|value| !value.is_null())?;
+        Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+    };
+    let mut flags = Vec::new();
+    for name in INHERITED {
+        flags.extend(setting("setParameter", name).map(|value| format!("--setParameter={name}={value}")));
+    }
+    // Validators and views can name time zones.
+    flags.extend(setting("processManagement", "timeZoneInfo").map(|path| format!("--timeZoneInfo={path}")));
+    flags
+}
+
 /// Makes an empty directory that only this user can enter, and opens it.
 fn closed_directory(path: &Path) -> std::io::Result<File> {
     driver_core::volume::if_found(fs::remove_dir_all(path))?;
@@ -225,5 +260,14 @@ mod tests {
         let engine = serde_json::json!({ "journalCompressor": "zstd", "directoryForIndexes": false, "cacheSizeGB": 9 });
         let storage = serde_json::json!({ "directoryPerDB": true, "wiredTiger": { "engineConfig": engine } });
         assert_eq!(storage_flags(&storage), ["--directoryperdb", "--wiredTigerJournalCompressor=zstd"]);
+    }
+
+    #[test]
+    fn only_parameters_that_the_data_depends_on_are_inherited() {
+        let parameters =
+            serde_json::json!({ "maxBSONDepth": 250, "scramIterationCount": "20000", "notablescan": true });
+        let overrides = Overrides::from_iter([("setParameter".to_owned(), parameters)]);
+        let expected = ["--setParameter=maxBSONDepth=250", "--setParameter=scramIterationCount=20000"];
+        assert_eq!(inherited_flags(&overrides), expected);
     }
 }

@@ -3,7 +3,7 @@
 use super::error::{TaskError, failed};
 use super::program::{cache_gigabytes, program};
 use super::seeds::seeds;
-use super::{config, stage};
+use super::{config, oplog, stage};
 use crate::certificate::{Bundle, PRIVATE};
 use crate::launch::{Launch, MAY_FORM};
 use crate::primary::{Primary, refuse_alias};
@@ -38,6 +38,7 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
         files.write_note(SYNCING, "true").map_err(failed("write to", &files.root))?;
         files.volume().create_directories(&files.data_dir).map_err(failed("create", &files.data_dir))?;
     }
+    oplog::replace_if_sealed(launch).await?;
     let path = write_files(launch)?;
     Err(failed("run", Path::new("mongod"))(program(launch).arg("--config").arg(path).exec()))
 }

@@ -2,7 +2,7 @@
 
 use super::message::{self, Sequence};
 use super::scram::Scram;
-use super::{WireError, code};
+use super::{WireError, code, defaults};
 use bson::spec::BinarySubtype;
 use bson::{Binary, Document, RawDocument, RawDocumentBuf, doc};
 use driver_core::credentials::Credentials;
@@ -89,6 +89,8 @@ impl Client {
     }
 
     /// Runs a command. A secondary answers reads too, unless the command has its own `$readPreference`.
+    ///
+    /// A read does not take the cluster's default read concern or time limit.
     pub async fn run(&mut self, database: &str, command: Document) -> Result<Document, WireError> {
         Ok(Document::try_from(self.run_raw(database, command).await?)?)
     }
@@ -130,6 +132,7 @@ impl Client {
         if self.is_waiting {
             return Err(WireError::Unreachable("an earlier command on this connection was cut off".to_owned()));
         }
+        defaults::override_for_reads(&mut command);
         command.insert("$db", database);
         if !command.contains_key("$readPreference") {
             command.insert("$readPreference", doc! { "mode": "primaryPreferred" });

@@ -4,6 +4,7 @@
 
 mod client;
 mod cursor;
+mod defaults;
 mod error;
 mod message;
 mod scram;

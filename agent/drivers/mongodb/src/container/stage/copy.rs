@@ -30,8 +30,11 @@ pub(super) async fn under_lock(launch: &Launch, staging: &Staging<'_>) -> Result
     let client = within(ANSWER_WITHIN, launch.access.connect_as_either(&endpoint)).await?;
     let mut lock = Lock::acquire(volume, client).await.map_err(refused)?;
     let moment = copy_locked(volume, staging, &mut lock).await;
-    lock.release().await.map_err(refused)?;
-    moment
+    let released = lock.release().await;
+    // A failed copy can make the release fail too, and is then the cause.
+    let moment = moment?;
+    released.map_err(refused)?;
+    Ok(moment)
 }
 
 fn refused(error: LockError) -> TaskError {

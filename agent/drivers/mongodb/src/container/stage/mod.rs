@@ -6,6 +6,7 @@ mod replay;
 mod switch;
 
 use super::error::{TaskError, failed};
+use super::oplog;
 use super::private::{HOST, Mode, PrivateServer};
 use super::program::installed_version;
 use crate::backup::catalog;
@@ -18,6 +19,7 @@ use crate::users;
 use crate::volume::{FORM, Staged, new_member_id};
 use crate::wire::{Client, WireError, integer};
 use bson::doc;
+use driver_core::internal::memory_shortage;
 use protocol::reseed::Reseed;
 use std::fs::File;
 
@@ -83,6 +85,7 @@ pub(super) async fn form(launch: &Launch) -> Result<(), TaskError> {
     let configuration = doc! { "_id": launch.replica_set.as_str(), "members": members.to_vec() };
     server.client.admin(doc! { "replSetInitiate": configuration }).await?;
     server.await_primary().await?;
+    set_up_users(launch, &mut server.client).await?;
     finish(launch, &staging, server, member).await
 }
 
@@ -105,6 +108,7 @@ async fn stage_copy(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskEr
     let mut server = replay::serve(launch, staging, member, &moment, moment.end, Seniority::default()).await?;
     replay::correct_counts(&mut server.client, &moment, moment.end).await?;
     replay::reset_write_mode(&mut server.client).await?;
+    // The users are this cluster's own, so they stay as the administrator has left them.
     finish(launch, staging, server, member).await
 }
 
@@ -123,6 +127,7 @@ async fn stage_restore(launch: &Launch, staging: &Staging<'_>) -> Result<(), Tas
     let proof = tokio::select! {
         proof = prove(launch, staging, &order) => proof?,
         () = staging.cancelled() => return Err(TaskError::Refused("the restore was cancelled".to_owned())),
+        shortage = memory_shortage() => return Err(TaskError::Refused(shortage.to_string())),
     };
     if order.part.is_some() {
         launch.files.volume().remove_all(&staging.data()).map_err(failed("remove the data in", &directory))?;
@@ -139,6 +144,7 @@ async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<
     }
     let proof = prove_whole(&mut server.client, order).await;
     let proof = server.checked(proof).await?;
+    set_up_users(launch, &mut server.client).await?;
     finish(launch, staging, server, member).await?;
     Ok(proof)
 }
@@ -174,24 +180,30 @@ async fn begin(staging: &Staging<'_>) -> Result<File, TaskError> {
     Ok(turn)
 }
 
-/// Gives the data of a private primary this cluster's passwords and this member's host, and marks it as ready.
+/// Gives the data of a private primary this cluster's passwords.
+async fn set_up_users(launch: &Launch, client: &mut Client) -> Result<(), WireError> {
+    let Some(pilot) = &launch.access.credentials else { return Ok(()) };
+    users::set_up(client, pilot, launch.superuser.as_deref()).await
+}
+
+/// Gives the data of a private primary this member's host, and marks it as ready.
 async fn finish(
     launch: &Launch,
     staging: &Staging<'_>,
     mut server: PrivateServer,
     member: u32,
 ) -> Result<(), TaskError> {
-    if let Some(pilot) = &launch.access.credentials {
-        users::set_up(&mut server.client, pilot, launch.superuser.as_deref()).await?;
-    }
     enlarge_oplog(launch, &mut server).await?;
     // A reconfiguration must list the server itself. The stored document is read only at the next start.
     let change = doc! { "$set": { "members.0.host": launch.host.as_str() }, "$inc": { "version": 1 } };
-    let mut update = doc! { "update": replay::CONFIGURATION, "updates": [{ "q": {}, "u": change }] };
+    let mut update = doc! { "update": server::CONFIGURATION, "updates": [{ "q": {}, "u": change }] };
     // The data's default may ask for more members than this one.
     update.insert("writeConcern", doc! { "w": 1 });
     if integer(&server.client.run("local", update).await?, "nModified") != Some(1) {
         return Err(TaskError::Refused("the staged data has no replica set configuration".to_owned()));
+    }
+    if staging.kind() != FORM {
+        oplog::seal(launch, staging, &mut server.client).await?;
     }
     server.stop().await?;
     let staged = Staged { member, version: installed_version(launch)?.to_string() };

@@ -8,7 +8,7 @@ use crate::archive::{point_of, timestamp_at};
 use crate::backup::catalog;
 use crate::backup::files::Moment;
 use crate::backup::handover::ENTRIES;
-use crate::backup::server::{self, OPLOG, Seniority};
+use crate::backup::server::{self, CONFIGURATION, ELECTION, OPLOG, Seniority};
 use crate::backup::staging::Staging;
 use crate::container::error::{TaskError, failed};
 use crate::container::private::{HOST, Mode, PrivateServer};
@@ -22,10 +22,6 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind};
 use std::path::Path;
 
-/// The collection in `local` with the replica set's configuration.
-pub(super) const CONFIGURATION: &str = "system.replset";
-/// The collection in `local` with the member's last vote.
-const ELECTION: &str = "replset.election";
 /// How far the new term and configuration version are above the highest known ones.
 const LEAD: i64 = 1000;
 /// The size of one `insert`, in bytes. It keeps the number of entries below the server's limit too.
