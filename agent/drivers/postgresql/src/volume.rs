@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `DATA` | `PGDATA`, which a clone replaces as a whole |
 //! | `staged/KIND` | The directory `data` that is being built, and the file `ready` once it is complete |
+//! | `staged/unlogged` | Second names of the unlogged tables' files, from a clean shutdown until the next promotion |
 //! | `retired/LABEL` | Data that was moved aside, with its state files and notes |
 //! | `postgresql-member`, `postgresql-gate`, `postgresql-pilot` | The identity, and the election's state |
 //! | `postgresql-upgrade` | The state of a major upgrade that this member has begun |

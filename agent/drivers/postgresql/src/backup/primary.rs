@@ -49,10 +49,7 @@ impl Primary {
     /// Commits a transaction, and returns a position inside it. No failover can undo the WAL before that.
     pub(super) async fn commit(&mut self) -> Result<Position, SqlError> {
         self.0.set_deadline(COMMIT_WITHIN);
-        let row = self.0.row(COMMIT).await?;
-        if let Some(warning) = self.0.take_warnings().pop() {
-            return Err(SqlError::Unexpected(format!("a commit ended with the warning: {warning}")));
-        }
+        let row = self.0.committed_row(COMMIT).await?;
         match (row.number(1), row.lsn(0)) {
             (Some(timeline), Some(lsn)) => Ok(Position { timeline: Term(timeline), lsn }),
             _ => Err(SqlError::Unexpected("a commit has no position".to_owned())),

@@ -189,6 +189,11 @@ fn failed_over() -> Failure {
 }
 
 fn lost_session(error: SqlError) -> Failure {
+    if error.is_refused_login() {
+        return Failure::transient(format!(
+            "the pilots' role lacks a right that the backup needs ({error}): see the check `accounts` of `pilot doctor`"
+        ));
+    }
     Failure::transient(format!(
         "the backup's session failed ({error}). That happens if the member restarts or is promoted, or if more WAL than \
          max_slot_wal_keep_size is written during a backup"

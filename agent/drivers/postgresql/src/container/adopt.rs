@@ -1,9 +1,11 @@
 //! Makes a single server that ran without pilots the only voter of a new lineage. Every step is safe to repeat.
 
+use super::accounts::Attributes;
 use super::binaries::Binaries;
-use super::config::make_private;
+use super::config::{altered, make_private};
 use super::{TaskError, failed, form};
 use crate::launch::Launch;
+use crate::settings::UserFiles;
 use crate::volume::{Files, ORIGIN, PG_VERSION, Staged};
 use bootstrap::database::postgresql::parse_settings;
 use rustix::fs::Access;
@@ -36,7 +38,9 @@ pub(super) async fn run(launch: &Launch) -> Result<(), TaskError> {
         make_private(&files.data_dir)?;
         move_from_root(files).map_err(failed("move the data to", &files.data_dir))?;
     }
-    let timeline = form::enroll(launch, &binaries, ADOPT, &files.data_dir).await?;
+    let user = UserFiles::read(&launch.config).map_err(failed("read the pilot's settings in", &launch.config))?;
+    altered::note_outranked(&files.data_dir, &user.settings).map_err(failed("write to", &files.data_dir))?;
+    let timeline = form::enroll(launch, &binaries, ADOPT, &files.data_dir, Attributes::Set).await?;
     let founder = Staged::new(timeline, binaries.version.to_string());
     files.begin_founder(founder.id, founder.lineage, timeline).map_err(failed("write to", &files.root))?;
     files.write_note(ORIGIN, ADOPT).map_err(failed("write to", &files.root))

@@ -2,6 +2,7 @@
 
 use super::control::Control;
 use super::exec::{self, Ending};
+use super::user::NO_NAME;
 use super::{TaskError, failed};
 use crate::launch::{Launch, VARIABLE};
 use crate::upgrade;
@@ -150,7 +151,9 @@ pub(super) fn printed(program: &Path, output: &Output) -> Result<String, TaskErr
     let lines: Vec<&str> = errors.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     let last = lines[lines.len().saturating_sub(3)..].join("; ");
     let name = program.file_name().unwrap_or_default().display();
-    Err(TaskError::Refused(format!("{name} ended with {}: {last}", output.status)))
+    let (complaint, remedy) = NO_NAME;
+    let remedy = if last.contains(complaint) { format!(": {remedy}") } else { String::new() };
+    Err(TaskError::Refused(format!("{name} ended with {}: {last}{remedy}", output.status)))
 }
 
 #[cfg(test)]

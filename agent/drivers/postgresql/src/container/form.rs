@@ -1,26 +1,21 @@
 //! Builds the data of a new cluster's first member.
 
+use super::accounts::{self, Attributes, supervisor_role};
 use super::binaries::{Binaries, printed};
 use super::config::Config;
-use super::exec::{self, Ending};
 use super::private::PrivateServer;
-use super::{TaskError, accounts, failed};
-use crate::access::{DATABASE, SUPERVISOR};
-use crate::launch::{Launch, VARIABLE};
+use super::{TaskError, entry_point, failed, user};
+use crate::launch::Launch;
 use crate::settings::UserFiles;
 use crate::volume::{FORM, Staged};
 use bootstrap::database::postgresql::open_rule;
-use driver_core::credentials::Credentials;
 use driver_core::volume::if_found;
 use election::Term;
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
-use std::{env, fs};
-use tokio::io::AsyncWriteExt;
-use tokio::process::Command;
+use std::fs;
+use std::path::Path;
 
-const DEFAULT_SUPERUSER: &str = "postgres";
-const INITDB_OPTIONS: [&str; 3] = ["--data-checksums", "--auth-local=trust", "--auth-host=scram-sha-256"];
+pub(super) const DEFAULT_SUPERUSER: &str = "postgres";
+pub(super) const INITDB_OPTIONS: [&str; 3] = ["--data-checksums", "--auth-local=trust", "--auth-host=scram-sha-256"];
 /// What `initdb` writes whatever the machine is. It would outrank the pilot's defaults.
 const FIXED_SIZES: [&str; 3] = ["shared_buffers = 128MB", "max_wal_size = 1GB", "min_wal_size = 80MB"];
 
@@ -31,9 +26,9 @@ pub(super) async fn stage(launch: &Launch) -> Result<(), TaskError> {
     let data = files.begin_staging(FORM).map_err(failed("create", &staging))?;
     let binaries = Binaries::for_data(launch, &data).await?;
     tracing::info!("initializing the first member with PostgreSQL {}", binaries.version);
-    match image_script(launch) {
-        Some(script) => run_script(launch, &binaries, &script, &data).await?,
-        None => run_initdb(&binaries, &data).await?,
+    match entry_point::find(launch) {
+        Some(script) => entry_point::run(launch, &binaries, &script, &data).await?,
+        None => run_initdb(launch, &binaries, &data).await?,
     }
     if let Some(part) = linked_part(&data)? {
         return Err(TaskError::Refused(format!(
@@ -43,32 +38,25 @@ pub(super) async fn stage(launch: &Launch) -> Result<(), TaskError> {
     }
     check_own_settings(launch, &binaries, &data).await?;
     edit(&data.join("postgresql.conf"), without_fixed_sizes)?;
-    let timeline = enroll(launch, &binaries, FORM, &data).await?;
+    let timeline = enroll(launch, &binaries, FORM, &data, Attributes::Set).await?;
     files.mark_staged(FORM, &Staged::new(timeline, binaries.version.to_string())).map_err(failed("write to", &staging))
 }
 
 /// Adds the pilots' roles to data on which no server runs, and shuts it down cleanly. Returns its timeline.
 ///
 /// Single-user mode needs no role, and it records the member's `max_connections` and `wal_level` in the control file.
-pub(super) async fn enroll(launch: &Launch, binaries: &Binaries, kind: &str, data: &Path) -> Result<Term, TaskError> {
-    let postgres = binaries.path("postgres");
+pub(super) async fn enroll(
+    launch: &Launch,
+    binaries: &Binaries,
+    kind: &str,
+    data: &Path,
+    attributes: Attributes,
+) -> Result<Term, TaskError> {
     let config = Config::new(launch)?;
-    let mut command = config.single_user(binaries, data)?;
-    command.arg(DATABASE).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut child = command.spawn().map_err(failed("run", &postgres))?;
-    let script = format!(
-        "DO $$BEGIN IF to_regrole('{SUPERVISOR}') IS NULL THEN CREATE ROLE {SUPERVISOR}; END IF; END$$\n\
-         ALTER ROLE {SUPERVISOR} SUPERUSER REPLICATION LOGIN PASSWORD NULL\n"
-    );
-    let mut written = Ok(());
-    if let Some(mut input) = child.stdin.take() {
-        written = input.write_all(script.as_bytes()).await;
-    }
-    printed(&postgres, &child.wait_with_output().await.map_err(failed("wait for", &postgres))?)?;
-    written.map_err(failed("write to", &postgres))?;
+    supervisor_role::write_offline(launch, config.single_user(binaries, data)?).await?;
 
-    let mut server = PrivateServer::start_on(launch, kind, data, &[]).await?;
-    let applied = accounts::apply(&server.client, launch).await;
+    let mut server = PrivateServer::start(launch, kind, data, &[], "").await?;
+    let applied = accounts::apply(&server.client, launch, attributes).await;
     server.checked(applied).await?;
     server.stop().await?;
     let timeline = binaries.control(data).await?.timeline();
@@ -124,70 +112,14 @@ pub(super) async fn check_own_settings(launch: &Launch, binaries: &Binaries, dat
     Ok(())
 }
 
-fn image_script(launch: &Launch) -> Option<PathBuf> {
-    let path = launch.bin.as_deref().unwrap_or(Path::new("/usr/local/bin")).join("docker-ensure-initdb.sh");
-    if path.is_file() { Some(path) } else { None }
-}
-
-async fn run_initdb(binaries: &Binaries, data: &Path) -> Result<(), TaskError> {
+async fn run_initdb(launch: &Launch, binaries: &Binaries, data: &Path) -> Result<(), TaskError> {
     let initdb = binaries.path("initdb");
     let mut command = binaries.command("initdb");
+    user::provide_name(launch, &mut command)?;
     // The staged data is made durable as a whole.
     command.args(INITDB_OPTIONS).args(["--no-sync", "--encoding=UTF8", "--username", DEFAULT_SUPERUSER]);
     printed(&initdb, &command.arg("-D").arg(data).output().await.map_err(failed("run", &initdb))?)?;
     edit(&data.join("pg_hba.conf"), |rules| format!("{rules}\nhost all all all scram-sha-256\n"))
-}
-
-async fn run_script(launch: &Launch, binaries: &Binaries, script: &Path, data: &Path) -> Result<(), TaskError> {
-    if variable("POSTGRES_INITDB_WALDIR")?.is_some() {
-        return Err(TaskError::Refused(
-            "no cluster is initialized, because the WAL must be in the data directory: remove POSTGRES_INITDB_WALDIR"
-                .to_owned(),
-        ));
-    }
-    let options = format!("{} {}", INITDB_OPTIONS.join(" "), variable("POSTGRES_INITDB_ARGS")?.unwrap_or_default());
-    let mut command = Command::from(exec::tied(script, Ending::Kill));
-    command.env("PGDATA", data).env_remove(VARIABLE).env("POSTGRES_HOST_AUTH_METHOD", "scram-sha-256");
-    command.env("POSTGRES_INITDB_ARGS", options).env_remove("POSTGRES_INITDB_ARGS_FILE");
-    if variable("POSTGRES_PASSWORD")?.is_none() {
-        command.env("POSTGRES_PASSWORD", first_password(launch)?).env_remove("POSTGRES_PASSWORD_FILE");
-    }
-    // A script may create a logical slot, or an extension that must be preloaded.
-    command.args(["postgres", "-c", "wal_level=logical"]);
-    for (name, value) in UserFiles::read(&launch.config).map_err(failed("read", &launch.config))?.settings {
-        command.arg("-c").arg(format!("{name}={value}"));
-    }
-    let status = command.stdin(Stdio::null()).kill_on_drop(true).status().await.map_err(failed("run", script))?;
-    if status.success() {
-        return Ok(());
-    }
-    // The script leaves its temporary server running when one of the user's scripts fails.
-    if data.join("postmaster.pid").exists() {
-        let mut stop = binaries.command("pg_ctl");
-        stop.args(["stop", "--mode=immediate", "-D"]).arg(data).status().await.map_err(failed("stop", data))?;
-    }
-    Err(TaskError::Refused(format!(
-        "the image's initialization ended with {status}: correct the POSTGRES_* variable or the script in \
-         /docker-entrypoint-initdb.d that the container's log names. The next start begins again"
-    )))
-}
-
-/// The image demands a password. If no Secret has one for its superuser, that role is only usable inside the pod.
-fn first_password(launch: &Launch) -> Result<String, TaskError> {
-    let name = variable("POSTGRES_USER")?.unwrap_or_else(|| DEFAULT_SUPERUSER.to_owned());
-    let secret = launch.superuser.as_deref().map(Credentials::read).transpose();
-    match secret.map_err(|error| TaskError::Refused(error.to_string()))? {
-        Some(superuser) if superuser.username == name => Ok(superuser.password),
-        Some(_) | None => Ok(hex::encode(rand::random::<[u8; 16]>())),
-    }
-}
-
-/// One of the image's variables, which may also be given as `NAME_FILE`.
-fn variable(name: &str) -> Result<Option<String>, TaskError> {
-    let set = |name: &str| env::var(name).ok().filter(|value| !value.is_empty());
-    let Some(file) = set(&format!("{name}_FILE")) else { return Ok(set(name)) };
-    let text = fs::read_to_string(&file).map_err(failed("read", Path::new(&file)))?;
-    Ok(Some(text.trim_end_matches('\n').to_owned()))
 }
 
 fn edit(path: &Path, change: impl FnOnce(&str) -> String) -> Result<(), TaskError> {

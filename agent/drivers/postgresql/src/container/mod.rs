@@ -5,12 +5,14 @@ mod adopt;
 pub(crate) mod binaries;
 pub(crate) mod config;
 pub(crate) mod control;
+mod entry_point;
 pub(crate) mod exec;
 mod form;
 pub(crate) mod major;
 pub(crate) mod private;
 pub(crate) mod provide;
 pub(crate) mod restore;
+mod user;
 
 use crate::sql::SqlError;
 use std::io;

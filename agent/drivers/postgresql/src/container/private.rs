@@ -1,8 +1,9 @@
 //! A server that only this process can reach, on data that no member is running.
 //!
-//! It listens on one Unix socket in a closed directory, and reads none of the user's configuration. So no subscription,
-//! preloaded library or event trigger runs in it.
+//! It listens on one Unix socket in a closed directory, and has only the settings that its caller passes. So it fits beside the
+//! member's server, and no subscription or event trigger runs in it.
 
+use super::accounts::supervisor_role;
 use super::binaries::Binaries;
 use super::config::{limits, make_private};
 use super::{TaskError, failed};
@@ -26,11 +27,13 @@ const POLL_EVERY: Duration = Duration::from_millis(25);
 const EXIT_WITHIN: Duration = Duration::from_secs(2);
 /// So many bytes at the end of the log are searched for the cause of a failure.
 const LOG_TAIL: u64 = 16 << 10;
+/// The remedy for WAL records that only an extension can replay.
+const LACKS_LIBRARY: &str = "add the extension that has written this WAL to shared_preload_libraries, or ";
 
 const SETTINGS: &[(&str, &str)] = &[
     ("listen_addresses", ""),
     ("shared_buffers", "32MB"),
-    ("shared_preload_libraries", ""),
+    ("huge_pages", "off"),
     ("session_preload_libraries", ""),
     ("max_logical_replication_workers", "0"),
     ("autovacuum", "off"),
@@ -62,17 +65,15 @@ struct Process {
 }
 
 impl PrivateServer {
-    /// Starts a server on the staged data of this kind, and waits until it answers. A recovery may take any time.
-    pub(crate) async fn start(launch: &Launch, kind: &str, settings: &[(&str, &str)]) -> Result<Self, TaskError> {
-        Self::start_on(launch, kind, &launch.files.staged_data(kind), settings).await
-    }
-
-    /// [`Self::start`] on any data directory of the volume.
-    pub(crate) async fn start_on(
+    /// Starts a server on a data directory of the volume, and waits until it answers. A recovery may take any time.
+    ///
+    /// `file` is the text of its `postgresql.conf`, which has the lowest rank.
+    pub(crate) async fn start(
         launch: &Launch,
         kind: &str,
         data: &Path,
         settings: &[(&str, &str)],
+        file: &str,
     ) -> Result<Self, TaskError> {
         let binaries = Binaries::for_data(launch, data).await?;
         let home = launch.config.join(format!("private-{kind}"));
@@ -81,34 +82,40 @@ impl PrivateServer {
         make_private(data)?;
         let socket = SocketPath::inherited(&socket_in(&home)).map_err(failed("open", &home))?;
 
-        let mut command = binaries.server();
-        command.arg("-D").arg(data).arg("-p").arg(PORT.to_string());
-        command.arg("-k").arg(format!("\"{}\"", socket.directory()));
+        let mut arguments = vec!["-D".to_owned(), data.display().to_string(), format!("--port={PORT}")];
+        arguments.push(format!("--unix_socket_directories=\"{}\"", socket.directory()));
         let rules = format!("local all {SUPERVISOR} trust\n");
         for (setting, name, text) in
-            [("config_file", "postgresql.conf", ""), ("hba_file", "pg_hba.conf", rules.as_str())]
+            [("config_file", "postgresql.conf", file), ("hba_file", "pg_hba.conf", rules.as_str())]
         {
             let path = home.join(name);
             fs::write(&path, text).map_err(failed("write", &path))?;
-            command.arg(format!("--{setting}={}", path.display()));
+            arguments.push(format!("--{setting}={}", path.display()));
         }
-        command.args(limits::as_recorded(&binaries.control(data).await?));
+        arguments.extend(limits::as_recorded(&binaries.control(data).await?));
         if binaries.major >= 18 {
-            command.arg("--max_active_replication_origins=1000");
+            arguments.push("--max_active_replication_origins=1000".to_owned());
         }
-        command.args(SETTINGS.iter().chain(settings).map(|(name, value)| format!("--{name}={value}")));
+        arguments.extend(SETTINGS.iter().chain(settings).map(|(name, value)| format!("--{name}={value}")));
 
-        let mut process = Process::spawn(launch, kind, command)?;
-        loop {
-            match connect(&home, DATABASE).await {
-                Ok(client) => return Ok(Self { client, binaries, process, home, socket }),
-                Err(SqlError::Unreachable(_) | SqlError::NotAccepting(_) | SqlError::TimedOut) => {}
-                Err(error) => return Err(TaskError::Refused(format!("{error}: see {}", process.log.display()))),
-            }
-            if let Ok(status) = timeout(POLL_EVERY, process.wait()).await {
-                return Err(process.ended(status?));
-            }
+        let spawn = || {
+            let mut command = binaries.server();
+            command.args(&arguments);
+            Process::spawn(launch, kind, command)
+        };
+        let mut process = spawn()?;
+        let mut login = process.await_login(&home).await?;
+        // The data may be of a moment at which the supervisor's role was dropped or locked.
+        if login.as_ref().is_err_and(SqlError::is_refused_login) {
+            process.stop().await?;
+            let mut command = binaries.command("postgres");
+            command.arg("--single").args(&arguments);
+            supervisor_role::write_offline(launch, command).await?;
+            process = spawn()?;
+            login = process.await_login(&home).await?;
         }
+        let client = login.map_err(|error| TaskError::Refused(format!("{error}: see {}", process.log.display())))?;
+        Ok(Self { client, binaries, process, home, socket })
     }
 
     /// Another session like [`Self::client`].
@@ -138,9 +145,7 @@ impl PrivateServer {
     pub(crate) async fn stop(self) -> Result<(), TaskError> {
         let Self { client, mut process, socket: _socket, .. } = self;
         drop(client);
-        process.signal(Signal::INT);
-        let status = process.wait().await?;
-        if status.success() { Ok(()) } else { Err(process.ended(status)) }
+        process.stop().await
     }
 
     /// Ends a server whose data is of no more use, and waits until its files are closed.
@@ -168,6 +173,25 @@ impl Process {
         Ok(Self { child: command.spawn().map_err(failed("run", Path::new("postgres")))?, log })
     }
 
+    /// Waits until the server accepts or refuses a login. It fails if the server exits.
+    async fn await_login(&mut self, home: &Path) -> Result<Result<Connection, SqlError>, TaskError> {
+        loop {
+            match connect(home, DATABASE).await {
+                Err(SqlError::Unreachable(_) | SqlError::NotAccepting(_) | SqlError::TimedOut) => {}
+                login => return Ok(login),
+            }
+            if let Ok(status) = timeout(POLL_EVERY, self.wait()).await {
+                return Err(self.ended(status?));
+            }
+        }
+    }
+
+    async fn stop(&mut self) -> Result<(), TaskError> {
+        self.signal(Signal::INT);
+        let status = self.wait().await?;
+        if status.success() { Ok(()) } else { Err(self.ended(status)) }
+    }
+
     fn signal(&self, signal: Signal) {
         let Some(pid) = self.child.id().and_then(|id| Pid::from_raw(id.cast_signed())) else { return };
         if let Err(error) = kill_process(pid, signal) {
@@ -183,7 +207,10 @@ impl Process {
         let tail = self.log_tail().unwrap_or_default();
         let cause = cause(&String::from_utf8_lossy(&tail)).unwrap_or_else(|| status.to_string());
         let log = self.log.display();
-        TaskError::Refused(format!("PostgreSQL has stopped on the data that is being prepared ({cause}): see {log}"))
+        let remedy = if cause.contains("resource manager") { LACKS_LIBRARY } else { "" };
+        TaskError::Refused(format!(
+            "PostgreSQL has stopped on the data that is being prepared ({cause}): {remedy}see {log}"
+        ))
     }
 
     fn log_tail(&self) -> std::io::Result<Vec<u8>> {

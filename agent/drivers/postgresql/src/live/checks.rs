@@ -1,5 +1,6 @@
 //! The checks of `pilot doctor` that the primary's catalog answers.
 
+use super::subscriptions::Subscriptions;
 use crate::sql::{Connection, SqlError};
 use std::collections::BTreeMap;
 
@@ -14,7 +15,8 @@ struct Check {
     remedy: &'static str,
 }
 
-const CHECKS: [Check; 4] = [
+/// The first warning under each name is reported.
+const CHECKS: [Check; 7] = [
     Check {
         name: "durability",
         query: "SELECT concat_ws(' in ', 'role ' || r.rolname, 'database ' || d.datname, \
@@ -27,6 +29,29 @@ const CHECKS: [Check; 4] = [
             ORDER BY 1 LIMIT 100",
         problem: "a failover can lose the commits of",
         remedy: "RESET synchronous_commit with ALTER ROLE or ALTER DATABASE, or set it to on in the settings",
+    },
+    Check {
+        name: "durability",
+        query: "SELECT subname FROM pg_subscription \
+            WHERE lower(subsynccommit) NOT IN ('on', 'true', 'yes', '1', 'remote_apply') ORDER BY 1 LIMIT 100",
+        problem: "a failover can lose the rows of subscription",
+        remedy: "run ALTER SUBSCRIPTION ... SET (synchronous_commit = on)",
+    },
+    Check {
+        name: "accounts",
+        query: "SELECT name FROM unnest('{pilotmesh_supervisor}'::name[]) AS name \
+            WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = name AND rolsuper AND rolcanlogin)",
+        problem: "the pilots cannot use the role",
+        remedy: "if this lasts, create or alter it with SUPERUSER LOGIN",
+    },
+    Check {
+        name: "collations",
+        query: "SELECT datname FROM pg_database WHERE datallowconn \
+            AND (datcollversion IS NULL) <> (pg_database_collation_actual_version(oid) IS NULL) ORDER BY 1 LIMIT 100",
+        problem: "the image has another C library than",
+        // `REFRESH COLLATION VERSION` refuses a change from or to no version.
+        remedy: "REINDEX, then UPDATE pg_database SET datcollversion = pg_database_collation_actual_version(oid) \
+            WHERE datname = current_database()",
     },
     Check {
         name: "wraparound",
@@ -50,27 +75,46 @@ const CHECKS: [Check; 4] = [
     },
 ];
 
-/// Each check with its warning, or `None` if it has passed.
-pub(super) async fn read(connection: &Connection) -> Result<BTreeMap<String, Option<String>>, SqlError> {
+/// Each check with its warning, or `None` if it has passed. One that the server refuses hides no other.
+pub(super) async fn read(
+    connection: &Connection,
+    subscriptions: &mut Subscriptions,
+) -> Result<BTreeMap<String, Option<String>>, SqlError> {
     let mut checks = BTreeMap::new();
     for check in &CHECKS {
-        let rows = connection.rows(check.query).await?;
-        let names: Vec<&str> = rows.iter().map(|row| row.text(0)).collect();
-        checks.insert(check.name.to_owned(), check.warning(&names));
+        let found = connection.rows(check.query).await;
+        let names = found.map(|rows| rows.iter().map(|row| row.text(0).to_owned()).collect());
+        let warning = outcome(check.problem, check.remedy, names)?;
+        let first: &mut Option<String> = checks.entry(check.name.to_owned()).or_default();
+        if first.is_none() {
+            *first = warning;
+        }
     }
+    let failing = subscriptions.failing(connection).await;
+    let warning = outcome("changes are not applied by subscription", "see the error in the primary's log", failing)?;
+    checks.insert("subscriptions".to_owned(), warning);
     Ok(checks)
 }
 
-impl Check {
-    fn warning(&self, names: &[&str]) -> Option<String> {
-        let first = names.first()?;
-        let first: String = first.escape_debug().take(LONGEST_NAME).collect();
-        let others = match names.len() - 1 {
-            0 => String::new(),
-            count => format!(" and {count} more"),
-        };
-        Some(format!("{} {first}{others}: {}", self.problem, self.remedy))
+fn outcome(problem: &str, remedy: &str, names: Result<Vec<String>, SqlError>) -> Result<Option<String>, SqlError> {
+    match names {
+        Ok(names) => Ok(warning(problem, remedy, &names)),
+        Err(SqlError::Failed { message, .. }) => Ok(Some(format!("not checked: {}", shortened(&message)))),
+        Err(error) => Err(error),
     }
+}
+
+fn warning(problem: &str, remedy: &str, names: &[String]) -> Option<String> {
+    let first = shortened(names.first()?);
+    let others = match names.len() - 1 {
+        0 => String::new(),
+        count => format!(" and {count} more"),
+    };
+    Some(format!("{problem} {first}{others}: {remedy}"))
+}
+
+fn shortened(text: &str) -> String {
+    text.escape_debug().take(LONGEST_NAME).collect()
 }
 
 #[cfg(test)]
@@ -80,15 +124,16 @@ mod tests {
     #[test]
     fn warning_names_the_first_and_counts_the_rest() {
         let [durability, ..] = &CHECKS;
-        assert_eq!(durability.warning(&[]), None);
-        let warning = durability.warning(&["role app", "role batch", "role etl"]).unwrap();
+        assert_eq!(warning(durability.problem, durability.remedy, &[]), None);
+        let names = ["role app", "role batch", "role etl"].map(String::from);
+        let warning = warning(durability.problem, durability.remedy, &names).unwrap();
         assert!(warning.contains("commits of role app and 2 more: RESET"), "{warning}");
     }
 
     #[test]
     fn names_stay_short_and_on_one_line() {
         let [.., prepared] = &CHECKS;
-        let warning = prepared.warning(&[&"x\n".repeat(100)]).unwrap();
+        let warning = warning(prepared.problem, prepared.remedy, &["x\n".repeat(100)]).unwrap();
         assert!(warning.len() < 200 && !warning.contains('\n'), "{warning}");
     }
 }

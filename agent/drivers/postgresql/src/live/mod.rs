@@ -14,6 +14,7 @@ mod probe;
 mod recall;
 mod recovery;
 mod statistics;
+mod subscriptions;
 mod unlogged;
 mod voting;
 

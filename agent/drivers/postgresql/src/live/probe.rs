@@ -81,7 +81,13 @@ impl Shared {
         }
         let mut report = voter.report();
         if voter.opened_term().is_some() {
-            report.checks.extend(self.statistics.checks.clone());
+            for (name, warning) in &self.statistics.checks {
+                // The supervisor's own warning comes first.
+                let reported = report.checks.entry(name.clone()).or_default();
+                if reported.is_none() {
+                    reported.clone_from(warning);
+                }
+            }
             report.checks.extend(self.table_checks.clone());
         }
         if let Some(staged) = &self.staged

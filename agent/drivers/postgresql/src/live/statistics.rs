@@ -1,5 +1,6 @@
 //! Reads what is only displayed, apart from the probes, so that a slow query or volume delays no report of a new primary.
 
+use super::subscriptions::Subscriptions;
 use super::{checks, figures};
 use crate::Postgresql;
 use crate::sql::{Connection, SqlError};
@@ -29,6 +30,7 @@ pub(super) struct Statistics {
 struct Session {
     connection: Connection,
     checked: Option<Instant>,
+    subscriptions: Subscriptions,
 }
 
 /// Never returns.
@@ -40,6 +42,7 @@ pub(super) async fn collect(driver: &Postgresql) {
         driver.live.shared().statistics.disk = disk;
 
         let answers = driver.live.read(|voter| Some(voter.observation()?.answers)) == Some(true);
+        let mut checks = BTreeMap::new();
         if answers {
             match read(driver, session.take()).await {
                 Ok(kept) => {
@@ -47,6 +50,10 @@ pub(super) async fn collect(driver: &Postgresql) {
                     last_error = None;
                 }
                 Err(error) => {
+                    if error.is_refused_login() {
+                        let warning = format!("the pilots' role is refused ({error}): if this lasts, check its Secret");
+                        checks.insert("accounts".to_owned(), Some(warning));
+                    }
                     let error = error.to_string();
                     if last_error.as_ref() != Some(&error) {
                         tracing::info!(%error, "cannot read the server's statistics");
@@ -58,7 +65,7 @@ pub(super) async fn collect(driver: &Postgresql) {
             session = None;
         }
         if session.is_none() {
-            driver.live.shared().statistics = Statistics { disk, ..Statistics::default() };
+            driver.live.shared().statistics = Statistics { disk, checks, ..Statistics::default() };
         }
         sleep(READ_EVERY).await;
     }
@@ -67,7 +74,9 @@ pub(super) async fn collect(driver: &Postgresql) {
 async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, SqlError> {
     let mut session = match session {
         Some(session) if !session.connection.is_closed() => session,
-        Some(_) | None => Session { connection: driver.access.local().await?, checked: None },
+        Some(_) | None => {
+            Session { connection: driver.access.local().await?, checked: None, subscriptions: Subscriptions::default() }
+        }
     };
     let figures = figures::read(&session.connection).await?;
     driver.live.shared().statistics.figures = figures;
@@ -77,7 +86,7 @@ async fn read(driver: &Postgresql, session: Option<Session>) -> Result<Session, 
         driver.live.shared().statistics.checks.clear();
         session.checked = None;
     } else if session.checked.is_none_or(|at| at.elapsed() >= CHECK_EVERY) {
-        let checks = checks::read(&session.connection).await?;
+        let checks = checks::read(&session.connection, &mut session.subscriptions).await?;
         driver.live.shared().statistics.checks = checks;
         session.checked = Some(Instant::now());
     }

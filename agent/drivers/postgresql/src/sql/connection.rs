@@ -9,6 +9,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::UnixStream;
@@ -22,9 +23,11 @@ pub(crate) const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3600);
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(5);
 /// So many warnings are kept until they are taken.
 const MOST_WARNINGS: usize = 16;
+/// Every transaction gets this warning near a wraparound. It says nothing about replication.
+const WRAPAROUND_WARNING: &str = "must be vacuumed within";
 
 /// These outrank whatever users have set for the server, a database or a role.
-const SESSION: [&str; 12] = [
+const SESSION: [&str; 16] = [
     "role=none",
     "synchronous_commit=on",
     "client_min_messages=warning",
@@ -37,14 +40,22 @@ const SESSION: [&str; 12] = [
     "default_transaction_read_only=off",
     "default_transaction_isolation=read\\ committed",
     "DateStyle=ISO",
+    "standard_conforming_strings=on",
+    "quote_all_identifiers=off",
+    "exit_on_error=off",
+    "jit=off",
 ];
 /// No user's trigger runs as a superuser, and neither heartbeats nor password hashes are logged.
-const SUPERUSER_SESSION: [&str; 5] = [
+const SUPERUSER_SESSION: [&str; 9] = [
     "event_triggers=off",
     "log_statement=none",
     "log_duration=off",
     "log_min_duration_statement=-1",
+    "log_min_duration_sample=-1",
+    "log_transaction_sample_rate=0",
     "log_min_error_statement=panic",
+    "lc_messages=C",
+    "temp_file_limit=-1",
 ];
 
 /// Where a server listens.
@@ -84,7 +95,12 @@ impl Login<'_> {
     fn config(self) -> Config {
         let mut config = Config::new();
         config.user(self.user).dbname(self.database).application_name("pilotmesh");
-        config.options(session_options(self.is_superuser)).ssl_mode(SslMode::Disable);
+        // A missing library fails the login. The tools of a restore keep these, because a schema may need them.
+        let mut options = format!("{} -c local_preload_libraries=", session_options(self.is_superuser));
+        if self.is_superuser {
+            options.push_str(" -c session_preload_libraries=");
+        }
+        config.options(options).ssl_mode(SslMode::Disable);
         if let Some(password) = self.password {
             config.password(password);
         }
@@ -127,6 +143,8 @@ impl Connection {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
         T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
+        // The warnings of the login, such as that of a changed collation, say nothing about a later statement.
+        while let Poll::Ready(Some(Ok(_))) = transport.poll_message(&mut Context::from_waker(Waker::noop())) {}
         let warnings = Arc::new(Mutex::new(Vec::new()));
         let kept = Arc::clone(&warnings);
         // A notice is yielded before the answer that follows it is passed on.
@@ -169,7 +187,17 @@ impl Connection {
         first.ok_or_else(|| SqlError::Unexpected("a query returned no row".to_owned()))
     }
 
-    /// The warnings since the last call. A cancelled wait for standbys is only a warning.
+    /// [`Self::row`] for a commit that standbys must acknowledge. A cancelled wait for them is only a warning.
+    pub(crate) async fn committed_row(&self, sql: &str) -> Result<Row, SqlError> {
+        self.take_warnings();
+        let row = self.row(sql).await?;
+        match self.take_warnings().into_iter().find(|text| !text.contains(WRAPAROUND_WARNING)) {
+            Some(warning) => Err(SqlError::Unexpected(format!("a commit ended with the warning: {warning}"))),
+            None => Ok(row),
+        }
+    }
+
+    /// The warnings since the last call.
     pub(crate) fn take_warnings(&self) -> Vec<String> {
         std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
     }

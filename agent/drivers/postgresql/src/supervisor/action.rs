@@ -2,7 +2,7 @@
 
 use super::server::Server;
 use super::waiting::Interrupt;
-use super::{clone, primary, refused, rewind, seal};
+use super::{clone, primary, refused, rewind, seal, unlogged};
 use crate::container::TaskError;
 use election::gate::{Action, Outcome};
 use std::sync::Arc;
@@ -77,6 +77,9 @@ async fn perform(server: Arc<Server>, action: Action, interrupt: Interrupt) -> R
 #[allow(clippy::wildcard_enum_match_arm, reason = "`Action` is not exhaustive")]
 async fn dispatch(server: &Server, action: &Action, interrupt: &Interrupt) -> Result<Outcome, TaskError> {
     let term = server.term();
+    if matches!(action, Action::Connect(_) | Action::CatchUp(_) | Action::Clone { .. }) {
+        unlogged::discard(server).await;
+    }
     match action {
         Action::Restart => return seal::restart(server).await,
         Action::Disconnect => return seal::disconnect(server).await,

@@ -1,10 +1,9 @@
 //! What the supervisor keeps doing while the server has one role.
 
 use super::server::Server;
-use super::session::Session;
+use super::session::{DEADLINE, Session};
 use super::slots::{self, Alarms, Member, Synchronized};
-use super::{heartbeat, observe, upstream};
-use crate::container::accounts;
+use super::{accounts, heartbeat, observe, upstream};
 use crate::sql::SqlError;
 use election::Term;
 use election::command::{Role, Status};
@@ -17,8 +16,6 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 const EVERY: Duration = Duration::from_secs(1);
-/// The name of the check that the Secrets' accounts are applied.
-const ACCOUNTS: &str = "accounts";
 
 /// Work that ends only by being dropped.
 pub(super) type Duties = Pin<Box<dyn Future<Output = Infallible> + Send>>;
@@ -66,6 +63,7 @@ async fn follow(server: Arc<Server>) -> Infallible {
         never = observe::standby(&server) => never,
         never = observe::size(&server) => never,
         never = upstream::watch_replay(&server) => never,
+        never = accounts::watch_logins(&server) => never,
     }
 }
 
@@ -73,7 +71,7 @@ async fn lead(server: Arc<Server>, term: Term) -> Infallible {
     tokio::select! {
         never = keep_settings(&server) => never,
         never = keep_slots(&server) => never,
-        never = keep_accounts(Arc::clone(&server)) => never,
+        never = accounts::keep(&server) => never,
         never = observe::primary(&server, term) => never,
         never = observe::size(&server) => never,
         never = heartbeat::beat(&server, term) => never,
@@ -90,7 +88,7 @@ async fn keep_settings(server: &Server) -> Infallible {
             Err(error) => Some(error.to_string()),
         };
         server.observe(|seen| {
-            let problem = problem.or_else(|| seen.checks.get(ACCOUNTS).cloned().flatten());
+            let problem = problem.or_else(|| seen.checks.get(accounts::CHECK).cloned().flatten());
             seen.conditions.remove(SETTINGS_REJECTED);
             seen.conditions.extend(problem.map(|problem| (SETTINGS_REJECTED.to_owned(), problem)));
         });
@@ -98,20 +96,9 @@ async fn keep_settings(server: &Server) -> Infallible {
     }
 }
 
-async fn keep_accounts(server: Arc<Server>) -> Infallible {
-    let launch = server.launch.clone();
-    let report = move |problem: Option<String>| {
-        server.observe(|seen| {
-            seen.checks.insert(ACCOUNTS.to_owned(), problem);
-        });
-    };
-    accounts::keep(launch, report).await;
-    std::future::pending().await
-}
-
 async fn keep_slots(server: &Server) -> Infallible {
     let mut peers = server.peers.subscribe();
-    let mut session = Session::new(&server.launch.access);
+    let mut session = Session::lasting(&server.launch.access, DEADLINE);
     let mut alarms = Alarms::of(&server.launch.name);
     let mut synchronized = Synchronized::default();
     loop {

@@ -2,7 +2,7 @@
 
 use super::refused;
 use super::server::Server;
-use super::session::Session;
+use super::session::{DEADLINE, Session};
 use crate::container::TaskError;
 use crate::sql::UNLIMITED;
 use election::{Lsn, Position, Term};
@@ -15,8 +15,6 @@ use tokio::time::{sleep, timeout};
 const EVERY: Duration = Duration::from_secs(1);
 /// A commit without WAL would wait for no standby.
 const COMMIT: &str = "SELECT pg_logical_emit_message(true, 'pilotmesh', '')";
-/// Every transaction gets this warning near a wraparound. It says nothing about replication.
-const WRAPAROUND_WARNING: &str = "must be vacuumed within";
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// Ten seconds. Looks are counted, so that a supervisor that was frozen does not blame the server.
@@ -27,7 +25,7 @@ const END_CLIENTS: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activit
 /// Commits once a second, and at once for a probe.
 pub(super) async fn beat(server: &Server, term: Term) -> Infallible {
     // A commit that waits for standbys is never abandoned, because its backend would stay.
-    let mut session = Session::with_deadline(&server.launch.access, UNLIMITED);
+    let mut session = Session::lasting(&server.launch.access, UNLIMITED);
     let mut was_failing = false;
     loop {
         let probe = server.take_probe();
@@ -55,13 +53,7 @@ pub(super) async fn beat(server: &Server, term: Term) -> Infallible {
 
 /// Returns the end of the heartbeat's message, which a majority has flushed.
 async fn commit(session: &mut Session<'_>) -> Result<Lsn, TaskError> {
-    let connection = session.connection().await?;
-    // Those of the login, such as a changed collation.
-    connection.take_warnings();
-    let row = connection.row(COMMIT).await?;
-    if let Some(warning) = connection.take_warnings().into_iter().find(|text| !text.contains(WRAPAROUND_WARNING)) {
-        return Err(refused(warning));
-    }
+    let row = session.connection().await?.committed_row(COMMIT).await?;
     row.lsn(0).ok_or_else(|| refused("the heartbeat has no LSN"))
 }
 
@@ -69,7 +61,7 @@ async fn commit(session: &mut Session<'_>) -> Result<Lsn, TaskError> {
 pub(super) async fn guard_clients(server: &Server) -> Infallible {
     let mut stall = Stall::default();
     let mut is_closed = false;
-    let mut session = Session::new(&server.launch.access);
+    let mut session = Session::lasting(&server.launch.access, DEADLINE);
     loop {
         sleep(LOOK_EVERY).await;
         // It is opened in advance, because clients whose commits wait may take every connection.

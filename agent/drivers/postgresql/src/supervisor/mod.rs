@@ -2,6 +2,7 @@
 //!
 //! It feeds the [`Gate`] with the pilot's commands and performs its effects. It decides nothing that a commit depends on.
 
+mod accounts;
 mod action;
 mod clone;
 mod closed;
@@ -23,9 +24,11 @@ mod server;
 mod session;
 mod slots;
 mod start;
+mod subscriptions;
 mod tablespaces;
 mod timelines;
 mod tool;
+mod unlogged;
 mod upgrade;
 mod upstream;
 mod waiting;
@@ -128,7 +131,8 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     supervisor.server.fence().await;
     supervisor.server.end_tools().await;
     link.abort();
-    result
+    // A server without a pilot may be the next on this data.
+    result.and(supervisor.server.on_volume(unlogged::reveal).await)
 }
 
 impl Supervisor {

@@ -2,7 +2,7 @@
 
 use super::processes;
 use super::server::Server;
-use super::session::Session;
+use super::session::{DEADLINE, Session};
 use crate::sql::Row;
 use bootstrap::database::postgresql::PORT;
 use election::{Term, VoterId};
@@ -33,7 +33,7 @@ const SIZE: &str = "SELECT sum(pg_database_size(oid)) FROM pg_database";
 
 /// A server that neither leads nor follows.
 pub(super) async fn waiting(server: &Server) -> Infallible {
-    let mut session = Session::new(&server.launch.access);
+    let mut session = Session::lasting(&server.launch.access, DEADLINE);
     loop {
         let row = if server.postmaster().is_some() { session.row(STANDBY).await.ok() } else { None };
         server.observe(|seen| {
@@ -45,7 +45,7 @@ pub(super) async fn waiting(server: &Server) -> Infallible {
 }
 
 pub(super) async fn standby(server: &Server) -> Infallible {
-    let mut session = Session::new(&server.launch.access);
+    let mut session = Session::lasting(&server.launch.access, DEADLINE);
     let began = Instant::now();
     loop {
         let answer = session.row(STANDBY).await;
@@ -75,7 +75,7 @@ pub(super) async fn standby(server: &Server) -> Infallible {
 }
 
 pub(super) async fn primary(server: &Server, term: Term) -> Infallible {
-    let mut session = Session::new(&server.launch.access);
+    let mut session = Session::lasting(&server.launch.access, DEADLINE);
     loop {
         let mut query = pin!(session.rows(PRIMARY));
         let answer = match timeout(OVERDUE_AFTER, &mut query).await {

@@ -5,8 +5,9 @@ use super::postmaster::Postmaster;
 use super::seal::{answers, confirm, resume};
 use super::server::Server;
 use super::session::{Session, is_temporary, lacks_database};
-use super::waiting::{Pace, Unchanged};
-use super::{database, early_start, refused, slots, tablespaces, timelines};
+use super::unlogged::{self, Returned, Shutdown};
+use super::waiting::{Pace, Unchanged, showing_progress};
+use super::{accounts, database, early_start, refused, slots, tablespaces, timelines};
 use crate::access::PRIVATE;
 use crate::container::{TaskError, failed};
 use crate::volume::Files;
@@ -55,12 +56,17 @@ pub(super) async fn promote(server: &Server, term: Term, voters: &Voters) -> Res
         confirm(server, STANDBY_NAMES, &names).await?;
     }
 
+    let returned = return_unlogged(server, &postmaster).await?;
     server.on_volume(move |files| request_promotion(files, term)).await?;
     postmaster.signal(Signal::USR1);
-    let timeline = await_promotion(server, &postmaster, &mut session).await?;
+    let timeline = await_promotion(server, &postmaster, &mut session, term).await?;
     if timeline != term {
         return Err(refused(format!("the server took timeline {} in term {}", timeline.0, term.0)));
     }
+    if let Some(returned) = returned {
+        returned.finish(server).await?;
+    }
+    unlogged::discard(server).await;
     if !has_sql {
         create_slots(server, &mut session, &standbys).await;
         confirm(server, STANDBY_NAMES, &names).await?;
@@ -153,16 +159,7 @@ pub(super) async fn resign(server: &Server) {
             }
         }
     };
-    let show_progress = async {
-        for step in 1..u64::MAX {
-            tokio::time::sleep(Duration::from_millis(250)).await;
-            server.progress(step, None);
-        }
-    };
-    tokio::select! {
-        () = prepare => {}
-        () = show_progress => {}
-    }
+    showing_progress(server, prepare).await;
     server.stop(STOP_WITHIN).await;
     server.closed().clean_state = Some(STOPPED_PRIMARY);
 }
@@ -179,6 +176,12 @@ async fn create_slots(server: &Server, session: &mut Session<'_>, standbys: &[Vo
     }
 }
 
+async fn return_unlogged(server: &Server, postmaster: &Postmaster) -> Result<Option<Returned>, TaskError> {
+    let Some(end) = *server.sealed.borrow() else { return Ok(None) };
+    let sealed = Shutdown { system_identifier: postmaster.system_identifier, end };
+    server.on_volume(move |files| unlogged::put_back(files, sealed)).await
+}
+
 fn request_promotion(files: &Files, term: Term) -> Result<(), TaskError> {
     tablespaces::forbid(&files.data_dir)?;
     timelines::fill_below(files, term)?;
@@ -191,6 +194,7 @@ async fn await_promotion(
     server: &Server,
     postmaster: &Postmaster,
     session: &mut Session<'_>,
+    term: Term,
 ) -> Result<Term, TaskError> {
     let pace = Pace::new();
     let mut progress = Unchanged::new();
@@ -208,6 +212,7 @@ async fn await_promotion(
                     tracing::warn!(%error, "cannot repair the pilots' database");
                 }
             }
+            Err(error) if error.is_refused_login() => accounts::repair_promoted(server, postmaster, term).await?,
             Err(error) if is_temporary(&error) => {}
             Err(error) => return Err(error.into()),
         }

@@ -4,7 +4,7 @@ use super::closed::{Closed, Reach};
 use super::postmaster::Postmaster;
 use super::{Input, processes, refused};
 use crate::container::binaries::Binaries;
-use crate::container::config::{Config, Stream, Wanted};
+use crate::container::config::{Config, Stage, Stream, Wanted};
 use crate::container::control::Control;
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
@@ -22,6 +22,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use steps::database::postgresql::observation::Observation;
 use steps::database::postgresql::slots::Retention;
+use tokio::process::Command;
 use tokio::sync::{Notify, mpsc, watch};
 
 /// After this time, an immediate shutdown is replaced by SIGKILL.
@@ -250,6 +251,11 @@ impl Server {
         if let Some(names) = &intent.standby_names {
             wanted.synchronous_standby_names.clone_from(names);
         }
+        if intent.upstream.is_none() && intent.admitted {
+            wanted.stage = Stage::Leading;
+        } else if intent.upstream.is_none() && intent.standby_names.is_some() {
+            wanted.stage = Stage::Promoted;
+        }
         let is_held = self.observation.borrow().upgrade.holds_clients;
         wanted.admits_clients = intent.admitted && !intent.stalled && !is_held;
         wanted.syncs_slots = intent.admitted;
@@ -280,6 +286,11 @@ impl Server {
     pub(super) async fn is_outgrown(&self, postmaster: &Postmaster) -> bool {
         let settings = self.settings.lock().await;
         settings.config.is_outgrown(&postmaster.binaries).await
+    }
+
+    /// `postgres --single` on the data, without its database. No server may be running.
+    pub(super) async fn single_user(&self, binaries: &Binaries) -> Result<Command, TaskError> {
+        self.settings.lock().await.config.single_user(binaries, &self.launch.files.data_dir)
     }
 
     /// Starts a postmaster that counts no standby. None may be running.

@@ -4,7 +4,9 @@ use crate::access::Access;
 use crate::sql::{Connection, Row, SqlError};
 use std::time::Duration;
 
-const DEADLINE: Duration = Duration::from_secs(5);
+pub(super) const DEADLINE: Duration = Duration::from_secs(5);
+/// The role that `initdb` has created can be neither dropped nor demoted.
+const BECOME_FIRST_SUPERUSER: &str = "SELECT set_config('role', pg_get_userbyid(10), false)";
 const TOO_MANY_CONNECTIONS: &str = "53300";
 /// The codes of a login to a database that is missing, and to one that is closed or partly dropped.
 const NO_DATABASE: [&str; 2] = ["3D000", "55000"];
@@ -12,6 +14,7 @@ const NO_DATABASE: [&str; 2] = ["3D000", "55000"];
 pub(super) struct Session<'a> {
     access: &'a Access,
     deadline: Duration,
+    is_lasting: bool,
     connection: Option<Connection>,
 }
 
@@ -21,17 +24,30 @@ impl<'a> Session<'a> {
     }
 
     pub(super) fn with_deadline(access: &'a Access, deadline: Duration) -> Self {
-        Self { access, deadline, connection: None }
+        Self { access, deadline, is_lasting: false, connection: None }
+    }
+
+    /// A session that keeps its rights if the supervisor's role is dropped or demoted.
+    pub(super) fn lasting(access: &'a Access, deadline: Duration) -> Self {
+        Self { access, deadline, is_lasting: true, connection: None }
     }
 
     /// The open connection. If a statement on it fails, call [`Self::close`].
     pub(super) async fn connection(&mut self) -> Result<&Connection, SqlError> {
         let mut connection = match self.connection.take() {
             Some(connection) if !connection.is_closed() => connection,
-            Some(_) | None => self.access.supervisor().await?,
+            Some(_) | None => self.open().await?,
         };
         connection.set_deadline(self.deadline);
         Ok(self.connection.insert(connection))
+    }
+
+    async fn open(&self) -> Result<Connection, SqlError> {
+        let connection = self.access.supervisor().await?;
+        if self.is_lasting {
+            connection.execute(BECOME_FIRST_SUPERUSER).await?;
+        }
+        Ok(connection)
     }
 
     pub(super) fn close(&mut self) {
@@ -52,11 +68,12 @@ impl<'a> Session<'a> {
     }
 }
 
-/// Whether a server that is starting, or is being promoted, may answer later.
+/// Whether a server that is starting, or is being promoted, may answer later. A primary repairs the supervisor's role.
 pub(super) fn is_temporary(error: &SqlError) -> bool {
     matches!(error, SqlError::Unreachable(_) | SqlError::NotAccepting(_) | SqlError::TimedOut)
         || lacks_connections(error)
         || lacks_database(error)
+        || error.is_refused_login()
 }
 
 /// Clients that log in as a superuser can take the reserved connections too.
@@ -74,9 +91,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn full_server_and_missing_database_may_answer_later() {
+    fn full_server_and_missing_database_or_role_may_answer_later() {
         let failure = |code: &str| SqlError::Failed { code: code.to_owned(), message: String::new() };
-        assert!(["53300", "3D000", "55000"].into_iter().all(|code| is_temporary(&failure(code))));
+        assert!(["53300", "3D000", "55000", "42501"].into_iter().all(|code| is_temporary(&failure(code))));
+        assert!(is_temporary(&SqlError::Denied(String::new())));
         assert!(!is_temporary(&failure("XX001")));
     }
 }

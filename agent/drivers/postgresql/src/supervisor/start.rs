@@ -1,8 +1,9 @@
 //! Starts the server. Every start is as a standby.
 
-use super::closed::Reach;
+use super::closed::{Reach, STOPPED_PRIMARY};
 use super::postmaster::{Postmaster, SYSTEM_IDENTIFIER, unreadable_control};
 use super::server::{CLUSTER_STATE, Server};
+use super::unlogged::{self, Shutdown};
 use super::{refused, tablespaces, timelines};
 use crate::access::PRIVATE;
 use crate::container::binaries::Binaries;
@@ -70,6 +71,7 @@ impl Prepared {
         let redo = control.lsn(REDO).ok_or_else(unreadable_control)?;
         let prepare = move |files: &Files| -> Result<(Option<Label>, Term), TaskError> {
             files.clear_staging(CLONE).map_err(failed("remove", &files.staging_dir(CLONE)))?;
+            unlogged::reveal(files)?;
             let label = Label::read(files, &files.data_dir)?;
             let labelled = label.as_ref().and_then(|label| label.timeline).unwrap_or_default();
             let named = checkpoint.max(consistent).max(labelled);
@@ -134,6 +136,12 @@ impl Prepared {
         upstream: Option<Upstream>,
         reach: Reach,
     ) -> Result<Postmaster, TaskError> {
+        if upstream.is_none()
+            && let Some(end) = self.clean_end(server, STOPPED_PRIMARY).await?
+        {
+            let system_identifier = self.control.number(SYSTEM_IDENTIFIER).ok_or_else(unreadable_control)?;
+            server.on_volume(move |files| unlogged::set_aside(files, Shutdown { system_identifier, end })).await?;
+        }
         server.spawn(self.binaries, &self.control, upstream, reach).await
     }
 }

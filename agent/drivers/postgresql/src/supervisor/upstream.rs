@@ -3,7 +3,7 @@
 use super::closed::Reach;
 use super::seal::{self, Replay};
 use super::server::Server;
-use super::session::{Session, is_temporary, lacks_connections};
+use super::session::{DEADLINE, Session, is_temporary, lacks_connections};
 use super::start::Prepared;
 use super::timelines::{self, Segment};
 use super::waiting::{Pace, Unchanged};
@@ -139,7 +139,7 @@ async fn await_replay(server: &Server, upstream: Upstream, sealed: Position) -> 
 
 /// Watches a connected standby's replay. It reports WAL that the primary cannot send, and restarts an outgrown server.
 pub(super) async fn watch_replay(server: &Server) -> Infallible {
-    let mut session = Session::new(&server.launch.access);
+    let mut session = Session::lasting(&server.launch.access, DEADLINE);
     let mut at_lsn = Unchanged::new();
     let mut at_segment = Unchanged::new();
     loop {

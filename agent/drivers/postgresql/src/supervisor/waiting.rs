@@ -1,6 +1,7 @@
 //! How actions wait: for an interruption, between two looks, and for progress.
 
 use super::refused;
+use super::server::Server;
 use crate::container::TaskError;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
@@ -48,6 +49,19 @@ impl Pace {
 
     pub(super) async fn pause(&self) {
         tokio::time::sleep((self.elapsed() / 50).clamp(FASTEST, SLOWEST)).await;
+    }
+}
+
+/// Runs work whose progress cannot be measured, and reports that it goes on. It must have a time limit of its own.
+pub(super) async fn showing_progress<T>(server: &Server, work: impl Future<Output = T>) -> T {
+    let mut work = std::pin::pin!(work);
+    let mut step = 0;
+    loop {
+        if let Ok(result) = tokio::time::timeout(SLOWEST, &mut work).await {
+            return result;
+        }
+        step += 1;
+        server.progress(step, None);
     }
 }
 

@@ -1,7 +1,9 @@
 //! Makes the roles of the primary match the Secrets. Replication takes them to the standbys.
 
 mod password;
+mod rights;
 mod secrets;
+pub(crate) mod supervisor_role;
 mod takeover;
 
 pub(crate) use secrets::{Secrets, SecretsError};
@@ -11,55 +13,60 @@ use crate::launch::Launch;
 use crate::sql::{Connection, SqlError, identifier, literal};
 use driver_core::credentials::Credentials;
 use secrets::Application;
-use std::time::Duration;
-use tokio::time::sleep;
 
-const READ_EVERY: Duration = Duration::from_secs(1);
-/// A user's open transaction may hold a role's lock, and creating a database copies its template.
-const APPLY_WITHIN: Duration = Duration::from_secs(60);
+const PILOT: &str = "LOGIN REPLICATION";
 
-const PILOT_ROLES: &str = "pg_monitor, pg_checkpoint, pg_use_reserved_connections";
-/// What `pg_rewind`, a backup and `pilot doctor` call.
-const PILOT_FUNCTIONS: &str = "pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), \
-     pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean), \
-     pg_backup_start(text, boolean), pg_backup_stop(boolean), pg_show_all_file_settings()";
-
-/// Applies the Secrets to the local primary, and again whenever they change. `report` gets each attempt's problem, or none.
-pub(crate) async fn keep(launch: Launch, report: impl Fn(Option<String>) + Send + 'static) {
-    let mut applied = None;
-    let mut reported = None;
-    loop {
-        let problem = apply_if_changed(&launch, &mut applied).await.err();
-        let problem = problem.map(|error| format!("the accounts in the Secrets are not applied: {error}"));
-        if let Some(problem) = &problem
-            && reported.as_ref() != Some(problem)
-        {
-            tracing::warn!("{problem}");
-        }
-        report(problem.clone());
-        reported = problem;
-        sleep(READ_EVERY).await;
-    }
+/// What happens to the attributes of a superuser or application role that exists. Its password always follows its Secret.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Attributes {
+    /// The Secrets are new to this data.
+    Set,
+    /// An administrator may have locked or demoted the role since.
+    Keep,
 }
 
-async fn apply_if_changed(launch: &Launch, applied: &mut Option<Secrets>) -> Result<(), TaskError> {
-    let secrets = read(launch)?;
-    if applied.as_ref() == Some(&secrets) {
-        return Ok(());
+/// Keeps the accounts of a running primary.
+#[derive(Debug, Default)]
+pub(crate) struct Keeper {
+    applied: Option<Secrets>,
+    /// The name of the pilots' role and its verifier, as they were last written.
+    pilot: Option<(String, String)>,
+}
+
+impl Keeper {
+    /// Repairs the two roles of the pilots, and applies the Secrets if they have changed.
+    pub(crate) async fn pass(&mut self, session: &Connection, launch: &Launch) -> Result<(), TaskError> {
+        supervisor_role::repair(session).await?;
+        let secrets = read(launch)?;
+        let is_applied = self.applied.as_ref() == Some(&secrets);
+        if !is_applied {
+            self.applied = None;
+        }
+        let name = &secrets.pilot.username;
+        let written = self.pilot.as_ref().filter(|(written, _)| written == name).map(|(_, verifier)| verifier);
+        if written.is_none() {
+            takeover::check(session, &secrets.pilot).await?;
+        }
+        if !is_applied || stored_verifier(session, name).await?.as_ref() != written {
+            let verifier = write_role(session, &secrets.pilot, PILOT, Attributes::Keep).await?;
+            self.pilot = Some((name.clone(), verifier));
+        }
+        rights::complete(session, name).await?;
+        if !is_applied {
+            write_users(session, &secrets, Attributes::Keep).await?;
+            self.applied = Some(secrets);
+        }
+        Ok(())
     }
-    *applied = None;
-    let mut session = launch.access.supervisor().await?;
-    session.set_deadline(APPLY_WITHIN);
-    // The standbys may need the new password to connect. If a failover loses this, the next primary repeats it.
-    session.execute("SET synchronous_commit = local; SET lock_timeout = '5s'").await?;
-    write(&session, &secrets).await?;
-    *applied = Some(secrets);
-    Ok(())
 }
 
 /// Applies the Secrets through a superuser's session in the database `postgres`. Nothing is ever dropped.
-pub(crate) async fn apply(session: &Connection, launch: &Launch) -> Result<(), TaskError> {
-    write(session, &read(launch)?).await
+pub(crate) async fn apply(session: &Connection, launch: &Launch, attributes: Attributes) -> Result<(), TaskError> {
+    let secrets = read(launch)?;
+    takeover::check(session, &secrets.pilot).await?;
+    write_role(session, &secrets.pilot, PILOT, Attributes::Keep).await?;
+    rights::complete(session, &secrets.pilot.username).await?;
+    write_users(session, &secrets, attributes).await
 }
 
 fn read(launch: &Launch) -> Result<Secrets, TaskError> {
@@ -67,38 +74,48 @@ fn read(launch: &Launch) -> Result<Secrets, TaskError> {
     secrets.map_err(|error| TaskError::Refused(error.to_string()))
 }
 
-async fn write(session: &Connection, secrets: &Secrets) -> Result<(), TaskError> {
-    takeover::check(session, &secrets.pilot).await?;
-    write_role(session, &secrets.pilot, "LOGIN REPLICATION").await?;
-    let pilot = identifier(&secrets.pilot.username);
-    let grants = format!(
-        "GRANT {PILOT_ROLES} TO {pilot}; GRANT CONNECT ON DATABASE postgres TO {pilot}; \
-         GRANT EXECUTE ON FUNCTION {PILOT_FUNCTIONS} TO {pilot}"
-    );
-    session.execute(&grants).await?;
+async fn write_users(session: &Connection, secrets: &Secrets, attributes: Attributes) -> Result<(), TaskError> {
     if let Some(superuser) = &secrets.superuser {
-        write_role(session, superuser, "LOGIN SUPERUSER").await?;
+        write_role(session, superuser, "LOGIN SUPERUSER", attributes).await?;
     }
     if let Some(application) = &secrets.application {
-        write_role(session, &application.owner, "LOGIN").await?;
+        write_role(session, &application.owner, "LOGIN", attributes).await?;
         create_database(session, application).await?;
     }
     Ok(())
 }
 
-async fn write_role(session: &Connection, role: &Credentials, attributes: &str) -> Result<(), TaskError> {
-    let query = format!("SELECT rolpassword FROM pg_authid WHERE rolname = {}", literal(&role.username));
-    let existing = session.rows(&query).await?;
-    let stored = existing.first().map(|row| row.text(0).to_owned()).unwrap_or_default();
+/// Empty for a role without a password, and `None` if there is no such role.
+async fn stored_verifier(session: &Connection, role: &str) -> Result<Option<String>, SqlError> {
+    let rows = session.rows(&format!("SELECT rolpassword FROM pg_authid WHERE rolname = {}", literal(role))).await?;
+    Ok(rows.first().map(|row| row.text(0).to_owned()))
+}
+
+/// Returns the role's verifier.
+async fn write_role(
+    session: &Connection,
+    role: &Credentials,
+    options: &str,
+    attributes: Attributes,
+) -> Result<String, TaskError> {
+    let existing = stored_verifier(session, &role.username).await?;
+    let stored = existing.clone().unwrap_or_default();
     let wanted = role.password.clone();
-    let verifier = tokio::task::spawn_blocking(move || password::changed_verifier(&wanted, &stored)).await;
-    let verb = if existing.is_empty() { "CREATE" } else { "ALTER" };
-    let mut statement = format!("{verb} ROLE {} {attributes}", identifier(&role.username));
-    if let Some(verifier) = verifier.map_err(|error| TaskError::Refused(error.to_string()))? {
-        tracing::info!("setting the password of the role {}", role.username.escape_debug());
-        statement.push_str(&format!(" PASSWORD {}", literal(&verifier)));
+    let changed = tokio::task::spawn_blocking(move || password::changed_verifier(&wanted, &stored)).await;
+    let changed = changed.map_err(|error| TaskError::Refused(error.to_string()))?;
+    let mut clauses = Vec::new();
+    if existing.is_none() || attributes == Attributes::Set {
+        clauses.push(options.to_owned());
     }
-    Ok(session.execute(&statement).await?)
+    if let Some(verifier) = &changed {
+        tracing::info!("setting the password of the role {}", role.username.escape_debug());
+        clauses.push(format!("PASSWORD {}", literal(verifier)));
+    }
+    if !clauses.is_empty() {
+        let verb = if existing.is_none() { "CREATE" } else { "ALTER" };
+        session.execute(&format!("{verb} ROLE {} {}", identifier(&role.username), clauses.join(" "))).await?;
+    }
+    Ok(changed.or(existing).unwrap_or_default())
 }
 
 /// A database that exists keeps its owner.

@@ -1,6 +1,8 @@
 //! Empties `postgresql.auto.conf`, which would outrank the pilot's settings. What `ALTER SYSTEM` has stored keeps applying.
 
+use super::extensions::settings_in;
 use crate::access::PRIVATE;
+use bootstrap::database::postgresql::Setting;
 use driver_core::volume::{Volume, if_found};
 use std::path::Path;
 use std::{fs, io};
@@ -8,6 +10,54 @@ use std::{fs, io};
 /// The file in the data directory that takes those settings.
 pub(super) const ALTERED: &str = "postgresql.altered.conf";
 const AUTO: &str = "postgresql.auto.conf";
+/// The file in the data directory with the lines of an adopted server's `config_file` that `ALTER SYSTEM` had outranked.
+pub(crate) const OUTRANKED: &str = "postgresql.outranked.conf";
+const OUTRANKED_HEADER: &str =
+    "# The pilot ignores these values of config_file, because ALTER SYSTEM has replaced them.\n";
+/// The short options that take a value which the pilot does not manage.
+const SHORT: [(&str, &str); 3] = [("-B", "shared_buffers"), ("-N", "max_connections"), ("-S", "work_mem")];
+
+/// Notes which of the user's settings had no effect on a server that is being adopted. Safe to repeat.
+///
+/// `ALTER SYSTEM` outranks a `config_file`, but not an argument. The pilot gets both as one list, so it reads which were
+/// arguments from the server's record of its last start. Without that record, `ALTER SYSTEM` wins.
+pub(crate) fn note_outranked(data: &Path, users: &[(String, String)]) -> io::Result<()> {
+    let altered = settings_in(&data.join(AUTO));
+    let options = if_found(fs::read(data.join("postmaster.opts")))?;
+    let arguments = argument_names(&String::from_utf8_lossy(options.as_deref().unwrap_or_default()));
+    let had_only_arguments = options.is_some() && !arguments.iter().any(|name| name == "config_file");
+    if altered.is_empty() || had_only_arguments {
+        return Ok(());
+    }
+    let mut text = OUTRANKED_HEADER.to_owned();
+    for (name, value) in users {
+        if altered.iter().any(|setting| setting.name == *name) && !arguments.contains(name) {
+            tracing::info!("{name} keeps the value of ALTER SYSTEM until its value in config_file changes");
+            text.push_str(&format!("{}\n", Setting::new(name, value)));
+        }
+    }
+    Volume::new(data).replace(&data.join(OUTRANKED), text.as_bytes(), PRIVATE)
+}
+
+/// The user's settings that apply. One whose value has changed since the adoption does, because `ALTER SYSTEM` is off.
+pub(crate) fn without_outranked(data: &Path, users: &[(String, String)]) -> Vec<(String, String)> {
+    let outranked = settings_in(&data.join(OUTRANKED));
+    users.iter().filter(|(name, value)| !outranked.contains(&Setting::new(name, value))).cloned().collect()
+}
+
+/// The settings in a line such as `postgres "-c" "work_mem=8MB" "--config-file=/etc/own.conf"`.
+fn argument_names(options: &str) -> Vec<String> {
+    let mut names = Vec::new();
+    for argument in options.split(" \"").skip(1) {
+        if let Some((_, name)) = SHORT.iter().find(|(flag, _)| argument.starts_with(flag)) {
+            names.push((*name).to_owned());
+        } else if let Some((name, _)) = argument.split_once('=') {
+            let name = name.strip_prefix("--").or_else(|| name.strip_prefix("-c")).unwrap_or(name);
+            names.push(name.trim().replace('-', "_").to_ascii_lowercase());
+        }
+    }
+    names
+}
 
 /// Safe to repeat. The data's own `postgresql.conf` includes the new file, so a server without a pilot reads it too.
 pub(super) fn set_aside(data: &Path) -> io::Result<()> {
@@ -33,6 +83,23 @@ pub(super) fn set_aside(data: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn altered_value_outranks_an_unchanged_file_but_no_argument() {
+        let data = tempfile::tempdir().unwrap();
+        let pairs = |all: &[(&str, &str)]| Vec::from_iter(all.iter().map(|(a, b)| ((*a).to_owned(), (*b).to_owned())));
+        let users = pairs(&[("timezone", "UTC"), ("jit", "on"), ("work_mem", "8MB"), ("geqo", "off")]);
+        fs::write(data.path().join(AUTO), "TimeZone = 'Asia/Tokyo'\njit = off\nwork_mem = 1MB\n").unwrap();
+        let options = r#"/bin/postgres "--config-file=/etc/own.conf" "-c" "jit=on" "-S" "8MB""#;
+        fs::write(data.path().join("postmaster.opts"), options).unwrap();
+        for _ in 0..2 {
+            note_outranked(data.path(), &users).unwrap();
+            set_aside(data.path()).unwrap();
+        }
+        assert_eq!(without_outranked(data.path(), &users), users[1..]);
+        let changed = pairs(&[("timezone", "Europe/Paris")]);
+        assert_eq!(without_outranked(data.path(), &changed), changed);
+    }
 
     #[test]
     fn altered_settings_are_kept_in_their_order() {

@@ -1,7 +1,8 @@
 //! The server's configuration. It lies outside the data directory, so no clone, rewind or restore brings another member's.
 
 mod accepted;
-mod altered;
+pub(super) mod altered;
+pub(super) mod extensions;
 mod hba;
 pub(super) mod limits;
 mod secrets;
@@ -38,6 +39,7 @@ const SENDER_OPTIONS: &str = "options='-c wal_sender_timeout=10s'";
 /// What the gate wants of the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Wanted {
+    pub(crate) stage: Stage,
     pub(crate) upstream: Option<Stream>,
     pub(crate) synchronous_standby_names: String,
     pub(crate) admits_clients: bool,
@@ -45,6 +47,15 @@ pub(crate) struct Wanted {
     pub(crate) synchronized_standby_slots: Option<String>,
     /// Whether a standby copies its upstream's logical failover slots.
     pub(crate) syncs_slots: bool,
+}
+
+/// How far a server is on its way to being the primary.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    Standby,
+    /// It is being promoted, or its term is not open yet. A failover may still erase commits that it has inherited.
+    Promoted,
+    Leading,
 }
 
 /// Where a standby streams from.
@@ -60,6 +71,7 @@ impl Wanted {
     /// No upstream, no client, and no commit without a standby that does not exist.
     pub(crate) fn sealed() -> Self {
         Self {
+            stage: Stage::Standby,
             upstream: None,
             synchronous_standby_names: UNMATCHED.to_owned(),
             admits_clients: false,
@@ -174,12 +186,17 @@ impl Config {
     }
 
     /// `postgres --single` with the member's settings, on data that no server runs on. The caller adds the database.
-    pub(super) fn single_user(&self, binaries: &Binaries, data: &Path) -> Result<Command, TaskError> {
+    pub(crate) fn single_user(&self, binaries: &Binaries, data: &Path) -> Result<Command, TaskError> {
         prepare_data(data)?;
-        let trial = self.write_trial(binaries, data, &self.user.settings)?;
+        let users = self.accepted.as_ref().unwrap_or(&self.user.settings);
+        let mut text = self.text(binaries.major, data, users, &Wanted::sealed());
+        if let Some(Started { raised, .. }) = &self.started {
+            text.push_str(raised);
+        }
+        let trial = self.directory.join(TRIAL_FILE);
+        put(&trial, text.as_bytes())?;
         let mut command = binaries.command("postgres");
         command.arg("--single").args(arguments(data, &trial));
-        command.args(["--exit_on_error=on", "--synchronous_commit=local", "--default_transaction_read_only=off"]);
         Ok(command)
     }
 

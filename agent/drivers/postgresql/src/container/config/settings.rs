@@ -1,7 +1,7 @@
 //! The text of `postgresql.conf`. A later line wins: the defaults, the data directory's files, the user's settings, the pilot's.
 
-use super::Wanted;
-use super::altered::ALTERED;
+use super::altered::{self, ALTERED};
+use super::{Stage, Wanted};
 use bootstrap::database::postgresql::{PORT, Setting};
 use std::path::Path;
 
@@ -47,11 +47,9 @@ const OWNED: &[(&str, &str)] = &[
     ("wal_level", "logical"),
     ("wal_log_hints", "on"),
     ("wal_receiver_create_temp_slot", "off"),
-    ("wal_receiver_status_interval", "1s"),
     // At a recycled segment's end, stale bytes pass for the start of a record. A standby that reconnects there would stream
     // from the next segment, and acknowledge what follows a gap.
     ("wal_recycle", "off"),
-    ("wal_retrieve_retry_interval", "100ms"),
 ];
 
 /// How much WAL a slot may keep by default on a volume of this size, in bytes.
@@ -104,8 +102,8 @@ impl Lines {
         if data.join(ALTERED).exists() {
             self.set_path("include_if_exists", &data.join(ALTERED));
         }
-        for (name, value) in settings {
-            self.set(name, value);
+        for (name, value) in altered::without_outranked(data, settings) {
+            self.set(&name, &value);
         }
     }
 
@@ -128,6 +126,12 @@ impl Lines {
         let unset = if wanted.upstream.is_some() { "" } else { UNMATCHED };
         self.set("synchronized_standby_slots", wanted.synchronized_standby_slots.as_deref().unwrap_or(unset));
         self.set("sync_replication_slots", if wanted.syncs_slots && wanted.upstream.is_some() { "on" } else { "off" });
+        // Without an interval, a subscription's worker confirms nothing to its source unless that demands a reply.
+        self.set("wal_receiver_status_interval", if wanted.stage == Stage::Promoted { "0" } else { "1s" });
+        // On a primary, it is the pause before a failed subscription is tried again.
+        if wanted.stage != Stage::Leading {
+            self.set("wal_retrieve_retry_interval", "100ms");
+        }
     }
 }
 
@@ -152,6 +156,18 @@ mod tests {
         for setting in parse_settings(&lines.0).unwrap() {
             assert!(is_owned(&setting.name), "{}", setting.name);
         }
+    }
+
+    #[test]
+    fn subscriptions_confirm_only_in_an_open_term_and_retry_slowly() {
+        let text = |stage| {
+            let mut lines = Lines::default();
+            lines.add_wanted(&Wanted { stage, ..Wanted::sealed() }, "");
+            lines.0
+        };
+        assert!(text(Stage::Standby).contains("status_interval = '1s'\nwal_retrieve_retry_interval = '100ms'\n"));
+        assert!(text(Stage::Promoted).contains("status_interval = '0'\n"));
+        assert!(text(Stage::Leading).ends_with("status_interval = '1s'\n"));
     }
 
     #[test]

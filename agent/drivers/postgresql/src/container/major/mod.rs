@@ -9,6 +9,7 @@ mod survey;
 
 pub(crate) use login::{revoke as revoke_login, rule as login_rule};
 
+use super::accounts::Attributes;
 use super::{TaskError, failed, form};
 use crate::launch::Launch;
 use crate::volume::Files;
@@ -78,7 +79,7 @@ impl Conversion {
     pub(crate) async fn run(self, launch: &Launch) -> Result<(), TaskError> {
         let files = &launch.files;
         self.staged.convert().await?;
-        form::enroll(launch, &self.staged.new, UPGRADE, &files.staged_data(UPGRADE)).await?;
+        form::enroll(launch, &self.staged.new, UPGRADE, &files.staged_data(UPGRADE), Attributes::Keep).await?;
         let synced = unblocked(files.clone(), |files| files.volume().sync_file_system(&files.root)).await;
         synced.map_err(failed("write to", &files.root))
     }

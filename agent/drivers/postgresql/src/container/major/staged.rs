@@ -3,9 +3,9 @@
 use super::{SESSION_OPTIONS, findings, own_files};
 use crate::access::socket_in;
 use crate::container::binaries::{Binaries, printed};
-use crate::container::config::{limits, make_private};
+use crate::container::config::{altered, limits, make_private};
 use crate::container::control::Control;
-use crate::container::{TaskError, failed};
+use crate::container::{TaskError, failed, user};
 use crate::launch::Launch;
 use crate::settings::UserFiles;
 use bootstrap::database::postgresql::{PORT, Setting};
@@ -46,6 +46,7 @@ const SETTINGS_FROM_18: &[(&str, &str)] =
     &[("idle_replication_slot_timeout", "0"), ("max_active_replication_origins", "1000")];
 
 pub(super) struct Staged {
+    launch: Launch,
     pub(super) new: Binaries,
     old: Binaries,
     old_data: PathBuf,
@@ -67,6 +68,7 @@ impl Staged {
         let control = old.control(&files.data_dir).await?;
         let staging = files.staging_dir(kind);
         let staged = Self {
+            launch: launch.clone(),
             new: Binaries::installed(launch).await?,
             old,
             old_data: files.data_dir.clone(),
@@ -82,7 +84,7 @@ impl Staged {
             unblocked(files.clone(), move |files| own_files::carry_over(&files.data_dir, &files.staged_data(kind)));
         copied.await.map_err(failed("copy the configuration files in", &files.data_dir))?;
         let user = UserFiles::read(&launch.config).map_err(failed("read the pilot's settings in", &launch.config))?;
-        staged.configure(&user.settings)?;
+        staged.configure(&altered::without_outranked(&files.data_dir, &user.settings))?;
         Ok(staged)
     }
 
@@ -119,6 +121,7 @@ impl Staged {
         };
         let initdb = self.new.path("initdb");
         let mut command = self.new.command("initdb");
+        user::provide_name(&self.launch, &mut command)?;
         command.args(["--no-sync", "--locale=C", "--encoding=UTF8", "--auth=trust"]);
         command.arg(if checksums == 0 { "--no-data-checksums" } else { "--data-checksums" });
         command.arg(format!("--wal-segsize={}", segment >> 20)).arg(format!("--username={}", self.superuser));
@@ -160,6 +163,7 @@ impl Staged {
     fn command(&self) -> Result<(Command, SocketPath), TaskError> {
         let socket = SocketPath::inherited(&socket_in(&self.home)).map_err(failed("open", &self.home))?;
         let mut command = self.new.command("pg_upgrade");
+        user::provide_name(&self.launch, &mut command)?;
         command.arg("--old-bindir").arg(self.old.path(""));
         command.arg("--old-datadir").arg(&self.old_data).arg("--new-datadir").arg(&self.new_data);
         command.arg(format!("--new-options={}", self.server_options(NEW_SETTINGS)));

@@ -1,7 +1,7 @@
 //! Copies databases from the private server into the live cluster, under names that no client uses.
 
 use super::live::{self, Primary};
-use super::{explained, refused, switch, whole};
+use super::{explained, refused, search_path, switch, whole};
 use crate::access::DATABASE;
 use crate::backup::files::RESERVE;
 use crate::backup::handover::{LOADING, Loaded, Proof};
@@ -57,7 +57,7 @@ pub(super) async fn part(
     let mut not_copied = Vec::new();
     for (number, names) in moves.into_iter().enumerate() {
         let staged = format!("{STAGED}{number}");
-        let oid = load(server, &primary, &session, &names, &staged).await?;
+        let oid = load(server, &primary, &session, &names, &staged, &mut notes).await?;
         not_copied.extend(server.connect(&staged).await?.rows(NOT_COPIED).await?);
         loaded.push(Loaded { names, oid });
     }
@@ -84,20 +84,34 @@ async fn load(
     session: &Connection,
     names: &Move,
     staged: &str,
+    notes: &mut Vec<String>,
 ) -> Result<u32, TaskError> {
     let started = Instant::now();
     let from = &names.from;
     let renamed = rename(&server.client, from, staged).await;
     renamed.map_err(|error| explained(error, &format!("cannot open {from:?} in the backup"), "restore all of it"))?;
-    if let Some(error) = pipe(server, primary, staged).await? {
+    let mut failure = pipe(server, primary, staged).await?;
+    let mut pinned = Vec::new();
+    if failure.as_ref().is_some_and(|error| error.contains("does not exist")) {
+        pinned = search_path::pin(&server.connect(staged).await?).await?;
+    }
+    if !pinned.is_empty() {
+        tracing::info!(from, ?failure, "loading the database again, with a search_path for its functions");
+        session.execute(&format!("DROP DATABASE IF EXISTS {} WITH (FORCE)", identifier(staged))).await?;
+        failure = pipe(server, primary, staged).await?;
+    }
+    if let Some(error) = failure {
         // After a failover, another attempt may succeed.
         session.execute("SELECT 1").await?;
         return Err(refused(format!(
-            "cannot load the database {from:?} ({error}): create the role or install the extension that it lacks, or \
+            "cannot load the database {from:?} ({error}): if it lacks a role or an extension, create that. Otherwise \
              restore the whole backup into a new cluster"
         )));
     }
-    compare(&server.connect(staged).await?, &primary.connect_to(staged).await?, from).await?;
+    let loaded = primary.connect_to(staged).await?;
+    search_path::unpin(&loaded, &pinned).await?;
+    notes.extend(about("rows were loaded with the search_path of the database's owner for", pinned.iter()));
+    compare(&server.connect(staged).await?, &loaded, from).await?;
     tracing::info!(from, staged, took = ?started.elapsed(), "loaded a database");
     let databases = live::databases(session).await?;
     let found = databases.iter().find(|database| database.name == staged);

@@ -3,6 +3,7 @@
 mod live;
 mod load;
 mod replay;
+mod search_path;
 mod survivor;
 mod switch;
 mod whole;

@@ -3,6 +3,8 @@
 use super::refused;
 use crate::access::PRIVATE;
 use crate::container::binaries::Binaries;
+use crate::container::config::altered::OUTRANKED;
+use crate::container::config::extensions::Extensions;
 use crate::container::private::PrivateServer;
 use crate::container::{TaskError, failed};
 use crate::launch::Launch;
@@ -16,10 +18,15 @@ use std::time::Instant;
 
 const AUTO: &str = "postgresql.auto.conf";
 /// The settings and access rules in a data directory. They belong to the cluster, so a backup does not bring back its own.
-const CONFIGURATION: [&str; 5] = ["postgresql.conf", AUTO, "postgresql.altered.conf", "pg_hba.conf", "pg_ident.conf"];
+const CONFIGURATION: [&str; 6] =
+    ["postgresql.conf", AUTO, "postgresql.altered.conf", OUTRANKED, "pg_hba.conf", "pg_ident.conf"];
 const LARGEST_CONFIGURATION: u64 = 16 << 20;
 /// The label of `max_prepared_transactions` in `pg_controldata`.
 const MAX_PREPARED: &str = "max_prepared_xacts setting";
+/// Where the recovery has ended. After a restart of the server, only the last line of its timeline's history has that.
+const REPLAYED: &str = "SELECT coalesce(pg_last_wal_replay_lsn(), substring(\
+    pg_read_file('pg_wal/' || left(pg_walfile_name(pg_current_wal_lsn()), 8) || '.history') \
+    FROM '\\t(\\S+)\\t[^\\n]*\\s*$')::pg_lsn)";
 
 /// Starts a private server that has replayed the staged WAL along the timeline of `end`, at least up to there.
 pub(super) async fn recover(launch: &Launch, kind: &str, end: Position) -> Result<PrivateServer, TaskError> {
@@ -28,16 +35,22 @@ pub(super) async fn recover(launch: &Launch, kind: &str, end: Position) -> Resul
     prepare(launch, &data).map_err(failed("prepare", &data))?;
     let timeline = end.timeline.0.to_string();
     let max_prepared = max_prepared(launch, &data).await?.to_string();
-    let settings = [
+    let mut settings = vec![
         ("hot_standby", "off"),
         // The server then reads `pg_wal` alone.
         ("restore_command", "false"),
         ("recovery_target_timeline", timeline.as_str()),
         ("max_prepared_transactions", max_prepared.as_str()),
     ];
-    let server = PrivateServer::start(launch, kind, &settings).await?;
+    // Only an extension can replay WAL records of its own kind.
+    let extensions = Extensions::read(launch)?;
+    if extensions.preloads() {
+        // Its background workers must not run jobs on this data.
+        settings.push(("max_worker_processes", "0"));
+    }
+    let server = PrivateServer::start(launch, kind, &data, &settings, &extensions.text()).await?;
     // A recovery takes a damaged record for the end of the WAL.
-    let replayed = server.client.row("SELECT pg_last_wal_replay_lsn()").await?.lsn(0);
+    let replayed = server.client.row(REPLAYED).await?.lsn(0);
     if replayed < Some(end.lsn) {
         server.kill().await;
         return Err(refused(format!(

@@ -1,8 +1,9 @@
 //! A restore of everything: what it would replace, and what the recovered data needs before a cluster runs on it.
 
 use super::{explained, refused, switch};
+use crate::container::TaskError;
+use crate::container::accounts::{self, Attributes};
 use crate::container::private::PrivateServer;
-use crate::container::{TaskError, accounts};
 use crate::launch::Launch;
 use crate::sql::{Connection, Row, SqlError, UNLIMITED, literal};
 use driver_core::backup::notes::{about, listed};
@@ -21,7 +22,9 @@ const TABLES: &str = "SELECT count(*), count(*) FILTER (WHERE relpersistence = '
                       FROM pg_class WHERE relkind = 'r' AND relpersistence <> 't' AND oid >= 16384";
 /// `ALTER SUBSCRIPTION` does the same, but only from a database that takes connections.
 const DISABLE_SUBSCRIPTIONS: &str = "UPDATE pg_subscription SET subenabled = false WHERE subenabled RETURNING subname";
-const OTHER_COLLATION: &str = "SELECT datname FROM pg_database WHERE datallowconn AND datcollversion <> pg_database_collation_actual_version(oid)";
+/// Alpine's C library has no collation version.
+const OTHER_COLLATION: &str = "SELECT datname FROM pg_database WHERE datallowconn \
+    AND datcollversion IS DISTINCT FROM pg_database_collation_actual_version(oid)";
 
 fn names(rows: &[Row]) -> impl Iterator<Item = String> {
     rows.iter().map(|row| row.text(0).escape_debug().to_string())
@@ -103,7 +106,7 @@ pub(super) async fn prepare(launch: &Launch, server: &PrivateServer) -> Result<V
     notes.extend(about("unlogged tables are empty in", names(&with_unlogged)));
     notes.extend(undecided);
     notes.push(format!("{tables} tables are staged"));
-    accounts::apply(client, launch).await?;
+    accounts::apply(client, launch, Attributes::Keep).await?;
     Ok(notes)
 }
 

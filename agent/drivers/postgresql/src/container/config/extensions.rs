@@ -1,0 +1,94 @@
+//! The part of a member's settings that a private server needs to read its data: preloaded libraries, and their settings.
+
+use super::altered::{self, ALTERED};
+use crate::container::{TaskError, failed};
+use crate::launch::Launch;
+use crate::settings::UserFiles;
+use bootstrap::database::postgresql::{Setting, parse_settings};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+const LIBRARIES: &str = "shared_preload_libraries";
+/// The settings of an extension have a dot. None of these costs shared memory.
+const NEEDED: [&str; 4] = [LIBRARIES, "dynamic_library_path", "extension_control_path", "max_stack_depth"];
+/// How deeply the server lets files include each other.
+const DEEPEST: usize = 10;
+
+/// Those settings, by name.
+#[derive(Debug, Default)]
+pub(crate) struct Extensions(BTreeMap<String, String>);
+
+impl Extensions {
+    /// From the same sources as the member's server, in the same order.
+    pub(crate) fn read(launch: &Launch) -> Result<Self, TaskError> {
+        let user = UserFiles::read(&launch.config).map_err(failed("read the pilot's settings in", &launch.config))?;
+        Ok(Self::of(&launch.files.data_dir, &user.settings))
+    }
+
+    fn of(data: &Path, users: &[(String, String)]) -> Self {
+        let mut found = Self::default();
+        for name in ["postgresql.conf", ALTERED] {
+            found.add_file(&data.join(name), 0);
+        }
+        found.0.extend(altered::without_outranked(data, users));
+        found.0.retain(|name, _| name.contains('.') || NEEDED.contains(&name.as_str()));
+        found
+    }
+
+    pub(crate) fn preloads(&self) -> bool {
+        self.0.get(LIBRARIES).is_some_and(|libraries| !libraries.is_empty())
+    }
+
+    /// The text of a `postgresql.conf`.
+    pub(crate) fn text(&self) -> String {
+        self.0.iter().map(|(name, value)| format!("{}\n", Setting::new(name, value))).collect::<Vec<_>>().concat()
+    }
+
+    /// The member's server has accepted these files, so one that is missing is optional.
+    fn add_file(&mut self, path: &Path, depth: usize) {
+        if depth > DEEPEST {
+            return;
+        }
+        for setting in settings_in(path) {
+            if !setting.is_include() {
+                self.0.insert(setting.name, setting.value);
+                continue;
+            }
+            let included = path.with_file_name("").join(&setting.value);
+            let mut files = vec![included.clone()];
+            if setting.name == "include_dir" {
+                files = fs::read_dir(&included).into_iter().flatten().flatten().map(|entry| entry.path()).collect();
+                files.retain(|file| file.extension().is_some_and(|extension| extension == "conf"));
+                files.sort();
+            }
+            for file in files {
+                self.add_file(&file, depth + 1);
+            }
+        }
+    }
+}
+
+/// The lines of a file that are settings. A missing file has none.
+pub(super) fn settings_in(path: &Path) -> Vec<Setting> {
+    let text = fs::read(path).unwrap_or_default();
+    String::from_utf8_lossy(&text).lines().flat_map(|line| parse_settings(line).unwrap_or_default()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use driver_core::testing::Pod;
+
+    #[test]
+    fn libraries_come_from_every_source_and_sizes_from_none() {
+        let pod = Pod::new();
+        fs::write(pod.at("postgresql.conf"), "shared_buffers = 8GB\ninclude_dir 'conf.d'\na.mode = 1\n").unwrap();
+        fs::write(pod.at("conf.d/1.conf"), "shared_preload_libraries = 'a,b'\nb.mode = 1\n").unwrap();
+        fs::write(pod.at(ALTERED), "a.mode = 2\n").unwrap();
+        let users = [("b.mode".to_owned(), "3".to_owned()), ("huge_pages".to_owned(), "on".to_owned())];
+        let found = Extensions::of(&pod.volume, &users);
+        assert_eq!(found.text(), "a.mode = '2'\nb.mode = '3'\nshared_preload_libraries = 'a,b'\n");
+        assert!(found.preloads());
+    }
+}
