@@ -10,6 +10,9 @@ use protocol::order::OrderName;
 use protocol::record::{ClusterRecord, IntentKind};
 use protocol::regroup::{Group, GroupReport, RegroupRecord, Standing};
 
+/// The condition of a member whose server answers, but refuses its pilot's login or privileges.
+pub const LOGIN_REFUSED: &str = "LoginRefused";
+
 /// A member whose database answers, on its own data.
 #[derive(Clone, Copy)]
 pub(crate) struct Participant<'a> {
@@ -112,9 +115,15 @@ pub(crate) fn attendance<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord)
 }
 
 impl<'a> Attendance<'a> {
+    /// The missing members whose servers refuse their pilots. They have their data, and may still be serving as a group.
+    pub(crate) fn locked_out(&self, world: &Observed<'_>) -> Vec<&'a str> {
+        let is_refused = |name| world.admin(name).is_some_and(|report| report.conditions.contains_key(LOGIN_REFUSED));
+        self.missing.iter().filter(|member| is_refused(member.name)).map(|member| member.name.as_str()).collect()
+    }
+
     /// What the user can approve, if some members are missing and some are not.
     pub(crate) fn waiver(&self, world: &'a Observed<'_>, record: &ClusterRecord) -> Option<Waiver<'a>> {
-        if self.missing.is_empty() {
+        if self.missing.is_empty() || !self.locked_out(world).is_empty() {
             return None;
         }
         let mut claims = self.present.iter().filter_map(|member| world.claims.get(member.name));

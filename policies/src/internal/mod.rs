@@ -1,3 +1,5 @@
 //! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
 
 pub mod health;
+
+pub use crate::assess::regroup::LOGIN_REFUSED;

@@ -4,6 +4,7 @@ use crate::voters::Cluster;
 use crate::world::*;
 use policies::database::mysql::{CAPABILITIES, TRAITS, VERSION_RULES};
 use policies::decide::without_majority_with;
+use policies::internal::LOGIN_REFUSED;
 use policies::plan::condition::{GROUP_DOWN, GROUP_TOO_SMALL, MEMBER_DIVERGED};
 use policies::replace::electorate_with;
 use policies::world::World;
@@ -189,6 +190,20 @@ fn missing_member_is_named_and_left_out_only_after_an_approval() {
     RegroupRecord::change(cluster.record(), |state| state.open = None);
     cluster.settle();
     assert_eq!(state(&mut cluster).open, None, "the approval has been used");
+}
+
+#[test]
+fn member_that_refuses_its_pilot_is_never_left_out() {
+    let mut cluster = outage();
+    pilot(&mut cluster.world, 2).database.phase = DatabasePhase::Unresponsive;
+    *cluster.admin(2) = AdminReport::default();
+    approves_what_is_offered(&mut cluster, GROUP_DOWN.name, 0);
+
+    cluster.admin(2).conditions.insert(LOGIN_REFUSED.to_owned(), "access denied".to_owned());
+    let condition = cluster.condition(GROUP_DOWN.name);
+    assert!(condition.message.contains("refuses the pilot's login on c-2"), "{condition:?}");
+    assert_eq!(condition.approval, None);
+    assert_eq!(state(&mut cluster).open, None);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 pub use super::even_size::EVEN_SIZE;
 
 use super::{even_size, size_limit};
+use crate::assess::regroup::LOGIN_REFUSED;
 use crate::rule::Rule;
 use crate::world::rules::{ConditionCheck, DatabaseRules, Objection};
 use crate::world::traits::{DatabaseTraits, Terms};
@@ -85,7 +86,7 @@ impl DatabaseRules for MysqlRules {
     }
 
     fn reported_conditions(&self) -> &'static [&'static str] {
-        &[UNSUPPORTED_TABLES, BINARY_LOGS_KEPT]
+        &[UNSUPPORTED_TABLES, BINARY_LOGS_KEPT, LOGIN_REFUSED]
     }
 }
 

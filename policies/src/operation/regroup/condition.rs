@@ -14,6 +14,15 @@ use protocol::record::{Approval, ClusterRecord, Condition};
 /// Names the members that the group waits for. Members that are only starting raise no condition.
 pub(super) fn report_missing<L>(cx: &Context<'_, L>, plan: &mut Plan, attendance: &Attendance<'_>) -> Next {
     let Context { world, record, .. } = *cx;
+    let locked_out = attendance.locked_out(world);
+    if !locked_out.is_empty() {
+        let message = format!(
+            "no replication group can be started while the database refuses the pilot's login on {}, where a group may still \
+             be running. If this lasts, delete those pods one at a time, and keep their PVCs: a start restores the accounts",
+            locked_out.join(" and ")
+        );
+        return set(cx, plan, message, None);
+    }
     let Some(Waiver { operation, claim }) = attendance.waiver(world, record) else { return Ok(None) };
     let reasons = attendance.missing.iter().map(|member| member.why.as_str()).collect::<Vec<_>>().join(", and ");
     let is_reported = record.condition(GROUP_DOWN.name).is_some() && !start_has_failed(record);
