@@ -21,7 +21,7 @@ const APPLIED: &str = "applied-credentials";
 const LONGEST_REPLICATION_PASSWORD: usize = 32;
 const ADMIN_PORT: u16 = 33062;
 /// `ER_CON_COUNT_ERROR`.
-const TOO_MANY_CONNECTIONS: u16 = 1040;
+pub(crate) const TOO_MANY_CONNECTIONS: u16 = 1040;
 
 /// The paths of the mounted Secrets. They are read for each connection.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

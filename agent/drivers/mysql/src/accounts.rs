@@ -21,6 +21,8 @@ pub(crate) const REPLICATION_GRANT: &str =
     "REPLICATION SLAVE, CONNECTION_ADMIN, SERVICE_CONNECTION_ADMIN, BACKUP_ADMIN, GROUP_REPLICATION_STREAM ON *.*";
 /// The same password is set at every start, which a server-wide policy could forbid.
 const EXEMPT: &str = "PASSWORD EXPIRE NEVER PASSWORD HISTORY 0 PASSWORD REUSE INTERVAL 0 DAY ACCOUNT UNLOCK";
+/// How many sessions the pilot's account and the one for replication may have. With 0, the server-wide `max_user_connections` would apply.
+pub(crate) const MOST_SESSIONS: u32 = 10_000;
 /// Puts into `@relax` a statement that lowers the rules of `validate_password`, if it is installed, and its inverse into `@restore`.
 ///
 /// The length comes last, because the server keeps it at or above the sum of the counts.
@@ -29,10 +31,11 @@ const READ_POLICY: &str = "SELECT CONCAT_WS(', ', 'SET @pilot = 0', \
     CONCAT_WS(', ', 'SET @pilot = 0', GROUP_CONCAT('GLOBAL ', VARIABLE_NAME, ' = ', VARIABLE_VALUE)) INTO @relax, @restore \
     FROM performance_schema.global_variables \
     WHERE VARIABLE_NAME REGEXP '^validate_password[._](policy|length|check_user_name|.*_count|.*_percentage)$'";
-/// Puts into `@protect` a statement that gives the password with the digest `@hash` to each `root` that has none.
-const FIND_OPEN_ROOTS: &str = "SELECT IFNULL(CONCAT('ALTER USER ', \
+/// Puts into `@protect` a statement that gives the password with the digest `@hash` to each `root` that has none, or
+/// has the digest `@former`.
+const FIND_ROOTS: &str = "SELECT IFNULL(CONCAT('ALTER USER ', \
     GROUP_CONCAT('root@', QUOTE(Host), ' IDENTIFIED WITH caching_sha2_password AS 0x', @hash)), 'DO 0') INTO @protect \
-    FROM mysql.user WHERE User = 'root' AND authentication_string = '' AND plugin LIKE '%password'";
+    FROM mysql.user WHERE User = 'root' AND HEX(authentication_string) IN ('', @former) AND plugin LIKE '%password'";
 
 /// Runs the statement in this user variable.
 fn execute(variable: &str) -> [String; 2] {
@@ -40,31 +43,57 @@ fn execute(variable: &str) -> [String; 2] {
 }
 
 /// Creates the account, or gives it this password.
-fn define(name: &str, password: &str, requirement: &str) -> Vec<String> {
+fn define(name: &str, password: &str, clauses: &str) -> Vec<String> {
     let identified = format!("IDENTIFIED WITH caching_sha2_password BY {}", literal(password));
     vec![
-        format!("CREATE USER IF NOT EXISTS {name} {identified}"),
-        format!("ALTER USER {name} {identified}{requirement} {EXEMPT}"),
+        format!("CREATE USER IF NOT EXISTS {name} {identified} {EXEMPT}"),
+        format!("ALTER USER {name} {identified} {clauses}"),
     ]
+}
+
+/// The clauses that free an account of the pilots from the limits that are meant for users.
+pub(crate) fn without_limits(sessions: u32) -> String {
+    format!(
+        "WITH MAX_QUERIES_PER_HOUR 0 MAX_UPDATES_PER_HOUR 0 MAX_CONNECTIONS_PER_HOUR 0 MAX_USER_CONNECTIONS {sessions} \
+         FAILED_LOGIN_ATTEMPTS 0 {EXEMPT}"
+    )
+}
+
+/// As [`define`], for an account of the pilots. `transport` is what its `REQUIRE` clause names.
+pub(crate) fn define_own(name: &str, password: &str, transport: &str, sessions: u32) -> Vec<String> {
+    define(name, password, &format!("REQUIRE {transport} {}", without_limits(sessions)))
 }
 
 /// Defines an account with all privileges.
 pub(crate) fn administrator(user: &Credentials, host: &str) -> Vec<String> {
     let name = account(&user.username, host);
-    let mut statements = define(&name, &user.password, "");
+    let mut statements = define(&name, &user.password, EXEMPT);
     statements.push(format!("GRANT ALL ON *.* TO {name} WITH GRANT OPTION"));
     statements
 }
 
-/// Gives each `root` without a password, as adopted or restored data may have one, that of this administrator at `localhost`.
-pub(crate) fn protect_root(administrator: &str) -> Vec<String> {
-    let read_digest = format!(
-        "SELECT HEX(authentication_string) INTO @hash FROM mysql.user WHERE User = {} AND Host = 'localhost'",
-        literal(administrator)
-    );
-    let mut statements = vec![read_digest, FIND_OPEN_ROOTS.to_owned()];
+/// Defines the superuser at `localhost` and at these hosts.
+///
+/// Each `root` that has shared its password gets the new one. So does one without a password, as adopted or restored data may have.
+pub(crate) fn superuser(user: &Credentials, hosts: &[String]) -> Vec<String> {
+    let digest = digest_of(&user.username);
+    let mut statements = vec![format!("SET @former = ({digest})")];
+    statements.extend(administrator(user, "localhost"));
+    statements.push(format!("SET @hash = ({digest})"));
+    statements.push(FIND_ROOTS.to_owned());
     statements.extend(execute("@protect"));
+    for host in hosts.iter().filter(|host| *host != "localhost") {
+        statements.extend(administrator(user, host));
+    }
     statements
+}
+
+/// The query for the digest of this user's password at `localhost`, in hexadecimal.
+pub(crate) fn digest_of(username: &str) -> String {
+    format!(
+        "SELECT HEX(authentication_string) FROM mysql.user WHERE User = {} AND Host = 'localhost'",
+        literal(username)
+    )
 }
 
 /// The `GRANT` statements for the pilot's account of this name.
@@ -75,14 +104,26 @@ pub(crate) fn pilot_grants(username: &str) -> Vec<String> {
 
 /// Defines the pilot's account and the one for replication, and removes what a private server has left.
 pub(crate) fn for_member(pilot: &Credentials) -> Vec<String> {
-    let mut statements = define(&account(&pilot.username, "%"), &pilot.password, " REQUIRE NONE");
+    let mut statements = define_own(&account(&pilot.username, "%"), &pilot.password, "NONE", MOST_SESSIONS);
     statements.extend(pilot_grants(&pilot.username));
     let replication = replication_for(pilot);
     let name = account(&replication.username, "%");
-    statements.extend(define(&name, &replication.password, " REQUIRE SSL"));
+    statements.extend(define_own(&name, &replication.password, "SSL", MOST_SESSIONS));
     statements.push(format!("GRANT {REPLICATION_GRANT} TO {name}"));
     statements.push(format!("DROP USER IF EXISTS {}", account(PRIVATE_USER, "localhost")));
     statements
+}
+
+/// Lowers the rules of `validate_password`, until the same session runs [`restore_policy`].
+pub(crate) fn relax_policy() -> Vec<String> {
+    let mut statements = vec![READ_POLICY.to_owned()];
+    statements.extend(execute("@relax"));
+    statements
+}
+
+/// Undoes [`relax_policy`].
+pub(crate) fn restore_policy() -> [String; 2] {
+    execute("@restore")
 }
 
 /// The text of an `--init-file` with these statements.
@@ -90,9 +131,8 @@ pub(crate) fn for_member(pilot: &Credentials) -> Vec<String> {
 /// After a statement that fails, the server skips the rest and runs without those accounts. So the user's password policy does
 /// not apply within the file.
 pub(crate) fn init_file(statements: &[String]) -> String {
-    let mut text =
-        format!("{SESSION}, SESSION group_concat_max_len = 65536, SESSION sql_log_bin = 0;\n{READ_POLICY};\n");
-    for statement in execute("@relax").iter().chain(statements).chain(&execute("@restore")) {
+    let mut text = format!("{SESSION}, SESSION sql_log_bin = 0;\n");
+    for statement in relax_policy().iter().chain(statements).chain(&restore_policy()) {
         text.push_str(statement);
         text.push_str(";\n");
     }

@@ -101,12 +101,8 @@ fn write_accounts(launch: &Launch) -> Result<(), TaskError> {
     statements
         .extend(crate::live::local_account::statements(&launch.config).map_err(failed("write to", &launch.config))?);
     if let Some(superuser) = superuser(launch)? {
-        statements.extend(accounts::administrator(&superuser, "localhost"));
-        statements.extend(accounts::protect_root(&superuser.username));
         let host = root_host()?;
-        if host != "localhost" {
-            statements.extend(accounts::administrator(&superuser, if host.is_empty() { "%" } else { &host }));
-        }
+        statements.extend(accounts::superuser(&superuser, &[if host.is_empty() { "%".to_owned() } else { host }]));
     }
     write_private(&launch.config, INIT_FILE, &accounts::init_file(&statements))?;
     launch.access.mark_applied(&pilot).map_err(failed("write to", &launch.config))
@@ -193,7 +189,7 @@ mod tests {
         }
         write_accounts(&launch).unwrap();
         let text = fs::read_to_string(pod.at(INIT_FILE)).unwrap();
-        let (before, after) = text.split_once("INTO @hash FROM mysql.user WHERE User = 'admin'").unwrap();
+        let (before, after) = text.split_once("SET @hash").unwrap();
         assert!(before.contains("ALTER USER 'admin'@'localhost'"));
         assert!(after.contains("PREPARE step FROM @protect"));
     }

@@ -3,14 +3,13 @@
 //! The primary makes each change as an ordinary statement, which replicates. It changes only what does not work, so that a failover
 //! writes nothing.
 
-use super::local_account::{self, log_in};
 use super::process::Duty;
-use super::{LiveError, replication};
+use super::{LiveError, application, local_account, replication, root};
 use crate::Mysql;
 use crate::access::{REPLICATION_USER, generated_password, replication_for};
-use crate::accounts::pilot_grants;
+use crate::accounts::{MOST_SESSIONS, pilot_grants, without_limits};
 use crate::prepare::is_usable;
-use crate::sql::{Connection, SqlError, account, identifier, literal};
+use crate::sql::{Connection, SqlError, account, literal};
 use driver_core::credentials::Credentials;
 use std::path::Path;
 use std::time::Duration;
@@ -22,10 +21,6 @@ const CHECK_OVERLAP_EVERY: Duration = Duration::from_secs(60);
 /// The longest name of a database, in characters.
 const LONGEST_DATABASE: usize = 64;
 const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "performance_schema", "information_schema"];
-/// `ER_SERVER_OFFLINE_MODE`.
-const OFFLINE_MODE: u16 = 3032;
-/// `ER_USER_LIMIT_REACHED`.
-const USER_LIMIT: u16 = 1226;
 
 /// The content of the mounted Secrets.
 #[derive(PartialEq, Eq)]
@@ -52,6 +47,11 @@ impl Secrets {
         }
         let application = mysql.settings.application.as_deref().map(|secret| Application::read(secret, &taken));
         Ok(Self { pilot, superuser, application })
+    }
+
+    /// The superuser, if its Secret is usable.
+    pub(super) fn superuser(&self) -> Option<&Credentials> {
+        self.superuser.as_ref()?.as_ref().ok()
     }
 }
 
@@ -147,7 +147,9 @@ pub(super) async fn apply(mysql: &Mysql, secrets: &Secrets) -> Result<(), LiveEr
         None => Ok(()),
     };
     let application = match &secrets.application {
-        Some(Ok(application)) => apply_application(mysql, &mut admin, application).await,
+        Some(Ok(Application { user, database })) => {
+            application::apply(&mysql.access.config, &mut admin, user, database).await.map_err(LiveError::from)
+        }
         Some(Err(why)) => Err(LiveError::Refused(why.clone())),
         None => Ok(()),
     };
@@ -174,7 +176,9 @@ pub(super) async fn catch_up(mysql: &Mysql) -> Result<(), SqlError> {
 fn pilot_statements(pilot: &Credentials) -> Vec<String> {
     let name = account(&pilot.username, "%");
     let unknown = generated_password(&rand::random::<[u8; 16]>());
-    let mut statements = vec![format!("CREATE USER IF NOT EXISTS {name} IDENTIFIED BY {}", literal(&unknown))];
+    let identified = format!("IDENTIFIED WITH caching_sha2_password BY {}", literal(&unknown));
+    let mut statements =
+        vec![format!("CREATE USER IF NOT EXISTS {name} {identified} {}", without_limits(MOST_SESSIONS))];
     statements.extend(pilot_grants(&pilot.username));
     for user in [&replication_for(pilot), pilot] {
         let name = account(&user.username, "%");
@@ -185,56 +189,26 @@ fn pilot_statements(pilot: &Credentials) -> Vec<String> {
 }
 
 async fn apply_superuser(mysql: &Mysql, admin: &mut Connection, user: &Credentials) -> Result<(), LiveError> {
-    if is_accepted(mysql, user).await? {
-        return Ok(());
+    if !is_accepted(mysql, user).await? {
+        change_superuser(admin, user).await?;
     }
+    Ok(root::link(&mysql.access.config, admin, user).await?)
+}
+
+/// One statement changes all accounts, so that no `root` is left with the former password.
+async fn change_superuser(admin: &mut Connection, user: &Credentials) -> Result<(), LiveError> {
     let password = literal(&user.password);
     let hosts = admin.rows(&format!("SELECT Host FROM mysql.user WHERE User = {}", literal(&user.username))).await?;
     if hosts.is_empty() {
         let why = "the superuser's Secret has a new `username`: restart the members to create that account";
         return Err(LiveError::Refused(why.to_owned()));
     }
-    let changes: Vec<String> = hosts
-        .iter()
-        .map(|host| format!("{} IDENTIFIED BY {password}", account(&user.username, host.text(0))))
-        .collect();
+    let mut names: Vec<String> = hosts.iter().map(|host| account(&user.username, host.text(0))).collect();
+    names.extend(root::linked(admin, user).await?);
+    let changes: Vec<String> = names.iter().map(|name| format!("{name} IDENTIFIED BY {password}")).collect();
     admin.execute(&format!("ALTER USER IF EXISTS {}", changes.join(", "))).await?;
     tracing::info!("the superuser has the password of the changed Secret");
     Ok(())
-}
-
-async fn apply_application(mysql: &Mysql, admin: &mut Connection, application: &Application) -> Result<(), LiveError> {
-    let Application { user, database } = application;
-    let name = account(&user.username, "%");
-    let mut statements = Vec::new();
-    if !is_accepted(mysql, user).await? {
-        let password = literal(&user.password);
-        statements.push(format!("CREATE USER IF NOT EXISTS {name} IDENTIFIED BY {password}"));
-        statements.push(format!("ALTER USER {name} IDENTIFIED BY {password}"));
-    }
-    let query = format!(
-        "SELECT @@partial_revokes, EXISTS (SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = {0}), \
-         EXISTS (SELECT 1 FROM mysql.db WHERE User = {1} AND Db IN ({0}, {2}))",
-        literal(database),
-        literal(&user.username),
-        literal(&without_wildcards(database))
-    );
-    let found = admin.rows(&query).await?;
-    let holds = |column: usize| found.iter().any(|row| row.flag(column));
-    if !holds(1) {
-        statements.push(format!("CREATE DATABASE IF NOT EXISTS {}", identifier(database)));
-    }
-    // Privileges that an administrator has narrowed stay as they are.
-    if !holds(2) {
-        let pattern = if holds(0) { database.clone() } else { without_wildcards(database) };
-        statements.push(format!("GRANT ALL ON {}.* TO {name}", identifier(&pattern)));
-    }
-    Ok(run(admin, statements).await?)
-}
-
-/// `GRANT` reads a database's name as a pattern, unless `partial_revokes` is on.
-fn without_wildcards(database: &str) -> String {
-    database.replace('\\', "\\\\").replace('_', "\\_").replace('%', "\\%")
 }
 
 /// Discards the last passwords once every pod has had time to get the new Secret. Returns whether there were any.
@@ -255,20 +229,11 @@ async fn end_overlap(mysql: &Mysql) -> Result<bool, SqlError> {
     Ok(!users.is_empty())
 }
 
-/// Whether the server knows this password. It checks that before `offline_mode` and the account's limits.
 async fn is_accepted(mysql: &Mysql, user: &Credentials) -> Result<bool, SqlError> {
-    match log_in(&mysql.access.config, user).await {
-        Ok(connection) => {
-            connection.close().await;
-            Ok(true)
-        }
-        Err(SqlError::Denied(_)) => Ok(false),
-        Err(SqlError::Server { code: OFFLINE_MODE | USER_LIMIT, .. }) => Ok(true),
-        Err(error) => Err(error),
-    }
+    local_account::is_accepted(&mysql.access.config, user).await
 }
 
-async fn run(admin: &mut Connection, statements: Vec<String>) -> Result<(), SqlError> {
+pub(super) async fn run(admin: &mut Connection, statements: Vec<String>) -> Result<(), SqlError> {
     for statement in statements {
         admin.execute(&statement).await?;
     }
@@ -300,11 +265,6 @@ mod tests {
         for database in ["", "MySQL", "sys", &"x".repeat(65)] {
             assert!(read("shop", database).unwrap_err().contains("a database of your own"), "{database}");
         }
-    }
-
-    #[test]
-    fn grant_covers_only_the_named_database() {
-        assert_eq!(without_wildcards("shop_%"), "shop\\_\\%");
     }
 
     #[test]

@@ -7,7 +7,7 @@ use super::process::{Duty, Process};
 use super::repair::Repair;
 use super::schema::Findings;
 use super::standing::{self, Fitness};
-use super::{Task, channels, figures, read};
+use super::{LiveError, Task, channels, figures, local_account, read};
 use crate::Mysql;
 use crate::sql::{Connection, SqlError};
 use std::convert::Infallible;
@@ -34,7 +34,7 @@ const INSPECTION_SHARE: u32 = 100;
 const INSPECT_AT_LEAST_EVERY: Duration = Duration::from_secs(600);
 const INSPECT_WITHIN: Duration = Duration::from_secs(600);
 const PURGE_EVERY: Duration = Duration::from_secs(60);
-const REPAIR_EVERY: Duration = Duration::from_secs(15);
+const REPAIR_EVERY: Duration = Duration::from_secs(2);
 const RECONNECT_EVERY: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Clone, Copy)]
@@ -45,7 +45,8 @@ enum Chore {
 }
 
 pub(super) fn start(mysql: &Mysql, process: &Arc<Process>) -> Vec<Task> {
-    let mut tasks = vec![Task::spawn(purge(mysql.clone(), process.clone())), Task::spawn(repair(mysql.clone()))];
+    let mut tasks =
+        vec![Task::spawn(purge(mysql.clone(), process.clone())), Task::spawn(repair(mysql.clone(), process.clone()))];
     for chore in [Chore::WatchMembers, Chore::Upkeep, Chore::Inspect] {
         tasks.push(Task::spawn(repeat(chore, mysql.clone(), process.clone())));
     }
@@ -112,6 +113,9 @@ async fn keep_up(mysql: &Mysql, process: &Process, connection: &mut Connection) 
             record(process, "tls", problem);
         }
         let duty = process.facts().duty;
+        if std::mem::take(&mut process.facts().are_accounts_outdated) {
+            accounts = Accounts::default();
+        }
         let followed = accounts.follow(mysql, duty, connection).await;
         record(process, "accounts", followed.err().map(|error| error.to_string()));
         let mut problem = None;
@@ -171,18 +175,25 @@ async fn inspect(mysql: &Mysql, process: &Process, connection: &mut Connection) 
 }
 
 /// Depends on no probe, which may be failing for the same reason.
-async fn repair(mysql: Mysql) {
+async fn repair(mysql: Mysql, process: Arc<Process>) {
     let mut repair = Repair::default();
-    let mut last = Ok(());
     loop {
+        let failure = match repair.run(&mysql, &process).await {
+            Err(LiveError::Sql(error)) if error.concerns_account() && local_account::is_drawn(&mysql.access.config) => {
+                Some(error.to_string())
+            }
+            // The server may be starting, stopping or busy. The probe reports that.
+            Err(error) => {
+                tracing::debug!(%error, "cannot check the pilots' accounts");
+                repair.failure()
+            }
+            Ok(()) => repair.failure(),
+        };
+        let problem = failure.map(|error| {
+            format!("cannot check or restore the pilots' accounts ({error:.160}): if this lasts, restart this pod")
+        });
+        record(&process, "logins", problem);
         sleep(REPAIR_EVERY).await;
-        let result = repair.run(&mysql.access).await;
-        if let Err(error @ (SqlError::Denied(_) | SqlError::Server { .. })) = &result
-            && result != last
-        {
-            tracing::warn!(%error, "cannot check the pilots' accounts");
-        }
-        last = result;
     }
 }
 

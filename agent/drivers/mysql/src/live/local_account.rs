@@ -2,7 +2,8 @@
 //! privilege, and it still works when every password in the Secrets has changed.
 
 use crate::access::{PRIVATE, SOCKET, generated_password};
-use crate::sql::{Connection, Endpoint, Security, SqlError, account, literal};
+use crate::accounts::define_own;
+use crate::sql::{Connection, Endpoint, Security, SqlError, account};
 use driver_core::credentials::Credentials;
 use driver_core::volume::Volume;
 use std::io;
@@ -16,20 +17,37 @@ const FILE: &str = "local-password";
 pub(crate) fn statements(config: &Path) -> io::Result<Vec<String>> {
     let password = generated_password(&rand::random::<[u8; 16]>());
     Volume::new(config).replace(&config.join(FILE), password.as_bytes(), PRIVATE)?;
+    Ok(definition(&password))
+}
+
+/// The statements that give the account this password and all privileges.
+pub(super) fn definition(password: &str) -> Vec<String> {
     let name = account(LOCAL_USER, "localhost");
-    let password = literal(&password);
-    Ok(vec![
-        format!("CREATE USER IF NOT EXISTS {name} IDENTIFIED BY {password}"),
-        format!("ALTER USER {name} IDENTIFIED BY {password} PASSWORD EXPIRE NEVER ACCOUNT UNLOCK"),
-        format!("GRANT ALL ON *.* TO {name} WITH GRANT OPTION"),
-    ])
+    // Limits that are set later also apply to open sessions, but only to those that began with one. The repair's must stay free.
+    let mut statements = define_own(&name, password, "NONE", 0);
+    statements.push(format!("GRANT ALL ON *.* TO {name} WITH GRANT OPTION"));
+    statements
+}
+
+/// Whether a start has got as far as drawing the password.
+pub(super) fn is_drawn(config: &Path) -> bool {
+    credentials(config).is_ok()
+}
+
+/// The account as the running server was given it.
+pub(super) fn credentials(config: &Path) -> Result<Credentials, SqlError> {
+    let unreadable = |error| SqlError::Denied(format!("cannot read the password of {LOCAL_USER}: {error}"));
+    let bytes = Volume::new(config).read(&config.join(FILE), 256).map_err(unreadable)?;
+    Ok(Credentials { username: LOCAL_USER.to_owned(), password: String::from_utf8_lossy(&bytes).into_owned() })
 }
 
 pub(super) async fn connect(config: &Path) -> Result<Connection, SqlError> {
-    let unreadable = |error| SqlError::Denied(format!("cannot read the password of {LOCAL_USER}: {error}"));
-    let bytes = Volume::new(config).read(&config.join(FILE), 256).map_err(unreadable)?;
-    let user = Credentials { username: LOCAL_USER.to_owned(), password: String::from_utf8_lossy(&bytes).into_owned() };
-    log_in(config, &user).await
+    log_in(config, &credentials(config)?).await
+}
+
+/// Whether the server knows this password for a login through the socket.
+pub(super) async fn is_accepted(config: &Path, user: &Credentials) -> Result<bool, SqlError> {
+    Connection::has_password(&Endpoint::Unix(config.join(SOCKET)), user).await
 }
 
 /// Connects through the socket as any user.

@@ -4,12 +4,14 @@
 
 mod accounts;
 mod admin;
+mod application;
 mod certificate;
 mod channels;
 mod chores;
 mod clients;
 mod commits;
 mod consensus;
+mod damage;
 pub(crate) mod events;
 mod figures;
 mod hand_over;
@@ -22,6 +24,7 @@ mod process;
 pub(crate) mod read;
 mod repair;
 pub(crate) mod replication;
+mod root;
 mod schema;
 mod standing;
 mod turn;

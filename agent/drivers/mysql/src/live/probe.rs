@@ -13,6 +13,7 @@ use crate::sql::{Connection, SqlError};
 use crate::volume::{Files, GROUP, JOIN, identity};
 use driver_core::{Driver, Look};
 use policies::database::mysql::BINARY_LOGS_KEPT;
+use policies::internal::LOGIN_REFUSED;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::{DatabasePhase, DatabaseState};
 use protocol::launcher::ProcessState;
@@ -348,6 +349,11 @@ impl Mysql {
         if !matches!(error, LiveError::Sql(SqlError::Unreachable(_) | SqlError::TimedOut)) {
             report.notes.push(error.to_string());
         }
+        if let LiveError::Sql(error) = error
+            && error.concerns_account()
+        {
+            report.conditions.insert(LOGIN_REFUSED.to_owned(), login_refused(&self.name, error));
+        }
         if !has_served {
             report.notes.extend(self.progress().map(|progress| progress.to_string()));
             if let Ok(Ok(Some(member))) = timeout(VOLUME_WITHIN, self.on_volume(joining_member)).await {
@@ -362,6 +368,14 @@ impl Mysql {
         shared.early_probe = Some(Instant::now() + BUSY_PROBE_EVERY);
         state
     }
+}
+
+fn login_refused(pod: &str, error: &SqlError) -> String {
+    format!(
+        "MySQL on {pod} refuses its pilot ({:.160}). The pilots restore their accounts within a minute. If this lasts, \
+         check the pilots' Secret, then delete the pod {pod} and keep its PVC: a start restores the accounts",
+        error.to_string()
+    )
 }
 
 /// The `server_uuid` of a member that is cloning, or has cloned and is still new.

@@ -1,117 +1,266 @@
-//! Restores the pilots' accounts after they were dropped, locked, given another password or deprived of a privilege.
+//! Restores the pilots' accounts, and after a dump has replaced the grant tables also those of the other Secrets.
 //!
-//! Such a change replicates and spares open sessions, so it would show only at the next join or hand-over.
+//! The repair keeps one session open. A session has the static privileges of its login for as long as it lasts, so it can create
+//! its own account again.
 
-use super::local_account;
+use super::LiveError;
+use super::accounts::{Secrets, run};
+use super::damage::{Health, Inspector, Tables};
+use super::local_account::{self, LOCAL_USER};
+use super::process::Process;
 use super::read::Server;
-use crate::access::{Access, replication_for};
-use crate::accounts::{PILOT_GRANTS, REPLICATION_GRANT, for_member};
-use crate::sql::{Connection, Endpoint, Security, SqlError, account};
-use driver_core::credentials::Credentials;
-use std::collections::BTreeMap;
+use crate::Mysql;
+use crate::access::REPLICATION_USER;
+use crate::accounts::{for_member, relax_policy, restore_policy, superuser};
+use crate::sql::{Connection, SqlError, UNLIMITED, literal};
+use std::time::Duration;
 use steps::database::mysql::view::State;
+use tokio::time::Instant;
 
-/// `ER_NONEXISTING_GRANT`.
-const NO_SUCH_ACCOUNT: u16 = 1141;
+/// Between two inspections while the grant tables look unchanged, and between two attempts at a repair.
+const INSPECT_EVERY: Duration = Duration::from_secs(15);
+/// For how long a member that takes no writes leaves the repair to the primary.
+const PRIMARY_FIRST: Duration = Duration::from_secs(8);
+/// `ER_NOT_VALID_PASSWORD`.
+const WEAK_PASSWORD: u16 = 1819;
+/// The session has no deadline, because that would close it.
+const SESSION: &str = "SET SESSION lock_wait_timeout = 5, SESSION group_replication_consistency = 'EVENTUAL'";
 
-/// The checks of one process.
+/// What has to be restored.
+#[derive(Debug, Clone, Copy)]
+struct Damage {
+    local: bool,
+    shared: bool,
+    /// Whether the grant tables were written to directly, as by a dump.
+    is_overwritten: bool,
+}
+
+/// The repairs of one process.
 #[derive(Default)]
 pub(super) struct Repair {
-    /// Each account's grants after the last repair. They count as complete, however this version of the server spells them.
-    restored: BTreeMap<String, Vec<String>>,
+    admin: Option<Connection>,
+    inspector: Inspector,
+    /// The tables at the last call.
+    seen: Option<Tables>,
+    /// When `mysql.user` was created, as of the last time that all was well.
+    created: Option<String>,
+    /// The superuser's hosts at that time.
+    superuser_hosts: Vec<String>,
+    inspected: Option<Instant>,
+    damaged_since: Option<Instant>,
+    attempted: Option<Instant>,
+    /// Why the last attempt has failed.
+    failure: Option<String>,
 }
 
 impl Repair {
-    /// Checks the accounts on a server that takes writes. The repair replicates.
-    pub(super) async fn run(&mut self, access: &Access) -> Result<(), SqlError> {
-        let pilot = access.pilot()?;
-        // A changed Secret is applied with an overlap, which a repair would cut short.
-        if access.applied().as_ref() != Some(&pilot) {
-            return Ok(());
+    /// Checks and restores the accounts. It acts only if the grant tables are as at the last call, so that it disturbs no dump.
+    pub(super) async fn run(&mut self, mysql: &Mysql, process: &Process) -> Result<(), LiveError> {
+        let mut admin = match self.admin.take() {
+            Some(admin) if !admin.is_broken() => admin,
+            Some(_) | None => connect(mysql).await?,
+        };
+        let result = self.check(mysql, process, &mut admin).await;
+        // The session may have been opened with too few privileges, or have met a limit. It is kept unless there is another.
+        if matches!(&result, Err(LiveError::Sql(error)) if error.concerns_account())
+            && let Ok(other) = connect(mysql).await
+        {
+            std::mem::replace(&mut admin, other).close().await;
         }
-        let mut admin = local_account::connect(&access.config).await?;
-        let result = self.restore(access, &mut admin, &pilot).await;
-        admin.close().await;
+        self.admin = Some(admin);
         result
     }
 
-    async fn restore(&mut self, access: &Access, admin: &mut Connection, pilot: &Credentials) -> Result<(), SqlError> {
-        let server = Server::read_without_statistics(admin).await?;
-        let serves_alone = server.state() == State::Offline && server.is_open;
-        let is_primary = server.peer.view.primary().is_some_and(|primary| primary.id == server.peer.id);
-        if !server.is_writable || !(is_primary || serves_alone) {
+    /// Why the accounts are still damaged.
+    pub(super) fn failure(&self) -> Option<String> {
+        self.failure.clone()
+    }
+
+    async fn check(&mut self, mysql: &Mysql, process: &Process, admin: &mut Connection) -> Result<(), LiveError> {
+        let secrets = Secrets::read(mysql)?;
+        let tables = Tables::read(admin, &mysql.access.pilot()?.username).await?;
+        if let (None, Some(first)) = (&self.created, &tables) {
+            self.remember(admin, &secrets, first).await?;
+        }
+        let before = std::mem::replace(&mut self.seen, tables.clone());
+        let Some(tables) = tables.filter(|tables| before.as_ref() == Some(tables)) else {
+            self.inspected = None;
+            return Ok(());
+        };
+        if is_recent(self.inspected, INSPECT_EVERY) {
             return Ok(());
         }
-        let replication = replication_for(pilot);
-        if self.is_intact(access, admin, pilot, PILOT_GRANTS).await?
-            && self.is_intact(access, admin, &replication, &[REPLICATION_GRANT]).await?
-        {
+        let Some(damage) = self.inspect(mysql, admin, &tables).await? else {
+            self.remember(admin, &secrets, &tables).await?;
+            self.inspected = Some(Instant::now());
+            self.damaged_since = None;
+            self.attempted = None;
+            self.failure = None;
+            return Ok(());
+        };
+        self.damaged_since.get_or_insert_with(Instant::now);
+        if is_recent(self.attempted, INSPECT_EVERY) {
             return Ok(());
         }
-        for statement in for_member(pilot) {
-            admin.execute(&statement).await?;
+        let restored = if takes_writes(&Server::read_without_statistics(admin).await?) {
+            self.restore_on_primary(mysql, process, admin, &secrets, damage).await
+        } else if is_recent(self.damaged_since, PRIMARY_FIRST) {
+            return Ok(());
+        } else {
+            let _turn = process.membership.lock().await;
+            self.restore_unlogged(mysql, admin, damage).await
+        };
+        self.attempted = Some(Instant::now());
+        self.failure = restored.as_ref().err().map(ToString::to_string);
+        if restored? {
+            self.created = Some(tables.created);
         }
-        for user in [pilot, &replication] {
-            self.restored.insert(user.username.clone(), grants(admin, user).await?);
-        }
-        tracing::warn!("the pilots' accounts were dropped or changed, and have been restored");
         Ok(())
     }
 
-    async fn is_intact(
+    async fn inspect(
         &self,
-        access: &Access,
+        mysql: &Mysql,
         admin: &mut Connection,
-        user: &Credentials,
-        needed: &[&str],
-    ) -> Result<bool, SqlError> {
-        let shown = match grants(admin, user).await {
-            Err(error) if error.code() == Some(NO_SUCH_ACCOUNT) => return Ok(false),
-            shown => shown?,
-        };
-        let is_complete = needed.iter().all(|grant| is_granted(grant, &shown));
-        if !is_complete && self.restored.get(&user.username) != Some(&shown) {
-            return Ok(false);
+        tables: &Tables,
+    ) -> Result<Option<Damage>, SqlError> {
+        let local = self.inspector.local(&mysql.access, admin).await?;
+        let shared = self.inspector.shared(&mysql.access, admin).await?;
+        let is_replaced = self.created.as_ref().is_some_and(|created| *created != tables.created);
+        // This pilot may have started after the dump.
+        let are_gone = local == Health::Missing && shared == Health::Missing;
+        let is_overwritten = is_replaced || are_gone || local.max(shared) == Health::OnlyCached;
+        if !is_overwritten && local.max(shared) == Health::Intact {
+            return Ok(None);
         }
-        // The replication account requires TLS, which the socket does not have.
-        match Connection::open(&Endpoint::Tcp(access.admin_interface()), user, &Security::Encrypted).await {
-            Ok(connection) => connection.close().await,
-            Err(SqlError::Denied(_)) => return Ok(false),
-            Err(error) => return Err(error),
+        // Overwritten tables may hold anything, and the server shows only what it has cached.
+        Ok(Some(Damage {
+            local: is_overwritten || local != Health::Intact,
+            shared: is_overwritten || shared != Health::Intact,
+            is_overwritten,
+        }))
+    }
+
+    /// Notes what a dump would change.
+    async fn remember(&mut self, admin: &mut Connection, secrets: &Secrets, tables: &Tables) -> Result<(), SqlError> {
+        if let Some(user) = secrets.superuser() {
+            let query = format!("SELECT Host FROM mysql.user WHERE User = {}", literal(&user.username));
+            self.superuser_hosts = admin.rows(&query).await?.iter().map(|row| row.text(0).to_owned()).collect();
+        }
+        self.created = Some(tables.created.clone());
+        Ok(())
+    }
+
+    /// All but the local account is repaired with statements that replicate.
+    async fn restore_on_primary(
+        &mut self,
+        mysql: &Mysql,
+        process: &Process,
+        admin: &mut Connection,
+        secrets: &Secrets,
+        damage: Damage,
+    ) -> Result<bool, LiveError> {
+        if damage.is_overwritten {
+            admin.execute("SET SESSION sql_log_bin = 1").await?;
+            admin.execute("FLUSH PRIVILEGES").await?;
+        }
+        if damage.local {
+            self.restore_local(mysql, admin).await?;
+        }
+        admin.execute("SET SESSION sql_log_bin = 1").await?;
+        if damage.shared {
+            self.restore_shared(mysql, admin).await?;
+        }
+        if damage.is_overwritten {
+            if let Some(user) = secrets.superuser() {
+                define(admin, superuser(user, &self.superuser_hosts)).await?;
+            }
+            tracing::warn!("the grant tables were replaced, as by a dump, and are now in effect");
+            process.facts().are_accounts_outdated = true;
         }
         Ok(true)
     }
-}
 
-async fn grants(admin: &mut Connection, user: &Credentials) -> Result<Vec<String>, SqlError> {
-    let rows = admin.rows(&format!("SHOW GRANTS FOR {}", account(&user.username, "%"))).await?;
-    Ok(rows.iter().map(|row| row.text(0).replace('`', "")).collect())
-}
-
-/// Whether these lines of `SHOW GRANTS` have every privilege of `A, B ON SCOPE`.
-fn is_granted(grant: &str, shown: &[String]) -> bool {
-    let Some((needed, scope)) = grant.split_once(" ON ") else { return false };
-    let scope = format!(" ON {scope} TO ");
-    let lists = shown.iter().filter_map(|line| Some(line.strip_prefix("GRANT ")?.split_once(&scope)?.0));
-    let held: Vec<&str> = lists.flat_map(|list| list.split(',')).map(str::trim).collect();
-    needed.split(", ").all(|privilege| held.contains(&privilege))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn revoked_privilege_is_found_missing() {
-        let shown = [
-            "GRANT PROCESS, REPLICATION CLIENT ON *.* TO pilot@%",
-            "GRANT BACKUP_ADMIN,SERVICE_CONNECTION_ADMIN ON *.* TO pilot@%",
-            "GRANT SELECT ON performance_schema.* TO pilot@%",
-        ]
-        .map(str::to_owned);
-        assert!(is_granted("REPLICATION CLIENT, BACKUP_ADMIN ON *.*", &shown));
-        assert!(is_granted("SELECT ON performance_schema.*", &shown));
-        assert!(!is_granted("PROCESS, CONNECTION_ADMIN ON *.*", &shown));
-        assert!(!is_granted("SELECT ON mysql.pilot_heartbeat", &shown));
+    /// Repairs a read-only server for itself, and returns whether it could try. A logged statement would be an errant transaction.
+    ///
+    /// Within a group, the shared accounts are left to the primary, whose Secret may be newer.
+    async fn restore_unlogged(
+        &mut self,
+        mysql: &Mysql,
+        admin: &mut Connection,
+        damage: Damage,
+    ) -> Result<bool, LiveError> {
+        let server = Server::read_without_statistics(admin).await?;
+        let shared = damage.shared && !server.state().votes();
+        if server.is_primary() || server.state() == State::Recovering || !(damage.local || shared) {
+            return Ok(false);
+        }
+        if damage.is_overwritten {
+            admin.execute("FLUSH LOCAL PRIVILEGES").await?;
+        }
+        // `read_only` stays on.
+        admin.execute("SET SESSION sql_log_bin = 0, GLOBAL super_read_only = OFF").await?;
+        let mut restored = self.restore_local(mysql, admin).await;
+        if shared && restored.is_ok() {
+            restored = self.restore_shared(mysql, admin).await;
+        }
+        // An election may have made it writable meanwhile.
+        if !Server::read_without_statistics(admin).await?.is_primary() {
+            admin.execute("SET GLOBAL super_read_only = ON").await?;
+        }
+        restored?;
+        Ok(true)
     }
+
+    async fn restore_local(&mut self, mysql: &Mysql, admin: &mut Connection) -> Result<(), SqlError> {
+        let user = local_account::credentials(&mysql.access.config)?;
+        admin.execute("SET SESSION sql_log_bin = 0").await?;
+        define(admin, local_account::definition(&user.password)).await?;
+        tracing::warn!("the account {LOCAL_USER} was dropped or changed, and has been restored");
+        self.inspector.accept(admin, &[LOCAL_USER]).await
+    }
+
+    async fn restore_shared(&mut self, mysql: &Mysql, admin: &mut Connection) -> Result<(), SqlError> {
+        let pilot = mysql.access.pilot()?;
+        define(admin, for_member(&pilot)).await?;
+        tracing::warn!("the pilots' accounts were dropped or changed, and have been restored");
+        self.inspector.accept(admin, &[&pilot.username, REPLICATION_USER]).await
+    }
+}
+
+/// A pilot that starts after the local account was lost may still get in as the superuser.
+async fn connect(mysql: &Mysql) -> Result<Connection, SqlError> {
+    let config = &mysql.access.config;
+    let mut login = local_account::connect(config).await;
+    if login.as_ref().is_err_and(SqlError::concerns_account)
+        && let Some(user) = Secrets::read(mysql)?.superuser()
+        && let Ok(admin) = local_account::log_in(config, user).await
+    {
+        login = Ok(admin);
+    }
+    let mut admin = login?;
+    admin.execute(SESSION).await?;
+    admin.set_deadline(UNLIMITED);
+    Ok(admin)
+}
+
+fn is_recent(time: Option<Instant>, limit: Duration) -> bool {
+    time.is_some_and(|time| time.elapsed() < limit)
+}
+
+/// `read_only` alone does not stop an administrator.
+fn takes_writes(server: &Server) -> bool {
+    let serves_alone = server.state() == State::Offline && server.is_open;
+    !server.is_protected && (server.is_primary() || serves_alone)
+}
+
+/// Runs statements that give accounts the passwords that they had, which a later password policy may not allow.
+async fn define(admin: &mut Connection, statements: Vec<String>) -> Result<(), SqlError> {
+    match run(admin, statements.clone()).await {
+        Err(error) if error.code() == Some(WEAK_PASSWORD) => {}
+        result => return result,
+    }
+    run(admin, relax_policy()).await?;
+    let defined = run(admin, statements).await;
+    run(admin, restore_policy().into()).await.and(defined)
 }

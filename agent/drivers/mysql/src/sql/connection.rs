@@ -2,8 +2,9 @@
 
 use super::{Endpoint, Row, SESSION, Security, SqlError, transport, within};
 use driver_core::credentials::Credentials;
-use mysql_async::Conn;
+use driver_core::socket::SocketPath;
 use mysql_async::prelude::Queryable;
+use mysql_async::{Conn, OptsBuilder};
 use std::time::Duration;
 
 /// The deadline of a statement that takes as long as the data demands.
@@ -16,6 +17,11 @@ const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 const KEEPALIVE: Duration = Duration::from_secs(30);
 /// The protocol's limit. Naming it saves a query at each login.
 const LARGEST_PACKET: usize = 1 << 30;
+/// The pilots know threads and their states by name. The variable is deprecated, so a server may lack it.
+const CURRENT_TERMS: &str = "SET SESSION terminology_use_previous = 'NONE'";
+const UNKNOWN_VARIABLE: u16 = 1193;
+/// What refuses a login after the password has matched: the account's limits, its expiry, `offline_mode`, and its lock.
+const AFTER_PASSWORD: [u16; 5] = [1203, 1226, 1862, 3032, 3118];
 
 /// A session. After a lost connection, a passed deadline or a cancelled call, every further statement fails.
 #[derive(Debug)]
@@ -32,18 +38,36 @@ impl Connection {
     /// # Errors
     /// If the server cannot be reached, or refuses the login.
     pub async fn open(endpoint: &Endpoint, user: &Credentials, security: &Security) -> Result<Self, SqlError> {
-        let (options, _socket) = transport::options(endpoint, security)?;
-        let options = options
-            .user(Some(user.username.clone()))
-            .pass(Some(user.password.clone()))
-            .tcp_keepalive(Some(KEEPALIVE))
-            .max_allowed_packet(Some(LARGEST_PACKET))
-            .wait_timeout(Some(0))
-            .stmt_cache_size(0_usize)
-            .init(vec![SESSION]);
-        let opening = Conn::new(options);
-        let session = within(OPEN_WITHIN, async { opening.await.map_err(SqlError::from) }).await?;
+        let (options, _socket) = login(endpoint, user, security)?;
+        let opening = async {
+            let mut session = Conn::new(options.init(vec![SESSION])).await?;
+            match session.query_drop(CURRENT_TERMS).await.map_err(SqlError::from) {
+                Err(error) if error.code() != Some(UNKNOWN_VARIABLE) => Err(error),
+                Ok(()) | Err(_) => Ok(session),
+            }
+        };
+        let session = within(OPEN_WITHIN, opening).await?;
         Ok(Self { id: session.id(), session: Some(session), deadline: ANSWER_WITHIN })
+    }
+
+    /// Whether the account has this password, even if it may not log in now. No statement is sent.
+    pub(crate) async fn has_password(endpoint: &Endpoint, user: &Credentials) -> Result<bool, SqlError> {
+        let (options, _socket) = login(endpoint, user, &Security::Plain)?;
+        let attempt = async {
+            match Conn::new(options).await {
+                Ok(session) => {
+                    // `init_connect` may have ended the session already.
+                    let _ = session.disconnect().await;
+                    Ok(true)
+                }
+                Err(mysql_async::Error::Server(refusal)) if AFTER_PASSWORD.contains(&refusal.code) => Ok(true),
+                Err(error) => Err(SqlError::from(error)),
+            }
+        };
+        match within(OPEN_WITHIN, attempt).await {
+            Err(SqlError::Denied(_)) => Ok(false),
+            result => result,
+        }
     }
 
     /// The session's ID in the server's process list.
@@ -112,4 +136,21 @@ impl Connection {
             let _ = tokio::time::timeout(CLOSE_WITHIN, session.disconnect()).await;
         }
     }
+}
+
+/// The options for a login, and what must be kept until the connection is open.
+fn login(
+    endpoint: &Endpoint,
+    user: &Credentials,
+    security: &Security,
+) -> Result<(OptsBuilder, Option<SocketPath>), SqlError> {
+    let (options, socket) = transport::options(endpoint, security)?;
+    let options = options
+        .user(Some(user.username.clone()))
+        .pass(Some(user.password.clone()))
+        .tcp_keepalive(Some(KEEPALIVE))
+        .max_allowed_packet(Some(LARGEST_PACKET))
+        .wait_timeout(Some(0))
+        .stmt_cache_size(0_usize);
+    Ok((options, socket))
 }

@@ -3,8 +3,11 @@
 use mysql_async::DriverError;
 use std::time::Duration;
 
-/// The codes of a wrong password, an authentication plugin that is not loaded, an expired password, and a locked account.
-const DENIED: [u16; 4] = [1045, 1524, 1862, 3118];
+/// The codes of a wrong password, an authentication plugin that is not loaded, an expired password, a locked account,
+/// and one that is blocked after failed logins.
+const DENIED: [u16; 5] = [1045, 1524, 1862, 3118, 3955];
+/// The codes of a missing privilege on a database, table or column or for an operation, and of an account's limits.
+const RESTRICTED: [u16; 6] = [1044, 1142, 1143, 1227, 1203, 1226];
 
 /// A failed connection or statement.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -36,6 +39,11 @@ impl SqlError {
     /// The server's error number, if it refused a statement.
     pub fn code(&self) -> Option<u16> {
         if let Self::Server { code, .. } = self { Some(*code) } else { None }
+    }
+
+    /// Whether the fault is in the account: its login, its privileges or its limits.
+    pub(crate) fn concerns_account(&self) -> bool {
+        matches!(self, Self::Denied(_)) || self.code().is_some_and(|code| RESTRICTED.contains(&code))
     }
 }
 
