@@ -41,6 +41,9 @@ pub(super) struct Description {
     pub(super) until: u64,
     /// The primary's, just after the copy. Only the primary knows which events run.
     pub(super) catalog: Catalog,
+    /// The objects that only the primary or only the copied member had. The catalog has them as that member does.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) unlogged: Vec<String>,
     /// The group in which it was taken.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) group: Option<GroupName>,

@@ -5,7 +5,7 @@
 
 pub(crate) mod catalog;
 mod description;
-mod files;
+pub(crate) mod files;
 pub(crate) mod handover;
 pub(crate) mod notes;
 mod offline;
@@ -13,6 +13,7 @@ mod restore;
 pub(crate) mod selection;
 pub(crate) mod server;
 mod snapshot;
+mod unlogged;
 
 pub(crate) use offline::Offline;
 

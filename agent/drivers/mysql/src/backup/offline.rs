@@ -46,6 +46,10 @@ impl OfflineBackups for Offline {
             if !rowless.is_empty() {
                 details.push(Detail::new("rowless", format!("{} (not InnoDB)", rowless.join(", ")), rowless.into()));
             }
+            if !saved.unlogged.is_empty() {
+                let text = format!("{} (not the same as on the primary)", saved.unlogged.join(", "));
+                details.push(Detail::new("unlogged", text, saved.unlogged.into()));
+            }
             if saved.server.is_encrypted {
                 details.push(Detail::new("keyring", "needed, and not in the backup".to_owned(), true.into()));
             }

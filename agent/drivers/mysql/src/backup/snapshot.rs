@@ -1,9 +1,8 @@
 //! Takes and uploads a backup. The member keeps replicating and serving while it clones itself onto its own volume.
 
-use super::catalog::Catalog;
 use super::description::{Description, FORMAT};
 use super::files::{self, DICTIONARY, RESERVE};
-use super::{Task, notes, server};
+use super::{Task, notes, server, unlogged};
 use crate::sql::{Connection, SqlError, UNLIMITED, literal};
 use crate::{Mysql, archive};
 use driver_core::backup::format::{Manifest, Member, Schema};
@@ -50,7 +49,8 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Summary> {
     } else {
         describe_server(mysql).await.map_err(Failure::transient)?
     };
-    let mut warnings = Vec::from_iter(notes::other_engines(&description.catalog));
+    let mut warnings = Vec::from_iter(unlogged::warning(&mysql.name, &description.unlogged));
+    warnings.extend(notes::other_engines(&description.catalog));
     if description.server.is_encrypted {
         warnings.push(KEYRING_NOTE.to_owned());
     }
@@ -136,11 +136,11 @@ fn require_room(task: &Task<'_>) -> Result<u64> {
 async fn describe_server(mysql: &Mysql) -> std::result::Result<Description, SqlError> {
     let mut local = server::local(&mysql.access).await?;
     let facts = server::facts(&mut local).await?;
-    local.close().await;
     let mut primary = server::primary(&mysql.access).await?;
-    let catalog = Catalog::read(&mut primary).await?;
+    let (catalog, unlogged) = unlogged::compare(&mut primary, &mut local).await?;
+    local.close().await;
     primary.close().await;
-    Ok(Description { server: facts, catalog, ..Description::default() })
+    Ok(Description { server: facts, catalog, unlogged, ..Description::default() })
 }
 
 async fn copy(task: &Task<'_>) -> Result<Snapshot> {
