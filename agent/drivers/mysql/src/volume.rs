@@ -5,10 +5,11 @@
 //! | `DATA` | The server's `datadir`, which may be the volume itself. It is a member's only if it has `mysql.ibd`. |
 //! | `staged/KIND` | The directory `data` that is being built, and the file `ready` once it is complete |
 //! | `retired/LABEL` | Data that was moved aside, with its binary logs and notes |
-//! | `mysql-*` | Notes |
+//! | `mysql-files` | What users load and export with SQL |
+//! | Other `mysql-*` | Notes |
 //!
 //! InnoDB does not start if it finds a tablespace twice, and searches every directory below `datadir` that is not hidden. So if
-//! that is the volume itself, the names are `.staged` and `.retired`.
+//! that is the volume itself, the names are `.staged`, `.retired` and `.mysql-files`.
 
 use bootstrap::names::SIDE_DIRECTORY;
 use driver_core::volume::{Entry, ORDINARY, Volume, if_found};
@@ -46,10 +47,13 @@ pub(crate) const JOIN: &str = "join";
 
 /// The data dictionary, without which the server does not start. It is installed last.
 const DICTIONARY: &str = "mysql.ibd";
+/// A binary log without events.
+const EMPTY_LOG: &[u8] = b"\xfebin";
 /// The file with the `server_uuid`.
 const IDENTITY_FILE: &str = "auto.cnf";
 /// The directories at the top of the volume that are never the server's.
-const PILOT_ENTRIES: [&str; 6] = ["pilot", "launcher", ".staged", ".retired", SIDE_DIRECTORY, "lost+found"];
+const PILOT_ENTRIES: [&str; 7] =
+    ["pilot", "launcher", ".staged", ".retired", ".mysql-files", SIDE_DIRECTORY, "lost+found"];
 /// Where images and charts put `datadir`.
 const USUAL_PLACES: [&str; 4] = ["", "data", "mysql", "mysql/data"];
 
@@ -106,6 +110,10 @@ impl Files {
 
     fn retired_dir(&self) -> PathBuf {
         self.root.join(if self.is_whole_volume() { ".retired" } else { "retired" })
+    }
+
+    pub(crate) fn user_files_dir(&self) -> PathBuf {
+        self.root.join(if self.is_whole_volume() { ".mysql-files" } else { "mysql-files" })
     }
 
     pub(crate) fn disk(&self) -> Option<Disk> {
@@ -263,6 +271,14 @@ impl Files {
             }
         }
         Ok(paths)
+    }
+
+    /// Makes the binary logs of this staged data start at a random number, as the server continues after the highest that it finds.
+    ///
+    /// A reader that resumes at a file and position of the former data then gets an error, instead of the events of another log.
+    pub(crate) fn renumber_logs(&self, kind: &str) -> io::Result<()> {
+        let name = format!("{BINARY_LOG}.{}", rand::random_range(100_000_000..900_000_000_u32));
+        self.volume().replace(&self.staging_dir(kind).join("data").join(name), EMPTY_LOG, ORDINARY)
     }
 
     /// Gives the staged data its identity, and records that it is complete. No server may run on it.

@@ -47,7 +47,7 @@ pub(super) fn list(files: &Files, data: &Path) -> io::Result<Tree> {
 }
 
 /// The size of the tablespaces below `data`, which is about that of a clone. The server may be changing them.
-pub(super) fn tablespace_bytes(files: &Files, data: &Path) -> io::Result<u64> {
+pub(crate) fn tablespace_bytes(files: &Files, data: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for (name, path) in list(files, data)?.files {
         if name.ends_with(".ibd") || name.ends_with(".ibu") || name.starts_with("ibdata") || name.starts_with("undo_") {

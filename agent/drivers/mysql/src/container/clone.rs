@@ -4,7 +4,7 @@
 //! interrupted clone is only a staging directory without its `ready` file.
 
 use super::private::{self, PrivateServer};
-use super::{TaskError, announce, failed, installed_version};
+use super::{TaskError, announce, failed, installed_version, memory};
 use crate::launch::{Launch, Progress};
 use crate::live::peers::is_in_domain;
 use crate::live::read::Server;
@@ -54,6 +54,7 @@ pub(super) async fn stage(launch: &Launch, member: String) -> Result<(), TaskErr
         sleep(RETRY_AFTER).await;
     }
     remove_recipient(launch)?;
+    files.renumber_logs(JOIN).map_err(failed("write to", &staging))?;
     files.mark_staged(JOIN, &Staged { member, version }).map_err(failed("write to", &staging))
 }
 
@@ -68,9 +69,13 @@ pub(crate) async fn copy_own(launch: &Launch, kind: &str) -> Result<(), TaskErro
     let target = staging.join("data");
     volume.create_directories(&staging).map_err(failed("create", &staging))?;
     volume.remove_all(&target).map_err(failed("remove", &target))?;
+    memory::require(launch, kind, memory::TO_CLONE).await?;
     private::initialize(launch, RECIPIENT, &recipient_options()).await?;
     let server = PrivateServer::start(launch, RECIPIENT, &recipient_options()).await?;
-    let result = receive(launch, server, &launch.host, &target, &|_, _| {}).await;
+    let result = tokio::select! {
+        result = receive(launch, server, &launch.host, &target, &|_, _| {}) => result,
+        error = memory::exhausted() => Err(error),
+    };
     remove_recipient(launch)?;
     result
 }

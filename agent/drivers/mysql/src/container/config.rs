@@ -1,5 +1,6 @@
 //! The option files of the live server and of private ones. Of two lines for one option, the later counts.
 
+use super::user_files;
 use crate::launch::Launch;
 use crate::volume::{BINARY_LOG, server_id};
 use bootstrap::database::mysql::{PORT, Setting};
@@ -13,8 +14,6 @@ pub(super) const OPTION_FILE: &str = "my.cnf";
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
-/// Where the official image allows `LOAD DATA` and `SELECT ... INTO OUTFILE`.
-const IMAGE_FILES: &str = "/var/lib/mysql-files";
 
 /// What the user may change.
 const DEFAULTS: &[&str] = &[
@@ -24,6 +23,8 @@ const DEFAULTS: &[&str] = &[
     "character_set_server=utf8mb4",
     "loose_mysqlx=OFF",
     "skip_replica_start=ON",
+    // The check protects statement-based logs. Here it only stops a member on a function that the primary has accepted.
+    "loose_log_bin_trust_function_creators=ON",
     "max_binlog_size=128M",
     "binlog_expire_logs_seconds=604800",
     "group_replication_member_expel_timeout=0",
@@ -77,6 +78,28 @@ const PRIVATE: &[&str] = &[
     "max_allowed_packet=1G",
     "innodb_dedicated_server=OFF",
     "innodb_buffer_pool_size=128M",
+    "innodb_buffer_pool_instances=1",
+    "innodb_log_buffer_size=8M",
+    "key_buffer_size=8M",
+    "temptable_max_ram=16M",
+    "table_open_cache=400",
+    "table_definition_cache=400",
+    // By default, these take more memory than the buffer pool.
+    "performance_schema_digests_size=0",
+    "performance_schema_error_size=0",
+    "performance_schema_accounts_size=0",
+    "performance_schema_hosts_size=0",
+    "performance_schema_users_size=0",
+    "performance_schema_max_program_instances=0",
+    "performance_schema_max_thread_instances=128",
+    "performance_schema_events_stages_history_size=0",
+    "performance_schema_events_stages_history_long_size=0",
+    "performance_schema_events_statements_history_size=0",
+    "performance_schema_events_statements_history_long_size=0",
+    "performance_schema_events_transactions_history_size=0",
+    "performance_schema_events_transactions_history_long_size=0",
+    "performance_schema_events_waits_history_size=0",
+    "performance_schema_events_waits_history_long_size=0",
     "innodb_buffer_pool_load_at_startup=OFF",
     "innodb_buffer_pool_dump_at_shutdown=OFF",
     "auto_generate_certs=OFF",
@@ -89,12 +112,13 @@ pub(super) struct Options(Vec<String>);
 
 impl Options {
     /// The pilot's defaults.
-    fn new() -> Self {
+    fn new(launch: &Launch) -> Self {
         let mut options = Self(Vec::new());
         if rustix::process::geteuid().is_root() {
             options.set("user", "root");
         }
-        options.set("secure_file_priv", if Path::new(IMAGE_FILES).is_dir() { IMAGE_FILES } else { "NULL" });
+        options
+            .set("secure_file_priv", user_files::directory(&launch.files).unwrap_or_else(|| "NULL".into()).display());
         options.add(DEFAULTS);
         options
     }
@@ -131,7 +155,7 @@ impl Options {
 
 /// The options of the member with this `server_uuid`, in a container with this memory limit.
 pub(super) fn live(launch: &Launch, member: &str, socket: &str, memory: Option<u64>) -> Options {
-    let mut options = Options::new();
+    let mut options = Options::new(launch);
     if let Some(limit) = memory {
         let pool = buffer_pool(limit);
         options.set("innodb_buffer_pool_size", pool);
@@ -171,7 +195,7 @@ pub(super) fn live(launch: &Launch, member: &str, socket: &str, memory: Option<u
 
 /// The options of a private server on `data`. The user's apply too, because some must agree with the files.
 pub(super) fn private(launch: &Launch, data: &Path, home: &Path, socket: &str, log: &Path) -> Options {
-    let mut options = Options::new();
+    let mut options = Options::new(launch);
     options.add(&launch.overrides);
     options.add(ALWAYS);
     options.add(PRIVATE);

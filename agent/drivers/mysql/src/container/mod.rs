@@ -3,12 +3,14 @@
 pub(crate) mod clone;
 mod config;
 mod form;
+mod memory;
 mod persisted;
 mod private;
 pub(crate) mod replay;
 pub(crate) mod restore;
 pub(crate) mod start;
 mod unflushed;
+mod user_files;
 
 use crate::access::PRIVATE;
 use crate::launch::{Launch, Progress, VARIABLE};

@@ -157,7 +157,7 @@ impl Home {
             tracing::error!("{line}");
         }
         let remedy = match status.signal() {
-            Some(_) => "check that the container has 512 MiB of memory to spare",
+            Some(_) => "check that the container has 384 MiB of memory to spare",
             None => "check the free space, the version and the server's settings",
         };
         let log = self.log.display();

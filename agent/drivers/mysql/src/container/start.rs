@@ -1,7 +1,7 @@
 //! Starts the server, closed to clients and in no group. Only its pilot bootstraps or joins one.
 
 use super::config::{self, INIT_FILE, OPTION_FILE};
-use super::{TaskError, clone, failed, form, persisted, program, unflushed, write_private};
+use super::{TaskError, clone, failed, form, persisted, program, unflushed, user_files, write_private};
 use crate::access::SOCKET;
 use crate::accounts;
 use crate::launch::{Launch, MAY_CLONE, MAY_FORM, Progress};
@@ -29,6 +29,7 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     crate::relay_logs::repair_index(files).map_err(failed("write to", &files.data_dir))?;
     persisted::remove_owned(files)?;
     files.write_note(TLS, launch.tls_note()).map_err(failed("write to", &files.root))?;
+    user_files::provide(files);
     write_accounts(launch)?;
     prepare_directory(launch).map_err(failed("write to", &launch.config))?;
     let socket = SocketPath::inherited(&launch.config.join(SOCKET)).map_err(failed("open", &launch.config))?;

@@ -5,9 +5,9 @@
 
 use super::keys::ForeignKey;
 use super::programs::Definition;
-use super::rows::{Rows, SESSION};
+use super::rows::{Rows, SESSION, UTC, default_zone};
 use super::switch::{self, SWITCH, Switch};
-use super::{PASSING, explain, refused};
+use super::{PASSING, explain, may_pass, read_only, refused, views};
 use crate::backup::catalog::{Catalog, Item, Kind, Name};
 use crate::backup::handover::{LOADING, PROGRESS};
 use crate::backup::notes;
@@ -38,9 +38,11 @@ pub(super) async fn part(
     let catalog = Catalog::read(&mut live).await?;
     let surplus = part.fit(&selected, &catalog).map_err(refused)?;
     switch::require_definers(&mut live, &selected).await?;
+    read_only::require_writable(&mut live, &catalog, &selected, &surplus).await?;
     let definitions = read_definitions(saved, &selected).await?;
     let keys = ForeignKey::read_all(saved, &selected.outward).await?;
-    let switch = Switch { part: part.clone(), selected, surplus, definitions, keys };
+    let mut switch = Switch { part: part.clone(), selected, surplus, definitions, keys, trials: Vec::new() };
+    switch.trials = views::trials(saved, &switch).await?;
     let mut lines = Vec::from_iter(notes::about("leaves out what is broken in the backup:", &broken));
     lines.extend(notes::of_part(&switch.selected, &switch.surplus));
     lines.extend(side_effects(&mut live, &catalog, &switch).await?);
@@ -65,10 +67,8 @@ pub(super) async fn part(
             staging.save(PROGRESS, &(done + share, total)).map_err(failed("write to", &directory))
         };
         let at = switch.staged(&one.to);
-        let created = create_table(saved, &mut live, &at).await;
-        created.map_err(|error| explain(error, &format!("this cluster cannot create {}", one.from), NEW_CLUSTER))?;
         let rows = Rows::of(saved, &at).await?;
-        rows.copy(saved, &mut live, &one.from, progress).await?;
+        load_table(saved, &mut live, &rows, &at, &one.from, progress).await?;
         if rows.changes_documents(saved).await? {
             retyped.push(&one.to);
         }
@@ -76,11 +76,38 @@ pub(super) async fn part(
         live.execute(&format!("ANALYZE TABLE {}", at.quoted())).await?;
         done += bytes;
     }
+    try_triggers(&mut live, &switch).await?;
+    views::try_all(&mut live, &switch).await?;
     switch.require_parents(&mut live, &catalog).await?;
     live.close().await;
     lines.extend(notes::about("dates, blobs and long decimals inside JSON become strings and doubles in", retyped));
     staging.save(SWITCH, &switch).map_err(failed("write to", &directory))?;
     Ok(lines)
+}
+
+/// Creates and fills the staged table `at`, which the user knows as `shown`.
+///
+/// Generated columns, their indexes and checks were computed in the writers' time zone. That is usually the server's or UTC.
+async fn load_table(
+    saved: &mut Connection,
+    live: &mut Connection,
+    rows: &Rows,
+    at: &Name,
+    shown: &Name,
+    progress: impl Fn(u64, u64) -> Result<(), TaskError>,
+) -> Result<(), TaskError> {
+    let cannot_create = |error| explain(error, &format!("this cluster cannot create {shown}"), NEW_CLUSTER);
+    if let Some(zone) = default_zone(live).await? {
+        create_table(saved, live, at).await.map_err(cannot_create)?;
+        match rows.copy(saved, live, shown, &zone, &progress).await {
+            Err(error) if !may_pass(&error) => tracing::info!(%error, zone, "loading {shown} again, in UTC"),
+            result => return result,
+        }
+        live.execute(SESSION).await?;
+        live.execute(&format!("DROP TABLE {}", at.quoted())).await?;
+    }
+    create_table(saved, live, at).await.map_err(cannot_create)?;
+    rows.copy(saved, live, shown, UTC, &progress).await
 }
 
 /// Removes and returns the views that cannot be read in the backup. The switch could not create them.
@@ -167,6 +194,20 @@ async fn try_routines(live: &mut Connection, switch: &Switch) -> Result<(), Task
         let item = &definition.item;
         let created = definition.create_in(live, &switch.staged_database(&item.at.database)).await;
         created.map_err(|error| explain(error, &format!("this cluster cannot create the {item}"), NEW_CLUSTER))?;
+    }
+    Ok(())
+}
+
+/// Proves the same for the triggers, of which one may name a column that was dropped before the backup.
+async fn try_triggers(live: &mut Connection, switch: &Switch) -> Result<(), TaskError> {
+    for definition in switch.definitions.iter().filter(|one| one.item.kind == Kind::Trigger) {
+        let item = &definition.item;
+        let staged = switch.staged(&item.at);
+        let created = definition.create_in(live, &staged.database).await;
+        let remedy = "restore only the tables with `--as`";
+        created.map_err(|error| explain(error, &format!("this cluster cannot create the {item}"), remedy))?;
+        // A table with a trigger cannot leave its database.
+        live.execute(&format!("DROP TRIGGER {}", staged.quoted())).await?;
     }
     Ok(())
 }

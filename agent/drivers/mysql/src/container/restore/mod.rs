@@ -4,11 +4,13 @@ mod events;
 mod keys;
 mod load;
 mod programs;
+mod read_only;
 mod rows;
 mod switch;
+mod views;
 
 use super::private::PrivateServer;
-use super::{TaskError, failed, installed_version, replay};
+use super::{TaskError, failed, installed_version, memory, replay};
 use crate::backup::catalog::{Catalog, Kind};
 use crate::backup::handover::{NOTE, ORDER, Order, Proof, RELAY};
 use crate::backup::{notes, server};
@@ -26,8 +28,6 @@ const PASSING: [u16; 12] = [1053, 1040, 1205, 1213, 1290, 1836, 3032, 1317, 3169
 /// The servers outside the group that the data has replicated from.
 const SOURCES: &str = "SELECT Host FROM mysql.slave_master_info \
                        WHERE Host NOT IN ('', '<NULL>') AND Channel_name NOT LIKE 'group_replication%'";
-const READ_ONLY: &str =
-    "SELECT SCHEMA_NAME FROM information_schema.SCHEMATA_EXTENSIONS WHERE OPTIONS LIKE '%READ ONLY=1%'";
 
 /// A task of `pilot mysql` for a restore.
 #[derive(Debug, Clone, Copy, clap::Subcommand)]
@@ -88,9 +88,11 @@ async fn stage(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> 
     let directory = staging.directory();
     if !staging.has(PROOF).map_err(failed("inspect", &directory))? {
         let order: Order = staging.load(ORDER).map_err(failed("read the order in", &directory))?;
+        memory::require(launch, staging.kind(), memory::TO_RESTORE).await?;
         staging.save(OPENED, &true).map_err(failed("write to", &directory))?;
         let proof = tokio::select! {
             proof = prove(launch, staging, &order) => proof?,
+            error = memory::exhausted() => return Err(error),
             () = staging.cancelled() => return Err(refused("the restore was cancelled")),
         };
         if order.part.is_some() {
@@ -114,6 +116,7 @@ async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<
         return Ok(proof);
     }
     server.stop().await?;
+    launch.files.renumber_logs(staging.kind()).map_err(failed("write to", &staging.directory()))?;
     proof.member = new_member_id();
     let staged = Staged { member: proof.member.clone(), version: installed_version(launch)?.to_string() };
     launch.files.mark_staged(staging.kind(), &staged).map_err(failed("write to", &staging.directory()))?;
@@ -141,7 +144,7 @@ async fn examine(
     if undecided > 0 {
         lines.push(format!("{undecided} XA transactions were prepared but not committed, and are rolled back"));
     }
-    let read_only: Vec<String> = saved.rows(READ_ONLY).await?.iter().map(|row| identifier(row.text(0))).collect();
+    let read_only: Vec<String> = read_only::databases(saved).await?.iter().map(|name| identifier(name)).collect();
     for database in &read_only {
         saved.execute(&format!("ALTER DATABASE {database} READ ONLY = 0")).await?;
     }
@@ -181,6 +184,9 @@ async fn prepare_whole(saved: &mut Connection, catalog: &Catalog) -> Result<Vec<
     // The copy must not go on replicating from the original's sources.
     let sources = saved.rows(SOURCES).await?;
     saved.execute("RESET REPLICA ALL").await?;
+    // A replica of the former data may have writes that the restore takes back, and MySQL would not notice. Without this GTID,
+    // which no log has, it gets error 1236.
+    saved.execute(&format!("SET GLOBAL gtid_purged = '+{}:1'", new_member_id())).await?;
     let hosts = sources.iter().map(|row| row.text(0).escape_debug().to_string());
     let lines = [
         notes::other_engines(catalog),

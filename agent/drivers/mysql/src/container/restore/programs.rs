@@ -15,7 +15,7 @@ const KEPT: [&str; 3] = ["collation_connection", "time_zone", "sql_mode"];
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Definition {
     pub(super) item: Item,
-    statement: String,
+    pub(super) statement: String,
     /// Assignments for `SET SESSION`.
     settings: Vec<String>,
 }
@@ -24,6 +24,11 @@ impl Definition {
     /// The object's definition on this server, if it exists there. Its database must exist.
     pub(super) async fn read(client: &mut Connection, item: &Item) -> Result<Option<Self>, SqlError> {
         client.execute(&format!("USE {}", identifier(&item.at.database))).await?;
+        Self::show(client, item).await
+    }
+
+    /// As [`Self::read`], in the session's current database.
+    pub(super) async fn show(client: &mut Connection, item: &Item) -> Result<Option<Self>, SqlError> {
         let word = item.kind.word();
         let row = match require_row(client, &format!("SHOW CREATE {word} {}", item.at.quoted())).await {
             Err(error) if error.code().is_some_and(|code| ABSENT.contains(&code)) => return Ok(None),

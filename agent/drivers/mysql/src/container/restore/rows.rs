@@ -17,6 +17,9 @@ pub(super) const SESSION: &str = "SET NAMES utf8mb4, SESSION time_zone = '+00:00
     explicit_defaults_for_timestamp = ON, sql_quote_show_create = ON, sql_safe_updates = OFF, \
     sql_select_limit = 18446744073709551615, max_execution_time = 0, net_write_timeout = 86400, wait_timeout = 86400, \
     lock_wait_timeout = 10, restrict_fk_on_non_standard_key = OFF";
+pub(super) const UTC: &str = "+00:00";
+const DEFAULT_ZONE: &str =
+    "SELECT IF(@@GLOBAL.time_zone = 'SYSTEM' AND @@system_time_zone = 'UTC', '+00:00', @@GLOBAL.time_zone)";
 /// The size of one `INSERT`, which is one transaction of the group.
 const BATCH: usize = 1 << 20;
 
@@ -28,6 +31,8 @@ pub(super) struct Rows {
     literal: String,
     /// The expression for what is compared.
     compared: String,
+    /// The same for the stored generated columns, which the live server computes again.
+    generated: String,
     /// For each JSON column, the condition that a document differs from what its text parses to.
     retyped: Vec<String>,
 }
@@ -39,7 +44,9 @@ fn value_literal(column: &str, data_type: &str) -> String {
         "bit" | "enum" | "set" | "year" => format!("CAST({column} AS UNSIGNED)"),
         // Other conversions to text round a FLOAT to six digits, and a DOUBLE to 22 characters. The quotes keep `-0.0`.
         "float" | "double" => format!("CONCAT('''', CAST(CAST({column} AS DOUBLE) AS JSON), '''')"),
-        "date" | "time" | "datetime" | "timestamp" => format!("CONCAT('''', {column}, '''')"),
+        "date" | "time" | "datetime" => format!("CONCAT('''', {column}, '''')"),
+        // With its offset, it is the same moment in any session. The zero value takes none.
+        "timestamp" => format!("CONCAT('''', {column}, IF(UNIX_TIMESTAMP({column}) = 0, '', '{UTC}'), '''')"),
         "json" => format!("CONCAT('_utf8mb4 x''', HEX({column}), '''')"),
         _ => format!("CONCAT('_binary x''', HEX({column}), '''')"),
     };
@@ -69,20 +76,63 @@ fn longest_literal(packet: u64, transaction: u64, start: usize) -> u64 {
     limit.saturating_sub(start as u64 + 1024)
 }
 
+/// The expression for a digest of this one over all rows, in any order.
+fn digest(expression: &str) -> String {
+    format!("BIT_XOR(CAST(CONV(LEFT(SHA2({expression}, 256), 16), 16, 10) AS UNSIGNED))")
+}
+
+/// What is compared of a table.
+#[derive(Debug, PartialEq, Eq)]
+struct Measure {
+    count: Option<u64>,
+    digest: Option<u64>,
+    /// The length of the longest literal.
+    longest: Option<u64>,
+    /// The digest of the stored generated columns.
+    generated: Option<u64>,
+}
+
+impl Measure {
+    fn require(self, expected: &Self, shown: &Name) -> Result<(), TaskError> {
+        if self == *expected {
+            return Ok(());
+        }
+        if (Self { generated: expected.generated, ..self }) == *expected {
+            return Err(refused(format!(
+                "a stored generated column of {shown} would get other values, so nothing is replaced: it may depend on a time \
+                 zone other than UTC and the primary's `time_zone`. Restore the whole backup into a new cluster"
+            )));
+        }
+        Err(refused(format!(
+            "the loaded rows of {shown} differ from the backup's, so nothing is replaced: restore into a new cluster"
+        )))
+    }
+}
+
+/// The server's default time zone, unless that is UTC.
+pub(super) async fn default_zone(live: &mut Connection) -> Result<Option<String>, SqlError> {
+    Ok(live.value(DEFAULT_ZONE).await?.filter(|zone| zone != UTC))
+}
+
 impl Rows {
     pub(super) async fn of(saved: &mut Connection, table: &Name) -> Result<Self, SqlError> {
         let query = format!(
-            "SELECT COLUMN_NAME, DATA_TYPE FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = {} AND TABLE_NAME = {} \
-             AND GENERATION_EXPRESSION = '' ORDER BY ORDINAL_POSITION",
+            "SELECT COLUMN_NAME, DATA_TYPE, GENERATION_EXPRESSION <> '' FROM information_schema.COLUMNS \
+             WHERE TABLE_SCHEMA = {} AND TABLE_NAME = {} AND EXTRA NOT LIKE '%VIRTUAL GENERATED%' ORDER BY ORDINAL_POSITION",
             literal(&table.database),
             literal(&table.name)
         );
         let mut columns = Vec::new();
         let mut values = Vec::new();
         let mut compared = Vec::new();
+        let mut generated = Vec::new();
         let mut retyped = Vec::new();
         for row in saved.rows(&query).await? {
             let column = identifier(row.text(0));
+            if row.flag(2) {
+                generated.push(format!("SHA2(CONCAT({}), 256)", value_compared(&column, row.text(1))));
+                continue;
+            }
             values.push(value_literal(&column, row.text(1)));
             compared.push(value_compared(&column, row.text(1)));
             if row.text(1) == "json" {
@@ -92,7 +142,13 @@ impl Rows {
         }
         let row = format!("CONCAT('(', {}, ')')", values.join(", ',', "));
         let compared = format!("CONCAT({})", compared.join(", ',', "));
-        Ok(Self { table: table.quoted(), columns: columns.join(", "), literal: row, compared, retyped })
+        // The other columns tie each value to its row.
+        let generated = if generated.is_empty() {
+            "NULL".to_owned()
+        } else {
+            format!("CONCAT(SHA2({compared}, 256), {})", generated.join(", "))
+        };
+        Ok(Self { table: table.quoted(), columns: columns.join(", "), literal: row, compared, generated, retyped })
     }
 
     /// Whether a JSON document has a value that its text cannot express.
@@ -104,25 +160,26 @@ impl Rows {
         Ok(saved.row(&query).await?.is_some())
     }
 
-    /// The number of rows, a digest of them in any order, and the length of the longest literal.
-    async fn measure(&self, client: &mut Connection) -> Result<[Option<u64>; 3], SqlError> {
-        let Self { table, compared, .. } = self;
+    async fn measure(&self, client: &mut Connection) -> Result<Measure, SqlError> {
+        let Self { table, compared, generated, .. } = self;
         // A literal that exceeds `max_allowed_packet` is NULL.
         let query = format!(
-            "SELECT COUNT(*), BIT_XOR(CAST(CONV(LEFT(SHA2({compared}, 256), 16), 16, 10) AS UNSIGNED)), \
-             IFNULL(MAX(IFNULL(LENGTH({compared}), 1 << 31)), 0) FROM {table}"
+            "SELECT COUNT(*), {}, IFNULL(MAX(IFNULL(LENGTH({compared}), 1 << 31)), 0), {} FROM {table}",
+            digest(compared),
+            digest(generated)
         );
         let row = require_row(client, &query).await?;
-        Ok([row.number(0), row.number(1), row.number(2)])
+        Ok(Measure { count: row.number(0), digest: row.number(1), longest: row.number(2), generated: row.number(3) })
     }
 
     /// Copies all rows into the empty table, and calls `progress` with the rows so far and in all. `shown` is the user's name
-    /// for the table.
+    /// for the table. The live server computes generated columns in `zone`, which its session may keep after an error.
     pub(super) async fn copy(
         &self,
         saved: &mut Connection,
         live: &mut Connection,
         shown: &Name,
+        zone: &str,
         mut progress: impl FnMut(u64, u64) -> Result<(), TaskError>,
     ) -> Result<(), TaskError> {
         let start = format!("INSERT INTO {} ({}) VALUES ", self.table, self.columns);
@@ -130,8 +187,7 @@ impl Rows {
             require_row(live, "SELECT @@max_allowed_packet, @@group_replication_transaction_size_limit").await?;
         let room = longest_literal(limits.number(0).unwrap_or(0), limits.number(1).unwrap_or(0), start.len());
         let expected = self.measure(saved).await?;
-        let [count, _, longest] = expected;
-        if longest.is_none_or(|longest| longest > room) {
+        if expected.longest.is_none_or(|longest| longest > room) {
             return Err(refused(format!(
                 "{shown} has a row of more than {} kB, which is too large to load: raise `max_allowed_packet` and \
                  `group_replication_transaction_size_limit` to twice the size of the largest row, or restore into a new \
@@ -141,6 +197,7 @@ impl Rows {
         }
         // In the binary log, a short number takes several times the bytes of its literal.
         let batch = usize::try_from(room / 16).unwrap_or(BATCH).min(BATCH);
+        live.execute(&format!("SET SESSION time_zone = {}", literal(zone))).await?;
         let query = format!("SELECT {} FROM {}", self.literal, self.table);
         let mut result = saved.session()?.query_iter(query).await.map_err(SqlError::from)?;
         let mut values = String::new();
@@ -151,7 +208,7 @@ impl Rows {
             };
             if !values.is_empty() && values.len() + bytes.len() >= batch {
                 live.execute(&format!("{start}{values}")).await?;
-                progress(copied, count.unwrap_or(copied))?;
+                progress(copied, expected.count.unwrap_or(copied))?;
                 values.clear();
             }
             if !values.is_empty() {
@@ -163,12 +220,8 @@ impl Rows {
         if !values.is_empty() {
             live.execute(&format!("{start}{values}")).await?;
         }
-        if self.measure(live).await? != expected {
-            return Err(refused(format!(
-                "the loaded rows of {shown} differ from the backup's, so nothing is replaced: restore into a new cluster"
-            )));
-        }
-        Ok(())
+        live.execute(SESSION).await?;
+        self.measure(live).await?.require(&expected, shown)
     }
 }
 

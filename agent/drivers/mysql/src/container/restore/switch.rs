@@ -2,8 +2,8 @@
 
 use super::keys::ForeignKey;
 use super::programs::{self, Definition};
-use super::refused;
 use super::rows::SESSION;
+use super::{read_only, refused, views};
 use crate::backup::catalog::{Catalog, Item, Kind, Name, STAGED};
 use crate::backup::selection::{Part, Selected};
 use crate::backup::{notes, server};
@@ -33,6 +33,9 @@ pub(super) struct Switch {
     pub(super) definitions: Vec<Definition>,
     /// The foreign keys to live tables, which the staged tables get in the last check.
     pub(super) keys: Vec<ForeignKey>,
+    /// The views under their staged names.
+    #[serde(default)]
+    pub(super) trials: Vec<Definition>,
 }
 
 impl Switch {
@@ -89,7 +92,9 @@ async fn staged_databases(client: &mut Connection) -> Result<Vec<Row>, SqlError>
 }
 
 async fn count_staged(live: &mut Connection) -> Result<usize, SqlError> {
-    let query = format!("SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA LIKE '{STAGED}%'");
+    let query = format!(
+        "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA LIKE '{STAGED}%' AND TABLE_TYPE = 'BASE TABLE'"
+    );
     Ok(live.rows(&query).await?.len())
 }
 
@@ -122,6 +127,8 @@ pub(super) async fn check(launch: &Launch, staging: &Staging<'_>) -> Result<(), 
         return Err(refused(format!("the {new} was created after the staging, and would be dropped: restore again")));
     }
     require_definers(&mut live, &switch.selected).await?;
+    read_only::require_writable(&mut live, &catalog, &switch.selected, &surplus).await?;
+    views::try_all(&mut live, &switch).await?;
     // The keys come first, so that no parent is deleted after the proof.
     for key in &switch.keys {
         key.add(&mut live, &switch.staged(&key.child)).await?;
