@@ -126,6 +126,7 @@ impl Membership {
             return Ok(read::executed(connection).await?);
         }
         self.process.facts().waiting = Some("applying its backlog".to_owned());
+        replication::trust_function_creators(connection).await?;
         let end = replication::apply_backlog(connection).await?;
         if end == RelayLog::Torn && self.mysql.live.shared().volume.is_sick() {
             let why = "its relay log cannot be read while its volume is sick: repair the volume";
