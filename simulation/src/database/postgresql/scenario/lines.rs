@@ -1,8 +1,8 @@
 //! The lists of scenarios. Each runs on a cluster of its own, with `Setup::Plain` unless it names another setup.
 
 use super::{
-    Postgres, adoption, archive, backup, clients, failover, operations, outage, restarts, security, settings, slots,
-    upgrade, upgrade_faults,
+    Postgres, adoption, archive, backup, clients, extensions, failover, operations, outage, restarts, roles, security,
+    settings, slots, subscriptions, upgrade, upgrade_faults,
 };
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
@@ -86,7 +86,9 @@ pub const SETTINGS: &[Story] = &[
     (Members(3), "reloadable_setting_needs_no_restart", |s| Box::pin(settings::are_reloaded(s))),
     (Members(3), "wrong_value_is_reported", |s| Box::pin(settings::wrong_value_is_reported(s))),
     (Members(3), "alter_system_is_refused", |s| Box::pin(settings::alter_system_is_refused(s))),
+    (Members(3), "subscription_loses_no_row", |s| Box::pin(with_pause(s, subscriptions::is_under_the_guarantee))),
     (Members(3), "max_connections_rolls_up_and_down", |s| Box::pin(settings::connection_limit_rolls(s))),
+    (Members(3), "extension_wal_is_restored", |s| Box::pin(extensions::own_wal_is_restored(s))),
     READ,
 ];
 
@@ -137,6 +139,7 @@ pub const SECURITY: &[Story] = &[
     (Members(3), "clients_need_tls_and_a_password", |s| Box::pin(security::access_is_restricted(s))),
     (Members(3), "renewed_certificate_is_reloaded", |s| Box::pin(security::certificate_is_reloaded(s))),
     (Members(3), "changed_passwords_are_applied", |s| Box::pin(security::passwords_are_changed(s))),
+    (Members(3), "pilots_roles_repair_themselves", |s| Box::pin(with_pause(s, roles::repair_themselves))),
     DIVERGE,
     LOST_STANDBY,
     RESTORE_FROM,

@@ -4,15 +4,18 @@ mod adoption;
 mod archive;
 mod backup;
 mod clients;
+mod extensions;
 pub(super) mod failover;
 mod jdbc;
 pub mod lines;
 mod operations;
 mod outage;
 mod restarts;
+mod roles;
 mod security;
 mod settings;
 mod slots;
+mod subscriptions;
 mod upgrade;
 mod upgrade_faults;
 
@@ -21,6 +24,7 @@ use super::client::FENCE;
 use super::sql::{Connection, Session, Target};
 use crate::sandbox::client::WriterSettings;
 use crate::sandbox::secrets;
+use crate::scenario::sandbox::command::pilot;
 use crate::scenario::sandbox::voters::{Inspector, WITHIN, admin, contacts, eventually};
 use crate::scenario::sandbox::{Snapshot, Stage, StoryError, failed, must};
 use std::collections::BTreeMap;
@@ -126,6 +130,16 @@ async fn await_on_all(stage: &Stage, sql: &str, expected: &str) -> Result<(), St
         eventually(async || member(stage, &pod)?.must_return(sql, expected).await).await?;
     }
     Ok(())
+}
+
+/// Waits until `pilot doctor` prints a line with this text, and returns the line.
+async fn await_warning(stage: &Stage, text: &str) -> Result<String, StoryError> {
+    eventually(async || {
+        let printed = pilot(stage, "doctor").await.unwrap_or_else(|error| error.to_string());
+        let line = printed.lines().find(|line| line.contains(text));
+        line.map(str::to_owned).ok_or_else(|| failed(format!("`pilot doctor` lacks {text:?}: {printed}")))
+    })
+    .await
 }
 
 /// The primary's timeline, which is its term.

@@ -83,7 +83,7 @@ pub(super) async fn connection_limit_rolls(stage: &mut Stage) -> Result<(), Stor
     roll_to(stage, "max_connections = 60").await
 }
 
-async fn roll_to(stage: &mut Stage, setting: &str) -> Result<(), StoryError> {
+pub(super) async fn roll_to(stage: &mut Stage, setting: &str) -> Result<(), StoryError> {
     roll_by(stage, &format!("roll to {setting}"), |sandbox| sandbox.set_database_env(DATABASE_SETTINGS, setting))
         .await?;
     Postgres::await_clean(stage).await.map(drop)
