@@ -217,6 +217,21 @@ fn an_order_goes_to_the_one_it_is_for_once_it_is_fetched_and_a_majority_has_prom
 }
 
 #[test]
+fn next_drain_waits_only_until_the_last_member_serves_in_a_new_pod() {
+    for (reported_pod, drains) in [("pod-1", false), ("new-pod", true)] {
+        let mut story = ordering();
+        story.pods.insert(name(1), PodFacts { object: object("c-1", reported_pod), ..pod(1) });
+        story.pods.insert(name(2), PodFacts { terminating: true, ..pod(2) });
+        story.sees_peers([
+            story.peer(1, |report| report.about.pod = Uid::new(reported_pod)),
+            story.peer(2, |report| report.database.terminating = true),
+        ]);
+        story.pass(2 * SECOND);
+        assert_eq!(!announced(&story, 2).is_empty(), drains, "{reported_pod}");
+    }
+}
+
+#[test]
 fn an_order_whose_majority_comes_too_late_lapses_and_is_announced_anew_under_another_number() {
     let mut story = ordering();
     let [(epoch, sequence)] = announced(&story, 1)[..] else { panic!("{:?}", story.sent) };

@@ -66,7 +66,10 @@ impl Pilot {
             Act::TellPilot { read, name, pod, status } => Call::TellPilot { read, name, pod, status },
             Act::Order { to, pod, operation, kind } => {
                 let told = match kind {
-                    OrderKind::EndAndReturn => Some(&mut leading.told_to_return),
+                    OrderKind::EndAndReturn => {
+                        leading.told_to_return.insert(to.clone(), (pod.clone(), now));
+                        None
+                    }
                     OrderKind::Leave { .. } => Some(&mut leading.told_to_leave),
                     OrderKind::Join { .. } | OrderKind::Replace { .. } => Some(&mut leading.told_to_join),
                     OrderKind::Administer { goal } => {

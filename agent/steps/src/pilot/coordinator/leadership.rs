@@ -121,8 +121,8 @@ pub(crate) struct Leadership {
     pub(crate) summary: Option<MaintenanceSummary>,
     /// What the last look found that may be done without a majority, until it is done.
     pub(crate) harmless: Plan,
-    /// Whom it told to drain and return, and when.
-    pub(crate) told_to_return: BTreeMap<PilotName, Timestamp>,
+    /// The members that it commanded to drain and restart: in which pod, and when.
+    pub(crate) told_to_return: BTreeMap<PilotName, (Uid, Timestamp)>,
     /// Whom it told to leave for good, and when.
     pub(crate) told_to_leave: BTreeMap<PilotName, Timestamp>,
     /// Whom it told to join, and when.

@@ -38,6 +38,7 @@ impl Pilot {
             leadership.quiet_since = now;
         }
         leadership.forget_deleted_objects(&seen);
+        leadership.forget_finished_drains(&pilots);
         leadership.expire_writes(now);
         leadership.expire_reads(now, &seen);
         let mut world = leadership.world(now, &self.setup, seen, pilots);
@@ -86,9 +87,15 @@ impl Leadership {
         self.images_refused.retain(|(uid, _), _| exists(uid));
     }
 
+    /// A command to drain is for one pod. Once the member reports from another, it must not hold up the next member's drain.
+    fn forget_finished_drains(&mut self, pilots: &BTreeMap<PilotName, PilotFacts>) {
+        self.told_to_return
+            .retain(|name, (pod, _)| pilots.get(name).is_none_or(|pilot| pilot.report.about.pod == *pod));
+    }
+
     /// Forgets commands and status writes that are old enough to be repeated.
     fn expire_writes(&mut self, now: Timestamp) {
-        self.told_to_return.retain(|_, at| now.since(*at) < RESTART_COMMAND_TTL);
+        self.told_to_return.retain(|_, (_, at)| now.since(*at) < RESTART_COMMAND_TTL);
         self.told_to_leave.retain(|_, at| now.since(*at) < MEMBERSHIP_COMMAND_TTL);
         self.told_to_join.retain(|_, at| now.since(*at) < MEMBERSHIP_COMMAND_TTL);
         self.told_to_administer.retain(|_, at| now.since(*at) < ADMIN_COMMAND_TTL);
