@@ -100,6 +100,9 @@ impl Search {
     async fn check_commits(&self, address: IpAddr) -> Result<CommitProbe, ApiError> {
         let mut kept = self.commits.lock().await;
         let earlier = kept.take();
+        if self.shared().has_lost_manager {
+            return Ok(CommitProbe::Failed("the node has no elected manager, so it accepts no writes".to_owned()));
+        }
         if !self.shared().is_in_cluster {
             return Ok(CommitProbe::Unknown);
         }
@@ -156,7 +159,17 @@ fn describe_block(blocks: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{Member, Product, Settings};
     use serde_json::json;
+
+    #[tokio::test]
+    async fn node_that_has_lost_its_manager_reports_failed_commits() {
+        let driver = Search::new(Product::OpenSearch, Member::default(), Settings::default()).unwrap();
+        let address = IpAddr::from([127, 0, 0, 1]);
+        assert_eq!(driver.probe_commit(address).await, CommitProbe::Unknown);
+        driver.shared().has_lost_manager = true;
+        assert!(matches!(driver.probe_commit(address).await, CommitProbe::Failed(_)));
+    }
 
     #[test]
     fn write_that_has_only_begun_is_no_commit() {

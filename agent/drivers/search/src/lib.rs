@@ -101,6 +101,8 @@ struct Shared {
     is_quiet: bool,
     /// Whether the last probe found the node in a cluster with a manager.
     is_in_cluster: bool,
+    /// Whether it found that the node has served, and has lost its manager.
+    has_lost_manager: bool,
     /// Whether it found a shard whose only active copy is on this node.
     has_only_copy: bool,
     /// The number of members whose volume is sick.
@@ -158,6 +160,7 @@ impl Search {
         shared.figures = figures::of(report);
         shared.has_only_copy = prober.has_only_copy();
         shared.is_in_cluster = contact == Contact::InCluster;
+        shared.has_lost_manager = contact == Contact::NoManager && state.phase == DatabasePhase::Serving;
         let is_busy = matches!(state.phase, DatabasePhase::Starting | DatabasePhase::Joining | DatabasePhase::Leaving)
             || (report.draining && report.drain_blocked.is_none());
         // OpenSearch logs an error for each request until its security index is available.
@@ -298,6 +301,7 @@ impl Driver for Search {
         let mut shared = self.shared();
         shared.early_probe = None;
         shared.is_in_cluster = false;
+        shared.has_lost_manager = false;
         let (cluster_uuid, roles) = (shared.cluster_uuid.clone(), self.member.roles.clone());
         let report = SearchReport { cluster_uuid, roles, ..SearchReport::default() };
         DatabaseState { search: Some(Box::new(report)), ..DatabaseState::bare(DatabasePhase::Stopped) }

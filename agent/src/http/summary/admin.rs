@@ -69,6 +69,11 @@ impl AdminView {
         self.ring.is_none() && !self.reports.is_empty()
     }
 
+    /// Whether no reachable member is the elected one, or knows of it.
+    pub(crate) fn lacks_leader(&self) -> bool {
+        self.writes.lacks_primary() || (self.has_reports() && self.health.is_none() && !self.has_leader)
+    }
+
     pub(crate) fn report(&self, member: &PilotName) -> Option<&AdminReport> {
         self.reports.get(member)
     }

@@ -121,7 +121,7 @@ fn is_outage(state: &StateDocument, admin: &AdminView) -> bool {
     let serves = |member: &MemberState| member.liveness == Liveness::Live && phase(member) == DatabasePhase::Serving;
     !state.members.iter().any(serves)
         || admin.writes.is_stalled()
-        || admin.writes.lacks_primary()
+        || admin.lacks_leader()
         || admin.health.as_ref().is_some_and(|health| health.level == HealthLevel::Unavailable)
 }
 

@@ -89,7 +89,7 @@ impl Summary {
             _ if is_paused => (Level::Working, format!("is paused: {count}")),
             (_, Some(task)) => (Level::Working, format!("is working: {}", task.title)),
             (Some(finding), None) => (Level::Working, format!("is waiting: {}", finding.first_sentence())),
-            (None, None) if ready != expected || ready == 0 || admin.writes.lacks_primary() => {
+            (None, None) if ready != expected || ready == 0 || admin.lacks_leader() => {
                 (Level::Working, format!("is working: {count}"))
             }
             (None, None) => (Level::Healthy, format!("is healthy: {count}")),

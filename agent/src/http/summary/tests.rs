@@ -35,6 +35,16 @@ fn headline_names_the_most_urgent_fact() {
 }
 
 #[test]
+fn search_cluster_without_a_manager_is_not_healthy() {
+    let without_manager = summary(|state| {
+        for member in &mut state.members {
+            member.database.as_mut().expect("a report").search = Some(Box::default());
+        }
+    });
+    assert_eq!(without_manager.headline, "orders is working: 3 of 3 members ready");
+}
+
+#[test]
 fn isolated_pilot_suggests_replacing_no_member() {
     let isolated = summary(|state| [0, 2].into_iter().for_each(|n| state.members[n].liveness = Liveness::Silent));
     assert_eq!(isolated.headline, "orders needs you: orders-1 cannot reach any other pilot");

@@ -126,7 +126,8 @@ impl Writes {
             message.push_str(&format!(": {error}"));
         }
         let action = format!(
-            "check that most members serve, reach each other and have healthy volumes, then read the log of {name}"
+            "follow the database's reason. If it names no remedy, check that most members serve, reach each other and \
+             have healthy volumes, then read the log of {name}"
         );
         Some(Finding::new(Level::Attention, message, action))
     }
