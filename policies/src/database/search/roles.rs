@@ -87,6 +87,17 @@ pub(super) fn shortfall(world: &World, record: &ClusterRecord, size: impl Fn(&st
     })
 }
 
+/// Whether a node has a role that none of the `others` has. Managers are left to the count of voters.
+pub(crate) fn has_sole_role(own: &Roles, others: &[&Roles]) -> bool {
+    let mut roles: Vec<&str> = own.iter().map(String::as_str).collect();
+    if own.is_empty() || own.contains("data") {
+        roles.extend(NEEDED_FOR_WRITES.into_iter().filter(|role| has_role(own, role)));
+    }
+    // Plain `data` counts as its tiers, which nodes with those roles can provide.
+    roles.retain(|role| !["cluster_manager", "master", "voting_only", "data"].contains(role));
+    roles.into_iter().any(|role| !others.iter().any(|other| has_role(other, role)))
+}
+
 /// Whether a node with these roles is given shards of any kind.
 pub(super) fn gets_shards(roles: &Roles) -> bool {
     holds_data(roles) || serves_snapshots(roles)

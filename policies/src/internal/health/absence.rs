@@ -15,6 +15,8 @@ pub struct Absence {
     pub volume: VolumeCondition,
     /// Whether it votes in the database's elections.
     pub is_voter: bool,
+    /// Whether it has a role that no serving peer has.
+    pub has_sole_role: bool,
     /// Whether the others serve all data, by the worst of their reports. `None` if none can tell.
     pub is_all_served: Option<bool>,
     /// The time since they last reported that they do.
@@ -23,7 +25,7 @@ pub struct Absence {
 
 /// Whether the member's server remains stopped. `peers` are all other members, reachable or not.
 pub fn may_stay_out(own: Absence, peers: &[Peer<'_>], policy: &HealthPolicy) -> bool {
-    if !own.volume.is_sick() || policy.failover == FailoverMode::Manual {
+    if !own.volume.is_sick() || own.has_sole_role || policy.failover == FailoverMode::Manual {
         return false;
     }
     let members = peers.len() + 1;
@@ -44,8 +46,13 @@ mod tests {
     use protocol::id::PilotName;
     use protocol::internal::health::MemberHealth;
 
-    const OUT: Absence =
-        Absence { volume: Slow, is_voter: true, is_all_served: Some(true), unconfirmed_for: Duration::ZERO };
+    const OUT: Absence = Absence {
+        volume: Slow,
+        is_voter: true,
+        has_sole_role: false,
+        is_all_served: Some(true),
+        unconfirmed_for: Duration::ZERO,
+    };
 
     /// There are two peers on such volumes, of which `serving` serve.
     fn stays_out(own: Absence, volume: VolumeCondition, serving: usize, failover: FailoverMode) -> bool {
@@ -72,6 +79,7 @@ mod tests {
             (Absence { unconfirmed_for: ELECTION, ..electing }, Ok, 2, false),
             (Absence { is_all_served: Some(false), ..OUT }, Ok, 2, false),
             (Absence { volume: Ok, ..OUT }, Ok, 2, false),
+            (Absence { has_sole_role: true, ..OUT }, Ok, 2, false),
             (OUT, Slow, 2, false),
         ] {
             assert_eq!(

@@ -27,10 +27,14 @@ pub struct SickMember<'a> {
     pub is_voter: bool,
     /// Whether a write waits for every copy of its data, and not only for a majority.
     pub every_write_waits: bool,
+    /// Whether a write that a client sends to this member waits for its volume, although a quorum of others has it.
+    pub blocks_its_clients: bool,
     /// Whether the others have all of its replicated data.
     pub is_dispensable: bool,
     /// Whether it holds data that has no other copy, as the user may have chosen.
     pub has_only_copy: bool,
+    /// Whether it has a role that no serving peer has.
+    pub has_sole_role: bool,
     /// Whether its device completes enough work to explain slow flushes.
     pub is_busy: bool,
     /// Whether its last check for commits has failed or is late.
@@ -86,6 +90,8 @@ pub enum Obstacle {
     NoSuccessor,
     /// The member may have the only copy of some data.
     Indispensable,
+    /// The member has a role that no other has.
+    SoleRole,
 }
 
 impl fmt::Display for Obstacle {
@@ -98,6 +104,7 @@ impl fmt::Display for Obstacle {
             Self::NoHealthyMajority => "the members that serve on better volumes are no majority",
             Self::NoSuccessor => "no member on a better volume has caught up",
             Self::Indispensable => "the other members may not have all of its data",
+            Self::SoleRole => "no other serving member has all of its roles",
         })
     }
 }
@@ -148,6 +155,9 @@ fn obstacle(own: &SickMember<'_>, peers: &[Peer<'_>], better: &[&Peer<'_>], poli
     if own.has_only_copy {
         return Some(Obstacle::Indispensable);
     }
+    if own.has_sole_role {
+        return Some(Obstacle::SoleRole);
+    }
     if own.is_busy && !(own.is_primary && own.health.commits == CommitState::Stalled) {
         return Some(Obstacle::Busy);
     }
@@ -161,6 +171,9 @@ fn is_in_the_way(own: &SickMember<'_>, better: &[&Peer<'_>]) -> bool {
     let any_peer = |state| better.iter().filter_map(|peer| peer.health).any(|health| health.commits == state);
     if own.is_primary {
         return true;
+    }
+    if own.blocks_its_clients {
+        return own.health.volume == VolumeCondition::Hung;
     }
     if own.every_write_waits && own.health.volume == VolumeCondition::Full {
         // Such a database moves its data off a full member, which must run for that.

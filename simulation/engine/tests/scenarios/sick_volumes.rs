@@ -1,11 +1,12 @@
 //! Volumes that hang, crawl, fill up or fail.
 
-use crate::support::{at_rest, pass, seeds, sound, until};
+use crate::support::{at_rest, pass, seeds, sound, until, world};
 use VolumeCondition::{Failing, Full, Hung, ReadOnly, Slow};
 use engine::internal::{break_volume, coordinator, measure_health, primary};
 use engine::world::World;
 use engine::world::chance::Chance;
 use engine::world::database::Model;
+use engine::world::racks::{Sizes, machine};
 use engine::world::run::Options;
 use engine::world::schedule::{Action, Whom};
 use protocol::internal::health::VolumeCondition;
@@ -189,4 +190,30 @@ fn slow_search_node_returns_when_another_is_lost() {
     let mut world = without_slow_node();
     world.act(&Action::LoseNode(0, 300_000));
     until(&mut world, 90_000, "it returns", |world| world.database_runs("db-2"));
+}
+
+#[test]
+fn slow_search_node_keeps_running_if_it_alone_has_a_role() {
+    for (ingest_nodes, keeps_running) in [(1, true), (2, false)] {
+        let options = Options::calm(46, 0).with_pools(Sizes([3, ingest_nodes, 2, 0]));
+        let mut world = world(options);
+        measure_health(&mut world);
+        at_rest(&mut world, 1_800_000);
+        break_volume(&mut world, machine(1, 0), Slow, 900_000);
+        pass(&mut world, 90_000);
+        assert_eq!(world.database_runs("db-b-0"), keeps_running, "{ingest_nodes} ingest nodes");
+    }
+}
+
+#[test]
+fn cassandra_member_is_stopped_only_for_a_lone_hung_volume() {
+    for (condition, sick, is_stopped) in [(Hung, 1, true), (Hung, 2, false), (Slow, 1, false)] {
+        let mut world = rested("cassandra", 1);
+        for ordinal in 0..sick {
+            break_volume(&mut world, ordinal, condition, 120_000);
+        }
+        let has_stopped = world.run_while_not(100_000, |world| !all_run(world));
+        assert_eq!(has_stopped, is_stopped, "{sick} {condition} volumes");
+        at_rest(&mut world, 600_000);
+    }
 }

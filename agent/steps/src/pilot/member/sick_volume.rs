@@ -2,7 +2,7 @@
 
 use crate::effect::LocalAct;
 use crate::pilot::Pilot;
-use policies::internal::health::{Peer, Response, SickMember, respond, settings};
+use policies::internal::health::{Peer, Response, SickMember, has_sole_role, respond, settings};
 use policies::plan::Verdict;
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
@@ -18,7 +18,9 @@ const CAUGHT_UP_LASTS: Duration = Duration::from_secs(30);
 /// The pause before a server that still runs is killed again.
 const KILL_AGAIN_AFTER: Duration = Duration::from_secs(5);
 /// The time from SIGTERM to SIGKILL, for a server that can close its connections without its volume.
-const DISCONNECTS_WITHIN: Duration = Duration::from_secs(15);
+///
+/// Before it does, a search node waits up to 20 s for each of the two threads that may be writing the cluster state.
+const DISCONNECTS_WITHIN: Duration = Duration::from_secs(45);
 const STAYS_OUT: &str = "its pilot keeps the server stopped until the volume recovers or the other members need it";
 
 /// An obstacle that lasts this long ends an attempt to hand over. The next one gets its full time.
@@ -93,8 +95,7 @@ impl SickVolume {
 impl Pilot {
     /// Hands over or kills the server, if its sick volume holds up the cluster.
     pub(crate) fn respond_to_sick_volume(&mut self, now: Timestamp) {
-        // If all members are alike, no write waits for a particular one.
-        if !self.health.is_measured || !(self.traits.has_primary || self.traits.has_roles) {
+        if !self.health.is_measured {
             return;
         }
         self.remember_server();
@@ -104,7 +105,8 @@ impl Pilot {
             self.sick_volume.killed_in_stall = None;
         }
         let condition = self.health.condition;
-        if !condition.is_sick() {
+        // If all members are alike, a quorum waits for none. Only the clients of a hung one do.
+        if !condition.is_sick() || (self.members_are_alike() && condition != VolumeCondition::Hung) {
             self.sick_volume.response = None;
             self.sick_volume.handing_over_since = None;
             return;
@@ -145,6 +147,10 @@ impl Pilot {
         }
     }
 
+    fn members_are_alike(&self) -> bool {
+        !self.traits.has_primary && !self.traits.has_roles
+    }
+
     /// `None` while this pilot's view of its peers is outdated.
     fn decide_response(&self, now: Timestamp, server: &Server, is_primary: bool) -> Option<Response> {
         if self.view.woken {
@@ -155,15 +161,22 @@ impl Pilot {
             health: &self.own_health(now)?,
             is_primary,
             every_write_waits: !self.traits.has_primary && derived.as_ref().is_some_and(|admin| !admin.holds_no_data),
+            blocks_its_clients: self.members_are_alike(),
             is_voter: derived.map_or(server.is_voter, |admin| admin.voter),
             is_dispensable: server.is_dispensable,
             has_only_copy: self.health.has_only_copy,
+            has_sole_role: self.has_sole_role(now),
             is_busy: self.health.volume.is_busy(),
             commits_are_overdue: self.health.commits.is_overdue(now),
             kill_did_not_help: self.sick_volume.killed_in_stall.is_some_and(|pid| pid != server.pid),
             handing_over_for: self.sick_volume.handing_over_since.map(|since| now.since(since)),
         };
         Some(respond(&own, &self.describe_peers(now), settings(&self.setup.rules.policy)))
+    }
+
+    pub(super) fn has_sole_role(&self, now: Timestamp) -> bool {
+        let peers = self.others_of_the_roster().filter_map(|name| self.view.live_report(name));
+        has_sole_role(&self.report(now).database, peers.map(|report| &report.database))
     }
 
     pub(super) fn describe_peers(&self, now: Timestamp) -> Vec<Peer<'_>> {
@@ -184,7 +197,7 @@ impl Pilot {
             name,
             health: if self.view.lonely { None } else { self.health_of_peer(name) },
             is_serving,
-            is_voter: !is_serving || admin.is_none_or(|admin| admin.voter),
+            is_voter: !is_serving || self.members_are_alike() || admin.is_none_or(|admin| admin.voter),
             is_caught_up: caught_up_at.is_some_and(|at| now.since(*at) < CAUGHT_UP_LASTS)
                 || (is_secondary && self.accepts_backlog()),
             is_last_resort: has_failed || is_unfit || caught_up_at != Some(&now),
@@ -246,8 +259,11 @@ impl Pilot {
             // A server that has rejoined may hold the only copy of new data.
             self.sick_volume.spared_at = None;
         }
+        let alike_can_spare_it = self.members_are_alike().then(|| self.others_serve_and_none_leaves());
         let Some(server) = &mut self.sick_volume.server else { return };
-        if !self.traits.has_primary {
+        if let Some(can_spare_it) = alike_can_spare_it {
+            server.is_dispensable = can_spare_it;
+        } else if !self.traits.has_primary {
             server.is_dispensable = self.member.database.dispensable.unwrap_or(server.is_dispensable);
         } else if let Some(admin) = self.admin.of_driver().filter(|admin| admin.role.is_some()) {
             server.is_primary = admin.role == Some(MemberRole::Primary);
@@ -255,6 +271,13 @@ impl Pilot {
             server.is_voter = admin.voter;
             server.is_dispensable = true;
         }
+    }
+
+    /// A member on a hung volume may still answer reads and stream, which a quorum or an operation could need.
+    fn others_serve_and_none_leaves(&self) -> bool {
+        let serves = |name| self.view.live_report(name).is_some_and(|it| it.database.phase == DatabasePhase::Serving);
+        let is_leaving = self.member.launcher.as_ref().is_some_and(|status| status.leave.is_some());
+        !is_leaving && self.others_of_the_roster().all(serves)
     }
 
     fn remember_caught_up_peers(&mut self, now: Timestamp) {

@@ -26,6 +26,7 @@ impl Pilot {
         let own = Absence {
             volume: self.health.condition,
             is_voter: AdminReport::derived_facts(&self.report(now).database).is_none_or(|admin| admin.voter),
+            has_sole_role: self.has_sole_role(now),
             is_all_served,
             unconfirmed_for: now.since(spared_at),
         };

@@ -26,10 +26,12 @@ fn response(
         is_voter: true,
         is_dispensable: true,
         has_only_copy: false,
+        has_sole_role: false,
         is_busy: false,
         commits_are_overdue: false,
         kill_did_not_help: false,
         every_write_waits: false,
+        blocks_its_clients: false,
         handing_over_for: None,
     };
     let names: Vec<PilotName> = (1..=reports.len()).map(pod).collect();
@@ -163,4 +165,14 @@ fn only_copy_keeps_serving_from_a_slow_volume() {
         own.has_only_copy = true;
     });
     assert_eq!(found, Response::Report(Obstacle::Indispensable));
+}
+
+#[test]
+fn only_member_with_a_role_keeps_serving_from_a_slow_volume() {
+    let found = response(Slow, &[MemberHealth { commits: CommitState::Ok, ..well() }, well()], |own, _, _| {
+        own.is_primary = false;
+        own.every_write_waits = true;
+        own.has_sole_role = true;
+    });
+    assert_eq!(found, Response::Report(Obstacle::SoleRole));
 }

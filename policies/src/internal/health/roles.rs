@@ -1,0 +1,52 @@
+//! Whether the cluster depends on a member for something other than its data or its vote.
+
+use crate::database::search;
+use protocol::database::DatabasePhase;
+use protocol::report::DatabaseReport;
+
+/// Whether this member has a role, such as `ingest`, that no serving peer has. `peers` are the reachable ones.
+pub fn has_sole_role<'a>(own: &DatabaseReport, peers: impl Iterator<Item = &'a DatabaseReport>) -> bool {
+    let Some(own) = &own.search else { return false };
+    let serving = peers.filter(|peer| peer.phase == DatabasePhase::Serving && !peer.terminating);
+    let roles: Vec<_> = serving.filter_map(|peer| peer.search.as_ref()).map(|peer| &peer.roles).collect();
+    search::has_sole_role(&own.roles, &roles)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::search::SearchReport;
+
+    fn node(roles: &str) -> DatabaseReport {
+        let roles = roles.split_whitespace().map(str::to_owned).collect();
+        let search = Some(Box::new(SearchReport { roles, ..SearchReport::default() }));
+        let serving = r#"{"phase":"serving","starts":1,"unintendedEnds":0,"terminating":false,"wantsStart":false}"#;
+        DatabaseReport { search, ..serde_json::from_str(serving).expect("a report") }
+    }
+
+    #[test]
+    fn role_is_sole_unless_a_peer_has_it() {
+        for (own, peer, expected) in [
+            ("data ingest", "data cluster_manager", true),
+            ("data ingest", "data ingest", false),
+            ("data ingest", "", false),
+            ("", "", false),
+            ("", "data cluster_manager", true),
+            ("data ml", "data ingest", true),
+            ("data_hot", "data_warm", true),
+            ("data_hot data_content", "data", false),
+            ("data", "data_hot data_content", false),
+            ("data", "data_warm", true),
+            ("data master", "data", false),
+        ] {
+            assert_eq!(has_sole_role(&node(own), [node(peer)].iter()), expected, "{own:?} beside {peer:?}");
+        }
+    }
+
+    #[test]
+    fn peer_that_does_not_serve_provides_no_role() {
+        let starting = DatabaseReport { phase: DatabasePhase::Starting, ..node("ingest") };
+        let terminating = DatabaseReport { terminating: true, ..node("ingest") };
+        assert!(has_sole_role(&node("ingest"), [starting, terminating].iter()));
+    }
+}
