@@ -344,6 +344,7 @@ pub(crate) const SUITES: &[Suite] = &[
         "real MongoDB: point-in-time restore across a failover and a storage outage, and a gap"
     ),
     stories!("mysql-9", "real MySQL 9: a failover, a complete outage and a restore"),
+    stories!("mysql-django", "Django on real MySQL: migrations, a rollout, a failover and a restore"),
     stories!("mysql-operations", "real MySQL: an interrupted formation, switchovers, restarts, API outages"),
     stories!("mysql-sessions", "real MySQL: hand-overs beside statements, locks, events and channels; torn files"),
     stories!("mysql-scale", "real MySQL: plans, scaling to one member and back, a lost volume"),
@@ -363,6 +364,7 @@ pub(crate) const SUITES: &[Suite] = &[
     stories!("postgresql-17", "real PostgreSQL 17: failovers, a complete outage and a restore"),
     stories!("postgresql-failover", "real PostgreSQL: a crashed, frozen or cut-off primary, also without the API"),
     stories!("postgresql-outage", "real PostgreSQL: a lost majority, a diverged primary and complete outages"),
+    stories!("postgresql-django", "Django on real PostgreSQL: migrations, a rollout, a failover and a restore"),
     stories!("postgresql-operations", "real PostgreSQL: an interrupted formation, switchovers, restarts, API outages"),
     stories!("postgresql-settings", "real PostgreSQL: reloaded and rolled settings, and ALTER SYSTEM"),
     stories!("postgresql-scale", "real PostgreSQL: scaling to five members, to one and back"),

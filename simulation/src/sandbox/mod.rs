@@ -29,5 +29,6 @@ pub mod stop;
 pub mod tour;
 pub(crate) mod unprivileged;
 pub mod up;
+pub(crate) mod write_service;
 
 pub use crate::database::search::servers as search;

@@ -2,13 +2,14 @@
 
 use super::Line;
 use super::etcd::line;
-use simulation::database::mysql::{Setup, lines};
+use simulation::database::mysql::{Setup, internal, lines};
 use simulation::sandbox::distribution::Progress;
 
 /// The octets are even, because a line that restores into a new cluster also uses the next one.
 pub(super) const LINES: &[Line] = &[
     line("mysql", lines::SMOKE, 160, || Setup::Plain.server(Progress::Shown)),
     line("mysql-9", lines::NEXT, 162, || Setup::Next.server(Progress::Shown)),
+    line("mysql-django", internal::DJANGO, 244, || Setup::Plain.server(Progress::Shown)),
     line("mysql-operations", lines::OPERATIONS, 164, || Setup::Plain.server(Progress::Shown)),
     line("mysql-scale", lines::SCALE, 166, || Setup::Plain.server(Progress::Shown)),
     line("mysql-large", lines::LARGE, 168, || Setup::Plain.server(Progress::Shown)),

@@ -2,7 +2,7 @@
 
 use super::Line;
 use super::etcd::line;
-use simulation::database::postgresql::{SCHEDULES, Setup, lines};
+use simulation::database::postgresql::{SCHEDULES, Setup, internal, lines};
 use simulation::sandbox::distribution::Progress;
 
 /// A line that restores into a new cluster also uses the next octet.
@@ -11,6 +11,7 @@ pub(super) const LINES: &[Line] = &[
     line("postgresql-17", lines::SEVENTEEN, 202, || Setup::Seventeen.server(Progress::Shown)),
     line("postgresql-failover", lines::FAILOVER, 204, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-outage", lines::OUTAGE, 206, || Setup::Plain.server(Progress::Shown)),
+    line("postgresql-django", internal::DJANGO, 246, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-operations", lines::OPERATIONS, 208, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-settings", lines::SETTINGS, 210, || Setup::Plain.server(Progress::Shown)),
     line("postgresql-scale", lines::SCALE, 212, || Setup::Plain.server(Progress::Shown)),

@@ -15,6 +15,12 @@ pub use scenario::lines;
 pub use schedules::SCHEDULES;
 pub use servers::Setup;
 
+/// Items that only pilotmesh's own tests use. **Unstable:** any release may change them.
+#[doc(hidden)]
+pub mod internal {
+    pub use super::scenario::django::DJANGO;
+}
+
 use super::Entry;
 use crate::sandbox::chapters::Tour;
 

@@ -4,6 +4,7 @@ mod adoption;
 mod archive;
 mod backup;
 mod clone;
+pub(super) mod django;
 pub(super) mod failover;
 pub mod lines;
 mod mistakes;

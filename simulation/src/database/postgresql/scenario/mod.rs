@@ -5,6 +5,7 @@ mod archive;
 mod backup;
 mod clients;
 mod extensions;
+pub(super) mod django;
 pub(super) mod failover;
 mod jdbc;
 pub mod lines;

@@ -1,0 +1,40 @@
+//! Django with mysqlclient. Django has no pool for MySQL, so each thread keeps its connection.
+
+use super::{MySql, failover, operations, user};
+use crate::database::mysql::servers::{APPLICATION, APPLICATION_DATABASE};
+use crate::sandbox::distribution::conda::Release;
+use crate::scenario::ScenarioError;
+use crate::scenario::runner::Needs::{Members, Setup};
+use crate::scenario::runner::Scenario;
+use crate::scenario::sandbox::voters::django::{Backend, application_survives};
+use crate::scenario::sandbox::{Stage, StoryError, failed};
+use serde_json::json;
+
+const PYTHON: Release = Release {
+    name: "django-5.2.9-mysql",
+    packages: &["python=3.13", "pip", "django=5.2.9", "mysqlclient=2.2.8"],
+    program: "python3",
+    version_arguments: &["-I", "-c", "import django, MySQLdb; print(django.__version__)"],
+    variable: "PILOT_E2E_DJANGO",
+    remedy: "install micromamba, or run `python3 -m venv DIR && DIR/bin/pip install django mysqlclient` and set \
+             PILOT_E2E_DJANGO to DIR/bin",
+};
+
+/// A real application, with `Setup::Plain`.
+pub const DJANGO: &[Scenario<Stage, Result<(), ScenarioError>>] = &[
+    (Setup, "three_members_form_one_group", |s| Box::pin(operations::form(s))),
+    (Members(3), "django_survives_a_rollout_failover_and_restore", |s| Box::pin(run(s))),
+];
+
+async fn run(stage: &mut Stage) -> Result<(), StoryError> {
+    let (name, password) = user(stage, APPLICATION)?.role.ok_or_else(|| failed("the application has no user"))?;
+    let settings = json!({
+        "ENGINE": "django.db.backends.mysql",
+        "NAME": APPLICATION_DATABASE,
+        "USER": name,
+        "PASSWORD": password,
+        "CONN_HEALTH_CHECKS": true,
+        "CONN_MAX_AGE": null,
+    });
+    application_survives::<MySql>(stage, Backend { settings, python: PYTHON }, failover::kill_primary).await
+}
