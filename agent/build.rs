@@ -1,20 +1,22 @@
-//! Links the deployed pilot with `layout.ld` and packed relocations, which lower its resident memory.
+//! Links the deployed pilot with the scripts in `layout/` and packed relocations, which lower its resident memory.
 
 use std::env::var;
 use std::process::Command;
 
 fn main() {
-    println!("cargo::rerun-if-changed=layout.ld");
+    println!("cargo::rerun-if-changed=layout");
     // Cargo does not name custom profiles here. The deployed pilot is static, and optimized for size.
     let is_static = var("CARGO_ENCODED_RUSTFLAGS").is_ok_and(|flags| flags.contains("+crt-static"));
     let is_deployed = is_static && var("OPT_LEVEL").is_ok_and(|level| level == "s");
-    // The script needs lld, which is this target's default linker.
+    // The scripts need lld, which is this target's default linker.
     let uses_lld = var("TARGET").is_ok_and(|target| target == "x86_64-unknown-linux-gnu");
     if let Ok(directory) = var("CARGO_MANIFEST_DIR")
         && is_deployed
         && uses_lld
     {
-        println!("cargo::rustc-link-arg-bin=pilot=-T{directory}/layout.ld");
+        // The first script that matches a function places it.
+        println!("cargo::rustc-link-arg-bin=pilot=-T{directory}/layout/idle.ld");
+        println!("cargo::rustc-link-arg-bin=pilot=-T{directory}/layout/rare.ld");
         if static_libc_version() >= Some((2, 36)) {
             println!("cargo::rustc-link-arg-bin=pilot=-Wl,-z,pack-relative-relocs");
         }

@@ -1,4 +1,4 @@
-/* Groups the code that an idle agent does not run.
+/* Groups the rest of the code by who runs it, after `idle.ld` has taken what every idle agent runs.
 
    Linux maps 64 KiB of a binary around every page that is touched. With unused functions scattered between the used ones, nearly
    all of the pilot would be resident. A missing or wrong pattern only costs memory: `bench` measures it. */
@@ -26,7 +26,7 @@ SECTIONS
     *(.text.*jsonpath_rust* .text.*4pest* .text.*regex_automata* .text.*regex_syntax* .text.*aho_corasick*)
     *(.text.*gimli* .text.*addr2line* .text.*rustc_demangle* .text.*miniz_oxide*)
     /* Debug output, serializers, and sorting of long lists: many copies, of which few ever run. */
-    *(.text.*core..fmt..Debug* .text.*core..error..Error* .text.unlikely.*)
+    *(.text.*core..fmt..Debug* .text.*core..error..Error*)
     *(.text.*serde_saphyr*ser*Serialize* .text.*serde_saphyr3ser*)
     *(.text.*slice4sort*quicksort* .text.*slice4sort*drift* .text.*slice4sort*pivot* .text.*slice4sort*_stable* .text.*slice4sort*merge*)
     /* Rebalancing of large maps, other compression levels and formats, and typed reading of `serde_json::Value`. */
