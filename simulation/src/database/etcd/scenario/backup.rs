@@ -6,7 +6,7 @@ use crate::database::etcd::plain::{Member, PlainCluster};
 use crate::database::etcd::{PEER_PORT, addresses};
 use crate::sandbox::backups::folder;
 use crate::scenario::sandbox::backup::pilot;
-use crate::scenario::sandbox::voters::backup::{Saved, approve_restore};
+use crate::scenario::sandbox::voters::backup::{Saved, approve_restore, start_restored_cluster};
 use crate::scenario::sandbox::{Stage, StoryError, must};
 use std::time::Instant;
 use tokio::process::Command;
@@ -49,5 +49,21 @@ pub(super) async fn restore_replaces_after_approval(stage: &mut Stage) -> Result
     // The backup's own revision is lower than `old`, and the checks write only a few keys.
     must(new > old + 1_000, format!("{revisions}: it was not bumped"))?;
     stage.evidence.step("restore with --replace", begun.elapsed(), None, revisions);
+    keys::write(stage).await
+}
+
+/// The lost cluster has been restored since the backup, so its revision is far above the backup's.
+pub(super) async fn new_cluster_passes_lost_revision(stage: &mut Stage) -> Result<(), StoryError> {
+    let saved = Saved::take::<Etcd>(stage).await?;
+    approve_restore::<Etcd>(stage, &saved).await?;
+    saved.check_restored::<Etcd>(stage).await?;
+    let lost = revision(stage).await?;
+    let begun = Instant::now();
+    start_restored_cluster(stage, "").await?;
+    saved.check_restored::<Etcd>(stage).await?;
+    let new = revision(stage).await?;
+    let revisions = format!("the revision went from {lost} to {new}");
+    must(new > lost + 1_000, format!("{revisions}: a watcher would miss the restore"))?;
+    stage.evidence.step("restore into a new cluster", begun.elapsed(), None, revisions);
     keys::write(stage).await
 }

@@ -1,7 +1,7 @@
 //! The lists of scenarios. Each runs on a cluster of its own, with `Setup::Plain` unless it names another setup.
 
 use super::faults::Loss;
-use super::{Etcd, adoption, api_server, backup, keys, maintenance, operations, recovery, security, upgrade};
+use super::{Etcd, accounts, adoption, api_server, backup, keys, maintenance, operations, recovery, security, upgrade};
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
 use crate::scenario::runner::Scenario;
@@ -115,7 +115,9 @@ pub const SECURITY: &[Story] = &[
     SCALE_OUT,
     SCALE_IN,
     ROLL,
-    REPLACE,
+    (Members(3), "damaged_account_is_repaired", |s| Box::pin(accounts::pilots_user_is_repaired(s))),
+    (Members(3), "old_token_is_rejected_after_a_recovery", |s| Box::pin(accounts::recovery_rejects_old_tokens(s))),
+    (Members(3), "old_token_is_rejected_after_a_restore", |s| Box::pin(accounts::restore_rejects_old_tokens(s))),
     RESTORE_FROM,
     (Previous, "restored_cluster_has_its_own_passwords", |s| Box::pin(security::access_is_restricted(s))),
     READ,
@@ -135,7 +137,7 @@ pub const BACKUP: &[Story] = &[
     (Members(3), "restore_survives_killed_pilots", |s| {
         Box::pin(voters::backup::restore_survives_killed_pilots::<Etcd>(s))
     }),
-    RESTORE_FROM,
+    (Members(3), "new_cluster_passes_the_lost_revision", |s| Box::pin(backup::new_cluster_passes_lost_revision(s))),
     READ,
 ];
 

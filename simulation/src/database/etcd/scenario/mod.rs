@@ -1,5 +1,6 @@
 //! Scenarios for etcd. Results are checked with `etcdctl`, not only against the pilots' reports.
 
+mod accounts;
 mod adoption;
 mod api_server;
 mod backup;

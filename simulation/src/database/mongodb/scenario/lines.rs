@@ -1,6 +1,8 @@
 //! The lists of scenarios. Each runs on a replica set of its own, with `Setup::Plain` unless it names another setup.
 
-use super::{Mongo, adoption, archive, backup, locks, operations, recovery, security, sync, upgrade};
+use super::{
+    Mongo, accounts, adoption, archive, backup, locks, operations, recovery, security, streams, sync, upgrade,
+};
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
 use crate::scenario::runner::Scenario;
@@ -97,9 +99,12 @@ pub const SECURITY: &[Story] = &[
         Box::pin(certificates::certificate_is_reloaded::<Mongo>(s))
     }),
     (Members(3), "locked_primary_stalls_commits", |s| Box::pin(locks::locked_primary_is_reported(s))),
+    (Members(3), "damaged_account_is_repaired", |s| Box::pin(accounts::pilots_user_is_repaired(s))),
+    (Members(3), "backup_ignores_the_users_defaults", |s| Box::pin(accounts::backup_ignores_defaults(s))),
     FAIL_OVER,
     ROLL,
     LOST_VOLUME,
+    (Members(3), "recovery_keeps_what_was_administered", |s| Box::pin(accounts::recovery_keeps_administration(s))),
     (Members(3), "new_cluster_is_restored_from_a_backup", |s| Box::pin(restores::restore_into_new_cluster::<Mongo>(s))),
     (Previous, "restored_cluster_has_its_own_passwords", |s| Box::pin(security::access_is_restricted(s))),
     READ,
@@ -115,6 +120,7 @@ pub const BACKUP: &[Story] = &[
     (Members(3), "damaged_backup_leaves_the_data_alone", |s| Box::pin(restores::damaged_backup_is_refused::<Mongo>(s))),
     (Members(3), "part_is_restored_under_another_name", |s| Box::pin(backup::part_is_restored_under_another_name(s))),
     (Members(3), "restore_survives_killed_pilots", |s| Box::pin(restores::restore_survives_killed_pilots::<Mongo>(s))),
+    (Members(3), "change_stream_ends_at_a_restore", |s| Box::pin(streams::do_not_resume_across_a_restore(s))),
     (Members(3), "export_is_opened_by_a_plain_server", |s| Box::pin(backup::export_is_opened_by_a_plain_server(s))),
     READ,
 ];

@@ -1,5 +1,6 @@
 //! Scenarios for MongoDB. Results are checked with pymongo, not only against the pilots' reports.
 
+mod accounts;
 mod adoption;
 mod archive;
 mod backup;
@@ -8,6 +9,7 @@ mod locks;
 pub(super) mod operations;
 mod recovery;
 mod security;
+mod streams;
 mod sync;
 mod upgrade;
 
