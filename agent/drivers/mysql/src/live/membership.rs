@@ -149,13 +149,18 @@ impl Membership {
     ) -> Result<Duration, LiveError> {
         let drained = self.drain(connection).await;
         let errors = replication::last_errors(connection).await.unwrap_or_default();
-        let executed = match drained {
-            Err(_) if join::conflict(&errors).is_some() => read::executed(connection).await?,
-            drained => drained?,
-        };
+        let executed = read::executed(connection).await?;
+        let codes: Vec<u64> = errors.iter().map(|error| error.code).collect();
+        let repeated = self.process.facts().attempts.record(&errors, executed.count());
+        if repeated.is_none() && join::conflict(&codes).is_none() {
+            drained?;
+        }
         let peers = peers::read_with_sets(&self.mysql, server.peer.id, endpoints).await;
-        let admission = join::admission(server.peer.id, &executed, ledger.floor(), &peers);
-        let (group, seeds) = match admission.after_errors(&errors) {
+        let mut admission = join::admission(server.peer.id, &executed, ledger.floor(), &peers).after_errors(&codes);
+        if let (Admission::Join { .. }, Some(code)) = (&admission, repeated) {
+            admission = Admission::Refused(Obstacle::Conflict(code));
+        }
+        let (group, seeds) = match admission {
             Admission::Join { group, seeds } => (group, seeds),
             Admission::Refused(obstacle) => {
                 self.hold(obstacle);

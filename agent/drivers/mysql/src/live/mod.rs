@@ -5,6 +5,7 @@
 mod accounts;
 mod admin;
 mod application;
+mod attempts;
 mod certificate;
 mod channels;
 mod chores;

@@ -1,5 +1,6 @@
 //! What the probe, the admin calls and the background tasks know about one server process.
 
+use super::attempts::Attempts;
 use super::commits::Check;
 use super::lock;
 use super::schema::Findings;
@@ -42,6 +43,7 @@ pub(super) struct Facts {
     /// Whether the backlog was applied since replication last ran.
     pub(super) is_drained: bool,
     pub(super) obstacle: Option<Obstacle>,
+    pub(super) attempts: Attempts,
     /// Why the server is in no group.
     pub(super) waiting: Option<String>,
     pub(super) holdings: Option<Holdings>,

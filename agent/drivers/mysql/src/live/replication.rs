@@ -1,5 +1,6 @@
 //! Starts and stops Group Replication on the local server.
 
+use super::attempts::ApplierError;
 use super::read::{self, Server};
 use crate::access::Access;
 use crate::sql::{Connection, Row, SqlError, literal};
@@ -27,7 +28,8 @@ const APPLIER_THREADS: &str = "SELECT s.SERVICE_STATE, t.PROCESSLIST_STATE, s.LA
     SELECT CHANNEL_NAME, THREAD_ID, SERVICE_STATE, LAST_ERROR_NUMBER \
     FROM performance_schema.replication_applier_status_by_worker) s \
     LEFT JOIN performance_schema.threads t USING (THREAD_ID) WHERE s.CHANNEL_NAME = 'group_replication_applier'";
-const LAST_ERRORS: &str = "SELECT LAST_ERROR_NUMBER FROM performance_schema.replication_applier_status_by_worker \
+const LAST_ERRORS: &str = "SELECT LAST_ERROR_NUMBER, LAST_ERROR_TIMESTAMP \
+    FROM performance_schema.replication_applier_status_by_worker \
     WHERE CHANNEL_NAME IN ('group_replication_applier', 'group_replication_recovery') AND LAST_ERROR_NUMBER > 0";
 const UNSET_TRUST: &str = "SELECT 1 FROM performance_schema.variables_info \
     WHERE VARIABLE_NAME = 'log_bin_trust_function_creators' AND VARIABLE_SOURCE = 'COMPILED'";
@@ -102,8 +104,12 @@ pub(super) async fn discard_relay_logs(access: &Access) -> Result<(), SqlError> 
 }
 
 /// The errors that have ended the last backlog and the last recovery. The server keeps them until it restarts.
-pub(super) async fn last_errors(connection: &mut Connection) -> Result<Vec<u64>, SqlError> {
-    Ok(connection.rows(LAST_ERRORS).await?.iter().filter_map(|row| row.number(0)).collect())
+pub(super) async fn last_errors(connection: &mut Connection) -> Result<Vec<ApplierError>, SqlError> {
+    let rows = connection.rows(LAST_ERRORS).await?;
+    Ok(rows
+        .iter()
+        .filter_map(|row| Some(ApplierError { code: row.number(0)?, time: row.text(1).to_owned() }))
+        .collect())
 }
 
 /// Gives a server that an earlier release has started the pilots' default, without which it could not apply every `CREATE FUNCTION`.

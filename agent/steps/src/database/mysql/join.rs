@@ -78,7 +78,7 @@ pub enum Obstacle {
     Errant(GtidSet),
     /// Every member has purged binary logs that it needs.
     Stale,
-    /// Its data was changed without a GTID, so a transaction of the group fails on it with this error.
+    /// A transaction of the group fails on it with this error, usually because its data was changed without a GTID.
     Conflict(u64),
 }
 

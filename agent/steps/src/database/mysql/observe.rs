@@ -223,7 +223,8 @@ impl Observation {
                 report.notes.push("has errant transactions".to_owned());
             }
             Some(Obstacle::Conflict(code)) => {
-                report.diverged = Some(format!("changes that conflict with the group's transactions (error {code})"));
+                let cause = if join::conflict(&[*code]).is_some() { "changes" } else { "data or settings" };
+                report.diverged = Some(format!("{cause} that conflict with the group's transactions (error {code})"));
                 report.notes.push("cannot apply the group's transactions".to_owned());
             }
             None if self.is_new && self.view.state_of(self.id) == State::Online => {
