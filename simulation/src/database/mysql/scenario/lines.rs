@@ -1,8 +1,8 @@
 //! The lists of scenarios. Each runs on a group of its own, with `Setup::Plain` unless it names another setup.
 
 use super::{
-    MySql, adoption, archive, backup, clone, failover, mistakes, operations, outage, rejoin, replica, security,
-    sessions, torn, upgrade, with_pause,
+    MySql, accounts, adoption, archive, backup, clone, failover, mistakes, operations, outage, parts, rejoin, replica,
+    security, sessions, torn, upgrade, with_pause,
 };
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::Needs::{Check, Members, Previous, Setup};
@@ -131,6 +131,13 @@ pub const REJOIN: &[Story] = &[
     (Members(3), "errant_member_is_held_until_approval", |s| Box::pin(rejoin::errant_member_is_held(s))),
     (Members(3), "member_with_conflicting_rows_is_held", |s| Box::pin(mistakes::unlogged_write(s))),
     (Members(3), "dropped_accounts_are_restored", |s| Box::pin(with_pause(s, mistakes::dropped_accounts))),
+    (Members(3), "account_damage_is_undone", |s| Box::pin(with_pause(s, accounts::damage_is_undone))),
+    (Members(3), "account_tables_survive_a_full_dump", |s| Box::pin(with_pause(s, accounts::full_dump_is_loaded))),
+    (Members(3), "account_lockout_offers_no_loss", |s| Box::pin(with_pause(s, accounts::lockout_offers_no_loss))),
+    (Members(3), "session_defaults_do_not_stop_the_pilots", |s| {
+        Box::pin(with_pause(s, accounts::defaults_are_ignored))
+    }),
+    (Members(3), "member_that_refuses_a_function_is_held", |s| Box::pin(mistakes::refused_function(s))),
     (Members(3), "changed_variables_do_not_stop_the_pilots", |s| Box::pin(with_pause(s, mistakes::changed_variables))),
     (Members(3), "stale_member_is_cloned_again", |s| Box::pin(with_pause(s, rejoin::stale_member_is_cloned))),
     READ,
@@ -162,6 +169,8 @@ pub const SECURITY: &[Story] = &[
     (Members(3), "access_needs_tls_and_a_password", |s| Box::pin(security::access_is_restricted(s))),
     (Members(3), "renewed_certificate_needs_no_restart", |s| Box::pin(security::certificate_is_reloaded(s))),
     (Members(3), "changed_passwords_need_no_restart", |s| Box::pin(security::passwords_are_changed(s))),
+    (Members(3), "narrowed_privileges_stay_narrow", |s| Box::pin(accounts::narrowed_privileges_stay(s))),
+    (Members(3), "root_follows_the_superuser", |s| Box::pin(accounts::root_follows_the_superuser(s))),
     FAIL_OVER,
     LOST_VOLUME,
     RESTORE_FROM,
@@ -177,6 +186,9 @@ pub const BACKUP: &[Story] = &[
     (Members(3), "export_is_opened_by_a_plain_server", |s| Box::pin(backup::export_is_opened_by_a_plain_server(s))),
     (Members(3), "part_is_restored_under_another_name", |s| Box::pin(backup::part_is_restored_under_another_name(s))),
     (Members(3), "dropped_tables_return_exactly", |s| Box::pin(backup::dropped_tables_return_exactly(s))),
+    (Members(3), "part_keeps_its_generated_columns", |s| Box::pin(with_pause(s, parts::generated_columns_are_exact))),
+    (Members(3), "part_is_refused_before_its_switch", |s| Box::pin(with_pause(s, parts::obstacles_are_found_first))),
+    (Members(3), "unlogged_database_is_reported", |s| Box::pin(parts::unlogged_database_is_reported(s))),
     READ,
 ];
 

@@ -1,6 +1,6 @@
 //! What an administrator can do wrong with SQL.
 
-use super::{MySql, address, member, primary, user};
+use super::{MySql, address, application, member, primary, user};
 use crate::database::mysql::pymysql::{Connection, PATIENT};
 use crate::database::mysql::servers::APPLICATION;
 use crate::sandbox::secrets::PILOT_USER;
@@ -68,5 +68,22 @@ pub(super) async fn changed_variables(stage: &mut Stage) -> Result<(), StoryErro
     steps::kill_database(stage, &first).await?;
     MySql::await_clean(stage).await?;
     stage.evidence.fact("variables changed by hand", "read-only restored, and a hand-over without a free slot", true);
+    Ok(())
+}
+
+/// The application can create a function. A member that is set to refuse one is offered a new clone, and heals if that is undone.
+pub(super) async fn refused_function(stage: &mut Stage) -> Result<(), StoryError> {
+    let before = MySql::await_clean(stage).await?;
+    let pod = secondaries::<MySql>(stage).await?.pop().unwrap_or_default();
+    member(stage, &pod)?.execute("SET GLOBAL log_bin_trust_function_creators = OFF").await?;
+    let client = application(stage, &MySql::leader(stage).await?).await?;
+    client.execute("CREATE FUNCTION shop.gross (net INT) RETURNS INT RETURN net * 2").await?;
+    await_approval(stage, MEMBER_DIVERGED.name).await?;
+    let message = await_condition(stage, MEMBER_DIVERGED.name).await?;
+    must(message.contains(&pod) && message.contains("1418"), format!("the condition hides the cause: {message}"))?;
+    member(stage, &pod)?.execute("SET GLOBAL log_bin_trust_function_creators = ON").await?;
+    MySql::await_clean(stage).await?.must_run(&before.pids_but(""), "to apply the function")?;
+    await_no_condition(stage, MEMBER_DIVERGED.name).await?;
+    stage.evidence.fact("a member that cannot apply a function", message, true);
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! Scenarios for MySQL. Results are checked with PyMySQL and the `mysql` client, not only against the pilots' reports.
 
+mod accounts;
 mod adoption;
 mod archive;
 mod backup;
@@ -10,6 +11,7 @@ pub mod lines;
 mod mistakes;
 mod operations;
 mod outage;
+mod parts;
 mod rejoin;
 mod replica;
 mod security;

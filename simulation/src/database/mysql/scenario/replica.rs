@@ -2,17 +2,21 @@
 
 use super::failover::kill_primary;
 use super::outage::servers_are_killed;
-use super::{MySql, executed, primary, with_pause};
+use super::{MySql, executed, member, primary, with_pause};
 use crate::database::mysql::client::{ROWS, create_table};
 use crate::database::mysql::plain::PlainServer;
 use crate::database::mysql::pymysql::Connection;
 use crate::sandbox::addresses;
+use crate::scenario::sandbox::backup::backup;
+use crate::scenario::sandbox::voters::backup::restore_with_approval;
 use crate::scenario::sandbox::voters::operations::switch_to;
 use crate::scenario::sandbox::voters::{Inspector, contacts, eventually};
 use crate::scenario::sandbox::{Stage, StoryError, must};
 use std::time::Instant;
 
 /// A replica with GTID auto-positioning follows a failover, and then a group with a new name, without any change to it.
+///
+/// It stops with an error after a restore, which takes back a row that it has.
 pub(super) async fn follows_the_group(stage: &mut Stage) -> Result<(), StoryError> {
     let options = stage.sandbox.options();
     let data = options.layout.volume("replica");
@@ -30,9 +34,39 @@ pub(super) async fn follows_the_group(stage: &mut Stage) -> Result<(), StoryErro
     kill_primary(stage).await?;
     feed(stage, &replica, 2).await?;
     with_pause(stage, servers_are_killed).await?;
+    backup(stage, "create").await?;
     feed(stage, &replica, 3).await?;
+    with_pause(stage, async |stage: &mut Stage| stops_after_a_restore(stage, &replica).await).await?;
     server.stop().await?;
-    stage.evidence.step("external replica", begun.elapsed(), None, "it followed a failover and a complete outage");
+    stage.evidence.step(
+        "external replica",
+        begun.elapsed(),
+        None,
+        "it followed a failover and an outage, but no restore",
+    );
+    Ok(())
+}
+
+async fn stops_after_a_restore(stage: &mut Stage, replica: &Connection) -> Result<(), StoryError> {
+    let former = primary(stage)?.text("SHOW BINARY LOGS").await?;
+    restore_with_approval(stage, "restore latest --replace").await?;
+    backup(stage, "wait").await?;
+    MySql::await_clean(stage).await?;
+    primary(stage)?.execute(&format!("INSERT INTO feed.{ROWS} (id) VALUES (4)")).await?;
+    // It may have used up its retries during the outage.
+    replica.execute("START REPLICA").await?;
+    eventually(async || {
+        let error =
+            replica.text("SELECT last_error_message FROM performance_schema.replication_connection_status").await?;
+        must(error.contains("1236"), format!("the replica's last error is {error:?}"))
+    })
+    .await?;
+    let mixed = replica.value(&format!("SELECT COUNT(*) FROM feed.{ROWS} WHERE id = 4")).await?;
+    must(mixed == 0, "the replica has rows from before and after the restore")?;
+    for pod in &stage.seen().pods {
+        let first = member(stage, &pod.name)?.text("SHOW BINARY LOGS").await?;
+        must(first != former && first != "binlog.000001", format!("{} uses the name {first} again", pod.name))?;
+    }
     Ok(())
 }
 

@@ -38,6 +38,8 @@ async fn check_refused(member: SocketAddr, settings: &WriterSettings, sql: &str,
 }
 
 /// Clients need TLS and a password. The application has only its database, and the pilot reads no user's table.
+///
+/// The superuser can export to a file.
 pub(super) async fn access_is_restricted(stage: &mut Stage) -> Result<(), StoryError> {
     use_application_database(stage).await?;
     MySql::await_clean(stage).await?;
@@ -53,6 +55,9 @@ pub(super) async fn access_is_restricted(stage: &mut Stage) -> Result<(), StoryE
     }
     let primary = address(stage, &MySql::leader(stage).await?)?;
     check_refused(primary, &application, "CREATE DATABASE other", code::DATABASE_DENIED).await?;
+    let export = "SET @s = CONCAT('SELECT 7 INTO OUTFILE ', QUOTE(CONCAT(@@secure_file_priv, UUID()))); \
+                  PREPARE s FROM @s; EXECUTE s";
+    Connection::to_member(primary, &admin(stage)?).execute(export).await?;
     stage.evidence.fact("access", "only with TLS and a password, and only to the user's own tables", true);
     Ok(())
 }
