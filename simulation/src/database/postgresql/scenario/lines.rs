@@ -129,6 +129,7 @@ pub const SLOTS: &[Story] = &[
     (Members(3), "slot_on_former_primary_is_reported", |s| Box::pin(slots::stranded_slot_is_reported(s))),
     (Members(3), "retained_wal_is_bounded", |s| Box::pin(slots::retained_wal_is_bounded(s))),
     (Members(3), "frozen_receiver_blocks_nothing", |s| Box::pin(slots::frozen_receiver_blocks_no_checkpoint(s))),
+    (Members(3), "dropped_database_with_a_new_slot", |s| Box::pin(with_pause(s, slots::database_is_dropped_early))),
     READ,
 ];
 
@@ -140,6 +141,7 @@ pub const SECURITY: &[Story] = &[
     (Members(3), "renewed_certificate_is_reloaded", |s| Box::pin(security::certificate_is_reloaded(s))),
     (Members(3), "changed_passwords_are_applied", |s| Box::pin(security::passwords_are_changed(s))),
     (Members(3), "pilots_roles_repair_themselves", |s| Box::pin(with_pause(s, roles::repair_themselves))),
+    (Members(3), "lost_supervisor_role_returns", |s| Box::pin(with_pause(s, roles::lost_supervisor_returns))),
     DIVERGE,
     LOST_STANDBY,
     RESTORE_FROM,
@@ -152,6 +154,7 @@ pub const BACKUP: &[Story] = &[
     FORM,
     WRITE,
     (Members(3), "second_backup_shares_chunks", |s| Box::pin(backup::is_incremental(s))),
+    (Members(3), "other_collation_stops_no_backup", |s| Box::pin(backup::other_collation_is_only_reported(s))),
     (Members(3), "plain_server_opens_an_export", |s| Box::pin(backup::export_is_opened_by_a_plain_server(s))),
     (Members(3), "one_database_is_restored_alone", |s| Box::pin(backup::database_is_restored_alone(s))),
     (Previous, "outage_outranks_a_failed_restore", |s| Box::pin(with_pause(s, outage::outranks_a_failed_restore))),

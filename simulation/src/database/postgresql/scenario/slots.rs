@@ -4,11 +4,12 @@ use super::failover::kill_primary;
 use super::settings::set_overrides;
 use super::{Postgres, await_on_all, member, primary, switch_segments};
 use crate::database::postgresql::client::{ROWS, create_table};
+use crate::database::postgresql::sql::Target;
 use crate::sandbox::process_tree::Frozen;
 use crate::scenario::sandbox::command::pilot;
 use crate::scenario::sandbox::voters::operations::switch_to;
 use crate::scenario::sandbox::voters::{
-    Inspector, await_condition, await_no_condition, eventually, faults, secondaries,
+    Inspector, admin, await_condition, await_no_condition, contacts, eventually, faults, secondaries,
 };
 use crate::scenario::sandbox::{Stage, StoryError, failed, must};
 use crate::scenario::steps as shared;
@@ -172,5 +173,23 @@ pub(super) async fn frozen_receiver_blocks_no_checkpoint(stage: &mut Stage) -> R
     set_overrides(stage, &[])?;
     Postgres::await_clean(stage).await?;
     stage.evidence.step("checkpoints beside a frozen WAL receiver", took, None, "all six have ended");
+    Ok(())
+}
+
+/// A standby exits if it replays `DROP DATABASE` while it is still synchronizing a slot of that database. It must return as the
+/// same member.
+pub(super) async fn database_is_dropped_early(stage: &mut Stage) -> Result<(), StoryError> {
+    let before = Postgres::await_clean(stage).await?;
+    primary(stage)?.execute("CREATE DATABASE brief").await?;
+    let brief = Target::primary(&contacts(stage), &admin(stage)?).in_database("brief").client();
+    brief.execute("SELECT pg_create_logical_replication_slot('brief', 'test_decoding', failover => true)").await?;
+    drop(brief);
+    let is_listed = "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'brief'";
+    await_on_all(stage, is_listed, "1").await?;
+    // The commit waits for the standbys, so its outcome may stay unknown.
+    eventually(async || primary(stage)?.execute("DROP DATABASE IF EXISTS brief").await).await?;
+    shared::check_same_members(&before, &Postgres::await_clean(stage).await?)?;
+    await_on_all(stage, is_listed, "0").await?;
+    stage.evidence.fact("a database dropped with a new failover slot", "all members serve", true);
     Ok(())
 }
