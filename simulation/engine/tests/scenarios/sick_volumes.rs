@@ -208,7 +208,7 @@ fn slow_search_node_keeps_running_if_it_alone_has_a_role() {
 #[test]
 fn cassandra_member_is_stopped_only_for_a_lone_hung_volume() {
     for (condition, sick, is_stopped) in [(Hung, 1, true), (Hung, 2, false), (Slow, 1, false)] {
-        let mut world = rested("cassandra", 1);
+        let mut world = rested("ring", 1);
         for ordinal in 0..sick {
             break_volume(&mut world, ordinal, condition, 120_000);
         }
