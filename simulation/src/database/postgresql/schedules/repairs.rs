@@ -100,6 +100,8 @@ pub(super) async fn crash_after_a_rewind_ends_in_a_clone(rig: &mut Rig) -> Outco
     rig.restart(A).await?;
     let lead = rig.elect(3, &[B, C]).await?;
     let primary = lead.primary();
+    // Until the source has finished a checkpoint, a rewind starts from its last restartpoint.
+    rig[primary].query("CHECKPOINT").await?;
     // The rewind then ends later than the WAL that it has copied.
     rig[primary].begin(
         "DO $$BEGIN LOOP PERFORM pg_logical_emit_message(false, 'padding', ''), pg_sleep(0.002); END LOOP; END$$",

@@ -22,6 +22,8 @@ pub(super) async fn diverged_standby_acknowledges_nothing(rig: &mut Rig) -> Outc
     let diverged = rig.seal(3, &[B, C]).await?[&C];
     let lead = rig.promote(3, B, THREE).await?;
     let commit = rig[B].begin_commit("x").await?;
+    // A copy that is made while a commit waits shows it only after a later transaction has ended.
+    rig[B].query("SET synchronous_commit = local; SELECT pg_current_xact_id()").await?;
     let flushed = rig[B].flushed().await?;
     must(!lead.source.history.contains(diverged), "C has not diverged")?;
     must(diverged.lsn > flushed, "C's old position does not cover the commit")?;
