@@ -88,6 +88,11 @@ pub(crate) trait DatabaseRules: Sync {
         0
     }
 
+    /// Whether a member has a role that none of these peers has.
+    fn has_sole_role(&self, _own: &DatabaseReport, _peers: &[&DatabaseReport]) -> bool {
+        false
+    }
+
     /// Why no serving member's restart is opened now.
     fn rollout_objection(&self, _world: &World) -> Option<Objection> {
         None

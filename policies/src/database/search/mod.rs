@@ -5,8 +5,6 @@ mod reports;
 mod roles;
 mod rules;
 
-pub(crate) use roles::has_sole_role;
-
 use crate::world::traits::{DatabaseTraits, Quorum, Terms};
 use crate::world::wording::Wording;
 

@@ -88,7 +88,7 @@ pub(super) fn shortfall(world: &World, record: &ClusterRecord, size: impl Fn(&st
 }
 
 /// Whether a node has a role that none of the `others` has. Managers are left to the count of voters.
-pub(crate) fn has_sole_role(own: &Roles, others: &[&Roles]) -> bool {
+pub(super) fn has_sole_role(own: &Roles, others: &[&Roles]) -> bool {
     let mut roles: Vec<&str> = own.iter().map(String::as_str).collect();
     if own.is_empty() || own.contains("data") {
         roles.extend(NEEDED_FOR_WRITES.into_iter().filter(|role| has_role(own, role)));

@@ -82,6 +82,11 @@ impl DatabaseRules for SearchRules {
         roles::restart_rank(world, name)
     }
 
+    fn has_sole_role(&self, own: &DatabaseReport, peers: &[&DatabaseReport]) -> bool {
+        let others: Vec<_> = peers.iter().filter_map(|peer| peer.search.as_ref()).map(|peer| &peer.roles).collect();
+        own.search.as_ref().is_some_and(|own| roles::has_sole_role(&own.roles, &others))
+    }
+
     /// A new hold on allocation would keep the last restarted member from getting its remaining replicas back.
     fn rollout_objection(&self, world: &World) -> Option<Objection> {
         if health(world)?.initializing == 0 {

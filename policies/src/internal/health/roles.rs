@@ -1,15 +1,17 @@
 //! Whether the cluster depends on a member for something other than its data or its vote.
 
-use crate::database::search;
+use crate::world::traits::DatabaseTraits;
 use protocol::database::DatabasePhase;
 use protocol::report::DatabaseReport;
 
 /// Whether this member has a role, such as `ingest`, that no serving peer has. `peers` are the reachable ones.
-pub fn has_sole_role<'a>(own: &DatabaseReport, peers: impl Iterator<Item = &'a DatabaseReport>) -> bool {
-    let Some(own) = &own.search else { return false };
-    let serving = peers.filter(|peer| peer.phase == DatabasePhase::Serving && !peer.terminating);
-    let roles: Vec<_> = serving.filter_map(|peer| peer.search.as_ref()).map(|peer| &peer.roles).collect();
-    search::has_sole_role(&own.roles, &roles)
+pub fn has_sole_role<'a>(
+    traits: &DatabaseTraits,
+    own: &DatabaseReport,
+    peers: impl Iterator<Item = &'a DatabaseReport>,
+) -> bool {
+    let serving: Vec<_> = peers.filter(|peer| peer.phase == DatabasePhase::Serving && !peer.terminating).collect();
+    traits.rules.has_sole_role(own, &serving)
 }
 
 #[cfg(test)]
@@ -22,6 +24,11 @@ mod tests {
         let search = Some(Box::new(SearchReport { roles, ..SearchReport::default() }));
         let serving = r#"{"phase":"serving","starts":1,"unintendedEnds":0,"terminating":false,"wantsStart":false}"#;
         DatabaseReport { search, ..serde_json::from_str(serving).expect("a report") }
+    }
+
+    fn is_sole(own: &str, peers: &[DatabaseReport]) -> bool {
+        let own = node(own);
+        has_sole_role(DatabaseTraits::of_reports([&own].into_iter()), &own, peers.iter())
     }
 
     #[test]
@@ -39,7 +46,7 @@ mod tests {
             ("data", "data_warm", true),
             ("data master", "data", false),
         ] {
-            assert_eq!(has_sole_role(&node(own), [node(peer)].iter()), expected, "{own:?} beside {peer:?}");
+            assert_eq!(is_sole(own, &[node(peer)]), expected, "{own:?} beside {peer:?}");
         }
     }
 
@@ -47,6 +54,6 @@ mod tests {
     fn peer_that_does_not_serve_provides_no_role() {
         let starting = DatabaseReport { phase: DatabasePhase::Starting, ..node("ingest") };
         let terminating = DatabaseReport { terminating: true, ..node("ingest") };
-        assert!(has_sole_role(&node("ingest"), [starting, terminating].iter()));
+        assert!(is_sole("ingest", &[starting, terminating]));
     }
 }

@@ -176,7 +176,7 @@ impl Pilot {
 
     pub(super) fn has_sole_role(&self, now: Timestamp) -> bool {
         let peers = self.others_of_the_roster().filter_map(|name| self.view.live_report(name));
-        has_sole_role(&self.report(now).database, peers.map(|report| &report.database))
+        has_sole_role(self.traits, &self.report(now).database, peers.map(|report| &report.database))
     }
 
     pub(super) fn describe_peers(&self, now: Timestamp) -> Vec<Peer<'_>> {
