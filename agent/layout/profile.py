@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Finds the functions that an idle agent runs, and prints the linker script `idle.ld`, which puts them next to each other.
+"""Prints the linker script `idle.ld`, which puts the functions that an idle agent runs next to each other.
 
 Usage, on x86-64 Linux, with a `dist` pilot that was built with CARGO_PROFILE_DIST_STRIP=debuginfo:
 
     agent/layout/profile.py BENCH PILOT > idle.ld
 
-It runs `bench` on three pilots. Each agent starts with a breakpoint on every function, which is removed when it is first hit.
+It runs `bench` on three pilots. Each agent starts with a breakpoint on every function, and hits each only once.
 """
 
 import ctypes
@@ -48,7 +48,9 @@ class Function:
 
 
 def read_functions(pilot: str) -> dict[int, Function]:
-    listing = subprocess.run(["nm", "--print-size", "--defined-only", pilot], check=True, capture_output=True, text=True)
+    listing = subprocess.run(
+        ["nm", "--print-size", "--defined-only", pilot], check=True, capture_output=True, text=True
+    )
     rows = (line.split() for line in listing.stdout.splitlines())
     return {int(row[0], 16): Function(row[3], int(row[1], 16)) for row in rows if len(row) == 4 and row[2] in "tTW"}
 
