@@ -64,6 +64,11 @@ impl Gateway {
         }
     }
 
+    /// The same client with its token, after the members have got new addresses.
+    pub(super) fn moved_to(self, members: &[SocketAddr]) -> Self {
+        Self { members: members.to_vec(), ..self }
+    }
+
     /// Repeats a request on one member after the other, until it succeeds or the time is over. It may take effect several times.
     pub(super) async fn ask(&self, path: &str, body: &Value, within: Duration) -> Result<Value, GatewayError> {
         let deadline = Instant::now() + within;

@@ -41,7 +41,7 @@ pub(super) async fn pilots_user_is_repaired(stage: &mut Stage) -> Result<(), Sto
 pub(super) async fn restore_rejects_old_tokens(stage: &mut Stage) -> Result<(), StoryError> {
     let client = log_in(stage).await?;
     backup::restore_replaces_after_approval(stage).await?;
-    require_new_login(&client).await
+    require_new_login(&client.moved_to(&contacts(stage))).await
 }
 
 /// The recovery also keeps a password that differs from the Secret's.
@@ -49,7 +49,7 @@ pub(super) async fn recovery_rejects_old_tokens(stage: &mut Stage) -> Result<(),
     ask(stage, CHANGE_PASSWORD, json!({ "name": "root", "password": "rotated" })).await?;
     let client = log_in(stage).await?;
     recovery::two_of_three(stage, Loss::Data).await?;
-    require_new_login(&client).await?;
+    require_new_login(&client.moved_to(&contacts(stage))).await?;
     let root = WriterSettings { role: Some(("root".to_owned(), "rotated".to_owned())), ..admin(stage)? };
     is_root(stage, &root).await
 }
