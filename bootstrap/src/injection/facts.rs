@@ -166,7 +166,7 @@ impl Judge<'_> {
             injection.check_container(self, container, data.as_ref().map(|data| data.path.as_str()), options);
             // Without a claim template, the rest is still checked, so that one run reports every obstacle.
             let plain = self.plain_claims(container).first().map(|(_, path)| *path);
-            let usual = Some(self.profile.data_dir).filter(|_| !options.adopt);
+            let usual = if options.adopt { None } else { Some(self.profile.data_dir) };
             if let Some(path) = data.as_ref().map(|data| data.path.as_str()).or(plain).or(usual) {
                 translation = injection.translate(self, container, path, options);
             }

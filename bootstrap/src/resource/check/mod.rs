@@ -41,7 +41,7 @@ pub(crate) fn run(
     if spec.node.scalar_at("checkSettings").as_deref() != Some("false") {
         settings::check(&mut reader, &spec, version, warnings);
         given::check_harm(&mut reader, &spec);
-        if let Some(cluster) = cluster.filter(|_| is_well_formed) {
+        if is_well_formed && let Some(cluster) = cluster {
             cautions::check(&mut reader, &spec, cluster, warnings);
         }
     }

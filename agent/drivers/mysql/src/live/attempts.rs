@@ -35,7 +35,7 @@ impl Attempts {
             self.last = latest.cloned();
             self.count += 1;
         }
-        code.filter(|_| self.count >= HOPELESS_AFTER)
+        if self.count >= HOPELESS_AFTER { code } else { None }
     }
 }
 

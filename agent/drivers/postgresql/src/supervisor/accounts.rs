@@ -104,7 +104,7 @@ fn report(server: &Server, problem: Option<String>) {
 /// promotion has ended, and then always fails, because the server has stopped.
 ///
 /// No session can do that, and single-user mode cannot run on a standby. To the election, this is a primary that has crashed
-/// after a commit that nobody has acknowledged.
+/// after a commit that no standby has acknowledged.
 pub(super) async fn repair_promoted(server: &Server, postmaster: &Postmaster, term: Term) -> Result<(), TaskError> {
     let data = &server.launch.files.data_dir;
     if postmaster.binaries.control(data).await?.text(CLUSTER_STATE) != Some("in production") {
