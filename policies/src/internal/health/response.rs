@@ -27,8 +27,6 @@ pub struct SickMember<'a> {
     pub is_voter: bool,
     /// Whether a write waits for every copy of its data, and not only for a majority.
     pub every_write_waits: bool,
-    /// Whether a write that a client sends to this member waits for its volume, although a quorum of others has it.
-    pub blocks_its_clients: bool,
     /// Whether the others have all of its replicated data.
     pub is_dispensable: bool,
     /// Whether it holds data that has no other copy, as the user may have chosen.
@@ -171,9 +169,6 @@ fn is_in_the_way(own: &SickMember<'_>, better: &[&Peer<'_>]) -> bool {
     let any_peer = |state| better.iter().filter_map(|peer| peer.health).any(|health| health.commits == state);
     if own.is_primary {
         return true;
-    }
-    if own.blocks_its_clients {
-        return own.health.volume == VolumeCondition::Hung;
     }
     if own.every_write_waits && own.health.volume == VolumeCondition::Full {
         // Such a database moves its data off a full member, which must run for that.

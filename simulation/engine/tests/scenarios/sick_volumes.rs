@@ -204,16 +204,3 @@ fn slow_search_node_keeps_running_if_it_alone_has_a_role() {
         assert_eq!(world.database_runs("db-b-0"), keeps_running, "{ingest_nodes} ingest nodes");
     }
 }
-
-#[test]
-fn cassandra_member_is_stopped_only_for_a_lone_hung_volume() {
-    for (condition, sick, is_stopped) in [(Hung, 1, true), (Hung, 2, false), (Slow, 1, false)] {
-        let mut world = rested("ring", 1);
-        for ordinal in 0..sick {
-            break_volume(&mut world, ordinal, condition, 120_000);
-        }
-        let has_stopped = world.run_while_not(100_000, |world| !all_run(world));
-        assert_eq!(has_stopped, is_stopped, "{sick} {condition} volumes");
-        at_rest(&mut world, 600_000);
-    }
-}

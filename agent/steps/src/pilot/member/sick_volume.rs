@@ -95,7 +95,8 @@ impl SickVolume {
 impl Pilot {
     /// Hands over or kills the server, if its sick volume holds up the cluster.
     pub(crate) fn respond_to_sick_volume(&mut self, now: Timestamp) {
-        if !self.health.is_measured {
+        // If all members are alike, no write waits for a particular one.
+        if !self.health.is_measured || !(self.traits.has_primary || self.traits.has_roles) {
             return;
         }
         self.remember_server();
@@ -105,8 +106,7 @@ impl Pilot {
             self.sick_volume.killed_in_stall = None;
         }
         let condition = self.health.condition;
-        // If all members are alike, a quorum waits for none. Only the clients of a hung one do.
-        if !condition.is_sick() || (self.members_are_alike() && condition != VolumeCondition::Hung) {
+        if !condition.is_sick() {
             self.sick_volume.response = None;
             self.sick_volume.handing_over_since = None;
             return;
@@ -147,10 +147,6 @@ impl Pilot {
         }
     }
 
-    fn members_are_alike(&self) -> bool {
-        !self.traits.has_primary && !self.traits.has_roles
-    }
-
     /// `None` while this pilot's view of its peers is outdated.
     fn decide_response(&self, now: Timestamp, server: &Server, is_primary: bool) -> Option<Response> {
         if self.view.woken {
@@ -161,7 +157,6 @@ impl Pilot {
             health: &self.own_health(now)?,
             is_primary,
             every_write_waits: !self.traits.has_primary && derived.as_ref().is_some_and(|admin| !admin.holds_no_data),
-            blocks_its_clients: self.members_are_alike(),
             is_voter: derived.map_or(server.is_voter, |admin| admin.voter),
             is_dispensable: server.is_dispensable,
             has_only_copy: self.health.has_only_copy,
@@ -197,7 +192,7 @@ impl Pilot {
             name,
             health: if self.view.lonely { None } else { self.health_of_peer(name) },
             is_serving,
-            is_voter: !is_serving || self.members_are_alike() || admin.is_none_or(|admin| admin.voter),
+            is_voter: !is_serving || admin.is_none_or(|admin| admin.voter),
             is_caught_up: caught_up_at.is_some_and(|at| now.since(*at) < CAUGHT_UP_LASTS)
                 || (is_secondary && self.accepts_backlog()),
             is_last_resort: has_failed || is_unfit || caught_up_at != Some(&now),
@@ -259,11 +254,8 @@ impl Pilot {
             // A server that has rejoined may hold the only copy of new data.
             self.sick_volume.spared_at = None;
         }
-        let alike_can_spare_it = self.members_are_alike().then(|| self.others_serve_and_none_leaves());
         let Some(server) = &mut self.sick_volume.server else { return };
-        if let Some(can_spare_it) = alike_can_spare_it {
-            server.is_dispensable = can_spare_it;
-        } else if !self.traits.has_primary {
+        if !self.traits.has_primary {
             server.is_dispensable = self.member.database.dispensable.unwrap_or(server.is_dispensable);
         } else if let Some(admin) = self.admin.of_driver().filter(|admin| admin.role.is_some()) {
             server.is_primary = admin.role == Some(MemberRole::Primary);
@@ -271,13 +263,6 @@ impl Pilot {
             server.is_voter = admin.voter;
             server.is_dispensable = true;
         }
-    }
-
-    /// A member on a hung volume may still answer reads and stream, which a quorum or an operation could need.
-    fn others_serve_and_none_leaves(&self) -> bool {
-        let serves = |name| self.view.live_report(name).is_some_and(|it| it.database.phase == DatabasePhase::Serving);
-        let is_leaving = self.member.launcher.as_ref().is_some_and(|status| status.leave.is_some());
-        !is_leaving && self.others_of_the_roster().all(serves)
     }
 
     fn remember_caught_up_peers(&mut self, now: Timestamp) {

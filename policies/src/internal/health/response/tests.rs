@@ -31,7 +31,6 @@ fn response(
         commits_are_overdue: false,
         kill_did_not_help: false,
         every_write_waits: false,
-        blocks_its_clients: false,
         handing_over_for: None,
     };
     let names: Vec<PilotName> = (1..=reports.len()).map(pod).collect();
