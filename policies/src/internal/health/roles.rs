@@ -28,7 +28,7 @@ mod tests {
 
     fn is_sole(own: &str, peers: &[DatabaseReport]) -> bool {
         let own = node(own);
-        has_sole_role(DatabaseTraits::of_reports([&own].into_iter()), &own, peers.iter())
+        has_sole_role(DatabaseTraits::of_reports([&own]), &own, peers.iter())
     }
 
     #[test]
