@@ -43,6 +43,8 @@ const ALWAYS: &[Step] = &[
     |cx, plan| failures::report(cx, plan),
     |cx, plan| sidecar::upgrade(plan, cx.world),
     |cx, plan| retired::record(cx, plan),
+    |cx, plan| spare::takeover::record_gates(cx, plan),
+    |cx, plan| spare::give_up(cx, plan),
     |cx, plan| spare::follow(cx, plan),
     |cx, plan| spare::report(cx, plan),
     replicas::refuse,
@@ -67,6 +69,8 @@ const DURING_OPERATION: &[Step] = &[
     |cx, plan| pods::recreate_idle(plan, cx.world),
     |cx, plan| pods::recreate_failing(cx, plan),
     |cx, plan| replace::unblock_operation(cx, plan),
+    |cx, plan| spare::takeover::close_stuck_operation(cx, plan),
+    |cx, plan| spare::takeover::watch_old_server(cx, plan),
     |cx, plan| marks::stamp(cx, plan),
     |cx, plan| marks::count_again(cx, plan),
     |cx, plan| job::recovery::watch_join(cx, plan),
@@ -117,12 +121,15 @@ const WHILE_PAUSED: &[Step] = &[
     |cx, plan| job::removal::handle(cx, plan),
     |cx, plan| job::schedule::report(cx, plan),
     |cx, plan| automation::report(cx, plan),
+    |cx, plan| spare::takeover::record_gates(cx, plan),
+    |cx, plan| spare::give_up(cx, plan),
     |cx, plan| spare::report(cx, plan),
     |cx, plan| Ok(Some(job::backup::advance(cx, plan.clone())?).filter(|plan| plan.act.is_some())),
 ];
 
 /// The first of these that acts, or that waits and keeps its turn, ends the decision.
 const OPERATIONS: &[fn(&Context<'_>, Plan) -> Decision] = &[
+    spare::takeover::begin,
     restart::begin_if_unavailable,
     replace::begin,
     leave::begin,

@@ -34,6 +34,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use steps::internal::health as member_health;
+use steps::internal::membership;
 use steps::step::Input;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, Interval};
@@ -124,6 +125,8 @@ impl<M: Machine> Agent<M> {
             let input = self.with_admin_reports(event);
             let outputs = self.pilot.step(self.now(), input);
             self.executor.count_orders(self.pilot.take_order_counts());
+            let may_start = membership::may_send_start(&self.pilot, self.now());
+            self.executor.start_gate.update(membership::wants_start_gate(&self.pilot), may_start);
             let outcome = self.executor.perform(outputs);
             if is_view || outcome.report.is_some() {
                 self.vitals.update_driver(self.executor.driver.as_ref(), &self.pilot, now);
@@ -147,7 +150,7 @@ impl<M: Machine> Agent<M> {
             self.follow_role();
             self.update_probe_target();
             if let Some(health) = self.executor.driver.health() {
-                health.set_recorded_identity(steps::internal::membership::recorded_identity(&self.pilot));
+                health.set_recorded_identity(membership::recorded_identity(&self.pilot));
             }
             if let Some(mesh) = &self.executor.driver_mesh {
                 mesh.set_claim(self.pilot.confirmed_claim());

@@ -52,6 +52,7 @@ pub(super) struct Executor<M> {
     pub(super) peers: Peers,
     /// Aborts the running backup call when it is dropped.
     pub(super) backup_call: Option<oneshot::Sender<()>>,
+    pub(super) start_gate: member::StartGate,
 }
 
 /// Where the peers are, according to the newest gossip view.
@@ -227,10 +228,11 @@ impl<M: Machine> Executor<M> {
         let (place, driver, launcher) = (self.place.clone(), self.driver.clone(), self.launcher.clone());
         let (machine, events) = (self.machine.clone(), self.events.clone());
         let seeds = self.seeds(&act);
+        let gate = self.start_gate.clone();
         let action = log_text::action(&act);
         tracing::info!(act = action, "running a database action");
         self.driver_runtime.spawn(async move {
-            let acted = caught(member::act(&machine, act, &place, seeds, driver, &launcher)).await;
+            let acted = caught(member::act_with_gate(&machine, act, &place, seeds, driver, &launcher, &gate)).await;
             let result = acted.unwrap_or_else(|panicked| Err(panicked.to_string()));
             if let Err(error) = &result {
                 tracing::warn!(act = action, %error, "database action failed");

@@ -1,11 +1,14 @@
 //! The pilot's own member: its probes, and the actions on it.
 
 mod actions;
+mod gate;
 mod place;
 mod probe;
 mod tools;
 
 pub use actions::act;
+pub(crate) use actions::act_with_gate;
+pub(crate) use gate::StartGate;
 pub use place::Place;
 pub use probe::{Watched, keep_looking, look};
 pub use tools::ThroughLauncher;

@@ -115,6 +115,7 @@ pub(super) async fn start<M: Machine>(
         board,
         peers: Peers::default(),
         backup_call: None,
+        start_gate: super::member::StartGate::default(),
     };
     let transfers_data =
         super::consolidation::protect(account.client.clone(), &settings.namespace, settings.pod.to_string());

@@ -22,7 +22,8 @@ pub struct StepRun {
     pub task: Assignment,
     /// This member's host ID.
     pub host: DatabaseIdentity,
-    /// The sorted host IDs of all members that own data. Empty while the database is down.
+    /// The sorted host IDs of all members that own data, except those that a backup or verification runs without. Empty while
+    /// the database is down.
     pub ring: Vec<DatabaseIdentity>,
     /// The limit for uploads and verifications, in bytes per second.
     pub bandwidth: Option<u64>,

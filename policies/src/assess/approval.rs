@@ -1,6 +1,6 @@
 //! By whose word a lost member is given up, and who repairs the others before.
 
-use super::{cleanup, fence, loss, regroup, survivors, voters};
+use super::{cleanup, fence, loss, regroup, spares, survivors, voters};
 use crate::assess::loss::{Lost, all_lost, names};
 use crate::world::traits::Replacement;
 use crate::world::{DatabaseFacts, Observed, World};
@@ -108,8 +108,11 @@ pub(crate) fn repairs(world: &World, lost: &[Lost<'_>]) -> Repairs {
 
 /// Whether the approval leaves cleanup and repair to the pilots.
 pub(crate) fn pilots_prepare(world: &Observed<'_>, record: &ClusterRecord, lost: &[Lost<'_>]) -> bool {
-    approval(world, record, lost).is_some_and(|word| without_isolation(&word) == repairing_operation(record, lost))
-        && repairs(world, lost) != Repairs::NotNeeded
+    let is_approved =
+        approval(world, record, lost).is_some_and(|word| without_isolation(&word) == repairing_operation(record, lost));
+    let is_for_spare =
+        spares::awaits_takeover(world, record).is_some_and(|dead| matches!(lost, [only] if only.name == dead.name));
+    (is_approved || is_for_spare) && repairs(world, lost) != Repairs::NotNeeded
 }
 
 /// Why the approved replacement waits for cleanup, if it does.
@@ -128,7 +131,10 @@ pub(crate) fn waiting_for_cleanup<'a>(
 }
 
 /// The lost members, unless no replacement can have been approved. That is the usual case, and quicker to find out.
-pub(crate) fn perhaps_approved<'a>(world: &'a World, record: &'a ClusterRecord) -> Option<Vec<Lost<'a>>> {
+pub(crate) fn perhaps_approved<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord) -> Option<Vec<Lost<'a>>> {
+    if let Some(dead) = spares::awaits_takeover(world, record) {
+        return Some(vec![dead]);
+    }
     let possible = world.claims.values().any(|claim| claim.approved.is_some()) || !record.only_on.is_empty();
     possible.then(|| all_lost(world, record).collect())
 }

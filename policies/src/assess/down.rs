@@ -118,5 +118,7 @@ pub(crate) fn template_is_suspect(world: &Observed<'_>, record: &ClusterRecord, 
 
 /// Whether this member's server fails, in a database where it would be retired before a new server could prove the settings.
 pub(crate) fn settings_are_unproven(world: &Observed<'_>, name: &PilotName) -> bool {
-    !world.database_rules().joins_beside_down_voter() && matches!(cause(world, name), Some(Cause::Crashing) | None)
+    let is_retired_first =
+        world.traits().replacement == Replacement::TakeOver || !world.database_rules().joins_beside_down_voter();
+    is_retired_first && matches!(cause(world, name), Some(Cause::Crashing) | None)
 }

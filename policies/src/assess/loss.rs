@@ -88,6 +88,9 @@ pub(crate) fn all_lost<'a>(world: &'a World, record: &'a ClusterRecord) -> impl 
 /// A member that is not started before a person has decided about its data: what waits for all to serve would wait for ever, and gives
 /// way where nothing has begun.
 pub(crate) fn undecided(world: &Observed<'_>, record: &ClusterRecord) -> Option<String> {
+    if let Some(dead) = super::spares::awaits_takeover(world, record) {
+        return Some(format!("{} is down, and its spare takes over first", dead.name));
+    }
     let lost = all_lost(world, record).next()?;
     if world.traits().replacement == Replacement::RemoveThenAdd {
         return Some(format!("{} has lost its data and must be replaced first", lost.name));

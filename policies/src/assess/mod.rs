@@ -19,6 +19,7 @@ pub(crate) mod removal;
 pub(crate) mod restore;
 pub(crate) mod rollout;
 pub(crate) mod size;
+pub(crate) mod spares;
 pub(crate) mod stranger;
 pub(crate) mod survivors;
 pub(crate) mod takeover;

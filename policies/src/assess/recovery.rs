@@ -15,6 +15,10 @@ pub(crate) fn repair_after_decommission(world: &World, record: &mut ClusterRecor
     owe(world, record, format!("the decommission of {name} was called off"));
 }
 
+pub(crate) fn repair_after_return(world: &World, record: &mut ClusterRecord, name: &PilotName) {
+    owe(world, record, format!("the old server of {name} was up again while its spare took over"));
+}
+
 pub(crate) fn repair_after_rebuild(world: &World, record: &mut ClusterRecord) {
     owe(world, record, "the rebuild read one replica of each range".to_owned());
 }

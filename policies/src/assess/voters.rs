@@ -1,11 +1,14 @@
 //! Queries for a database that serves while a majority of its voters does. For any other, none of them objects.
 
 use super::loss::Lost;
+use super::peers::{line_of, rings};
+use super::spares;
 use crate::world::Observed;
 use crate::world::traits::Quorum;
 use protocol::database::{RingMember, RingStatus};
 use protocol::id::{DatabaseIdentity, PilotName};
 use protocol::internal::operation::OperationKind;
+use protocol::internal::spares::vacancies;
 use protocol::record::{ClusterRecord, Retirement};
 use std::collections::BTreeSet;
 
@@ -50,6 +53,9 @@ pub(crate) fn listed_retired_member<'a>(
     world: &'a Observed<'_>,
     record: &'a ClusterRecord,
 ) -> Option<(&'a PilotName, &'a DatabaseIdentity)> {
+    if spares::take_over(world) {
+        return replaced_member_in_ring(world, record);
+    }
     // Other databases drop a member when it is decommissioned, or when its replacement takes its place.
     let must_be_removed = |retirement: &Retirement| {
         applies(world) || OperationKind::decode(&retirement.operation) == OperationKind::Retire
@@ -66,6 +72,23 @@ pub(crate) fn listed_retired_member<'a>(
         }
     }
     None
+}
+
+/// The same in a token ring. The takeover itself needs the retired member's tokens, and only waits for its server to stop.
+fn replaced_member_in_ring<'a>(
+    world: &'a Observed<'_>,
+    record: &'a ClusterRecord,
+) -> Option<(&'a PilotName, &'a DatabaseIdentity)> {
+    let taken_over = record.intent.as_ref().and_then(|intent| intent.kind.replaces());
+    vacancies(record).into_iter().find_map(|(name, (identity, _))| {
+        let is_in_the_way = |line: &RingMember| match taken_over {
+            Some(taken_over) => taken_over == identity && line.up == Some(true),
+            None => line.status != RingStatus::Left,
+        };
+        let (peer, _) =
+            rings(world, record, name).find(|(_, ring)| line_of(ring, identity).is_some_and(is_in_the_way))?;
+        Some((peer, identity))
+    })
 }
 
 /// Why this member cannot leave: no other is known to vote and to hold data.

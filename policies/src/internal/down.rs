@@ -7,10 +7,11 @@ use protocol::database::DatabasePhase;
 use protocol::id::PilotName;
 use protocol::internal::spares::vacancies;
 use protocol::time::Timestamp;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub use crate::policy::replace::{Delay, ReplacePolicy};
+pub use crate::world::spares::spare_takes_over;
 
 /// After a longer gap between two looks, a member may have served meanwhile.
 const LONGEST_GAP: Duration = Duration::from_secs(60);
@@ -40,7 +41,9 @@ impl Downtimes {
         }
         let world = &Observed::new(world, database);
         let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return BTreeMap::new() };
-        for name in record.members.keys().chain(vacancies(record).into_keys()) {
+        let mut names: BTreeSet<_> = record.members.keys().chain(vacancies(record).into_keys()).collect();
+        names.extend(record.intent.as_ref().map(|intent| &intent.kind.subject().name));
+        for name in names {
             let known = before.remove(name);
             let outage = match down::cause(world, name) {
                 Some(cause) => Outage { since: known.map_or(now, |known| known.since), confirmed: now, cause },

@@ -8,11 +8,12 @@ pub use crate::assess::cleanup::{new_record, outstanding};
 
 use crate::assess::cleanup::{self, pending};
 use crate::assess::jobs::status;
-use crate::assess::{approval, datacenters, size, upgrade, window};
+use crate::assess::{approval, datacenters, down, size, upgrade, window};
 use crate::guard::scale_in;
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
 use protocol::id::PilotName;
+use protocol::internal::spares::vacancies;
 use protocol::job::{JobAssignment, JobState};
 use protocol::record::ClusterRecord;
 use std::collections::BTreeSet;
@@ -97,7 +98,10 @@ fn turn<'a>(cx: &Context<'a>) -> Result<&'a PilotName, String> {
 pub(super) fn upcoming_operation(cx: &Context<'_>) -> Option<String> {
     let Context { world, record, .. } = *cx;
     let wanted = size::wanted(cx);
-    let will_join = |name: &PilotName| !record.members.contains_key(name) && !wanted.exclude(world, name);
+    let vacancies = vacancies(record);
+    let stays_away = |name: &PilotName| vacancies.contains_key(name) && down::cause(world, name).is_some();
+    let will_join =
+        |name: &PilotName| !record.members.contains_key(name) && !wanted.exclude(world, name) && !stays_away(name);
     if let Some(joiner) = world.declared().into_iter().find(will_join) {
         return Some(format!("{joiner} has yet to join"));
     }

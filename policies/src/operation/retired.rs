@@ -5,6 +5,7 @@
 use super::has_obeyed;
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::{line_of, rings};
+use crate::assess::spares::take_over;
 use crate::plan::record::without_voter;
 use crate::plan::{ClaimMarks, Plan, Rule};
 use crate::reconcile::marks;
@@ -67,5 +68,9 @@ fn may_stop(cx: &Context<'_>, name: &PilotName, identity: &DatabaseIdentity) -> 
     let is_listed = lines.any(|line| line.status != RingStatus::Left && line.status != RingStatus::Joining);
     // A primary cannot remove itself, and a member leaves a replication group by stopping.
     let is_primary = world.traits().has_primary && world.is_leader(name);
+    if take_over(world) {
+        let is_down = world.live_report(name).is_some_and(|report| report.database.phase.is_down());
+        return !is_listed || is_down || not_all_serving(world, record, None).is_none();
+    }
     !is_listed || world.traits().regroups || (is_primary && not_all_serving(world, record, None).is_none())
 }

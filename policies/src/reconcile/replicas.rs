@@ -7,6 +7,7 @@
 use crate::assess::peers::{PeersSay, peers_say, without_pod_beyond_the_size};
 use crate::assess::rollout::{self, not_before_the_roll};
 use crate::assess::size::{self, with_whom_is_replaced};
+use crate::assess::spares::pods_for_takeover;
 use crate::guard::scale_in;
 use crate::plan::record::{SIZE_REFUSED, record_refusal, refusal_is_recorded};
 use crate::plan::{Act, Plan, Rule, Verdict};
@@ -98,7 +99,7 @@ fn give_to(
 ) -> Result<Option<Plan>, Outranked> {
     let Context { world, record, .. } = *cx;
     let mut wanted = size::with_spares(record, set, requested);
-    let needed = set.including(need_pods(world, record));
+    let needed = set.including(need_pods(world, record)).max(set.including(pods_for_takeover(record).iter()));
     let kept = if needed <= set.replicas {
         needed.max(set.including(in_use(world, record)).min(set.replicas))
     } else if wanted != set.replicas || have_to_stay(cx) {

@@ -44,6 +44,12 @@ pub struct MemberHealth {
     /// The state of the volume for which this member gave up the primary role. Reported for `health.cooldown`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resigned: Option<VolumeCondition>,
+    /// In a token ring: whether some user data has a single replica in this datacenter. Absent if that is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub single_replicas: Option<bool>,
+    /// In a token ring: whether the database starts only after the pilot has checked that no spare replaces it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub start_gate: Option<bool>,
 }
 
 /// The longest error in gossip, in bytes.
@@ -89,7 +95,7 @@ pub fn is_news(old: Option<&MemberHealth>, new: Option<&MemberHealth>) -> bool {
     let facts = |health: &MemberHealth| {
         let slow_flush = health.flush_millis.filter(|millis| *millis >= NOTABLE_FLUSH_MILLIS);
         let is_stalled = health.commits == CommitState::Stalled;
-        (health.volume, slow_flush, health.nearly_full, is_stalled, health.resigned)
+        (health.volume, slow_flush, health.nearly_full, is_stalled, health.resigned, health.start_gate)
     };
     old.map(facts) != new.map(facts)
 }

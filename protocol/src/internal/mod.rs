@@ -6,3 +6,4 @@ pub mod health;
 pub mod job;
 pub mod operation;
 pub mod spares;
+pub mod start_gate;

@@ -4,20 +4,24 @@ use super::operation::OperationKind;
 use crate::id::{DatabaseIdentity, PilotName};
 use crate::record::{ClusterRecord, Retirement};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const KEY: &str = "spares";
+const GATED_KEY: &str = "gatedMembers";
 
 /// The field `spares` of the cluster state. Each entry raises the replica count of its pod's StatefulSet by one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spares(pub BTreeMap<PilotName, Spare>);
 
 /// The spare for one pod.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Spare {
     /// The size that the user had requested for the StatefulSet when the spare was added.
     pub requested_size: u32,
+    /// In a token ring, the pod that takes over the member's tokens.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod: Option<PilotName>,
 }
 
 impl Spares {
@@ -32,6 +36,26 @@ impl Spares {
             record.later.remove(KEY);
         } else {
             record.later.insert(KEY.to_owned(), serde_json::json!(self));
+        }
+    }
+}
+
+/// The field `gatedMembers` of the cluster state: the members whose launchers heed the [start gate](super::start_gate).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GatedMembers(pub BTreeSet<DatabaseIdentity>);
+
+impl GatedMembers {
+    /// Reads the field.
+    pub fn of(record: &ClusterRecord) -> Self {
+        record.later.get(GATED_KEY).and_then(|value| Self::deserialize(value).ok()).unwrap_or_default()
+    }
+
+    /// Writes the field.
+    pub fn store(&self, record: &mut ClusterRecord) {
+        if self.0.is_empty() {
+            record.later.remove(GATED_KEY);
+        } else {
+            record.later.insert(GATED_KEY.to_owned(), serde_json::json!(self));
         }
     }
 }
@@ -67,7 +91,7 @@ mod tests {
     #[test]
     fn stored_form_is_stable() {
         let mut record = record();
-        let spares = Spares([(PilotName::parse("orders-2").unwrap(), Spare { requested_size: 3 })].into());
+        let spares = Spares([(PilotName::parse("orders-2").unwrap(), Spare { requested_size: 3, pod: None })].into());
         spares.store(&mut record);
         assert_eq!(record.later[KEY].to_string(), r#"{"orders-2":{"requestedSize":3}}"#);
         assert_eq!(Spares::of(&record), spares);

@@ -12,6 +12,11 @@ pub mod internal {
         world.power_on(ordinal);
     }
 
+    /// Gives every pilot this policy, also those that start later.
+    pub fn set_policy(world: &mut crate::world::World, policy: policies::policy::Policy) {
+        world.set_policy(policy);
+    }
+
     /// This server leaves its replication group, as at a clean shutdown.
     pub fn leave_group(world: &mut crate::world::World, ordinal: u32) {
         world.leave_group_cleanly(ordinal);

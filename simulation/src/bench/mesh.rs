@@ -196,10 +196,14 @@ impl Mesh {
 
     /// Whether there are exactly this many members and pods, and no operation is open.
     pub(crate) fn has_members(&self, count: usize) -> bool {
-        let set = self.sandbox.set_name();
-        let record = read_objects(&self.sandbox.api().lock().unwrap_or_else(PoisonError::into_inner), set).0;
-        record.is_some_and(|record| record.intent.is_none() && record.members.len() == count)
+        self.record().is_some_and(|record| record.intent.is_none() && record.members.len() == count)
             && self.sandbox.pods().len() == count
+    }
+
+    /// The cluster state, read without asking the pilots.
+    pub(crate) fn record(&self) -> Option<protocol::record::ClusterRecord> {
+        let api = self.sandbox.api().lock().unwrap_or_else(PoisonError::into_inner);
+        read_objects(&api, self.sandbox.set_name()).0
     }
 
     /// Continues a stopped pilot, and waits until its peers no longer allow it a longer timeout for having stalled.

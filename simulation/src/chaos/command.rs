@@ -246,7 +246,7 @@ fn unsupported(workload: &dyn Workload) -> Vec<(FaultKind, &'static str)> {
         kinds.push((FaultKind::PowerCutInRewind, "does not observe rewinds"));
     }
     if workload.promises().replacement != Replacement::FromCompleteReplica {
-        kinds.push((FaultKind::DeadNode, "gets no spare"));
+        kinds.push((FaultKind::DeadNode, "has no spares in chaos runs"));
     }
     if !workload.has_backups() {
         kinds.push((FaultKind::DiskInBackup, "has no backups"));

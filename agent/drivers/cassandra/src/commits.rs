@@ -28,6 +28,8 @@ const RUNNING: &str = "SELECT active_tasks FROM system_views.thread_pools WHERE 
 pub(crate) struct Health {
     /// `None` unless the member serves.
     pub(crate) replicas: Option<Replicas>,
+    /// Whether the last probe found several replicas of all user data in this datacenter.
+    pub(crate) is_replicated: bool,
     pub(crate) volume: VolumeCondition,
     pub(crate) failover: FailoverMode,
     /// Whether the last check found that the server finishes no write.
@@ -128,6 +130,10 @@ impl HealthDriver for Cassandra {
             }
             local
         })
+    }
+
+    fn has_only_copy(&self) -> bool {
+        !self.known_health().is_replicated
     }
 
     fn set_failover_mode(&self, mode: FailoverMode) {

@@ -186,6 +186,20 @@ fn unreplicated(keyspaces: &[Keyspace]) -> bool {
     copies.is_some_and(|copies| copies.into_iter().max() == Some(1))
 }
 
+/// Whether no keyspace that matters has a single replica in this datacenter. `system_auth` matters if there are passwords.
+pub(super) fn is_replicated(rows: &Rows, has_passwords: bool) -> bool {
+    let matters = |keyspace: &&Keyspace| {
+        let name = keyspace.name.as_str();
+        !SHARED_OF_ITS_OWN.contains(&name) || (has_passwords && name == "system_auth")
+    };
+    rows.keyspaces.iter().filter(matters).all(|keyspace| {
+        let options = &keyspace.replication;
+        let local = rows.local.data_center.as_ref().and_then(|datacenter| options.get(datacenter));
+        let own = local.or_else(|| options.get("replication_factor")).and_then(|text| factor(text));
+        factors(keyspace).is_some_and(|factors| factors.is_empty() || own != Some(1))
+    })
+}
+
 /// Cassandra's own keyspaces of which members have each other's copies.
 pub(super) const SHARED_OF_ITS_OWN: [&str; 3] = ["system_auth", "system_distributed", "system_traces"];
 

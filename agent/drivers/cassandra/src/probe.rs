@@ -91,6 +91,7 @@ impl Cassandra {
         }
         if let Some(rows) = &rows {
             state.tombstones_kept = rows.tombstones_kept;
+            self.known_health().is_replicated = facts::is_replicated(rows, self.settings.credentials.is_some());
             self.note_place(memory, &rows.local);
             memory.rollback.follow(&self.settings, address, &rows.local);
             memory.identity = own.map(DatabaseIdentity::new);

@@ -3,13 +3,12 @@
 use super::{Check, Outcome};
 use crate::cli::source::Source;
 use crate::cli::state::ClusterState;
-use policies::database::Replacement;
 use policies::internal::down::replace_after;
 use policies::policy::Policy;
 
 /// `None` if the cluster could get no spare, or its policy cannot be read.
 pub(super) async fn check(source: &Source, state: &ClusterState) -> Option<Check> {
-    if state.admin_view().traits.replacement != Replacement::RemoveThenAdd || state.document.roster.len() < 3 {
+    if state.document.roster.len() < 3 {
         return None;
     }
     let policy = Policy::parse(&source.text("/policy").await.ok()?, "/policy").ok()?;

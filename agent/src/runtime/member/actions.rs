@@ -2,7 +2,7 @@
 //!
 //! Errors are text, because that is how the state machine reports them.
 
-use super::{Place, ThroughLauncher, tools};
+use super::{Place, StartGate, ThroughLauncher, tools};
 use crate::driver::{Driver, LocalStep, MovedAside, RenderError, StartContext, StartKind, ToolRunner};
 use crate::effect::{JoinCleanup, LocalAct, StartAs};
 use crate::launch_client::LauncherClient;
@@ -33,6 +33,19 @@ pub async fn act(
     driver: Arc<dyn Driver>,
     launcher: &LauncherClient,
 ) -> Result<(), String> {
+    act_with_gate(machine, act, place, seeds, driver, launcher, &StartGate::default()).await
+}
+
+/// As [`act`]. The start of a member must pass `gate`.
+pub(crate) async fn act_with_gate(
+    machine: &impl Machine,
+    act: LocalAct,
+    place: &Place,
+    seeds: Vec<IpAddr>,
+    driver: Arc<dyn Driver>,
+    launcher: &LauncherClient,
+    gate: &StartGate,
+) -> Result<(), String> {
     match act {
         LocalAct::Start { role, identity, begun_under, cluster, replaces, storage_mode } => {
             let mut kind = start_kind(role);
@@ -49,7 +62,10 @@ pub async fn act(
                 context.replaces = driver.last_address(&lost, &context.seeds).await?;
             }
             driver.note_isolated_approval(begun_under.as_ref().is_some_and(is_isolated));
-            let program = prepare_program(driver.as_ref(), launcher, context, storage_mode).await?;
+            let mut program = prepare_program(driver.as_ref(), launcher, context, storage_mode).await?;
+            if identity.is_some() {
+                gate.admit(&mut program)?;
+            }
             let permission = StartPermission { pod: place.pod.clone(), identity, begun_under };
             request(launcher, Ask::Start { program, permission }).await
         }

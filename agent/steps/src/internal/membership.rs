@@ -2,8 +2,19 @@
 
 use crate::pilot::Pilot;
 use protocol::id::DatabaseIdentity;
+use protocol::time::Timestamp;
 
 /// The host ID that the cluster state had for this pilot's pod when the pilot last read it.
 pub fn recorded_identity(pilot: &Pilot) -> Option<&DatabaseIdentity> {
     pilot.recorded_identity()
+}
+
+/// Whether the program of a member that the pilot starts must have the [start gate](protocol::internal::start_gate).
+pub fn wants_start_gate(pilot: &Pilot) -> bool {
+    pilot.wants_gate()
+}
+
+/// Whether a request to start a member may be sent to its launcher now. Check it last, because preparing one can take any time.
+pub fn may_send_start(pilot: &Pilot, now: Timestamp) -> bool {
+    pilot.may_send_start(now)
 }

@@ -21,6 +21,7 @@
 mod asks;
 mod effect;
 mod event;
+mod gate;
 mod news;
 mod settle;
 
@@ -31,7 +32,7 @@ use super::accounts::Accounts;
 use super::memory::{LeaveMemory, Memory};
 use protocol::id::Uid;
 use protocol::launcher::{
-    Ask, Care, DatabaseProgram, LAUNCHER_PROTOCOL, LauncherStatus, LeaveState, ProcessState, Reply, StartPermission,
+    Ask, Care, DatabaseProgram, LauncherStatus, LeaveState, ProcessState, Reply, StartPermission,
 };
 use protocol::time::{Millis, Timestamp};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -146,6 +147,7 @@ pub struct Machine {
     process: Process,
     wish: Wish,
     restart: bool,
+    gate: gate::Gate,
     terminating: Option<Terminating>,
     /// Told by an agent, also before the stop signal came.
     deadline: Option<Timestamp>,
@@ -200,6 +202,7 @@ impl Machine {
             process,
             wish: Wish::Run,
             restart: false,
+            gate: gate::Gate::default(),
             terminating: None,
             deadline: None,
             watchers: BTreeSet::new(),
@@ -267,7 +270,7 @@ impl Machine {
     pub fn status(&self, now: Timestamp) -> LauncherStatus {
         let ours = |leave: &&LeaveMemory| leave.pod == self.settings.pod;
         LauncherStatus {
-            protocol: LAUNCHER_PROTOCOL,
+            protocol: self.protocol(),
             revision: self.revision,
             life: self.settings.life,
             process: self.process_state(now),

@@ -32,7 +32,8 @@ pub(super) struct Health {
     pub(super) condition: VolumeCondition,
     /// False until the first measurement. Until then, nothing is reported.
     pub(super) is_measured: bool,
-    pub(super) has_only_copy: bool,
+    /// `None` until it has been measured.
+    pub(super) has_only_copy: Option<bool>,
     peers: HealthReports,
     /// What was gossiped last.
     published: Option<MemberHealth>,
@@ -56,7 +57,7 @@ impl Pilot {
                 self.health.volume.record_device(at, counters, settings(&self.setup.rules.policy))
             }
             Measurement::Commit(result) => self.health.commits.record(at, result),
-            Measurement::OnlyCopy(has_only_copy) => self.health.has_only_copy = has_only_copy,
+            Measurement::OnlyCopy(has_only_copy) => self.health.has_only_copy = Some(has_only_copy),
         }
     }
 
@@ -120,6 +121,7 @@ impl Pilot {
     pub(super) fn own_health(&self, now: Timestamp) -> Option<MemberHealth> {
         let Health { volume, commits, condition, is_measured, .. } = &self.health;
         let policy = settings(&self.setup.rules.policy);
+        let is_token_ring = self.is_token_ring();
         is_measured.then(|| MemberHealth {
             volume: *condition,
             volume_error: volume.error().map(|error| error.message.clone()),
@@ -130,6 +132,8 @@ impl Pilot {
             commit_error: commits.stall(now).map(str::to_owned),
             response: self.sick_volume.response(),
             resigned: self.sick_volume.resigned_within(now, policy.cooldown),
+            single_replicas: if is_token_ring { self.health.has_only_copy } else { None },
+            start_gate: if is_token_ring { self.has_gate() } else { None },
         })
     }
 

@@ -10,6 +10,7 @@ mod outcome;
 mod progress;
 pub mod request;
 mod reseed;
+mod ring;
 mod schedule;
 mod secondary;
 mod task;

@@ -36,6 +36,14 @@ fn is_done(status: Option<&StepStatus>) -> bool {
     status.is_some_and(|status| status.done.is_some())
 }
 
+/// The members that have not finished the current step.
+pub(super) fn unfinished<'a>(world: &'a World, current: Current<'a>) -> Vec<&'a PilotName> {
+    let mut workers = workers(world, current);
+    // An unreachable member reports nothing, so it counts even if it had finished.
+    workers.retain(|(_, status)| !is_done(*status));
+    workers.into_iter().map(|(name, _)| name).collect()
+}
+
 /// The only member that works now, or `None` if all do.
 pub(super) fn assignee<'a>(world: &'a World, current: Current<'a>) -> Option<&'a PilotName> {
     let workers = workers(world, current);
@@ -62,7 +70,7 @@ pub(super) fn reported_stage(backups: &Backups<'_>, current: Current<'_>) -> Sta
         }
         retried.get_or_insert_with(|| format!("{RETRYING} {name}: {error}"));
     }
-    let unfinished: Vec<&PilotName> = workers.iter().filter(|(_, s)| !is_done(*s)).map(|(name, _)| *name).collect();
+    let unfinished = unfinished(world, current);
     let statuses = || workers.iter().filter_map(|(_, status)| *status);
     if unfinished.is_empty() {
         return Stage::StepDone(statuses().filter_map(|status| status.done.clone()).collect());

@@ -1,6 +1,8 @@
 //! Takes the open task through its steps.
 
-use super::{Backups, Next, archive, describe, outcome, progress, report, request, reseed, rule, schedule, secondary};
+use super::{
+    Backups, Next, archive, describe, outcome, progress, report, request, reseed, ring, rule, schedule, secondary,
+};
 use crate::assess::availability::not_all_serving;
 use crate::assess::peers::schema_unsettled;
 use crate::assess::restore::missing_members;
@@ -138,7 +140,10 @@ fn stage(backups: &Backups<'_>, current: Current<'_>) -> Stage {
         return Stage::Failed(Failure::transient(CANCELLED));
     }
     if let Some(name) = changed_member(world, record, task) {
-        return Stage::Failed(Failure::transient(format!("{name} joined, left or was replaced meanwhile")));
+        return Stage::Failed(Failure::transient(format!("{name} joined, left, returned or was replaced meanwhile")));
+    }
+    if let Some(name) = dead_worker(world, current) {
+        return Stage::Failed(Failure::transient(format!("{name} went down meanwhile, and has not returned")));
     }
     let stage = if task.step == Step::Queued {
         participants(backups, task).map_or_else(|why| give_way(backups, task, why), Stage::Ready)
@@ -182,8 +187,20 @@ fn changed_member<'a>(world: &Observed<'_>, record: &'a ClusterRecord, task: &'a
         record.members.get(*name).is_none_or(|member| member.identity != **identity)
     };
     let needs_all = task.holds_membership() && world.traits().backup == BackupBy::EveryMember;
-    let joined = record.members.keys().find(|name| needs_all && !task.members.contains_key(*name));
+    let is_left_out = |name: &PilotName| !task.work.action.restores() && world.database.down_for.contains_key(name);
+    let is_missed = |name: &&PilotName| needs_all && !task.members.contains_key(*name) && !is_left_out(name);
+    let joined = record.members.keys().find(is_missed);
     task.members.iter().find(is_gone).map(|(name, _)| name).or(joined)
+}
+
+/// A member that a backup or verification has waited for long enough. The next one can run without it.
+fn dead_worker<'a>(world: &'a Observed<'_>, current: Current<'a>) -> Option<&'a PilotName> {
+    if current.task.work.action.restores() {
+        return None;
+    }
+    progress::unfinished(world, current)
+        .into_iter()
+        .find(|name| down::downtime(world, name) >= Some(down::patience(world)))
 }
 
 /// The members that will run the task, or what it waits for.
@@ -216,6 +233,13 @@ fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
             |name: &PilotName| world.live_report(name).is_some_and(|r| r.database.phase == DatabasePhase::Serving);
         return Ok(Members::from([members.find(|(name, _)| serves(name)).ok_or("no member is serving")?]));
     }
+    if !task.work.action.restores()
+        && let Some(survivors) = ring::survivors(world, record)?
+    {
+        // Members divide a verification by their place in the ring, which changes if the others return.
+        let workers = if task.work.action == Action::Verify { 1 } else { usize::MAX };
+        return Ok(members.filter(|(name, _)| survivors.members.contains_key(name)).take(workers).collect());
+    }
     wait_if(not_all_serving(world, record, None))?;
     wait_if(schema_unsettled(world, record, None))?;
     if task.work.action.restores() {
@@ -226,9 +250,10 @@ fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
     Ok(members.collect())
 }
 
-/// A task of one member that changes no data waits only briefly for an operation, which may need hours or a dead node.
+/// A task that changes no data waits only briefly for an operation, which may need hours or a dead node.
 fn may_run_beside(backups: &Backups<'_>, task: &Task, intent: &Intent) -> bool {
-    backups.cx.world.traits().backup == BackupBy::OneMember
+    let Context { world, record, .. } = *backups.cx;
+    (world.traits().backup == BackupBy::OneMember || ring::concerns_dead_member(world, record, intent))
         && !task.work.action.restores()
         && !matches!(intent.kind, IntentKind::Form { .. })
         && backups.now.abs_diff(task.step_started) > AWAITS_OPERATION

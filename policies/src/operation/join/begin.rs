@@ -4,7 +4,7 @@ use super::{down_voter_in_the_way, old_data};
 use crate::assess::peers::{PeersSay, peers_say, phase_word};
 use crate::assess::size::{self, PoolSizes};
 use crate::assess::stranger::strangers;
-use crate::assess::{down, racks, regroup, rollout};
+use crate::assess::{down, racks, regroup, rollout, spares, voters};
 use crate::guard::{self, Blocked, Check, defer_if, wait_if};
 use crate::operation::has_obeyed;
 use crate::plan::record::{record_refusal, refusal_is_recorded, with_voter, without_voter};
@@ -171,6 +171,22 @@ fn admission<'a>(cx: &Context<'a>, wanted: &PoolSizes<'_>, name: &PilotName) -> 
     }
 }
 
+/// The PVC of a spare that is ready to take over a member's tokens.
+pub(crate) fn claim_for_takeover<'a>(cx: &Context<'a>, name: &PilotName) -> Result<&'a Uid, Blocked> {
+    let (report, claim) = current_report(cx.world, name)?;
+    if !report.database.wants_start {
+        let why = format!("it is {} and has not requested to join", phase_word(report.database.phase));
+        return Err(Blocked::wait(Rule::JoinByGrant, why));
+    }
+    match old_data::of_who_asks(cx.world, cx.record, report, claim)? {
+        None | Some(OldData::Of(_)) => Ok(claim),
+        Some(OldData::BegunUnder(_)) => {
+            let why = "its volume holds the data of a join that was given up: delete its PVC and its pod";
+            Err(Blocked::wait(Rule::UnknownDataStays, why))
+        }
+    }
+}
+
 /// A retired member needs a new copy of the data when it returns, so it gets as much time as before a spare.
 fn retire_first<'a>(cx: &Context<'a>, down: &'a PilotName) -> Admission<'a> {
     let Context { world, record, .. } = *cx;
@@ -190,6 +206,9 @@ fn retire_first<'a>(cx: &Context<'a>, down: &'a PilotName) -> Admission<'a> {
 
 /// A member that was retired while it was down may have the only copy of data that the others have lost since.
 fn old_data_is_not_needed(cx: &Context<'_>, name: &PilotName) -> Check {
+    if spares::take_over(cx.world) {
+        return defer_if(Rule::RetiredStaysOut, voters::retired_member_is_listed(cx.world, cx.record));
+    }
     if cx.world.available() == Some(true) || !vacancies(cx.record).contains_key(name) {
         return Ok(());
     }

@@ -5,7 +5,7 @@ pub(crate) mod failures;
 mod old_data;
 mod stage;
 
-pub(crate) use begin::begin;
+pub(crate) use begin::{begin, claim_for_takeover};
 
 use super::streaming_status;
 use crate::assess::peers::{PeersSay, peers_say};
@@ -13,6 +13,7 @@ use crate::assess::recovery::repair_after_join;
 use crate::assess::{down, takeover};
 use crate::job::recovery;
 use crate::plan::record::{close_with_member, with_voter, without_voter};
+use crate::plan::retirement::retire;
 use crate::plan::{Decision, Plan, Rule};
 use crate::reconcile::pods;
 use crate::world::Context;
@@ -71,6 +72,17 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan, joining: Joining<'_>) -> Dec
             cx.close_operation(plan, Rule::JoinByGrant, fact)
         }
         Stage::Unreachable => Ok(plan.wait(name, Rule::JoinByGrant, "the joining member's pilot has not reported")),
+        Stage::Dead(identity) => {
+            let change = |record: &mut ClusterRecord| match &identity {
+                Some(identity) => {
+                    close_with_member(record, joiner, identity);
+                    retire(record, name);
+                }
+                None => abandon(record, joiner),
+            };
+            let fact = format!("the join of {name} is cancelled: it has been down for `replace.after`");
+            cx.write(plan, change, Rule::ReplaceFromCopies, fact)
+        }
         Stage::ExitedOwningData { identity, volume_is_empty } => {
             let volume = if volume_is_empty {
                 "is empty: its data is lost"

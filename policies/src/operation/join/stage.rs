@@ -2,9 +2,9 @@
 
 use super::{Joining, down_voter_in_the_way, old_data};
 use crate::assess::availability::{not_all_serving, will_not_come_up};
-use crate::assess::peers::{PeersSay, most_have_told, peers_say, peers_see_it_own_data};
+use crate::assess::peers::{PeersSay, line_of, most_have_told, peers_say, peers_see_it_own_data, rings};
 use crate::assess::stranger::{may_hold, owner_that_is_down, strangers};
-use crate::assess::{datacenters, loss, regroup, size, voters};
+use crate::assess::{datacenters, down, loss, regroup, size, voters};
 use crate::guard::{self, Blocked, Guard};
 use crate::operation::has_obeyed;
 use crate::plan::Rule;
@@ -46,6 +46,8 @@ pub(super) enum Stage<'a> {
     JoinHasNewPvc,
     /// Its pilot does not report from the operation's PVC.
     Unreachable,
+    /// Its node has been silent for `replace.after`. The database may list it already, with this host ID.
+    Dead(Option<DatabaseIdentity>),
     /// Its database exited after it came to own data, but before that was recorded.
     ExitedOwningData { identity: DatabaseIdentity, volume_is_empty: bool },
     /// It has copied the data, and is stale or has diverged since. As a member it gets the remedy for that.
@@ -188,8 +190,24 @@ fn without_report<'a>(cx: &Context<'a>, joining: Joining<'a>, unrecorded: &Unrec
     match (new_claim, replaces) {
         (Some(claim), Some(replaces)) if outside_ring => Stage::ReplacementHasNewPvc { claim, replaces },
         (Some(_), None) if outside_ring => Stage::JoinHasNewPvc,
+        (Some(_) | None, None) if stays_down(cx, &joiner.name, unrecorded) => {
+            Stage::Dead(only(unrecorded).map(|(identity, _)| identity.clone()))
+        }
         (Some(_) | None, _) => Stage::Unreachable,
     }
+}
+
+/// Whether the pilots and the database have seen this joiner down for `replace.after`, beside a majority that has all data.
+fn stays_down(cx: &Context<'_>, name: &PilotName, unrecorded: &Unrecorded) -> bool {
+    let Context { world, record, .. } = *cx;
+    let Some(delay) = world.policy.replace.delay() else { return false };
+    if down::downtime(world, name) < Some(delay) || world.patience || !down::majority_has_all_data(world, record) {
+        return false;
+    }
+    let Some((identity, _)) = only(unrecorded) else { return unrecorded.is_empty() };
+    let may_be_another = record.abandoned.keys().any(|other| other != name);
+    let mut lines = rings(world, record, name).filter_map(|(_, ring)| line_of(ring, identity));
+    !may_be_another && lines.all(|line| line.up != Some(true))
 }
 
 /// The joiner's host ID. A database may not report it before it serves, so the only unrecorded full member of the ring

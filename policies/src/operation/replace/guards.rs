@@ -38,7 +38,7 @@ const GUARDS: &[fn(&Context<'_>, &Replacement<'_>) -> Check] = &[
 /// Checked before the replacement of a member that was declared lost earlier is opened.
 pub(super) const BEFORE_NEXT: &[Guard] = &[|cx, _| guard::old_commands_expired(cx)];
 
-pub(super) fn may_replace(cx: &Context<'_>, first: &Lost<'_>, lost: &[Lost<'_>]) -> Check {
+pub(crate) fn may_replace(cx: &Context<'_>, first: &Lost<'_>, lost: &[Lost<'_>]) -> Check {
     let mut survivors = if cx.world.database_rules().joins_beside_down_voter() {
         down::without_left_out(cx.world, cx.record).into_owned()
     } else {

@@ -12,6 +12,8 @@
 mod condition;
 mod guards;
 
+pub(crate) use guards::may_replace;
+
 use crate::assess::approval::{self, is_approved};
 use crate::assess::loss::{self, Loss, Lost, all_lost, can_decide};
 use crate::assess::{datacenters, takeover};

@@ -38,7 +38,9 @@ pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
 fn needs_user(cx: &Context<'_>, stage: &Stage) -> bool {
     match stage {
         Stage::Held(_) => true,
-        Stage::AwaitsSpare(spare) => cx.world.pods.get(spare).is_some_and(|pod| pod.stuck.is_some()),
+        Stage::AwaitsSpare(spare) | Stage::AwaitsTakeover(spare) => {
+            cx.world.pods.get(spare).is_some_and(|pod| pod.stuck.is_some())
+        }
         Stage::Countdown(_) | Stage::Due | Stage::AwaitsRetirement(_) | Stage::Replaced | Stage::Covered(_) => false,
     }
 }
@@ -59,14 +61,18 @@ fn next_step(cx: &Context<'_>, stage: &Stage) -> String {
         }
         Stage::Held(why) => why.clone(),
         Stage::Due => "it gets a spare now".to_owned(),
-        Stage::AwaitsSpare(spare) => match cx.world.pods.get(spare).and_then(|pod| pod.stuck.as_ref()) {
-            Some(why) => format!("its spare {spare} cannot start: {why}"),
-            None => format!("waiting for its spare {spare} to join"),
-        },
+        Stage::AwaitsSpare(spare) => why_stuck(cx, spare).unwrap_or(format!("waiting for its spare {spare} to join")),
+        Stage::AwaitsTakeover(spare) => why_stuck(cx, spare)
+            .unwrap_or(format!("its spare {spare} takes over its tokens once the other members are repaired")),
         Stage::AwaitsRetirement(why) => format!("its spare has joined, and its retirement waits: {why}"),
         Stage::Replaced => "its spare has joined".to_owned(),
         Stage::Covered(spare) => format!("the spare {spare} stands in for it"),
     }
+}
+
+fn why_stuck(cx: &Context<'_>, spare: &PilotName) -> Option<String> {
+    let why = cx.world.pods.get(spare)?.stuck.as_ref()?;
+    Some(format!("its spare {spare} cannot start: {why}"))
 }
 
 fn describe_retired(cx: &Context<'_>, name: &PilotName, stage: &Stage) -> String {

@@ -5,29 +5,41 @@
 
 mod conditions;
 mod stage;
+pub(crate) mod takeover;
 
 pub(crate) use conditions::report;
 
 use super::hand_over::{self, Progress};
-use crate::assess::peers::{PeersSay, peers_say};
-use crate::assess::{down, primary, size};
+use crate::assess::down::{self, Cause};
+use crate::assess::peers::{PeersSay, line_of, peers_say, rings};
+use crate::assess::spares::take_over;
+use crate::assess::{primary, size};
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::{Context, Outranked, spares};
 use protocol::id::PilotName;
 use protocol::internal::spares::{Spare, Spares};
+use protocol::record::ClusterRecord;
 use stage::Stage;
 
 const RULE: Rule = Rule::ReplaceFromCopies;
 
-/// Gives up a spare, adds one, or retires the member that one has replaced.
+/// Gives up a spare that is no longer needed.
+pub(crate) fn give_up(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
+    let mut spares = Spares::of(cx.record);
+    let surplus = spares.0.keys().find_map(|name| Some((name.clone(), why_not_needed(cx, &spares, name)?)));
+    let Some((name, why)) = surplus else { return Ok(None) };
+    spares.0.remove(&name);
+    let change = |record: &mut ClusterRecord| {
+        spares.store(record);
+        // The repair for this takeover must not count for a later one.
+        record.next_operation += u64::from(take_over(cx.world));
+    };
+    cx.write(plan.clone(), change, RULE, format!("{name} needs no spare any more: {why}")).map(Some)
+}
+
+/// Adds a spare, or retires the member that one has replaced.
 pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outranked> {
     let mut spares = Spares::of(cx.record);
-    if let Some((name, why)) = spares.0.keys().find_map(|name| Some((name.clone(), why_not_needed(cx, &spares, name)?)))
-    {
-        spares.0.remove(&name);
-        let fact = format!("{name} needs no spare any more: {why}");
-        return cx.write(plan.clone(), |record| spares.store(record), RULE, fact).map(Some);
-    }
     let noted = spares.clone();
     for (name, spare) in &mut spares.0 {
         spare.requested_size = size::requested(cx).of(name.set());
@@ -43,6 +55,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
             Stage::Countdown(_)
             | Stage::Held(_)
             | Stage::AwaitsSpare(_)
+            | Stage::AwaitsTakeover(_)
             | Stage::AwaitsRetirement(_)
             | Stage::Covered(_) => {}
         }
@@ -51,7 +64,8 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
 }
 
 fn add(cx: &Context<'_>, plan: Plan, mut spares: Spares, name: &PilotName) -> Decision {
-    spares.0.insert(name.clone(), Spare { requested_size: size::requested(cx).of(name.set()) });
+    let pod = if take_over(cx.world) { takeover::choose_pod(cx, name) } else { None };
+    spares.0.insert(name.clone(), Spare { requested_size: size::requested(cx).of(name.set()), pod });
     let delay = humantime::format_duration(down::patience(cx.world));
     let fact = format!("{name} has been down for {delay} (`replace.after`): adding a spare");
     cx.write(plan, |record| spares.store(record), RULE, fact)
@@ -59,6 +73,9 @@ fn add(cx: &Context<'_>, plan: Plan, mut spares: Spares, name: &PilotName) -> De
 
 fn why_not_needed(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Option<&'static str> {
     let Context { world, record, .. } = *cx;
+    if take_over(world) && record.members.contains_key(name) {
+        return why_no_takeover(cx, name);
+    }
     let set = world.set_of(name)?;
     if !spares::covered(spares, set, size::requested(cx).of(name.set())).contains(&name) {
         return Some("it was scaled in");
@@ -71,6 +88,19 @@ fn why_not_needed(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Option
         return Some("it is serving");
     }
     world.policy.replace.delay().is_none().then_some("`replace.after` was removed")
+}
+
+/// The start gate keeps the member's server stopped for as long as it has a spare, so this cannot wait until it serves.
+fn why_no_takeover(cx: &Context<'_>, name: &PilotName) -> Option<&'static str> {
+    let Context { world, record, .. } = *cx;
+    if world.policy.replace.delay().is_none() {
+        return Some("`replace.after` was removed");
+    }
+    let identity = &record.members.get(name)?.identity;
+    let mut lines = rings(world, record, name).filter_map(|(_, ring)| line_of(ring, identity));
+    let is_seen_up = lines.any(|line| line.up == Some(true));
+    let is_back = matches!(down::cause(world, name), None | Some(Cause::Crashing));
+    (is_back || is_seen_up).then_some("it is back")
 }
 
 /// Moves the primary role off a spare, because connection strings that list the members do not know it.

@@ -1,6 +1,7 @@
 //! The stages from a member's failure to its retirement.
 
-use crate::assess::{down, size, upgrade};
+use crate::assess::spares::{self as assess, objection};
+use crate::assess::{down, size, upgrade, voters};
 use crate::database::Replacement;
 use crate::guard;
 use crate::world::{Context, spares};
@@ -9,6 +10,9 @@ use protocol::internal::spares::{Spares, vacancies};
 use protocol::record::IntentKind;
 use std::collections::BTreeSet;
 use std::time::Duration;
+
+/// The members of a token ring gossip about a replaced server for about a minute.
+const GOSSIP_LINGERS: Duration = Duration::from_mins(3);
 
 /// Where a pod stands whose member is down or retired.
 pub(super) enum Stage {
@@ -20,6 +24,8 @@ pub(super) enum Stage {
     Due,
     /// This pod is its spare, and has not joined yet.
     AwaitsSpare(PilotName),
+    /// This pod takes over its tokens, once the other members are cleaned up and repaired.
+    AwaitsTakeover(PilotName),
     /// Its spare has joined, and its retirement waits for this.
     AwaitsRetirement(String),
     /// Its spare has joined, so it can be retired.
@@ -40,29 +46,47 @@ pub(super) fn all<'a>(cx: &Context<'a>) -> Vec<(&'a PilotName, Stage)> {
     }
     let wanted = size::wanted(cx);
     let spares = Spares::of(record);
-    names.retain(|name| world.set_of(name).is_some() && !wanted.exclude(world, name));
+    // A member of a token ring cannot be decommissioned while it is down. Its spare is, after the takeover.
+    let needs_takeover = |name: &PilotName| assess::take_over(world) && record.members.contains_key(name);
+    names.retain(|name| world.set_of(name).is_some() && (needs_takeover(name) || !wanted.exclude(world, name)));
     names.into_iter().map(|name| (name, stage(cx, &spares, name))).collect()
 }
 
 fn stage(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Stage {
-    let is_member = cx.record.members.contains_key(name);
+    let Context { world, record, .. } = *cx;
+    let is_member = record.members.contains_key(name);
     match spare_of(cx, spares, name) {
         Some(spare) if is_stuck_on_dead_node(cx, &spare) => {
             Stage::Held(format!("its spare would be {spare}, whose old pod does not end: run `pilot replace {spare}`"))
         }
+        Some(spare) if is_member && assess::take_over(world) => match objection(world, record, name) {
+            Some(why) => Stage::Held(format!("its spare does not take over while {why}")),
+            None => Stage::AwaitsTakeover(spare),
+        },
         Some(spare) if !cx.record.members.contains_key(&spare) => {
             match upgrade::blocks_streaming(cx.world, cx.record) {
                 Some(why) => Stage::Held(format!("its spare cannot join: {why}")),
                 None => Stage::AwaitsSpare(spare),
             }
         }
+        Some(spare) if has_lost_its_tokens(cx) => Stage::Held(format!(
+            "its spare has joined, but the ring still lists the retired server: run `kubectl delete pod {spare}`, so that \
+             the spare announces its tokens again, and then `pilot job start repair`"
+        )),
         Some(spare) if !is_member => Stage::Covered(spare),
-        Some(_) => match objection(cx, name) {
+        Some(_) => match objection(world, record, name) {
             Some(why) => Stage::Held(format!("its spare has joined, but it is not retired while {why}")),
             None => why_not_retired(cx, name).map_or(Stage::Replaced, Stage::AwaitsRetirement),
         },
         None => without_spare(cx, spares, name),
     }
+}
+
+/// The members ignore the end of a takeover while they see the replaced server up.
+fn has_lost_its_tokens(cx: &Context<'_>) -> bool {
+    assess::take_over(cx.world)
+        && cx.world.quiet_for > GOSSIP_LINGERS
+        && voters::listed_retired_member(cx.world, cx.record).is_some()
 }
 
 /// The pod of a member that was scaled away while it was down.
@@ -71,11 +95,19 @@ fn is_stuck_on_dead_node(cx: &Context<'_>, name: &PilotName) -> bool {
     is_terminating && cx.world.live_report(name).is_none() && vacancies(cx.record).contains_key(name)
 }
 
-/// The spares take the ordinals above the requested size, in the order of the pods that they stand in for.
+/// The spares take the ordinals above the requested size. Those of retired members were there first.
 fn spare_of(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Option<PilotName> {
+    let is_member = |name: &PilotName| cx.record.members.contains_key(name);
+    if let Some(pod) = &spares.0.get(name)?.pod
+        && (is_member(name) || (cx.world.declares(pod) && !is_member(pod)))
+    {
+        return Some(pod.clone());
+    }
     let set = cx.world.set_of(name)?;
     let requested = size::requested(cx).of(name.set());
-    let index = spares::covered(spares, set, requested).iter().position(|covered| *covered == name)?;
+    let mut covered = spares::covered(spares, set, requested);
+    covered.sort_by_key(|name| is_member(name));
+    let index = covered.iter().position(|covered| *covered == name)?;
     let ordinal = set.start.checked_add(requested)?.checked_add(index.try_into().ok()?)?;
     PilotName::parse(&format!("{}-{ordinal}", name.set())).ok()
 }
@@ -83,38 +115,20 @@ fn spare_of(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Option<Pilot
 fn without_spare(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Stage {
     let policy = &cx.world.policy.replace;
     let Some(delay) = policy.delay() else { return Stage::Held("`replace.after` is not set".to_owned()) };
-    if cx.world.traits().replacement != Replacement::RemoveThenAdd {
-        return Stage::Held("this database gets no spare: bring it back, or run `pilot replace`".to_owned());
+    let can_take_over = assess::take_over(cx.world) && cx.record.members.contains_key(name);
+    if cx.world.traits().replacement != Replacement::RemoveThenAdd && !can_take_over {
+        return Stage::Held("it gets no spare: bring it back, or run `pilot replace`".to_owned());
     }
-    if u32::try_from(spares.0.len()).unwrap_or(u32::MAX) >= policy.spares {
+    // A pod that has returned cannot join beside a dead member of a token ring, but it can take over from that one.
+    let has_idle_pod = can_take_over && !assess::returned(cx.world, cx.record).is_empty();
+    if u32::try_from(spares.0.len()).unwrap_or(u32::MAX) >= policy.spares && !has_idle_pod {
         return Stage::Held(format!("it gets no spare, because `replace.spares` allows only {}", policy.spares));
     }
     let left = delay.saturating_sub(down::downtime(cx.world, name).unwrap_or_default());
-    match objection(cx, name) {
+    match objection(cx.world, cx.record, name) {
         Some(why) => Stage::Held(format!("it gets no spare while {why}")),
         None if left.is_zero() => Stage::Due,
         None => Stage::Countdown(left),
-    }
-}
-
-/// What holds up both a spare and a retirement, as the end of a sentence that starts with "while".
-fn objection(cx: &Context<'_>, name: &PilotName) -> Option<&'static str> {
-    let Context { world, record, .. } = *cx;
-    // An older pilot rejects a policy with `replace`, and keeps its last one.
-    let policies: BTreeSet<&String> =
-        world.pods.keys().filter_map(|name| Some(&world.live_report(name)?.about.policy)).collect();
-    if world.is_paused() {
-        Some("the cluster is paused")
-    } else if !down::majority_has_all_data(world, record) {
-        Some("no majority serves all data")
-    } else if record.members.contains_key(name) && down::template_is_suspect(world, record, name) {
-        Some("no other member has started with its pod template: fix or revert the template")
-    } else if record.members.contains_key(name) && down::settings_are_unproven(world, name) {
-        Some("a setting may be what stops its server: read its log, and run `pilot replace` if its data is damaged")
-    } else if policies.len() > 1 {
-        Some("the pilots have different policies: see `pilot doctor`")
-    } else {
-        None
     }
 }
 

@@ -386,6 +386,8 @@ impl World {
         let Some(agent) = self.agents.get(&life) else { return };
         let (id, place, pod) = (agent.id.clone(), agent.place.clone(), agent.pod.clone());
         let claim = agent.claim.clone();
+        let is_gated = steps::internal::membership::wants_start_gate(&agent.pilot);
+        let may_start = steps::internal::membership::may_send_start(&agent.pilot, self.reads(&place));
         let gossip = &agent.gossip;
         let (all, serving) = (self.addresses(gossip, false), self.addresses(gossip, true));
         let address = self.pods.get(&place).map_or_else(|| pod.clone(), |own| own.address.clone());
@@ -395,6 +397,10 @@ impl World {
                 // A database is named after its cluster, unless it has its name from before.
                 if cluster.is_none() && role != StartAs::Adoptee {
                     let result = Err("to which cluster this member belongs is not known yet".to_owned());
+                    return self.after(5, Happening::Hear(life, Box::new(Event::Local { id: number, result })));
+                }
+                if identity.is_some() && !may_start {
+                    let result = Err("a spare may replace this member".to_owned());
                     return self.after(5, Happening::Hear(life, Box::new(Event::Local { id: number, result })));
                 }
                 self.permitted.insert(pod.clone());
@@ -435,6 +441,9 @@ impl World {
                 let mut program = database_program(argv);
                 self.pin_storage_mode(&place, storage_mode, &mut program.run);
                 program.run.env.insert(LISTENS_AT.to_owned(), address.to_string());
+                if is_gated && identity.is_some() {
+                    protocol::internal::start_gate::add(&mut program);
+                }
                 Ask::Start { program, permission: StartPermission { pod, identity, begun_under } }
             }
             LocalAct::Leave { operation } => Ask::Leave { operation },
@@ -509,6 +518,14 @@ impl World {
         if let Some(data) = self.volumes.get(&pod.claim).and_then(|v| v.data.as_ref()).filter(owns) {
             let why = format!("{name} ends as one that has left, and {} still owns its part", data.identity);
             self.oracle.broken(Rule::Left, why);
+        }
+    }
+
+    pub(crate) fn set_policy(&mut self, policy: policies::policy::Policy) {
+        self.options.rules.policy = policy.into();
+        let lives: Vec<Life> = self.agents.keys().copied().collect();
+        for life in lives {
+            self.hear(life, Event::Policy(Box::new(self.options.rules.clone())));
         }
     }
 

@@ -105,6 +105,29 @@ fn backup_survives_every_fault_in_every_step() {
 }
 
 #[test]
+fn backup_of_a_ring_runs_beside_a_dead_member_unless_it_returns_meanwhile() {
+    let mut degraded = backed_up(1);
+    engine::internal::measure_health(&mut degraded);
+    degraded.act(&Action::LoseNode(1, 1_000 * MINUTE));
+    for (action, step, workers) in
+        [("create", Step::Snapshot, &["db-0", "db-2"][..]), ("verify", Step::Verify, &["db-0"])]
+    {
+        request(&mut degraded, action);
+        reach(&mut degraded, step);
+        let task = state(&degraded).task.expect("a task");
+        assert_eq!(task.members.keys().map(|name| name.as_str()).collect::<Vec<_>>(), workers);
+        assert_eq!(finish(&mut degraded), None);
+    }
+
+    degraded.backups.failing = Some((Step::Snapshot, Failure::transient("busy")));
+    request(&mut degraded, "create");
+    reach(&mut degraded, Step::Snapshot);
+    degraded.heal();
+    let error = finish(&mut degraded).expect("it would lack a member that serves");
+    assert!(error.contains("db-1 joined, left, returned"), "{error}");
+}
+
+#[test]
 #[ignore = "slow: cargo e2e --shard scenarios"]
 fn rollback_survives_every_fault_in_every_step() {
     let mut start = backed_up(1);

@@ -30,5 +30,6 @@ mod sick_volumes;
 mod slow_api;
 mod spares;
 mod support;
+mod takeovers;
 mod topology_lock;
 mod versions;

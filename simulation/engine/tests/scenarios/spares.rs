@@ -14,50 +14,55 @@ use protocol::internal::spares::Spares;
 use std::sync::Arc;
 use summary::internal::sample;
 
+/// The databases in which a spare joins like any new member.
 const MODELS: [&str; 5] = ["etcd", "mongodb", "mysql", "postgresql", "elasticsearch"];
-const FOR_GOOD: u64 = 1_000_000_000;
-const REPLACE: &str = "replace: { after: 60s }";
+pub(crate) const FOR_GOOD: u64 = 1_000_000_000;
+pub(crate) const REPLACE: &str = "replace: { after: 60s }";
 
-fn rested(model: &str, seed: u64, members: u32, spec: &str) -> World {
-    println!("model {model}");
+pub(crate) fn policy(spec: &str) -> Policy {
     let text =
         format!("apiVersion: pilotmesh.io/v1alpha1\nkind: ClusterPolicy\nmetadata: {{ name: t }}\nspec: {{ {spec} }}");
+    Policy::parse(&text, "test").expect("a policy")
+}
+
+pub(crate) fn rested(model: &str, seed: u64, members: u32, spec: &str) -> World {
+    println!("model {model}");
     let mut options = Options { aloud: std::env::var_os("ALOUD").is_some(), ..Options::calm(seed, members) };
-    options.rules.policy = Arc::new(Policy::parse(&text, "test").expect("a policy"));
+    options.rules.policy = Arc::new(policy(spec));
     let mut world = World::with_model(options, Model::named(model).expect("a registered model"));
     measure_health(&mut world);
     at_rest(&mut world, 900_000);
     world
 }
 
-fn members(world: &World) -> Vec<u32> {
+pub(crate) fn members(world: &World) -> Vec<u32> {
     let record = world.kubernetes().record().expect("a cluster state");
     record.members.keys().filter_map(|name| name.ordinal()).collect()
 }
 
-fn spares(world: &World) -> usize {
+pub(crate) fn spares(world: &World) -> usize {
     world.kubernetes().record().map_or(0, |record| Spares::of(&record).0.len())
 }
 
-fn condition(world: &World, kind: &str) -> String {
+pub(crate) fn condition(world: &World, kind: &str) -> String {
     let record = world.kubernetes().record().expect("a cluster state");
     record.condition(kind).map(|condition| condition.message.clone()).unwrap_or_default()
 }
 
 /// Whether the spare of a cluster of three has taken this member's place.
-fn is_replaced(world: &World, dead: u32) -> bool {
+pub(crate) fn is_replaced(world: &World, dead: u32) -> bool {
     members(world) == (0..4).filter(|ordinal| *ordinal != dead).collect::<Vec<_>>()
 }
 
 #[track_caller]
-fn takes_writes(world: &mut World) {
+pub(crate) fn takes_writes(world: &mut World) {
     pass(world, 30_000);
     let rows = world.rows();
     until(world, 30_000, "writes go on", |world| world.rows() > rows + 3);
 }
 
 #[track_caller]
-fn returns_to_three(world: &mut World) {
+pub(crate) fn returns_to_three(world: &mut World) {
     world.heal();
     at_rest(world, 1_800_000);
     assert_eq!((members(world), spares(world)), (vec![0, 1, 2], 0));
@@ -245,6 +250,29 @@ fn node_that_dies_in_a_rollout_gets_a_spare() {
 
 #[test]
 #[ignore = "slow: cargo e2e --shard scenarios"]
+fn spare_whose_own_node_dies_holds_up_nothing() {
+    for model in sample(1, MODELS) {
+        let mut joining = rested(model, 14, 3, REPLACE);
+        joining.act(&Action::LoseNode(1, FOR_GOOD));
+        let has_operation = |world: &World| world.kubernetes().record().is_some_and(|record| record.intent.is_some());
+        until(&mut joining, 300_000, "the spare's join", has_operation);
+        for delay in [0, 1_000, 4_000] {
+            let mut world = joining.clone();
+            pass(&mut world, delay);
+            world.act(&Action::LoseNode(3, FOR_GOOD));
+            pass(&mut world, 10_000);
+            power_on(&mut world, 1);
+            until(&mut world, 900_000, "the first three", |world| members(world) == [0, 1, 2] && !has_operation(world));
+            pass(&mut world, 60_000);
+            world.act(&Action::LoseNode(2, FOR_GOOD));
+            takes_writes(&mut world);
+            returns_to_three(&mut world);
+        }
+    }
+}
+
+#[test]
+#[ignore = "slow: cargo e2e --shard scenarios"]
 fn membership_changes_beside_a_dead_member() {
     for model in MODELS {
         let mut degraded = rested(model, 11, 4, "");
@@ -287,7 +315,7 @@ fn scale_in_beside_a_dead_member_keeps_a_majority() {
 #[ignore = "slow: cargo e2e --shard scenarios"]
 fn spares_among_other_faults_lose_no_write() {
     for seed in seeds(2) {
-        for model in MODELS {
+        for model in MODELS.into_iter().chain(["ring"]) {
             let mut world = rested(model, seed, 3, "replace: { after: 30s, spares: 2 }");
             let mut chance = Chance::of(seed, model);
             for _ in 0..3 {

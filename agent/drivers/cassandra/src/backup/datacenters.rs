@@ -12,6 +12,8 @@ pub(super) type Replication = BTreeMap<String, String>;
 /// An option that marks a saved keyspace of which other datacenters may have had rows that this one lacked. The manifest's format
 /// has no field for that. It also keeps the members' files from being taken for full replicas.
 const PARTIAL: &str = "pilotmesh_partial";
+/// The value of that option if the backup only lacks members of its own datacenter, which were down.
+const DEGRADED: &str = "degraded";
 
 /// The most names in one note.
 const MOST_NAMED: usize = 3;
@@ -89,6 +91,18 @@ fn mark_partial(replication: &mut Replication) {
     replication.insert(PARTIAL.to_owned(), "true".to_owned());
 }
 
+/// Marks every keyspace of a backup that runs without some members.
+pub(super) fn mark_degraded(live: &mut Schema) {
+    for replication in live.replication.values_mut() {
+        replication.entry(PARTIAL.to_owned()).or_insert_with(|| DEGRADED.to_owned());
+    }
+}
+
+/// Whether a keyspace with this saved replication was saved without some members.
+pub(super) fn is_degraded(saved: &Replication) -> bool {
+    saved.get(PARTIAL).is_some_and(|value| value == DEGRADED)
+}
+
 /// Whether a keyspace of this backup has replicas in several datacenters, so that a member may not have rebuilt it.
 pub(super) fn spans_datacenters(saved: &Schema) -> bool {
     saved.replication.values().any(|replication| is_per_datacenter(replication) && replication.len() > 2)
@@ -105,7 +119,7 @@ pub(super) fn add_marks(saved: &mut Schema, other: &Schema) {
 
 /// Whether the backup may lack rows of a keyspace with this saved replication.
 pub(super) fn is_partial(saved: &Replication) -> bool {
-    saved.contains_key(PARTIAL)
+    saved.contains_key(PARTIAL) && !is_degraded(saved)
 }
 
 /// The replication without other datacenters than `from`, which is then named `to`. Replicas in `from` stay where they were,

@@ -2,6 +2,7 @@
 //!
 //! No database is stopped and no system table is copied, so members keep their host IDs and the pilots their passwords.
 
+mod coverage;
 mod cql;
 mod datacenters;
 mod restore;
@@ -132,7 +133,9 @@ impl Task<'_> {
 
     /// The members of a backup whose files this member checks.
     fn share<'a>(&self, backup: &'a Backup) -> Result<Vec<&'a String>> {
-        Ok(backup.marker.members.keys().skip(self.rank()?).step_by(self.run.task.members).collect())
+        let workers = self.run.task.members;
+        let rank = if workers == 1 { 0 } else { self.rank()? };
+        Ok(backup.marker.members.keys().skip(rank).step_by(workers).collect())
     }
 
     async fn verify(&self, repository: &Repository) -> Result<()> {

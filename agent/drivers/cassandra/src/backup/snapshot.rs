@@ -1,6 +1,6 @@
 //! Takes, uploads and clears this member's snapshot.
 
-use super::{Task, datacenters, roles, schema};
+use super::{Task, coverage, datacenters, roles, schema};
 use crate::job::noted_unbuilt;
 use crate::rows::Keyspace;
 use crate::settings::Settings;
@@ -32,7 +32,9 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Vec<String>> {
         keyspaces.push(Keyspace { name: name.clone(), replication: replication.clone() });
     }
     let unbuilt = noted_unbuilt(&server.settings.volume, &keyspaces, &member.datacenter);
-    let mut warnings = datacenters::for_backup(&mut schema, &session.topology().await?, &unbuilt);
+    let topology = session.topology().await?;
+    let absent = coverage::absent_nodes(task, &mut session, &topology).await?;
+    let mut warnings = datacenters::for_backup(&mut schema, &topology, &unbuilt);
     // The `nodetool` of an agent that was killed may still be running, so each attempt has a tag of its own.
     let tag = format!("{TAG}{}-{:04x}", task.run.task.work.backup, rand::random::<u16>());
     if !schema.tables.is_empty() {
@@ -45,6 +47,13 @@ pub(super) async fn take(task: &Task<'_>) -> Result<Vec<String>> {
     }
     if session.member("").await?.schema_version != member.schema_version {
         return Err(Failure::transient("the schema changed during the snapshot"));
+    }
+    if !absent.is_empty() {
+        coverage::check(task, &topology, &schema, &absent).await?;
+        datacenters::mark_degraded(&mut schema);
+        let saved = task.run.task.members;
+        let all = saved + absent.len();
+        warnings.push(format!("it has {saved} of {all} members, so it may lack rows that were written below QUORUM"));
     }
     let mut files = BTreeMap::new();
     for table in schema.tables.values() {

@@ -13,6 +13,7 @@ pub(crate) mod topology;
 
 pub(super) use full_repair::Timeouts;
 pub(super) use rebuild::{Rebuilds, noted_unbuilt};
+pub(super) use repair::{TokenRange, local_ranges};
 
 use super::settings::Settings;
 use super::wire::{Connection, CqlError};

@@ -38,13 +38,13 @@ printf '%s\n' "$ring" |
 pub(crate) struct TokenRange {
     pub(super) start: String,
     pub(super) end: String,
-    pub(super) replicas: Vec<IpAddr>,
+    pub(crate) replicas: Vec<IpAddr>,
 }
 
 #[cfg(test)]
 impl TokenRange {
     /// A range whose replicas have these last bytes in their addresses.
-    pub(super) fn example(start: i64, end: i64, replicas: &[u8]) -> Self {
+    pub(crate) fn example(start: i64, end: i64, replicas: &[u8]) -> Self {
         let replicas = replicas.iter().map(|number| IpAddr::from([10, 0, 0, *number])).collect();
         Self { start: start.to_string(), end: end.to_string(), replicas }
     }
@@ -85,7 +85,11 @@ pub(super) async fn plan(server: Server<'_>, lost: &[DatabaseIdentity]) -> Resul
 }
 
 /// The ranges and replicas that a keyspace would have without other datacenters. So a piece has the same key with and without them.
-async fn local_ranges(server: Server<'_>, topology: &Topology, keyspace: &str) -> Result<Vec<TokenRange>, String> {
+pub(crate) async fn local_ranges(
+    server: Server<'_>,
+    topology: &Topology,
+    keyspace: &str,
+) -> Result<Vec<TokenRange>, String> {
     if !topology.has_others() {
         return describe_ring(server, keyspace).await;
     }

@@ -57,7 +57,11 @@ impl Machine {
                 }
                 Ok(Answer::After(Edit::Care(care)))
             }
-            Ask::Start { program, permission } => self.consider_start(program, permission).map(Answer::After),
+            Ask::Start { program, permission } => {
+                let edit = self.consider_start(program, permission)?;
+                self.confirm_start(now);
+                Ok(Answer::After(edit))
+            }
             Ask::Stop => Ok(Answer::After(Edit::Stop { drain: false })),
             Ask::DrainAndStop if self.terminating.is_some() => {
                 // The permission stays: should only this container end, its next start needs nobody.

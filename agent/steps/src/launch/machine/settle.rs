@@ -46,7 +46,7 @@ impl Machine {
         match self.process.clone() {
             Process::Starting { .. } => false,
             Process::Held | Process::Stopped => {
-                if self.may_start(now) {
+                if self.may_start(now) && self.pass_gate(now) {
                     self.start(now);
                     return true;
                 }
@@ -102,7 +102,7 @@ impl Machine {
             };
             return true;
         }
-        if self.due(now, until) {
+        if self.due(now, until) && self.pass_gate(now) {
             self.start(now);
             return true;
         }

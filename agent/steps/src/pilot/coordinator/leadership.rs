@@ -152,6 +152,8 @@ pub(crate) struct Leadership {
     pub(crate) volumes_refused: Option<Timestamp>,
     /// Since then it has seen no operation under way.
     pub(crate) quiet_since: Timestamp,
+    /// In a token ring, the spares of the last cluster state that was read.
+    pub(crate) spares: protocol::internal::spares::Spares,
     /// Since then it has seen every member serve whose pod is of the set's present template.
     pub(crate) steady_since: Timestamp,
     /// Since when a pilot goes on that was given another image.
@@ -292,6 +294,7 @@ impl Leadership {
             outside: BTreeMap::new(),
             volumes_refused: None,
             quiet_since: now,
+            spares: protocol::internal::spares::Spares::default(),
             steady_since: now,
             image_ignored_since: None,
             blind_since: None,

@@ -7,6 +7,7 @@ use policies::fence::Question;
 use policies::sidecar;
 use policies::world::{DatabaseFacts, PilotFacts, Told, World};
 use protocol::id::{PilotName, Uid};
+use protocol::internal::spares::Spares;
 use protocol::record::IntentKind;
 use protocol::time::Timestamp;
 use protocol::view::Liveness;
@@ -33,9 +34,17 @@ impl Pilot {
         let mut database = DatabaseFacts::new(self.traits);
         database.admin = self.admin_reports(now);
         database.health = self.health_reports(now);
+        let is_token_ring = self.is_token_ring();
         let leadership = self.leadership.as_mut()?;
         if seen.record.as_ref().is_some_and(|facts| facts.record.intent.is_some()) {
             leadership.quiet_since = now;
+        }
+        if is_token_ring && let Some(facts) = &seen.record {
+            // A takeover waits until the start gate of the member has closed.
+            let spares = Spares::of(&facts.record);
+            if std::mem::replace(&mut leadership.spares, spares) != leadership.spares {
+                leadership.quiet_since = now;
+            }
         }
         leadership.forget_deleted_objects(&seen);
         leadership.forget_finished_drains(&pilots);

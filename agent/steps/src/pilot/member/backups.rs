@@ -144,12 +144,16 @@ impl Pilot {
 
     fn step_run(&self, task: &Assignment) -> Option<StepRun> {
         let ring = self.member.database.ring.iter().flat_map(|ring| ring.iter());
-        let owners = ring.filter(|member| !matches!(member.status, RingStatus::Joining | RingStatus::Left));
+        let mut owners: Vec<_> =
+            ring.filter(|member| !matches!(member.status, RingStatus::Joining | RingStatus::Left)).collect();
+        if self.is_token_ring() && !task.work.action.restores() && owners.len() > task.members {
+            owners.retain(|member| member.up != Some(false));
+        }
         let policy = &self.setup.rules.policy.backup;
         Some(StepRun {
             task: task.clone(),
             host: self.member.database.identity.clone().or_else(|| self.durable.identity.clone())?,
-            ring: owners.map(|member| member.identity.clone()).collect(),
+            ring: owners.iter().map(|member| member.identity.clone()).collect(),
             bandwidth: policy.bandwidth.map(|limit| limit.0),
             deadline: policy.deadline,
         })

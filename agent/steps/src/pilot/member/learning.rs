@@ -13,6 +13,8 @@ pub(crate) struct Learning {
     pub(crate) lease_read: bool,
     /// The record, as read in this life: `Some(None)` is the API's word that there is none.
     pub(crate) record: Option<Option<Box<policies::world::RecordFacts>>>,
+    /// When the read that returned it was sent.
+    pub(crate) record_asked: Option<Timestamp>,
     /// When the own claim was read last, and how often it was.
     pub(crate) claim_read: Option<Timestamp>,
     pub(crate) claim_readings: u32,

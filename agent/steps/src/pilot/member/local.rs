@@ -52,6 +52,10 @@ pub(crate) struct Local {
     refreshed: Option<Timestamp>,
     /// When the launcher was last asked to replace the programs of an earlier release.
     renewed: Option<Timestamp>,
+    /// Whether the last program that the launcher accepted from this process asked for the start gate.
+    gate_requested: Option<bool>,
+    /// The same for the last request, which may have failed.
+    gate_pending: Option<bool>,
     /// The record had been read when this life of the launcher was asked for a start.
     started_by_record: bool,
     /// Since when the ending member has known of nobody who coordinates: the next one takes over within seconds.
@@ -161,6 +165,7 @@ impl Pilot {
         // It may have been retired while it was outside its group, and must then admit no clients.
         let may_be_retired = self.traits.regroups && self.runs() && self.phase() != DatabasePhase::Serving;
         let record_due = !done || held_member || unsure || may_be_retired || awaits_record || self.stays_out();
+        let record_due = record_due || self.gate_needs_state(now);
         if !record_due && !claim_due {
             return;
         }
@@ -198,6 +203,7 @@ impl Pilot {
                     self.has_missed_too_much() || self.durable.identity.as_ref().is_some_and(|i| self.is_retired(i));
                 if record.is_some() || !held_back {
                     self.learning.record = Some(record);
+                    self.learning.record_asked = Some(sent);
                 }
                 self.record_read_where_no_pod_was();
             }
@@ -259,6 +265,7 @@ impl Pilot {
         } else {
             self.notice_start();
             self.care_outlived(now);
+            self.stop_retired(now);
             self.care_held(now);
             self.retry_join(now);
             self.care_crashed(now);
@@ -404,6 +411,9 @@ impl Pilot {
         if self.leaving || !self.may_try_to_start(now) || !self.local.pauses.over(Chore::Memory, now) {
             return;
         }
+        if self.durable.identity.as_ref().is_some_and(|identity| !self.passes_gate(now, identity)) {
+            return;
+        }
         let role = self.comes_back_as();
         let gathers = self.gathers(role, since, now);
         let unheard = || if gathers { None } else { self.may_leave_one_behind() };
@@ -474,6 +484,9 @@ impl Pilot {
         {
             return;
         }
+        if permission.identity.as_ref().is_some_and(|identity| !self.passes_gate(now, identity)) {
+            return;
+        }
         let forgot = self.durable.begun_under.is_none() || older;
         // Its join is over, though it has not served since: who is recorded owns its data.
         let joined = !older && self.durable.identity.as_ref().is_some_and(|identity| self.api_says_current(identity));
@@ -509,7 +522,11 @@ impl Pilot {
     /// Replaces the programs that an earlier release left with the launcher, while the database keeps running. This cannot wait for
     /// a decommission: a terminating launcher accepts no new programs.
     fn renew_stored_programs(&mut self, now: Timestamp) {
-        if self.durable.programs_revision == PROGRAMS_REVISION || !self.runs() || self.leaving || self.database_left() {
+        // An older launcher accepts the start gate without heeding it, so it is asked only once.
+        let wanted = Some(self.wants_gate());
+        let gate_is_due = self.has_gate() != wanted && self.local.gate_requested != wanted;
+        let is_current = self.durable.programs_revision == PROGRAMS_REVISION && !gate_is_due;
+        if is_current || !self.runs() || self.leaving || self.database_left() {
             return;
         }
         let permission = self.member.launcher.as_ref().and_then(|status| status.permission.as_ref());
@@ -680,6 +697,7 @@ impl Pilot {
         };
         self.durable.pod = Some(self.setup.pod.clone());
         self.local.started = Some((role, identity.clone()));
+        self.local.gate_pending = identity.is_some().then(|| self.wants_gate());
         let record = self.learning.record.as_ref().and_then(|facts| Some(&facts.as_ref()?.record));
         self.local.started_by_record = record.is_some();
         // No database can be started without it. It is not remembered by this: that would say whose the data here is.
@@ -714,6 +732,7 @@ impl Pilot {
         if result.is_ok() && matches!(act, LocalAct::Start { .. }) {
             // Persisted with the next write. If it is lost, the programs are only sent once more.
             self.durable.programs_revision = PROGRAMS_REVISION;
+            self.local.gate_requested = self.local.gate_pending;
         }
         match (result, act) {
             (result, LocalAct::CleanUpJoin(step)) => {

@@ -14,6 +14,7 @@ pub mod mute;
 pub(super) mod observed;
 pub(super) mod returning;
 pub(super) mod sick_volume;
+mod start_gate;
 mod stay_out;
 mod stop;
 mod upgrade_pause;

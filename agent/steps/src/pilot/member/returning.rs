@@ -121,7 +121,7 @@ impl Pilot {
     }
 
     /// More than half of the roster's databases see this identity as a member that has not left; of two, the other one does.
-    fn peers_say_current(&self, identity: &DatabaseIdentity) -> bool {
+    pub(super) fn peers_say_current(&self, identity: &DatabaseIdentity) -> bool {
         let roster = &self.durable.roster;
         let says =
             |name: &PilotName| self.view.live_report(name).is_some_and(|report| sees_as_member(report, identity));

@@ -51,7 +51,8 @@ impl World {
         let harmless = identity.as_ref().is_some_and(|identity| self.model.starts_as_outsider(self, identity));
         // Its launcher starts it when the node is back. The database's own membership keeps it out.
         let vacancy = record.as_deref().and_then(|record| Some(vacancies(record).get(name)?.0.clone()));
-        let was_retired_while_down = vacancy.is_some() && vacancy == identity;
+        let is_kept_out = self.model.traits().replacement == policies::database::Replacement::RemoveThenAdd;
+        let was_retired_while_down = is_kept_out && vacancy.is_some() && vacancy == identity;
         if !harmless && !was_retired_while_down {
             let named = self.strays.named(name).as_str();
             self.oracle.judge_start(named, identity.as_ref().map(DatabaseIdentity::as_str), founds, record.as_deref());

@@ -141,6 +141,7 @@ impl World {
             } else {
                 CommitProbe::Unknown
             };
+            measure(&mut agent.pilot, local, Measurement::OnlyCopy(false));
             measure(&mut agent.pilot, local, Measurement::Commit(result));
         }
     }

@@ -450,6 +450,10 @@ impl World {
         if !self.oracle.replacements.insert(operation.clone()) {
             return;
         }
+        // A spare needs no approval. The model checks that the old server never starts again, and that no row is lost.
+        if vacancies(&record).values().any(|(retired, _)| *retired == identity) {
+            return;
+        }
         let pod = &joiner.name;
         // The word may have been given for several at once: then it names them all.
         let word = record.retired.get(identity).map_or(operation, |retirement| &retirement.operation);

@@ -139,6 +139,13 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
     let partial = schema.replication.iter().filter(|(_, replication)| datacenters::is_partial(replication));
     let partial: Vec<&String> = partial.map(|(name, _)| name).collect();
     let warning = datacenters::listing("warning: rows that only other datacenters had are missing in", &partial);
+    let degraded = schema.replication.values().any(datacenters::is_degraded);
+    let degraded =
+        degraded.then(|| "warning: members were down, so rows written below QUORUM may be missing".to_owned());
+    let mut incomplete: BTreeSet<String> = partial.iter().map(|name| (*name).clone()).collect();
+    if degraded.is_some() {
+        incomplete.extend(schema.replication.keys().cloned());
+    }
     // How the saved members shared the rows, under this datacenter's name.
     let mut saved_replication = schema.replication.clone();
     for replication in saved_replication.values_mut() {
@@ -173,11 +180,16 @@ pub(super) async fn make(task: &Task<'_>) -> Result<Vec<String>> {
     };
     let live = schema::read(&mut session).await?;
     plan.keyspaces = place(task, &plan, &backup, &live, &saved_replication, &own.datacenter)?;
+    // The saved members may not be the whole ring, so their tokens do not tell which rows they owned.
+    for (_, keyspace) in plan.keyspaces.iter_mut().filter(|(name, _)| incomplete.contains(*name)) {
+        keyspace.placement = Placement::Streamed;
+    }
     let surviving = plan.fit(&live)?;
     super::grants::check(&plan, &live_roles)?;
     plan.bytes = measure(task, &plan, &repository, &backup, &saved_replication).await?;
     task.workspace.save(SAVED, &plan)?;
-    Ok(warning.into_iter().chain(notes::of(&plan, &live, &surviving, &live_roles, task.run.task.started)).collect())
+    let notes = notes::of(&plan, &live, &surviving, &live_roles, task.run.task.started);
+    Ok(warning.into_iter().chain(degraded).chain(notes).collect())
 }
 
 pub(super) async fn ring(task: &Task<'_>, session: &mut Session) -> Result<Ring> {

@@ -45,6 +45,7 @@ impl DatabaseModel for Ring {
     }
 
     fn start(&self, world: &mut World, pod: &PilotName, claim: &Uid, start: Start) {
+        world.reuse_retired_volume(claim);
         if start == Start::Founder {
             world.note_first_member(claim);
         }
@@ -85,8 +86,8 @@ impl DatabaseModel for Ring {
         }
     }
 
-    fn owns_data(&self, _world: &World, data: &Data) -> bool {
-        data.is_full_member()
+    fn owns_data(&self, world: &World, data: &Data) -> bool {
+        data.is_full_member() && !world.was_retired_while_down(data)
     }
 
     fn judge_writes(&self, world: &mut World) {
@@ -119,6 +120,7 @@ impl DatabaseModel for Ring {
     }
 
     fn judge_record(&self, world: &mut World, before: &ClusterRecord, after: &ClusterRecord) {
+        world.give_up_retired_volumes(after);
         world.judge_record_in_ring(before, after);
     }
 

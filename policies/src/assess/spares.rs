@@ -1,0 +1,105 @@
+//! What holds up a spare, and whose tokens one is about to take over.
+
+use super::availability::not_all_serving;
+use super::down::{self, Cause};
+use super::loss::Lost;
+use super::upgrade;
+use crate::world::Observed;
+use crate::world::spares::spare_takes_over;
+use protocol::backup::Step;
+use protocol::id::PilotName;
+use protocol::internal::spares::{GatedMembers, Spares, vacancies};
+use protocol::record::ClusterRecord;
+use std::collections::BTreeSet;
+
+/// Whether a spare takes over the member's tokens. Otherwise it joins like any new member.
+pub(crate) fn take_over(world: &Observed<'_>) -> bool {
+    spare_takes_over(world.traits(), world.capabilities)
+}
+
+/// What holds up both a spare and a retirement, as the end of a sentence that starts with "while".
+pub(crate) fn objection(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> Option<&'static str> {
+    // An older pilot rejects a policy with `replace`, and keeps its last one.
+    let policies: BTreeSet<&String> =
+        world.pods.keys().filter_map(|name| Some(&world.live_report(name)?.about.policy)).collect();
+    let is_member = record.members.contains_key(name);
+    if world.is_paused() {
+        Some("the cluster is paused")
+    } else if !take_over(world) && !down::majority_has_all_data(world, record) {
+        Some("no majority serves all data")
+    } else if is_member && down::template_is_suspect(world, record, name) {
+        Some("no other member has started with its pod template: fix or revert the template")
+    } else if is_member && down::settings_are_unproven(world, name) {
+        Some("a setting may be what stops its server: read its log, and run `pilot replace` if its data is damaged")
+    } else if policies.len() > 1 {
+        Some("the pilots have different policies: see `pilot doctor`")
+    } else if take_over(world) {
+        objection_in_ring(world, record, name)
+    } else {
+        None
+    }
+}
+
+fn objection_in_ring(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> Option<&'static str> {
+    let is_gated = record.members.get(name).is_some_and(|member| GatedMembers::of(record).0.contains(&member.identity));
+    if !is_gated {
+        Some(
+            "its server could start by itself and take its tokens back, because `replace.after` was not in force in its \
+             pod: bring it back, or run `pilot replace`",
+        )
+    } else if !record.given_up.is_empty() || not_all_serving(world, record, Some(name)).is_some() {
+        Some("another member is not serving")
+    } else if may_have_single_replicas(world, record.members.keys().filter(|other| *other != name)) {
+        Some("some data has no other replica: bring it back, or give that data up with `pilot replace`")
+    } else if is_switching(record) {
+        Some("a restore waits for it, which a takeover would end half done: bring it back, or run `pilot replace`")
+    } else if upgrade::blocks_streaming(world, record).is_some() {
+        Some("the members run different major versions: bring it back, or run `pilot replace`")
+    } else {
+        None
+    }
+}
+
+fn is_switching(record: &ClusterRecord) -> bool {
+    let task = record.jobs.backups.as_ref().and_then(|backups| backups.task.as_ref());
+    task.is_some_and(|task| task.work.action.restores() && task.step >= Step::Prepare)
+}
+
+/// The pods of members that a spare has replaced, and that run again.
+pub(crate) fn returned<'a>(world: &Observed<'_>, record: &'a ClusterRecord) -> Vec<&'a PilotName> {
+    vacancies(record).into_keys().filter(|name| world.declares(name) && down::cause(world, name).is_none()).collect()
+}
+
+/// Whether one of these members does not report that all user data has several replicas.
+pub(crate) fn may_have_single_replicas<'a>(
+    world: &Observed<'_>,
+    mut members: impl Iterator<Item = &'a PilotName>,
+) -> bool {
+    members.any(|name| world.health(name).and_then(|health| health.single_replicas) != Some(false))
+}
+
+/// Whether this member of a token ring stays down for a reason that a spare remedies.
+fn needs_takeover(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> bool {
+    matches!(down::cause(world, name), Some(Cause::Unreachable | Cause::Volume(_)))
+        && down::database_sees_it_down(world, record, name)
+}
+
+/// The member whose spare takes over as soon as the others are cleaned up and repaired.
+pub(crate) fn awaits_takeover<'a>(world: &'a Observed<'_>, record: &'a ClusterRecord) -> Option<Lost<'a>> {
+    if !take_over(world) {
+        return None;
+    }
+    let spares = Spares::of(record);
+    let (name, member) = spares.0.keys().find_map(|name| record.members.get_key_value(name))?;
+    if !needs_takeover(world, record, name) || objection(world, record, name).is_some() {
+        return None;
+    }
+    Some(Lost { name, member, claim: world.claims.get(name)?, outlived: None })
+}
+
+/// The pods that are to take over the tokens of a recorded member.
+pub(crate) fn pods_for_takeover(record: &ClusterRecord) -> Vec<PilotName> {
+    let mut spares = Spares::of(record).0;
+    spares.retain(|name, _| record.members.contains_key(name));
+    spares.into_values().filter_map(|spare| spare.pod).collect()
+}
