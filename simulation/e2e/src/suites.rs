@@ -332,6 +332,7 @@ pub(crate) const SUITES: &[Suite] = &[
         "real MongoDB: an interrupted formation, switchovers, restarts, scaling to one member and back"
     ),
     stories!("mongodb-large", "real MongoDB: eight members, of which seven vote"),
+    stories!("cassandra-spares", "real Cassandra: spares take over from dead nodes, and a backup beside one"),
     stories!("mongodb-spares", "real MongoDB: two dead nodes in a row, and a backup and restore beside one"),
     stories!("mongodb-recovery", "real MongoDB: an empty voter without and with pilots, and a lost majority"),
     stories!("mongodb-sync", "real MongoDB: a long initial sync, and a member outside the oplog window"),

@@ -3,12 +3,21 @@
 use super::backup::backup;
 use super::voters::backup::{Saved, approve_restore};
 use super::voters::operations::role_label;
-use super::voters::{Inspector, WITHIN, await_no_condition, condition, writer};
+use super::voters::{
+    Inspector, WITHIN, admin, await_no_condition, certificates, condition, contacts, eventually, writer,
+};
 use super::{PATIENCE, Snapshot, Stage, StoryError, failed, must};
+use crate::sandbox::certificates::Secret;
+use crate::sandbox::client::Rest;
+use crate::sandbox::engine::Options;
 use crate::sandbox::process_tree::Frozen;
-use protocol::database::RingStatus;
+use crate::sandbox::secrets::{self, RENEWED_TLS, TLS};
+use protocol::database::{DatabasePhase, RingStatus};
 use protocol::primary::RoleLabel;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use serde_json::{Value, json};
+use std::net::SocketAddr;
 use std::time::Instant;
 
 const MEMBER_DOWN: &str = "MemberDown";
@@ -56,7 +65,11 @@ async fn lose_leader(stage: &mut Stage, dead: Option<&DeadNode>) -> Result<DeadN
 
 /// Adds the shortest `replace.after` to the policy that the sandbox started with.
 pub(crate) fn allow_spares(stage: &Stage) -> Result<(), StoryError> {
-    let options = stage.sandbox.options();
+    allow_spares_in(stage.sandbox.options())
+}
+
+/// The same without a stage.
+pub(crate) fn allow_spares_in(options: &Options) -> Result<(), StoryError> {
     let mut policy: Value = serde_saphyr::from_str(&options.policy).map_err(failed)?;
     policy["spec"]["replace"] = json!({ "after": "30s" });
     std::fs::write(options.layout.policy(), policy.to_string()).map_err(failed)
@@ -77,12 +90,24 @@ pub(crate) fn is_replaced(seen: &Snapshot, pod: &str, identity: &str) -> bool {
 /// # Errors
 /// If a step needs a command, or the dead member's pod is deleted.
 pub async fn two_nodes_die_in_a_row(stage: &mut Stage) -> Result<(), StoryError> {
+    two_nodes_die_around(stage, async |_| Ok(())).await
+}
+
+/// As [`two_nodes_die_in_a_row`], with something to do as soon as the first node is dead.
+///
+/// # Errors
+/// Also if that fails.
+pub async fn two_nodes_die_around(
+    stage: &mut Stage,
+    while_degraded: impl AsyncFnOnce(&mut Stage) -> Result<(), StoryError>,
+) -> Result<(), StoryError> {
     allow_spares(stage)?;
     let before = stage.until("a stable cluster", WITHIN, |seen| seen.is_settled(3)).await?;
     let begun = Instant::now();
     let first = lose_leader(stage, None).await?;
     let identity = before.identity(&first.pod).ok_or_else(|| failed("the member has no ID"))?;
     let uid = stage.pod(&first.pod)?.uid;
+    while_degraded(stage).await?;
     stage.until("the replacement", PATIENCE, |seen| is_replaced(seen, &first.pod, &identity)).await?;
     must(stage.pod(&first.pod).is_ok_and(|pod| pod.uid == uid && !pod.terminating), "the silent pod was deleted")?;
     stage.evidence.step("a node dies", begun.elapsed(), None, format!("a spare stands in for {}", first.pod));
@@ -101,6 +126,83 @@ pub async fn two_nodes_die_in_a_row(stage: &mut Stage) -> Result<(), StoryError>
     stage.excuse_since(from, WITHIN).await?;
     stage.evidence.step("both nodes return", begun.elapsed(), None, "the spare has left");
     Ok(())
+}
+
+/// The processes of a silent node go on while its spare copies the data, as after a partition.
+///
+/// # Errors
+/// If the cluster does not return to its three pods.
+pub async fn silent_node_wakes_while_its_spare_joins(stage: &mut Stage) -> Result<(), StoryError> {
+    allow_spares(stage)?;
+    stage.until("a stable cluster", WITHIN, |seen| seen.is_settled(3)).await?;
+    let (begun, from) = (Instant::now(), writer::clock(stage));
+    let silent = Frozen::new(stage.pod(&stage.pod_name(1))?.processes.into_values());
+    let spare = stage.pod_name(3);
+    stage.until("the spare to join", PATIENCE, |seen| seen.phase(&spare) == Some(DatabasePhase::Joining)).await?;
+    drop(silent);
+    let is_back = |seen: &Snapshot| seen.is_settled(3) && seen.pods.iter().all(|pod| pod.name != spare);
+    stage.until("the first three pods", 2 * PATIENCE, is_back).await?;
+    await_no_condition(stage, MEMBER_RETIRED).await?;
+    stage.excuse_since(from, WITHIN).await?;
+    stage.evidence.step("a silent node wakes during the join", begun.elapsed(), None, "the spare has left");
+    Ok(())
+}
+
+/// The passwords of these users and the certificate change beside a dead node, which then returns with the former ones in its data.
+///
+/// `served` returns the certificate that a member presents.
+pub(crate) async fn secrets_change_degraded<D: Inspector>(
+    stage: &mut Stage,
+    users: &[&str],
+    served: impl AsyncFn(&Stage, SocketAddr) -> Result<CertificateDer<'static>, StoryError>,
+) -> Result<(), StoryError> {
+    let await_served = async |stage: &Stage, members: &[SocketAddr], secret: &Secret| {
+        let expected = CertificateDer::from_pem_slice(secret.certificate.as_bytes()).map_err(failed)?;
+        for member in members {
+            let is_served = async || must(served(stage, *member).await? == expected, "the old certificate is served");
+            eventually(is_served).await?;
+        }
+        Ok::<(), StoryError>(())
+    };
+    D::await_clean(stage).await?;
+    let mut node = lose_leader(stage, None).await?;
+    node.processes.kill();
+    let dead = stage.pod(&node.pod)?.address;
+    let mut survivors = contacts(stage);
+    survivors.retain(|member| member.ip() != dead);
+    let written = writer::write_some(stage).await?;
+
+    let begun = Instant::now();
+    let layout = stage.sandbox.options().layout.clone();
+    let original = secrets::certificate(&layout, TLS).map_err(failed)?;
+    let renewed = secrets::certificate(&layout, RENEWED_TLS).map_err(failed)?;
+    certificates::mount(stage, &renewed)?;
+    for user in users {
+        secrets::create_password(&layout, user).map_err(failed)?;
+    }
+    await_served(stage, &survivors, &renewed).await?;
+    written.check_on(stage, &survivors).await?;
+    writer::write(stage).await?;
+    let changed = format!("the certificate and {} passwords", users.len());
+    stage.evidence.step("change Secrets beside a dead node", begun.elapsed(), None, changed);
+
+    let from = writer::clock(stage);
+    node.power_on(stage);
+    D::await_clean(stage).await?;
+    stage.excuse_since(from, WITHIN).await?;
+    await_served(stage, &contacts(stage), &renewed).await?;
+    // Later scenarios renew it again.
+    certificates::mount(stage, &original)?;
+    await_served(stage, &contacts(stage), &original).await
+}
+
+/// As [`secrets_change_degraded`], for a server that speaks TLS from the first byte, and keeps its passwords.
+pub(crate) async fn certificate_changes_degraded<D: Inspector>(stage: &mut Stage) -> Result<(), StoryError> {
+    let served = async |stage: &Stage, member: SocketAddr| {
+        let served = Rest::new(&[member], &admin(stage)?).server_certificate().await?;
+        Ok(CertificateDer::from(served))
+    };
+    secrets_change_degraded::<D>(stage, &[], served).await
 }
 
 /// As [`two_nodes_die_in_a_row`], and then asks the database for its members and their data.

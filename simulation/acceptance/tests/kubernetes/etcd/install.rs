@@ -4,7 +4,7 @@ use super::etcdctl;
 use crate::Outcome;
 use crate::site::Site;
 use crate::voters::install::create_secrets;
-use crate::voters::{self, backup, run_pilot};
+use crate::voters::{self, backup, power, run_pilot};
 use serde_json::{Value, json};
 use simulation::sandbox::client::WriterSettings;
 use simulation::scenario::must;
@@ -41,6 +41,10 @@ pub(super) async fn greet(site: &Site) -> Outcome {
 /// Installs the example without its backups, because there is no object store.
 pub(super) async fn with_helm(site: &mut Site) -> Outcome {
     with_values(site, |_| {}).await
+}
+
+pub(super) async fn with_spares(site: &mut Site) -> Outcome {
+    with_values(site, power::allow_spares).await
 }
 
 pub(super) async fn with_backups(site: &mut Site) -> Outcome {

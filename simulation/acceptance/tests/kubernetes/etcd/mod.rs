@@ -41,6 +41,14 @@ const POWER: &[Part] = &[
     READ,
 ];
 
+const SPARES: &[Part] = &[
+    (Setup, "helm_installs_a_cluster_that_allows_a_spare", |s| Box::pin(install::with_spares(s))),
+    WRITE,
+    (Members(3), "two_nodes_die_in_a_row", |s| Box::pin(power::lose_two_nodes_in_a_row::<Etcdctl>(s))),
+    PERMITTED,
+    READ,
+];
+
 const BACKUP: &[Part] = &[
     (Setup, "helm_installs_three_members_with_backups", |s| Box::pin(install::with_backups(s))),
     WRITE,
@@ -70,6 +78,7 @@ pub(crate) fn lines() -> Vec<Line> {
         line("helm", HELM, None),
         line("backup", BACKUP, None),
         line("adopt", ADOPT, Some(adopt::STAND_IN)),
+        line("spares", SPARES, Some(power::NODE_POWER)),
         line("power", POWER, Some(power::NODE_POWER)),
     ]
 }

@@ -3,7 +3,7 @@
 use super::client::{self, Postgres};
 use crate::Outcome;
 use crate::site::Site;
-use crate::voters::{SET, application, await_clean, backup};
+use crate::voters::{SET, application, await_clean, backup, power};
 use simulation::sandbox::client::WriterSettings;
 use simulation::scenario::{Target, must};
 
@@ -11,6 +11,10 @@ const VALUES: &str = include_str!("../../../../../docs/examples/postgresql-value
 
 pub(super) async fn with_helm(site: &mut Site) -> Outcome {
     application::install::<Postgres>(site, VALUES, |_| {}).await
+}
+
+pub(super) async fn with_spares(site: &mut Site) -> Outcome {
+    application::install::<Postgres>(site, VALUES, power::allow_spares).await
 }
 
 pub(super) async fn with_backups(site: &mut Site) -> Outcome {

@@ -62,6 +62,15 @@ const POWER: &[Part] = &[
     COMPARE,
 ];
 
+const SPARES: &[Part] = &[
+    (Setup, "helm_installs_a_cluster_that_allows_a_spare", |s| Box::pin(install::with_spares(s))),
+    WRITE,
+    (Members(3), "two_nodes_die_in_a_row", |s| Box::pin(power::lose_two_nodes_in_a_row::<Postgres>(s))),
+    PERMITTED,
+    READ,
+    COMPARE,
+];
+
 const UPGRADE: &[Part] = &[
     (Setup, "helm_installs_version_17", |s| Box::pin(upgrade::install_previous(s))),
     WRITE,
@@ -72,7 +81,7 @@ const UPGRADE: &[Part] = &[
     COMPARE,
 ];
 
-pub(crate) fn lines() -> [Line; 6] {
+pub(crate) fn lines() -> [Line; 7] {
     let database = Database::of(simulation::database::named("postgresql").expect("PostgreSQL is registered"));
     let line = |name, parts, variable| Line { database, name, set: SET, parts, variable };
     [
@@ -82,5 +91,6 @@ pub(crate) fn lines() -> [Line; 6] {
         line("adopt", ADOPT, None),
         line("upgrade", UPGRADE, Some(upgrade::PREVIOUS_IMAGE)),
         line("power", POWER, Some(power::NODE_POWER)),
+        line("spares", SPARES, Some(power::NODE_POWER)),
     ]
 }

@@ -6,6 +6,7 @@ use crate::Outcome;
 use crate::cluster::{kubectl, run_hook};
 use crate::observe::View;
 use crate::site::Site;
+use serde_json::{Value, json};
 use simulation::scenario::{ScenarioError, must, steps};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -62,6 +63,39 @@ pub(crate) async fn cut_leader<I: Inspector>(site: &Site) -> Outcome {
     drop(outage);
     let (_, members_after) = await_clean::<I>(site, 3).await?;
     check_same(&members, &members_after)?;
+    keys::await_more(site).await
+}
+
+/// Lets the pilots add a spare after the shortest delay. All pods of the set then fit on three nodes.
+pub(crate) fn allow_spares(values: &mut Value) {
+    values["policy"]["replace"] = json!({ "after": "30s" });
+}
+
+/// The leader's node dies, and after its spare has joined, a second one. No command is run. When both are back, the spare leaves.
+pub(crate) async fn lose_two_nodes_in_a_row<I: Inspector>(site: &Site) -> Outcome {
+    let (before, _) = await_clean::<I>(site, 3).await?;
+    let first = isolate_leader::<I>(site, &before).await?;
+    let first_outage = Outage::begin(BTreeSet::from([node_of(&before, &first)?]))?;
+    keys::await_more(site).await?;
+    let is_replaced = |view: &View| {
+        let condition = view.mesh.record.as_ref().and_then(|record| record.condition("MemberRetired"));
+        condition.is_some_and(|condition| condition.message.contains("stands in")) && view.ready() == 3
+    };
+    let replaced = site.until("a spare that stands in", is_replaced).await?;
+    must(replaced.uid(&first) == before.uid(&first), "the silent pod was deleted")?;
+    keys::await_more(site).await?;
+
+    let spare_node = node_of(&replaced, "orders-3")?;
+    let nodes = before.pods.keys().filter(|pod| **pod != first).filter_map(|pod| node_of(&before, pod).ok());
+    let second: BTreeSet<&str> = nodes.filter(|node| *node != spare_node).take(1).collect();
+    must(!second.is_empty(), "no other member is on a node without the spare")?;
+    let second_outage = Outage::begin(second)?;
+    keys::await_more(site).await?;
+
+    drop(first_outage);
+    drop(second_outage);
+    site.until("the first three pods", |view| view.pods.keys().eq(before.pods.keys())).await?;
+    await_clean::<I>(site, 3).await?;
     keys::await_more(site).await
 }
 

@@ -5,6 +5,7 @@ mod cassandra;
 mod cql;
 mod random;
 mod search;
+mod spares;
 
 use super::{Line, POLICY, SMOKE_LINE};
 use protocol::backup::{BackupsRecord, Step};
@@ -28,6 +29,7 @@ use std::time::Duration;
 pub(super) const LINES: &[Line] = &[
     Line { name: "cassandra-backup", stories: cassandra::STORIES, octet: 110, ..SMOKE_LINE },
     Line { name: "cassandra-accidents", stories: accidents::STORIES, octet: 116, ..SMOKE_LINE },
+    Line { name: "cassandra-spares", stories: spares::STORIES, octet: 248, ..SMOKE_LINE },
     Line { name: "cassandra-random-restores", stories: random::STORIES, octet: 118, ..SMOKE_LINE },
     Line {
         name: "cassandra-4-accidents",

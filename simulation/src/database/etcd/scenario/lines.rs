@@ -110,6 +110,9 @@ pub const SECURITY: &[Story] = &[
     (Setup, "cluster_is_never_open_while_it_forms", |s| Box::pin(security::form_closed(s))),
     WRITE,
     (Members(3), "access_needs_tls_and_a_password", |s| Box::pin(security::access_is_restricted(s))),
+    (Members(3), "certificate_changes_beside_a_dead_node", |s| {
+        Box::pin(spares::certificate_changes_degraded::<Etcd>(s))
+    }),
     (Members(3), "renewed_certificate_needs_no_restart", |s| {
         Box::pin(voters::certificates::certificate_is_reloaded::<Etcd>(s))
     }),

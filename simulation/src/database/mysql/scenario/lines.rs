@@ -167,6 +167,7 @@ pub const SECURITY: &[Story] = &[
     (Setup, "root_never_lacks_a_password", |s| Box::pin(security::form_closed(s))),
     WRITE,
     (Members(3), "access_needs_tls_and_a_password", |s| Box::pin(security::access_is_restricted(s))),
+    (Members(3), "secrets_change_beside_a_dead_node", |s| Box::pin(security::secrets_change_degraded(s))),
     (Members(3), "renewed_certificate_needs_no_restart", |s| Box::pin(security::certificate_is_reloaded(s))),
     (Members(3), "changed_passwords_need_no_restart", |s| Box::pin(security::passwords_are_changed(s))),
     (Members(3), "narrowed_privileges_stay_narrow", |s| Box::pin(accounts::narrowed_privileges_stay(s))),

@@ -8,7 +8,7 @@ use crate::sandbox::client::WriterSettings;
 use crate::sandbox::python::PythonError;
 use crate::sandbox::secrets::{self, PILOT_USER, RENEWED_TLS};
 use crate::scenario::sandbox::voters::{Inspector, admin, certificates, contacts, eventually, security, writer};
-use crate::scenario::sandbox::{Stage, StoryError, failed, must};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must, spares};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use std::net::SocketAddr;
@@ -84,6 +84,10 @@ pub(super) async fn passwords_are_changed(stage: &mut Stage) -> Result<(), Story
     MySql::await_clean(stage).await?.must_run(&before.pids_but(""), "by a new password")?;
     stage.evidence.step("three passwords changed", begun.elapsed(), None, "on every member, without a restart");
     writer::write(stage).await
+}
+
+pub(super) async fn secrets_change_degraded(stage: &mut Stage) -> Result<(), StoryError> {
+    spares::secrets_change_degraded::<MySql>(stage, &[APPLICATION, PILOT_USER, ROOT], served).await
 }
 
 pub(super) async fn certificate_is_reloaded(stage: &mut Stage) -> Result<(), StoryError> {

@@ -138,6 +138,7 @@ pub const SECURITY: &[Story] = &[
     FORM,
     WRITE,
     (Members(3), "clients_need_tls_and_a_password", |s| Box::pin(security::access_is_restricted(s))),
+    (Members(3), "secrets_change_beside_a_dead_node", |s| Box::pin(security::secrets_change_degraded(s))),
     (Members(3), "renewed_certificate_is_reloaded", |s| Box::pin(security::certificate_is_reloaded(s))),
     (Members(3), "changed_passwords_are_applied", |s| Box::pin(security::passwords_are_changed(s))),
     (Members(3), "pilots_roles_repair_themselves", |s| Box::pin(with_pause(s, roles::repair_themselves))),

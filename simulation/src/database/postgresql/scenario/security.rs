@@ -7,7 +7,7 @@ use crate::database::postgresql::sql::{PATIENT, Target};
 use crate::sandbox::client::WriterSettings;
 use crate::sandbox::secrets::{self, PILOT_USER, RENEWED_TLS};
 use crate::scenario::sandbox::voters::{Inspector, admin, certificates, contacts, eventually, writer};
-use crate::scenario::sandbox::{Stage, StoryError, failed, must};
+use crate::scenario::sandbox::{Stage, StoryError, failed, must, spares};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use std::io;
@@ -67,6 +67,14 @@ pub(super) async fn passwords_are_changed(stage: &mut Stage) -> Result<(), Story
     starts.check_unchanged(stage, "a new password").await?;
     stage.evidence.fact("three passwords changed", "on every member, without a restart", true);
     writer::write(stage).await
+}
+
+pub(super) async fn secrets_change_degraded(stage: &mut Stage) -> Result<(), StoryError> {
+    let served = async |stage: &Stage, member: SocketAddr| {
+        let chain = tokio::time::timeout(PATIENT, served_chain(member, &admin(stage)?)).await.map_err(failed)?;
+        chain.map_err(failed)?.into_iter().next().ok_or_else(|| failed(format!("{member} sent no certificate")))
+    };
+    spares::secrets_change_degraded::<Postgres>(stage, &[APPLICATION, PILOT_USER, SUPERUSER], served).await
 }
 
 pub(super) async fn certificate_is_reloaded(stage: &mut Stage) -> Result<(), StoryError> {

@@ -1,0 +1,58 @@
+//! Cassandra with passwords, and nodes that stay down.
+
+use super::cql::{admin, client, run, start_with_store};
+use super::*;
+use protocol::internal::spares::GatedMembers;
+use simulation::scenario::sandbox::{spares, steps};
+
+pub(super) const STORIES: &[crate::Story] = stories![
+    Setup cluster_allows_spares,
+    Nothing backup_runs_and_two_nodes_die_in_a_row,
+    Nothing silent_node_wakes_during_the_takeover,
+    Nothing degraded_backup_is_restored,
+];
+
+async fn await_gates(stage: &Stage) -> Outcome {
+    let are_recorded =
+        |seen: &Snapshot| seen.record.as_ref().is_some_and(|record| GatedMembers::of(record).0.len() == 3);
+    Ok(stage.until("three start gates", PATIENCE, are_recorded).await.map(drop)?)
+}
+
+async fn cluster_allows_spares(stage: &mut Stage) -> Outcome {
+    start_with_store(stage, 3).await?;
+    let servers = stage.seen().pids_but("");
+    std::fs::write(stage.sandbox.options().layout.policy(), format!("{POLICY}  replace: {{ after: 30s }}\n"))?;
+    await_gates(stage).await?;
+    stage.seen().must_run(&servers, "for the start gate")?;
+    stage.start_writing(client(stage)?);
+    Ok(steps::first_rows(stage).await?)
+}
+
+async fn backup_runs_and_two_nodes_die_in_a_row(stage: &mut Stage) -> Outcome {
+    let back_up = async |stage: &mut Stage| {
+        note_acknowledged(stage);
+        backup(stage, "create").await?;
+        backup(stage, "verify").await.map(drop)
+    };
+    spares::two_nodes_die_around(stage, back_up).await?;
+    let record = stage.seen().record.ok_or("there is no cluster state")?;
+    let warnings = format!("{:?}", BackupDetails::of(&record.jobs).warnings);
+    ensure(warnings.contains("it has 2 of 3 members"), format!("the backup's warnings are {warnings}"))
+}
+
+async fn silent_node_wakes_during_the_takeover(stage: &mut Stage) -> Outcome {
+    await_gates(stage).await?;
+    Ok(spares::silent_node_wakes_while_its_spare_joins(stage).await?)
+}
+
+async fn degraded_backup_is_restored(stage: &mut Stage) -> Outcome {
+    rows::all_rows(stage).await?;
+    stage.writer = None;
+    run(&admin(stage).await?, "TRUNCATE tour.rows").await?;
+    let pending = backup(stage, "restore latest --replace").await?;
+    let notes = restore(&stage.seen()).map(|restore| restore.notes.join("; ")).unwrap_or_default();
+    ensure(notes.contains("members were down"), format!("the restore's notes are {notes}"))?;
+    approve(stage, &pending).await?;
+    backup(stage, "wait").await?;
+    check_acknowledged(stage, &client(stage)?, "restored from a backup of two members").await
+}
