@@ -6,6 +6,7 @@ mod gap;
 mod patroni;
 mod peer;
 mod pgbackrest;
+mod spare;
 mod throughput;
 mod writer;
 
@@ -56,6 +57,8 @@ enum Part {
     Throughput,
     /// The pilots' share of a join and of a restart. It is repeated only if it is the only part.
     Share,
+    /// The replacement of a dead standby by a spare, against a scale-out. It is repeated only if it is the only part.
+    Spare,
     /// A backup and a restore, against pgBackRest with two processes.
     Backup,
     /// The lag of the log archive under writes.
@@ -102,6 +105,10 @@ impl Benchmark for Plan {
                     rest(mesh).await?;
                     let is_serving = async |address: IpAddr| serves(address, &superuser).await;
                     share::measure(mesh, &is_serving, rounds, figures).await?;
+                }
+                Part::Spare => {
+                    let rounds = if self.parts.len() == 1 { repeat } else { 1 };
+                    figures.extend(spare::compare(mesh, self.megabytes, rounds).await?);
                 }
                 Part::Backup => backup::compare(mesh, self.megabytes, figures).await?,
                 Part::Archive => {
