@@ -27,3 +27,5 @@ spec:
   tls:
     internode: { secret: orders-tls }
     client: { secret: orders-tls }
+  policy:
+    replace: { after: 10m }

@@ -21,3 +21,5 @@ authentication: { secret: orders-pilot-user, superuser: orders-admin }
 tls:
   internode: { secret: orders-tls }
   client: { secret: orders-tls }
+policy:
+  replace: { after: 10m }

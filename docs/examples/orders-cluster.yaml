@@ -14,3 +14,4 @@ spec:
     limits: { memory: 8Gi }
   policy:
     scale: { bounds: { min: 3, max: 12 } }
+    replace: { after: 10m }

@@ -5,3 +5,4 @@ storage: { size: 100Gi, class: fast }
 resources: { requests: { cpu: 2, memory: 8Gi }, limits: { memory: 8Gi } }
 policy:
   scale: { bounds: { min: 3, max: 12 } }
+  replace: { after: 10m }
