@@ -16,6 +16,9 @@ const LONGER_THAN_A_RESTART: Duration = Duration::from_secs(30);
 /// Stands in for `replace.after` where an operation must give up on a member, and the policy does not set it.
 const DEFAULT_PATIENCE: Duration = Duration::from_mins(10);
 
+/// The key in a member's `AdminReport::conditions` under which its pilot reports damaged files.
+pub const DATA_DAMAGED: &str = "DataDamaged";
+
 /// Why the pilots take a member for down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cause {
@@ -116,9 +119,10 @@ pub(crate) fn template_is_suspect(world: &Observed<'_>, record: &ClusterRecord, 
     fails_to_start && (world.is_outdated(pod) || !peers.any(proves_template))
 }
 
-/// Whether this member's server fails, in a database where it would be retired before a new server could prove the settings.
+/// Whether this member's server fails without known damage, and would be retired before a new server could prove the settings.
 pub(crate) fn settings_are_unproven(world: &Observed<'_>, name: &PilotName) -> bool {
     let is_retired_first =
         world.traits().replacement == Replacement::TakeOver || !world.database_rules().joins_beside_down_voter();
-    is_retired_first && matches!(cause(world, name), Some(Cause::Crashing) | None)
+    let is_damaged = world.admin(name).is_some_and(|admin| admin.conditions.contains_key(DATA_DAMAGED));
+    is_retired_first && !is_damaged && matches!(cause(world, name), Some(Cause::Crashing) | None)
 }

@@ -4,8 +4,8 @@ use super::availability::not_all_serving;
 use super::down::{self, Cause};
 use super::loss::Lost;
 use super::upgrade;
-use crate::world::Observed;
 use crate::world::spares::spare_takes_over;
+use crate::world::{Observed, PodFacts};
 use protocol::backup::Step;
 use protocol::id::PilotName;
 use protocol::internal::spares::{GatedMembers, Spares, vacancies};
@@ -68,6 +68,38 @@ fn is_switching(record: &ClusterRecord) -> bool {
 /// The pods of members that a spare has replaced, and that run again.
 pub(crate) fn returned<'a>(world: &Observed<'_>, record: &'a ClusterRecord) -> Vec<&'a PilotName> {
     vacancies(record).into_keys().filter(|name| world.declares(name) && down::cause(world, name).is_none()).collect()
+}
+
+/// Why this pod, whose member was retired, cannot copy the data again. Its old data stays on the volume.
+pub(crate) fn lacks_room(world: &Observed<'_>, record: &ClusterRecord, name: &PilotName) -> Option<&'static str> {
+    // Otherwise a new member starts without data, and the database gives it what fits.
+    let copies_a_share = world.traits().has_primary || take_over(world);
+    if !copies_a_share || !vacancies(record).contains_key(name) {
+        return None;
+    }
+    let free = world.health(name)?.free_mib?;
+    let peers = record.members.keys().filter(|other| other.set() == name.set());
+    let data = peers.filter_map(|other| world.live_report(other)?.database.load).min()?;
+    let needed = data.saturating_add(data / 10).div_ceil(1 << 20);
+    (free < needed)
+        .then_some("its volume has no room for a copy beside its old data: expand it, or delete its PVC and its pod")
+}
+
+/// The pods beside a spare, such as that spare itself, whose node went silent before they had joined.
+pub(crate) fn lost_before_join<'a>(world: &'a Observed<'_>, record: &ClusterRecord) -> Vec<&'a PilotName> {
+    if take_over(world) || Spares::of(record).0.is_empty() {
+        return Vec::new();
+    }
+    let vacancies = vacancies(record);
+    let is_silent = |pod: &PodFacts| {
+        let pilot_starts = pod.sidecar.as_ref().is_none_or(|sidecar| sidecar.waits.is_none());
+        pod.terminating || (!pod.pending && pilot_starts)
+    };
+    let silent = world.pods.iter().filter(|(name, pod)| is_silent(pod) && world.live_report(name).is_none());
+    silent
+        .map(|(name, _)| name)
+        .filter(|name| !record.members.contains_key(*name) && !vacancies.contains_key(name))
+        .collect()
 }
 
 /// Whether one of these members does not report that all user data has several replicas.

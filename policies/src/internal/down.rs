@@ -1,6 +1,7 @@
 //! Measures for how long members have been down.
 
 use crate::assess::down::{self, Cause};
+use crate::assess::spares;
 use crate::policy::Policy;
 use crate::world::{DatabaseFacts, Observed, World};
 use protocol::database::DatabasePhase;
@@ -10,6 +11,7 @@ use protocol::time::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+pub use crate::assess::down::DATA_DAMAGED;
 pub use crate::policy::replace::{Delay, ReplacePolicy};
 pub use crate::world::spares::spare_takes_over;
 
@@ -43,6 +45,7 @@ impl Downtimes {
         let Some(record) = world.record.as_ref().map(|facts| &facts.record) else { return BTreeMap::new() };
         let mut names: BTreeSet<_> = record.members.keys().chain(vacancies(record).into_keys()).collect();
         names.extend(record.intent.as_ref().map(|intent| &intent.kind.subject().name));
+        names.extend(spares::lost_before_join(world, record));
         for name in names {
             let known = before.remove(name);
             let outage = match down::cause(world, name) {

@@ -30,6 +30,9 @@ pub struct MemberHealth {
     /// True if the volume is full or close to it. Such a member does not take over from a full or slow primary.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub nearly_full: bool,
+    /// The free space on the volume in MiB, while the database is not running.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub free_mib: Option<u64>,
     /// Whether clients can commit through this member.
     pub commits: CommitState,
     /// Seconds since this member saw a write become durable on a majority. A peer reports it only while commits are stalled.

@@ -6,9 +6,11 @@
 mod admin;
 mod alarms;
 mod backup;
+mod bolt;
 mod commits;
 mod container;
 mod counter;
+mod damage;
 mod entry;
 mod gateway;
 mod hashes;
@@ -105,6 +107,7 @@ struct Shared {
     /// The recovery that this member has staged its data for, and the position of that data.
     staged: Option<(OperationId, u64)>,
     hashes: watch::HashCheck,
+    damage: damage::DamageCheck,
     log: Option<commits::LogState>,
     /// The token of the last probe, which the check for commits uses too.
     token: Option<String>,
@@ -188,6 +191,7 @@ impl Driver for Etcd {
     }
 
     fn move_aside(&self, label: &str) -> Result<MovedAside, VolumeError> {
+        self.shared().damage = damage::DamageCheck::default();
         self.layout.move_aside(&self.files.root, label)
     }
 
@@ -205,6 +209,7 @@ impl Driver for Etcd {
     }
 
     fn stopped(&self) -> DatabaseState {
+        self.check_for_damage();
         self.forget_probe();
         DatabaseState::bare(DatabasePhase::Stopped)
     }

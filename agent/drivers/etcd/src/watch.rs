@@ -1,12 +1,14 @@
 //! What the driver makes of each probe: the reports, the notes on the volume, and the periodic comparison of hashes.
 
 use crate::commits::LogState;
+use crate::damage::DamageCheck;
 use crate::probe::{Probe, Prober};
 use crate::volume::{CLUSTER_VERSION, PEER_URL};
 use crate::{Etcd, Shared, alarms, hashes, lock};
 use driver_core::internal::VolumeReading;
 use driver_core::{Driver, Look, notes};
 use policies::database::etcd::DATA_INCONSISTENT;
+use policies::internal::down::DATA_DAMAGED;
 use protocol::admin::{AdminReport, ClusterHealth, HealthLevel};
 use protocol::database::{DatabasePhase, DatabaseState, Disk};
 use protocol::launcher::ProcessState;
@@ -97,6 +99,9 @@ impl Etcd {
     pub(crate) fn forget_probe(&self) {
         let mut shared = self.shared();
         shared.report = AdminReport::default();
+        if let Some(finding) = shared.damage.finding.clone() {
+            shared.report.conditions.insert(DATA_DAMAGED.to_owned(), finding);
+        }
         shared.figures.clear();
         shared.log = None;
         shared.early_probe = None;
@@ -123,6 +128,7 @@ impl Etcd {
         self.write_notes(&probe, watched);
         let mut report = probe.seen.report();
         let mut shared = self.shared();
+        shared.damage = DamageCheck::default();
         self.compare_if_due(&probe, &mut shared);
         let difference = shared.hashes.difference.clone();
         let difference = if probe.is_corrupt { Some(alarms::describe_corrupt(difference)) } else { difference };

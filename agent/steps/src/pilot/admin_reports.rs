@@ -3,6 +3,7 @@
 use super::Pilot;
 use super::coordinator::leadership::Leadership;
 use super::pause::Chore;
+use policies::internal::down::DATA_DAMAGED;
 use protocol::admin::{AdminReport, AdminReports, Drain};
 use protocol::id::PilotName;
 use protocol::named_call::NamedCall;
@@ -65,6 +66,9 @@ impl Pilot {
             }
             // So is that its data has left the ring.
             report.removal = of_driver.removal.clone().filter(|removal| removal.left);
+            // And that its files are damaged.
+            let damage = of_driver.conditions.get_key_value(DATA_DAMAGED);
+            report.conditions.extend(damage.map(|(key, finding)| (key.clone(), finding.clone())));
             return Some(report);
         }
         let mut report = of_driver.clone();

@@ -193,6 +193,11 @@ impl VolumeMonitor {
         self.space.map(|space| space.total)
     }
 
+    /// The free space in MiB.
+    pub fn free_mib(&self) -> Option<u64> {
+        self.space.map(|space| space.available / MIB)
+    }
+
     /// Whether the volume is too full to take over from one that is full.
     pub fn is_nearly_full(&self) -> bool {
         self.space.is_some_and(|space| space.available < space.reserve() * 3)

@@ -147,6 +147,9 @@ fn admission<'a>(cx: &Context<'a>, wanted: &PoolSizes<'_>, name: &PilotName) -> 
         Ok(move_aside) => move_aside,
         Err(blocked) => return Admission::Skipped(blocked),
     };
+    if let Some(why) = spares::lacks_room(world, record, name) {
+        return Admission::Skipped(Blocked::defer(Rule::UnknownDataStays, why));
+    }
     // A spare and the member that it stands in for count as one.
     let members = record.members.len().saturating_sub(Spares::of(record).0.len());
     if u32::try_from(members).unwrap_or(u32::MAX) >= limits.max {

@@ -2,11 +2,13 @@
 
 use super::stage::{self, Stage};
 use crate::assess::down::{self, Cause};
+use crate::assess::spares::lacks_room;
 use crate::plan::condition::{MEMBER_DOWN, MEMBER_RETIRED};
 use crate::plan::{Plan, Rule};
 use crate::world::{Context, Outranked};
 use humantime::format_duration;
 use protocol::id::PilotName;
+use protocol::internal::spares::vacancies;
 use std::time::Duration;
 
 /// A condition describes at most this many pods.
@@ -18,13 +20,16 @@ pub(crate) fn report(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
     let mut retired = Vec::new();
     let mut rule = super::RULE;
     for (name, stage) in stage::all(cx) {
-        if needs_user(cx, &stage) {
+        if needs_user(cx, &stage) || lacks_room(cx.world, cx.record, name).is_some() {
             rule = Rule::AllServing;
         }
         if cx.record.members.contains_key(name) {
             down.push(format!("{name} is down: {}", next_step(cx, &stage)));
-        } else {
+        } else if vacancies(cx.record).contains_key(name) {
             retired.push(describe_retired(cx, name, &stage));
+        } else {
+            let remedy = "If its node does not return, delete its PVC and force-delete its pod";
+            down.push(format!("{name} went down before it had joined: {}. {remedy}", next_step(cx, &stage)));
         }
     }
     // A new coordinator needs some time to see that a member stays down.
@@ -79,7 +84,10 @@ fn describe_retired(cx: &Context<'_>, name: &PilotName, stage: &Stage) -> String
     let when = match down::cause(cx.world, name) {
         Some(Cause::Unreachable) => "when its pod runs again",
         Some(Cause::Volume(_)) => "when its volume works again",
-        Some(Cause::Crashing) | None => return format!("{name} was retired, and is back: it joins as a new member"),
+        Some(Cause::Crashing) | None => {
+            let next = lacks_room(cx.world, cx.record, name).unwrap_or("it joins as a new member");
+            return format!("{name} was retired, and is back: {next}");
+        }
     };
     format!("{name} was retired while it was down: {}. It joins as a new member {when}", next_step(cx, stage))
 }

@@ -40,6 +40,10 @@ pub(super) fn all<'a>(cx: &Context<'a>) -> Vec<(&'a PilotName, Stage)> {
     let mut names: BTreeSet<&PilotName> = vacancies(record).into_keys().collect();
     if world.policy.replace.delay().is_some() {
         names.extend(down::members(world, record));
+        // An open join is given up first.
+        let joiner = record.intent.as_ref().map(|intent| &intent.kind.subject().name);
+        let lost = assess::lost_before_join(world, record).into_iter().filter(|name| Some(*name) != joiner);
+        names.extend(lost.filter(|name| down::downtime(world, name).is_some()));
     }
     if names.is_empty() {
         return Vec::new();
@@ -106,10 +110,22 @@ fn spare_of(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Option<Pilot
     let set = cx.world.set_of(name)?;
     let requested = size::requested(cx).of(name.set());
     let mut covered = spares::covered(spares, set, requested);
+    if !covered.contains(&name) {
+        return None;
+    }
+    let first = set.start.checked_add(requested)?;
+    let ordinals = (first..).take(covered.len());
+    let mut pods: Vec<_> =
+        ordinals.filter_map(|ordinal| PilotName::parse(&format!("{}-{ordinal}", name.set())).ok()).collect();
+    // A spare that is lost itself stands in for no other pod, and passes its place on to the last one.
+    let lost: Vec<&PilotName> = covered.iter().copied().filter(|pod| !is_member(pod) && pods.contains(pod)).collect();
+    covered.retain(|pod| !lost.contains(pod));
+    pods.retain(|pod| !lost.contains(&pod));
     covered.sort_by_key(|name| is_member(name));
-    let index = covered.iter().position(|covered| *covered == name)?;
-    let ordinal = set.start.checked_add(requested)?.checked_add(index.try_into().ok()?)?;
-    PilotName::parse(&format!("{}-{ordinal}", name.set())).ok()
+    match covered.iter().position(|covered| *covered == name) {
+        Some(index) => pods.get(index).cloned(),
+        None => pods.pop(),
+    }
 }
 
 fn without_spare(cx: &Context<'_>, spares: &Spares, name: &PilotName) -> Stage {

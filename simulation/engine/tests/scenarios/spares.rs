@@ -49,6 +49,10 @@ pub(crate) fn condition(world: &World, kind: &str) -> String {
     record.condition(kind).map(|condition| condition.message.clone()).unwrap_or_default()
 }
 
+fn has_operation(world: &World) -> bool {
+    world.kubernetes().record().is_some_and(|record| record.intent.is_some())
+}
+
 /// Whether the spare of a cluster of three has taken this member's place.
 pub(crate) fn is_replaced(world: &World, dead: u32) -> bool {
     members(world) == (0..4).filter(|ordinal| *ordinal != dead).collect::<Vec<_>>()
@@ -254,7 +258,6 @@ fn spare_whose_own_node_dies_holds_up_nothing() {
     for model in sample(1, MODELS) {
         let mut joining = rested(model, 14, 3, REPLACE);
         joining.act(&Action::LoseNode(1, FOR_GOOD));
-        let has_operation = |world: &World| world.kubernetes().record().is_some_and(|record| record.intent.is_some());
         until(&mut joining, 300_000, "the spare's join", has_operation);
         for delay in [0, 1_000, 4_000] {
             let mut world = joining.clone();
@@ -347,4 +350,30 @@ fn spares_among_other_faults_lose_no_write() {
             sound(&world);
         }
     }
+}
+
+#[test]
+fn spare_that_dies_before_it_has_joined_gets_a_spare() {
+    for model in sample(1, MODELS) {
+        let mut world = rested(model, 15, 3, "replace: { after: 60s, spares: 2 }");
+        world.act(&Action::LoseNode(1, FOR_GOOD));
+        until(&mut world, 300_000, "the spare's join", has_operation);
+        world.act(&Action::LoseNode(3, FOR_GOOD));
+        until(&mut world, 900_000, "the second spare", |world| members(world) == [0, 2, 4]);
+        pass(&mut world, 120_000);
+        assert!(condition(&world, "MemberRetired").contains("the spare db-4 stands in"));
+        returns_to_three(&mut world);
+    }
+}
+
+#[test]
+fn returned_pod_without_room_for_a_copy_holds_up_nothing() {
+    let mut world = rested("etcd", 16, 3, REPLACE);
+    world.act(&Action::LoseNode(1, FOR_GOOD));
+    until(&mut world, 400_000, "the replacement", |world| is_replaced(world, 1));
+    break_volume(&mut world, 1, VolumeCondition::Full, 400_000);
+    power_on(&mut world, 1);
+    until(&mut world, 120_000, "the remedy", |world| condition(world, "MemberRetired").contains("no room for a copy"));
+    assert!(!world.run_while_not(120_000, has_operation));
+    returns_to_three(&mut world);
 }

@@ -1,6 +1,5 @@
 //! `pilot etcd`: what the launcher runs in the database's container, which has etcd's programs and no shell.
 
-mod bolt;
 mod error;
 mod leave;
 mod private;

@@ -4,7 +4,7 @@
 //! cluster counts from 1, so it would never answer a client that was logged in before. `etcdutl` has no flag for the index. It
 //! is in the log, in the Raft snapshot and in the database file, and etcd refuses to start unless they agree.
 
-use super::bolt::Database;
+use crate::bolt::Database;
 use crate::protobuf::Message;
 use crate::wal::{self, DATA, TYPE};
 use crc_fast::CrcAlgorithm;

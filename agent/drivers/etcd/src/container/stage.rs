@@ -1,10 +1,10 @@
 //! Builds the data directory of a new cluster beside the live one, and proves it in a private server.
 
-use super::bolt::Database;
 use super::error::{TaskError, failed};
 use super::private::{PrivateServer, cluster_flags};
 use super::program::{installed_version, is_at_least, program};
 use super::raft_index;
+use crate::bolt::Database;
 use crate::http::{ApiError, within};
 use crate::launch::Launch;
 use crate::users::Users;

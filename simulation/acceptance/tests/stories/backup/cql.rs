@@ -11,12 +11,18 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-const SETTINGS: &str = "num_tokens: 4\nmaterialized_views_enabled: true\nhinted_handoff_enabled: false\n\
+const SETTINGS: &str = "materialized_views_enabled: true\nhinted_handoff_enabled: false\n\
                         permissions_validity: 0ms\nroles_validity: 0ms\ncredentials_validity: 0ms\n";
+
+const TOKENS: u32 = 4;
 
 /// Starts a new cluster with new passwords.
 pub(super) async fn start(stage: &mut Stage, members: u32, variables: &str) -> Outcome {
-    recreate(stage, members, variables, Some(SETTINGS)).await?;
+    start_with_tokens(stage, members, TOKENS, variables).await
+}
+
+async fn start_with_tokens(stage: &mut Stage, members: u32, tokens: u32, variables: &str) -> Outcome {
+    recreate(stage, members, variables, Some(&format!("num_tokens: {tokens}\n{SETTINGS}"))).await?;
     for user in [ADMIN_USER, PILOT_USER] {
         let folder = secret(&stage.sandbox.options().layout, user);
         fs::create_dir_all(&folder)?;
@@ -80,8 +86,14 @@ pub(super) async fn await_roles(stage: &Stage) -> Outcome {
 
 /// Starts a cluster whose backups go to [`store`].
 pub(super) async fn start_with_store(stage: &mut Stage, members: u32) -> Outcome {
+    start_with_store_and_tokens(stage, members, TOKENS).await
+}
+
+/// The same with this many tokens for each member.
+pub(super) async fn start_with_store_and_tokens(stage: &mut Stage, members: u32, tokens: u32) -> Outcome {
     fs::create_dir_all(store(stage))?;
-    start(stage, members, &format!("PILOT_BACKUP_DESTINATION=file://{}", store(stage).display())).await?;
+    let variables = format!("PILOT_BACKUP_DESTINATION=file://{}", store(stage).display());
+    start_with_tokens(stage, members, tokens, &variables).await?;
     if members > 2 {
         await_roles(stage).await?;
     }

@@ -1,6 +1,6 @@
 //! Cassandra with passwords, and nodes that stay down.
 
-use super::cql::{admin, client, run, start_with_store};
+use super::cql::{admin, client, run, start_with_store_and_tokens};
 use super::*;
 use protocol::internal::spares::GatedMembers;
 use simulation::scenario::sandbox::{spares, steps};
@@ -19,8 +19,9 @@ async fn await_gates(stage: &Stage) -> Outcome {
 }
 
 async fn cluster_allows_spares(stage: &mut Stage) -> Outcome {
-    start_with_store(stage, 3).await?;
-    let servers = stage.seen().pids_but("");
+    // A repair starts one JVM for each range.
+    start_with_store_and_tokens(stage, 3, 1).await?;
+    let servers = stage.until("the cleanups", PATIENCE, |seen| seen.is_settled(3)).await?.pids_but("");
     std::fs::write(stage.sandbox.options().layout.policy(), format!("{POLICY}  replace: {{ after: 30s }}\n"))?;
     await_gates(stage).await?;
     stage.seen().must_run(&servers, "for the start gate")?;

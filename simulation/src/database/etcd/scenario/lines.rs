@@ -165,6 +165,8 @@ pub const ADOPTION: &[Story] = &[
 pub const SPARES: &[Story] = &[
     FORM,
     WRITE,
+    (Members(3), "intact_member_that_crashes_gets_no_spare", |s| Box::pin(maintenance::taken_port(s))),
+    (Members(3), "damaged_member_is_copied_again", |s| Box::pin(maintenance::damaged_files(s))),
     (Members(3), "two_nodes_die_in_a_row", |s| Box::pin(spares::two_voters_die_in_a_row::<Etcd>(s))),
     (Members(3), "backup_and_restore_run_degraded", |s| Box::pin(spares::backup_and_restore_run_degraded::<Etcd>(s))),
     EPOCHS,

@@ -1,4 +1,4 @@
-//! Defragmentation, a full quota and members with different data.
+//! Defragmentation, a full quota and members with different or damaged data.
 
 use super::faults;
 use super::{
@@ -8,8 +8,11 @@ use super::{
 use crate::database::etcd::etcdctl::{command, etcdctl, run};
 use crate::database::etcd::gateway::{DELETE, Gateway, GatewayError, PATIENT, PUT, below, pair};
 use crate::database::etcd::servers::{DATA, SMALL_QUOTA};
-use crate::scenario::sandbox::{Stage, StoryError, failed, must, voters};
+use crate::sandbox::process_tree;
+use crate::scenario::sandbox::{PATIENCE, Snapshot, Stage, StoryError, failed, must, spares, voters};
+use bootstrap::database::etcd::CLIENT_PORT;
 use policies::database::etcd::{DATA_INCONSISTENT, QUOTA_EXCEEDED};
+use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
 const COMMITS_STALLED: &str = "CommitsStalled";
@@ -122,4 +125,62 @@ pub(super) async fn altered_file(stage: &mut Stage) -> Result<(), StoryError> {
     stage.evidence.step("a value altered in one member's file", begun.elapsed(), None, message);
     voters::operations::replace::<Etcd>(stage, &pod).await?;
     await_no_condition(stage, DATA_INCONSISTENT).await
+}
+
+/// A follower's log is damaged, and then its database file. Each time it is copied again without a command.
+pub(super) async fn damaged_files(stage: &mut Stage) -> Result<(), StoryError> {
+    const VALUE: &str = "the-value-in-a-damaged-record";
+    const META_PAGES: usize = 2 * 4096;
+    spares::allow_spares(stage)?;
+    for name in ["wal/0000000000000000-0000000000000000.wal", "snap/db"] {
+        ask(stage, PUT, pair("damaged", VALUE)).await?;
+        await_clean(stage).await?;
+        let pod = stage.pod_name(usize::from(leader(stage).await? == stage.pod_name(0)));
+        let identity = stage.seen().identity(&pod);
+        faults::take_down(stage, std::slice::from_ref(&pod)).await?;
+
+        let file = stage.sandbox.data_directory(&pod).join(DATA).join("member").join(name);
+        let mut bytes = std::fs::read(&file).map_err(failed)?;
+        if name == "snap/db" {
+            bytes[META_PAGES..].fill(0xa5);
+        } else {
+            let place = bytes.windows(VALUE.len()).position(|window| window == VALUE.as_bytes());
+            bytes[place.ok_or_else(|| failed("the value is not in the log"))?] ^= 1;
+        }
+        std::fs::write(&file, bytes).map_err(failed)?;
+
+        let begun = Instant::now();
+        faults::release(stage);
+        let is_new = |seen: &Snapshot| seen.identity(&pod).is_some_and(|new| Some(new) != identity);
+        stage.until("a new member in that pod", 2 * PATIENCE, |seen| is_new(seen) && seen.is_settled(3)).await?;
+        stage.evidence.step(&format!("damage in {name}"), begun.elapsed(), None, format!("{pod} is copied again"));
+    }
+    await_clean(stage).await.map(drop)
+}
+
+/// A follower with intact files keeps exiting, because its port is taken. It gets no spare, and keeps its data.
+pub(super) async fn taken_port(stage: &mut Stage) -> Result<(), StoryError> {
+    /// Longer than `replace.after`, and than the pilot waits before it checks the files.
+    const WATCHED_FOR: Duration = Duration::from_secs(60);
+    spares::allow_spares(stage)?;
+    await_clean(stage).await?;
+    let pod = stage.pod_name(usize::from(leader(stage).await? == stage.pod_name(0)));
+    let identity = stage.seen().identity(&pod);
+    let address = (stage.pod(&pod)?.address, CLIENT_PORT);
+    let begun = Instant::now();
+    let listener = eventually(async || {
+        process_tree::kill(stage.seen().database_pid(&pod));
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        TcpListener::bind(address).map_err(failed)
+    })
+    .await?;
+    await_condition(stage, "MemberDown").await?;
+    tokio::time::sleep(WATCHED_FOR).await;
+    let message = await_condition(stage, "MemberDown").await?;
+    must(message.contains("a setting may be"), format!("intact files count as damaged: {message}"))?;
+    drop(listener);
+    let seen = stage.until("three members", PATIENCE, |seen| seen.is_settled(3)).await?;
+    must(seen.identity(&pod) == identity, format!("{pod} was replaced"))?;
+    stage.evidence.step("a crash loop with intact files", begun.elapsed(), None, message);
+    Ok(())
 }

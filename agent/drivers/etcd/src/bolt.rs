@@ -1,4 +1,4 @@
-//! The two counters in an etcd database file that no server has open.
+//! The two counters and the tree of pages in an etcd database file that no server has open.
 //!
 //! The file is a bbolt database: a B+ tree of buckets, each a B+ tree of keys, in the machine's byte order. Only its two meta
 //! pages have checksums, so a value can be overwritten in place.
@@ -14,11 +14,13 @@ const VERSION: u32 = 2;
 const HEADER: u64 = 16;
 const BRANCH_PAGE: u16 = 1;
 const LEAF_PAGE: u16 = 2;
+/// The flag of a leaf element whose value is a bucket.
+const BUCKET: u32 = 1;
 const LONGEST_KEY: u32 = 32_768;
 /// More levels than a tree can have. It ends a cycle in a damaged file.
 const DEEPEST: usize = 64;
 
-pub(super) struct Database {
+pub(crate) struct Database {
     file: File,
     page_size: u64,
     /// The offset of the page that lists the buckets.
@@ -38,7 +40,7 @@ fn damaged() -> io::Error {
 }
 
 impl Database {
-    pub(super) fn open(path: &Path) -> io::Result<Self> {
+    pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let file = File::options().read(true).write(true).open(path)?;
         let mut database = Self { file, page_size: 0, root: 0 };
         if database.u32_at(HEADER)? != MAGIC || database.u32_at(HEADER + 4)? != VERSION {
@@ -54,20 +56,57 @@ impl Database {
     }
 
     /// The revision of the last change to a key, to which `etcdutl` adds its bump.
-    pub(super) fn revision(&self) -> io::Result<u64> {
+    pub(crate) fn revision(&self) -> io::Result<u64> {
         // A key of this bucket begins with a positive revision in big-endian order.
         let last = self.last_up_to(self.bucket(b"key")?, &[0xff])?;
         Ok(last.and_then(|entry| entry.key.first_chunk().copied()).map_or(0, u64::from_be_bytes))
     }
 
     /// The Raft index of the last log entry that the file has.
-    pub(super) fn applied_index(&self) -> io::Result<u64> {
+    pub(crate) fn applied_index(&self) -> io::Result<u64> {
         let Some(offset) = self.applied_index_offset()? else { return Ok(0) };
         self.read(offset).map(u64::from_be_bytes)
     }
 
-    pub(super) fn set_applied_index(&self, index: u64) -> io::Result<()> {
+    pub(crate) fn set_applied_index(&self, index: u64) -> io::Result<()> {
         self.file.write_all_at(&index.to_be_bytes(), self.applied_index_offset()?.ok_or_else(damaged)?)
+    }
+
+    /// Fails unless every page in use has its own number, and is a branch or a leaf.
+    pub(crate) fn check_pages(&self) -> io::Result<()> {
+        let mut pages = vec![self.root];
+        let count = self.file.metadata()?.len().checked_div(self.page_size).ok_or_else(damaged)?;
+        // Only a cycle has more pages than the file.
+        for _ in 0..=count {
+            let Some(page) = pages.pop() else { return Ok(()) };
+            if self.u64_at(page)? != page / self.page_size {
+                return Err(damaged());
+            }
+            pages.extend(self.children(page)?);
+        }
+        Err(damaged())
+    }
+
+    /// The pages below a branch, or the top pages of the buckets in a leaf.
+    fn children(&self, page: u64) -> io::Result<Vec<u64>> {
+        let kind = u16::from_ne_bytes(self.read(page + 8)?);
+        let count = u16::from_ne_bytes(self.read(page + 10)?);
+        if kind != BRANCH_PAGE && kind != LEAF_PAGE {
+            return Err(damaged());
+        }
+        let mut children = Vec::new();
+        for element in (1..=u64::from(count)).map(|number| page + number * HEADER) {
+            if kind == BRANCH_PAGE {
+                children.push(self.page(self.u64_at(element + 8)?)?);
+            } else if self.u32_at(element)? & BUCKET != 0 {
+                let (_, header) = self.key_of(element, element + 4)?;
+                match self.u64_at(header)? {
+                    0 => {}
+                    number => children.push(self.page(number)?),
+                }
+            }
+        }
+        Ok(children)
     }
 
     fn applied_index_offset(&self) -> io::Result<Option<u64>> {
