@@ -26,7 +26,7 @@ pub(crate) enum Cause {
     Unreachable,
     /// Its volume takes no writes.
     Volume(VolumeCondition),
-    /// Its server keeps exiting, on a volume that works and has room.
+    /// Its server keeps exiting or its container does not run, on a volume that works and has room.
     Crashing,
 }
 
@@ -38,7 +38,8 @@ pub(crate) fn cause(world: &Observed<'_>, name: &PilotName) -> Option<Cause> {
         return Some(Cause::Volume(volume));
     }
     let is_failing = world.admin(name).is_some_and(|admin| world.database_rules().keeps_failing(admin));
-    let crashes = is_failing || report.database.phase == DatabasePhase::CrashLooping;
+    let has_no_launcher = report.database.phase == DatabasePhase::Unknown && report.database.pid.is_none();
+    let crashes = is_failing || has_no_launcher || report.database.phase == DatabasePhase::CrashLooping;
     (crashes && volume != VolumeCondition::Full).then_some(Cause::Crashing)
 }
 

@@ -7,6 +7,7 @@ mod capabilities;
 mod cleanups;
 mod datacenters;
 mod documents;
+mod downtimes;
 mod etcd;
 mod failing_joins;
 mod joins;
