@@ -232,7 +232,8 @@ fn only_the_first_pools_template_needs_rendering_again() {
 fn all_errors_in_pools_are_reported_together() {
     golden("search-pool-faults.txt", &format!("{}\n", errors(include_str!("../../golden/search-pool-faults.yaml"))));
     for (extra, error) in [
-        ("policy: { scale: { bounds: { max: 6 } } }", "spec.pools is 7 members in all"),
+        // The example ends in its policy.
+        ("  scale: { bounds: { max: 6 } }", "spec.pools is 7 members in all"),
         ("pod: { nodeSelector: { topology.kubernetes.io/zone: a } }", "set each pool's zone instead"),
     ] {
         assert!(errors(&format!("{POOLS}  {extra}\n")).contains(error), "{extra}");
