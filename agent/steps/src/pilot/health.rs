@@ -127,7 +127,7 @@ impl Pilot {
             volume_error: volume.error().map(|error| error.message.clone()),
             flush_millis: volume.latency(now, policy).map(|latency| Millis::from(latency).0),
             nearly_full: volume.is_nearly_full(),
-            free_mib: volume.free_mib().filter(|_| !self.runs()),
+            free_mib: if self.runs() { None } else { volume.free_mib() },
             commits: commits.state(now),
             commit_age_seconds: commits.age(now).map(|age| age.as_secs()),
             commit_error: commits.stall(now).map(str::to_owned),
