@@ -39,7 +39,8 @@ pub(crate) fn at_risk(state: &StateDocument, admin: &AdminView) -> Option<AtRisk
         let restorable = last.to;
         // Log after a gap restores nothing.
         let is_unbroken = archive.surveyed.is_some() && !archive.needs_backup;
-        Some(archive.complete_until.filter(|_| is_unbroken).unwrap_or(restorable) / 1000)
+        let end = if is_unbroken { archive.complete_until.unwrap_or(restorable) } else { restorable };
+        Some(end / 1000)
     });
     Some(ends.max().filter(|end| *end >= backup).map_or(AtRisk::SinceBackup(backup), AtRisk::SinceArchive))
 }

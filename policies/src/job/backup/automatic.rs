@@ -88,7 +88,7 @@ pub fn protection_report(world: &World, record: &ClusterRecord) -> Option<Protec
         backup_due: due.is_some(),
         drill_passed: drills.passed,
         drill_failed: drills.failure.is_some(),
-        removal: removal.filter(|_| record.intent.is_none() && !world.is_paused()),
+        removal: if record.intent.is_none() && !world.is_paused() { removal } else { None },
     };
     (record.epoch == world.epoch && report != ProtectionReport::default()).then_some(report)
 }

@@ -11,9 +11,15 @@ use steps::database::mysql::observe::Observation;
 impl World {
     /// Commits the marks that a serving member's pilot finds due.
     pub(super) fn follow_mysql_marks(&mut self, pod: &PilotName, seen: &Observation) {
-        let Some(group) = seen.view.group.filter(|_| seen.may_serve()) else { return };
+        if !seen.may_serve() {
+            return;
+        }
+        let Some(group) = seen.view.group else { return };
         self.commit_mysql_marks(pod, group, |marks| marks.first(seen.id).into_iter().collect());
-        let Some((_, disk)) = self.answering_mysqld(pod).filter(|_| seen.claims_primary()) else { return };
+        if !seen.claims_primary() {
+            return;
+        }
+        let Some((_, disk)) = self.answering_mysqld(pod) else { return };
         let due = Marks { lineage: group.group().lineage, executed: &disk.executed }.due(&seen.view);
         self.commit_mysql_marks(pod, group, |_| due);
     }
