@@ -3,7 +3,11 @@
 # Cassandra. The pages in docs/reference list every field of each resource with its limits and default. Unknown fields are
 # rejected.
 #
-# Three values are required: pilot.image, storage.size and resources.limits.memory.
+# pilot.image is required. Without `secure`, so are storage.size and resources.limits.memory.
+
+# Generates the passwords and certificates that `authentication` and `tls` do not name (docs/tasks/secure.md).
+# secure: true
+# certificates: { lifetime: 30d, names: [orders.example.com] }
 
 # The initial number of members, used only when the StatefulSet is created. Afterwards, use `kubectl scale` or an
 # autoscaler. Helm upgrades and rollbacks do not change the replica count.
@@ -150,6 +154,14 @@ resources: {}
 
 # The backup from which a new cluster gets its data. It is in that destination, unless `source` names another.
 # restoreFrom: { cluster: orders, time: latest }
+
+# PostgreSQL, MySQL and MongoDB only. Each user gets a Secret for an application (docs/tasks/users.md).
+# databases: [{ name: shop }]
+# users: [{ name: shop, database: shop, access: owner }]
+# readService: { type: LoadBalancer }
+
+# PostgreSQL only. PgBouncer for those users (docs/databases/postgresql/configure.md).
+# pooler: { image: registry.example/pgbouncer:1.24 }
 
 # PostgreSQL only. How long a silent primary is waited for (docs/databases/postgresql/failover.md).
 # failoverTimeout: 4s

@@ -70,17 +70,6 @@ fn database_schema(profile: &Profile) -> Result<Value, SchemaFault> {
     root.insert("title".to_owned(), json!(format!("Values for {}", profile.title)));
     let properties = part(&mut schema, "/properties")?.as_object_mut().ok_or(SchemaFault("properties"))?;
     properties.insert("database".to_owned(), json!({ "const": profile.name }));
-    let limits = json!({
-        "allOf": [
-            { "$ref": "#/definitions/Resources" },
-            { "required": ["limits"], "properties": { "limits": { "required": ["memory"] } } },
-        ],
-    });
-    let about = properties.get("resources").and_then(|found| found.get("description")).cloned();
-    properties.insert("resources".to_owned(), limits);
-    if let (Some(about), Some(resources)) = (about, properties.get_mut("resources")) {
-        resources["description"] = about;
-    }
     properties.insert(
         "settings".to_owned(),
         json!({
@@ -146,6 +135,10 @@ fn database_schema(profile: &Profile) -> Result<Value, SchemaFault> {
         json!({ "description": "For the `condition` of a parent chart.", "type": "boolean" }),
     );
     add_spellings(&mut schema);
+    let strict = schema.clone();
+    crate::resource::secure::relax_schema(&mut schema, &strict);
+    schema["else"]["properties"]["resources"] =
+        json!({ "required": ["limits"], "properties": { "limits": { "required": ["memory"] } } });
     nest_references(&mut schema, profile.name);
     schema["properties"]["policy"] = json!({ "$ref": "#/definitions/Policy" });
     Ok(schema)

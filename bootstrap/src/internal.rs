@@ -1,9 +1,34 @@
 //! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
 
+pub use crate::access::client::{ClientProgram, Login, Session, Target, UnsupportedSession, Urls};
+pub use crate::access::declared::{AccessLevel, DeclaredDatabase, DeclaredUser};
+pub use crate::access::tls_mode::TlsMode;
+pub use crate::access::{
+    ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Certificates, Generated, POOLER_LOGINS, PoolerLogin, PoolerLogins,
+};
+pub use crate::profile::security::Security;
+
 use crate::backup::Backup;
 use crate::injection::Extras;
+use crate::pod::PilotParts;
+use crate::profile::Profile;
 
 /// Sets the destination that an injected cluster's `restore_from` reads.
 pub fn set_restore_source(extras: &mut Extras, source: Option<Backup>) {
     extras.restore_source = source;
+}
+
+/// Makes an injection generate the Secrets that its options do not name.
+pub fn set_secure(extras: &mut Extras, secure: bool) {
+    extras.secure = secure;
+}
+
+/// The part of a profile about passwords, certificates and clients.
+pub fn security(profile: &Profile) -> &Security {
+    &profile.security
+}
+
+/// Where the pilot's container mounts the client certificate and the internode certificate.
+pub fn tls_directories(profile: &Profile) -> [String; 2] {
+    PilotParts::tls_paths(profile).into()
 }

@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | [`manifest`], [`names`], [`labels`], `api`, [`jvm`] | YAML trees, names and labels. |
 //! | [`image`], [`first_size`], [`formation`] | The pilot image, and the rules for a new cluster. |
+//! | `access` | Generated Secrets, declared users and clients, as data. |
 //! | `profile` | What shared code knows about a database, as data. |
 //! | [`pod`], [`backup`], [`ring`], `identity`, [`rights`], `permissions`, `setup`, `services` | Parts of the rendered objects. |
 //! | `resource` | Reading and rendering a cluster resource, and the traits `Resource` and `DatabaseSpec`. |
@@ -15,6 +16,7 @@
 //! | [`cluster`], [`inject`], [`owned`], [`rbac`], [`chart`], `unprofiled` | The public functions that look a database up. |
 //! | `internal` | Unstable items for our other crates. |
 
+mod access;
 mod api;
 pub mod backup;
 pub mod chart;

@@ -246,6 +246,12 @@ impl PilotParts {
         }
     }
 
+    /// The names of the Secrets with passwords and certificates.
+    pub(crate) fn mounted_secrets(&self) -> Vec<&str> {
+        let secrets = [&self.credentials, &self.superuser, &self.client_tls, &self.internode_tls];
+        secrets.into_iter().filter_map(Option::as_deref).collect()
+    }
+
     /// The mounts of the Secrets with passwords and certificates.
     fn secret_mounts(&self, profile: &Profile) -> Vec<Map> {
         let (client, internode) = Self::tls_paths(profile);

@@ -1,7 +1,8 @@
 //! The Jobs that write Secrets inside the cluster, so that no key or password is ever rendered.
 //!
-//! Each has its own ServiceAccount: the pilots' has no access to Secrets.
+//! Each has its own ServiceAccount: the pilots' cannot create Secrets.
 
+use crate::access::AccessSpec;
 use crate::labels::Labels;
 use crate::manifest::digest::digest;
 use crate::manifest::tree::{Map, Value, list, map};
@@ -9,6 +10,7 @@ use crate::names;
 use crate::pod::{self, INSTALL};
 use crate::profile::Profile;
 use serde_json::json;
+use std::collections::BTreeSet;
 
 /// Where the binding Job mounts the entries that it copies.
 const SOURCES_AT: &str = "/etc/pilot/binding";
@@ -44,7 +46,28 @@ impl<'a> Setup<'a> {
             "Create the mesh key. This cannot read or change any Secret. Kubernetes cannot restrict it to a name.",
         );
         let labels = format!("--labels={}", self.labels.selector_text());
-        self.job("keys", rule, list!["setup", "keys", names::keys(self.name), labels], Vec::new())
+        self.job("keys", vec![rule], list!["setup", "keys", names::keys(self.name), labels], Vec::new())
+    }
+
+    /// The Job that creates the generated Secrets, and the pilots' permission to keep them current. It replaces [`Self::keys`].
+    pub(crate) fn access(&self, access: &AccessSpec) -> Vec<Map> {
+        let rule = |resource: &str, verbs: Value| map! { "apiGroups": list![""], "resources": list![resource], "verbs": verbs };
+        // A rule with an empty list of names would apply to all Secrets.
+        let on_secrets = |names: BTreeSet<String>, verbs: Value| {
+            (!names.is_empty()).then(|| rule("secrets", verbs).with("resourceNames", Some(Vec::from_iter(names))))
+        };
+        let mut rules = Vec::from_iter(on_secrets(access.maintained_secrets(), list!["get", "update"]));
+        rules.extend(on_secrets(access.password_secrets(), list!["get"]));
+        let mut objects = Vec::new();
+        if !rules.is_empty() {
+            let account = ["serviceAccountName", "serviceAccount"].iter().find_map(|field| self.pod.text_at(&[field]));
+            objects.extend(self.role(&format!("{}-secrets", self.name), rules.clone(), account.unwrap_or_default()));
+        }
+        rules.extend(on_secrets(access.generated.iter().chain(&access.client_tls).cloned().collect(), list!["get"]));
+        rules.push(rule("secrets", list!["create"]));
+        rules.push(rule("persistentvolumeclaims", list!["list"]).about("Find data that new passwords would not open."));
+        objects.extend(self.job("keys", rules, list!["create-secrets", access.to_argument()], Vec::new()));
+        objects
     }
 
     /// The Service Binding Secret, and the objects that copy the credentials and the CA into it. `cluster` is the name
@@ -108,14 +131,24 @@ impl<'a> Setup<'a> {
             "verbs": list!["patch"],
         };
         // It also runs without sources, to remove credentials that are no longer configured.
-        [vec![secret], self.job("bind", rule, list!["setup", "binding", &name, SOURCES_AT], sources.collect())].concat()
+        [vec![secret], self.job("bind", vec![rule], list!["setup", "binding", &name, SOURCES_AT], sources.collect())]
+            .concat()
     }
 
-    fn job(&self, purpose: &str, rule: Map, args: Value, sources: Vec<Map>) -> Vec<Map> {
+    /// A Role, and its binding to this ServiceAccount.
+    fn role(&self, name: &str, rules: Vec<Map>, account: &str) -> [Map; 2] {
+        let rbac = |kind| self.object("rbac.authorization.k8s.io/v1", kind, name);
+        let role = map! { "apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name };
+        let subject = map! { "kind": "ServiceAccount", "name": account }.with("namespace", self.namespace);
+        [
+            rbac("Role").with("rules", Some(rules)),
+            rbac("RoleBinding").with("roleRef", Some(role)).with("subjects", Some(list![subject])),
+        ]
+    }
+
+    fn job(&self, purpose: &str, rules: Vec<Map>, args: Value, sources: Vec<Map>) -> Vec<Map> {
         let name = format!("{}-{purpose}", self.name);
-        let rbac = |kind| self.object("rbac.authorization.k8s.io/v1", kind, &name);
-        let role = map! { "apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": &name };
-        let subject = map! { "kind": "ServiceAccount", "name": &name }.with("namespace", self.namespace);
+        let [role, binding] = self.role(&name, rules, &name);
         // A service mesh's proxy would keep the Job from completing.
         let metadata = map! {
             "labels": map! {
@@ -133,28 +166,37 @@ impl<'a> Setup<'a> {
         }
         vec![
             self.object("v1", "ServiceAccount", &name),
-            rbac("Role").with("rules", Some(list![rule])),
-            rbac("RoleBinding").with("roleRef", Some(role)).with("subjects", Some(list![subject])),
+            role,
+            binding,
             job.with("spec", Some(map! { "ttlSecondsAfterFinished": 60, "template": template })),
         ]
     }
 
+    /// Makes a pod run where and as whom the members do.
+    pub(crate) fn placed(&self, pod: Map) -> Map {
+        copy(
+            pod,
+            self.pod,
+            &["securityContext", "imagePullSecrets", "priorityClassName", "nodeSelector", "tolerations"],
+        )
+    }
+
     fn job_pod(&self, account: &str, args: Value, sources: Vec<Map>) -> Map {
-        let copy = |to: Map, from: &Value, fields: &[&str]| {
-            fields.iter().fold(to, |to, field| to.with(field, from.at(&[field]).cloned()))
-        };
         let install = self.pod.list_at(&["initContainers"]).iter().find(|container| container.name() == Some(INSTALL));
         let container =
             map! { "name": "setup", "args": args, "env": list![pod::downward("POD_NAMESPACE", "metadata.namespace")] };
         let fields = ["image", "imagePullPolicy", "resources", "securityContext"];
         let mut container = copy(container, install.unwrap_or(&Value::Nothing), &fields);
         let spec = map! { "restartPolicy": "Never", "serviceAccountName": account, "enableServiceLinks": false };
-        let fields = ["securityContext", "imagePullSecrets", "priorityClassName", "nodeSelector", "tolerations"];
-        let mut spec = copy(spec, self.pod, &fields);
+        let mut spec = self.placed(spec);
         if !sources.is_empty() {
             container.set("volumeMounts", list![pod::reads("sources", SOURCES_AT)]);
             spec.set("volumes", list![map! { "name": "sources", "projected": map! { "sources": sources } }]);
         }
         spec.with("containers", Some(list![container]))
     }
+}
+
+fn copy(to: Map, from: &Value, fields: &[&str]) -> Map {
+    fields.iter().fold(to, |to, field| to.with(field, from.at(&[field]).cloned()))
 }

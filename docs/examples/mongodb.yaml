@@ -1,4 +1,4 @@
-# A three-member replica set without security. docs/reference/mongodbcluster.md and shared-fields.md list every field.
+# A cluster with generated passwords and certificates, and without backups.
 apiVersion: pilotmesh.io/v1alpha1
 kind: MongoDBCluster
 metadata:
@@ -6,6 +6,7 @@ metadata:
   # The namespace is part of the members' host names.
   namespace: shop
 spec:
+  secure: true
   members: 3
   version: "8.0.23"
   pilot:

@@ -1,4 +1,4 @@
-# A primary and two standbys. docs/reference/postgresqlcluster.md and shared-fields.md list every field.
+# A cluster with generated passwords and certificates, and without backups.
 apiVersion: pilotmesh.io/v1alpha1
 kind: PostgreSQLCluster
 metadata:
@@ -6,6 +6,7 @@ metadata:
   # The namespace is part of the members' host names.
   namespace: shop
 spec:
+  secure: true
   members: 3
   version: "18.6"
   pilot:
@@ -15,11 +16,6 @@ spec:
   resources:
     requests: { cpu: "1", memory: 4Gi }
     limits: { memory: 4Gi }
-  # You create these Secrets, each with `username` and `password`. The application's also has `database`.
-  authentication:
-    secret: orders-pilot-user
-    superuser: orders-admin
-    application: orders-application
   settings:
     # A change to this one starts a rolling restart.
     max_connections: 200

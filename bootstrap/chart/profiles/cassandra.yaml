@@ -47,6 +47,12 @@ roles: []
 poolNoun: rack
 poolsField: racks
 poolsGuide: docs/databases/cassandra/racks.md
+security:
+  memory: 2Gi
+  hasUsers: false
+  hasExtensions: false
+  hasInternodeTls: true
+  hasKeyFile: false
 rules:
   foreignImages: .*(bitnami|google[-_](samples|containers)/|dse-server|scylladb/).*
   tags: 4|5|(4\.1|5\.0)(\..*)?

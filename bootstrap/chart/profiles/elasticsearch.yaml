@@ -72,6 +72,12 @@ roles:
 poolNoun: pool
 poolsField: pools
 poolsGuide: docs/databases/search/configure.md
+security:
+  memory: 2Gi
+  hasUsers: false
+  hasExtensions: false
+  hasInternodeTls: true
+  hasKeyFile: false
 rules:
   foreignImages: .*(bitnami|opendistro).*
   tags: 8|(8\.19|9)(\..*)?

@@ -63,6 +63,12 @@ rendering:
     name: metrics
     number: 2381
   bindingListsMembers: true
+security:
+  memory: 1Gi
+  hasUsers: false
+  hasExtensions: false
+  hasInternodeTls: true
+  hasKeyFile: false
 rules:
   foreignImages: .*gardener.*
   tags: 3|3\.[4-7](\..*)?

@@ -67,6 +67,12 @@ rendering:
   bindingListsMembers: false
   clusterParameter: replicaSet
   archivesLog: true
+security:
+  memory: 1Gi
+  hasUsers: true
+  hasExtensions: false
+  hasInternodeTls: false
+  hasKeyFile: true
 rules:
   foreignImages: .*mongodb-(agent|atlas|enterprise-database).*
   tags: 7|7\.0(\..*)?|8(\..*)?

@@ -127,6 +127,12 @@ rendering:
   joinedSettings: >-
     (loose_)?(sql_mode|log_output|optimizer_(switch|trace|trace_features)|myisam_recover_options|(admin_|group_replication_recovery_)?tls_version|disabled_storage_engines|(protocol|group_replication_recovery)_compression_algorithms|authentication_policy|session_track_system_variables|log_error_suppression_list|innodb_monitor_enable|(replica|slave)_type_conversions)
   socketDir: /var/run/mysqld
+security:
+  memory: 2Gi
+  hasUsers: true
+  hasExtensions: false
+  hasInternodeTls: false
+  hasKeyFile: false
 rules:
   foreignImages: >-
     .*(bitnami|mariadb|percona|sclorg/|rhel[0-9]+/|mysql-router|mysql-operator|mysql-cluster).*
@@ -166,7 +172,7 @@ rules:
   - names: MYSQL_(\w+_)?(TLS|SSL|SECURE_TRANSPORT)(_\w+)?
     unless: (?i)|0|off|no|false|disabled
     needs: tls.client
-  securityRemedy: set `tls`, which is possible only when the cluster is created
+  securityRemedy: "set `secure: true` or `tls`"
   harmful:
   - names: default_authentication_plugin
     unless: ""

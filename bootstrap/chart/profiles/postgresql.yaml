@@ -83,6 +83,12 @@ rendering:
   hasOwnPodParts: true
   hasOwnFileFormat: true
   socketDir: /var/run/postgresql
+security:
+  memory: 1Gi
+  hasUsers: true
+  hasExtensions: true
+  hasInternodeTls: false
+  hasKeyFile: false
 rules:
   foreignImages: >-
     .*(bitnami|cloudnative-pg|crunchy|enterprisedb|kartoza|percona|rhel[0-9]+/|sclorg/|spilo|timescaledb-ha).*
@@ -116,7 +122,7 @@ rules:
   - names: POSTGRES(QL)?_(\w+_)?(TLS|SSL)(_\w+)?
     unless: (?i)|0|off|no?|f(alse)?|disabled?
     needs: tls.client
-  securityRemedy: set `tls`, which is possible only when the cluster is created
+  securityRemedy: "set `secure: true` or `tls`"
   harmful:
   - names: >-
       checkpoint_segments|db_user_namespace|force_parallel_mode|old_snapshot_threshold|promote_trigger_file|stats_temp_directory|vacuum_defer_cleanup_age|wal_keep_segments

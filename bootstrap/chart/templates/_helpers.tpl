@@ -5,6 +5,7 @@ named pilotmesh.FAMILY.*, which are in _FAMILY.tpl. The first call also normaliz
 {{- define "pilotmesh.profile" -}}
 {{- $profile := include "pilotmesh.profileFile" . -}}
 {{- if not (hasKey . "IgnoredSettings") -}}
+{{- if .Values.secure }}{{ include "pilotmesh.secureDefaults" (dict "root" . "db" (fromYaml $profile)) }}{{ end -}}
 {{- $_ := set . "SettingsAreText" (kindIs "string" .Values.settings) -}}
 {{- $_ := set . "IgnoredSettings" (include "pilotmesh.normalize" (dict "values" .Values "db" (fromYaml $profile))) -}}
 {{- end -}}
@@ -211,6 +212,8 @@ pilotmesh.io/set: {{ include "pilotmesh.name" . | quote }}
 {{- end -}}
 {{- end -}}
 {{- include (printf "pilotmesh.%s.check" $db.family) . -}}
+{{- include "pilotmesh.checkAccess" . -}}
+{{- if not $db.security.hasInternodeTls }}{{ include "pilotmesh.checkTransition" . }}{{ end -}}
 {{- include "pilotmesh.checkHeap" . -}}
 {{- include "pilotmesh.checkBackup" . -}}
 {{- include "pilotmesh.checkStart" . -}}

@@ -1,6 +1,6 @@
 {{/*
 A Job that runs the pilot image with a ServiceAccount and Role of its own, where and as whom the pilots run. Takes `root`, `purpose`,
-the Role's `rules` and the pilot's `args`, and optionally a Helm `hook` and the projected `sources` of /etc/pilot/binding.
+the Role's `rules` and the pilot's `args`, and optionally a Helm `hook`, a number of `attempts` and the projected `sources` of /etc/pilot/binding.
 */}}
 {{- define "pilotmesh.job" -}}
 {{- $name := printf "%s-%s" (include "pilotmesh.name" .root) .purpose -}}
@@ -30,6 +30,9 @@ subjects:
   - { kind: ServiceAccount, name: {{ $name }}, namespace: {{ $.root.Release.Namespace | quote }} }
 {{- else if eq $kind "Job" }}
 spec:
+  {{- with $.attempts }}
+  backoffLimit: {{ sub . 1 }}
+  {{- end }}
   template:
     {{- $template | nindent 4 }}
 {{- end }}

@@ -65,11 +65,6 @@ members is {{ $members }}, which tolerates no more failures than {{ sub $members
 {{- end -}}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-settings" (include "pilotmesh.name" .)) -}}
 {{- $before := dig "data" "driver.yaml" "" . | fromYaml -}}
-{{- range $field, $had := dict "authentication" $before.credentials "tls" $before.tls -}}
-{{- if ne (empty $had) (empty (get $.Values $field)) -}}
-{{- fail (printf "%s cannot be added or removed, because members with and without it cannot communicate: restore a backup into a new cluster" $field) -}}
-{{- end -}}
-{{- end -}}
 {{- if and $before.replica_set (ne (toString $before.replica_set) ($.Values.clusterName | default (include "pilotmesh.name" $))) -}}
 {{- fail (printf "clusterName cannot be changed, because the members belong to the replica set %v: set it to that" $before.replica_set) -}}
 {{- end -}}

@@ -124,11 +124,6 @@ Variable {{ .name }} has no effect: the password is that of authentication.super
 {{- fail (printf "the mount at %s must be omitted, because the server reads only the pilot's option file: put the file's text in `settings`" .name) -}}
 {{- end -}}
 {{- end -}}
-{{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-settings" (include "pilotmesh.name" .)) -}}
-{{- if ne (empty (dig "data" "driver.yaml" "" . | fromYaml).tls) (empty $.Values.tls) -}}
-{{- fail "tls cannot be added or removed, because members with it reject the certificates of those without: restore a backup into a new cluster" -}}
-{{- end -}}
-{{- end -}}
 {{- end -}}
 
 {{- define "pilotmesh.mysql.checkOptions" -}}

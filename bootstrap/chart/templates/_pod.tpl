@@ -67,9 +67,13 @@
 metadata:
   labels:
     {{- include "pilotmesh.podLabels" . | nindent 4 }}
-  {{- with include (printf "pilotmesh.%s.settingsDigest" $db.family) . }}
+  {{- $annotations := include "pilotmesh.transition" . | fromJson }}
+  {{- with include (printf "pilotmesh.%s.settingsDigest" $db.family) . }}{{ $_ := set $annotations "pilotmesh.io/settings" . }}{{ end }}
+  {{- with $annotations }}
   annotations:
-    pilotmesh.io/settings: {{ . | quote }}
+    {{- range $key, $value := . }}
+    {{ $key }}: {{ quote $value }}
+    {{- end }}
   {{- end }}
 spec:
   serviceAccountName: {{ include "pilotmesh.account" . }}

@@ -165,10 +165,6 @@ Variable {{ .name }} has no effect: the pilot chooses the data directory, and pa
 {{- if lt (len (uniq $names)) (len $names) -}}
 {{- fail "each field of authentication must name a Secret of its own, because each role has other privileges: create one with another username" -}}
 {{- end -}}
-{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (print (include "pilotmesh.name" .) "-settings") -}}
-{{- if and $installed (ne (empty (dig "data" "driver.yaml" "" $installed | fromYaml).tls) (empty .Values.tls)) -}}
-{{- fail "tls cannot be added or removed, because members with it do not replicate from those without: restore a backup into a new cluster" -}}
-{{- end -}}
 {{- end -}}
 
 {{- define "pilotmesh.postgresql.checkSettings" -}}
@@ -206,7 +202,7 @@ Variable {{ .name }} has no effect: the pilot chooses the data directory, and pa
   {{- else if and (mustRegexMatch (print "^" $remote $address `\s+trust` $ending) $rule) (not (mustRegexMatch (print "^" $remote $loopback `\s+trust` $ending) $rule)) -}}
     {{- fail (printf "hba.%d must not trust other pods, because passwords are always on: give these clients passwords, and use scram-sha-256" $number) -}}
   {{- else if and (hasPrefix "hostssl" $rule) (not $.Values.tls) -}}
-    {{- fail (printf "hba.%d is a request for security (hostssl) but must come with `tls.client`, or the cluster would run without it: set `tls`, which is possible only when the cluster is created" $number) -}}
+    {{- fail (printf "hba.%d is a request for security (hostssl) but must come with `tls.client`, or the cluster would run without it: set `secure: true` or `tls`" $number) -}}
   {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -17,6 +17,9 @@ data:
       name: {{ include "pilotmesh.name" . | quote }}
     spec:
       {{- .Values.policy | default dict | toYaml | nindent 6 }}
+  {{- with include "pilotmesh.access" . }}
+  access.json: {{ toJson . }}
+  {{- end }}
 ---
 {{ include (printf "pilotmesh.%s.driverComment" $db.family) . }}
 apiVersion: v1
@@ -29,3 +32,9 @@ metadata:
 data:
   driver.yaml: |
     {{- include (printf "pilotmesh.%s.driver" $db.family) . | nindent 4 }}
+    {{- if has (.Values.tls).mode (list "offer" "use") }}
+    tls_mode: {{ .Values.tls.mode }}
+    {{- end }}
+    {{- if (.Values.authentication).optional }}
+    optional_passwords: true
+    {{- end }}

@@ -5,7 +5,7 @@ Secret exists, and before the pods are ready.
 */ -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- $secret := include "pilotmesh.keys" . -}}
-{{- if not (or .Values.keys (lookup "v1" "Secret" .Release.Namespace $secret)) -}}
+{{- if not (or .Values.keys (include "pilotmesh.access" .) (lookup "v1" "Secret" .Release.Namespace $secret)) -}}
 {{- $rule := dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "create") -}}
 {{- $labels := printf "--labels=app.kubernetes.io/name=%s,app.kubernetes.io/instance=%s" $db.name (include "pilotmesh.name" .) -}}
 {{- include "pilotmesh.job" (dict "root" . "purpose" "keys" "rules" (list $rule) "args" (list "setup" "keys" $secret $labels)) }}

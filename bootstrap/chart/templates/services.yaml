@@ -58,8 +58,13 @@ kind: Service
 metadata:
   name: {{ include "pilotmesh.name" . }}-read
   namespace: {{ .Release.Namespace | quote }}
-  {{- include "pilotmesh.metadata" (list . dict) | nindent 2 }}
+  {{- include "pilotmesh.metadata" (list . .Values.readService) | nindent 2 }}
 spec:
+  {{- range $field, $value := pick (.Values.readService | default dict) "type" "loadBalancerSourceRanges" }}
+  {{- with $value }}
+  {{ $field }}: {{ toJson . }}
+  {{- end }}
+  {{- end }}
   selector:
     {{- include "pilotmesh.selector" . | nindent 4 }}
     pilotmesh.io/role: replica

@@ -21,6 +21,17 @@ pub fn markdown() -> String {
 
 /// The schema (JSON Schema 2020-12). Names that it does not have are refused.
 pub fn schema_for(profile: &Profile) -> Value {
+    let strict = schema_without_defaults(profile);
+    let mut schema = strict.clone();
+    let pointer = strict["properties"]["spec"]["$ref"].as_str().unwrap_or_default().trim_start_matches('#');
+    if let Some(spec) = schema.pointer_mut(pointer) {
+        crate::resource::secure::relax_schema(spec, &strict);
+    }
+    schema
+}
+
+/// The schema of a resource without the defaults of `secure`.
+fn schema_without_defaults(profile: &Profile) -> Value {
     let mut schema = database::of(profile).resource.schema(SchemaSettings::draft2020_12());
     name_database(&mut schema, profile);
     close(&mut schema);
@@ -99,7 +110,7 @@ Generated from the Rust types by `bootstrap/src/cluster/schema.rs`. `{file}` des
 JSON Schema 2020-12. `pilot render` turns {a} {kind} into manifests, and the Helm chart takes its `spec` as values:
 see [Install](../tasks/install.md).
 
-Fields in **bold** are required if their parent is present. Unknown fields are rejected. `apiVersion` is
+Fields in **bold** are required if their parent is present, unless `secure` gives them a default. Unknown fields are rejected. `apiVersion` is
 `pilotmesh.io/v1alpha1` and `kind` is `{kind}`.
 
 | field | description |
@@ -110,7 +121,7 @@ Fields in **bold** are required if their parent is present. Unknown fields are r
 
 /// The page for people: every setting with what it means, in the order of the document.
 pub fn markdown_for(profile: &Profile) -> String {
-    let schema = schema_for(profile);
+    let schema = schema_without_defaults(profile);
     let mut page = introduction(profile);
     for section in ["metadata", "spec"] {
         rows(&mut page, &schema, &schema["properties"][section], section);

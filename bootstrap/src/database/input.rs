@@ -14,7 +14,8 @@ use policies::policy::nearest;
 use policies::policy::yaml::Dialect;
 
 /// The fields of a spec that are read as kubectl reads them. Elsewhere `no` and `0123` stay strings, as a name or password must.
-const KUBERNETES_VALUES: [&str; 16] = [
+const KUBERNETES_VALUES: [&str; 18] = [
+    "authentication.optional",
     "backup.ambientCredentials",
     "checkSettings",
     "env",
@@ -28,6 +29,7 @@ const KUBERNETES_VALUES: [&str; 16] = [
     "pod.volumes",
     "podTemplate",
     "ring.seedTls",
+    "secure",
     "stopped",
     "tls.client.optional",
     "tls.client.requireClientCertificate",

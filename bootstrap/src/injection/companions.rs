@@ -73,7 +73,9 @@ pub(super) fn objects(judge: &Judge<'_>, facts: &Facts, injected: &Map, options:
         if options.policy.is_none() && judge.other("ConfigMap", &names::policy(&facts.set)).is_none() {
             objects.push(policy(&setup, &facts.set));
         }
-        if options.keys.is_none() && judge.other("Secret", &names::keys(&facts.set)).is_none() {
+        if let Some(access) = super::secure::access(judge, facts, options) {
+            objects.extend(setup.access(&access));
+        } else if options.keys.is_none() && judge.other("Secret", &names::keys(&facts.set)).is_none() {
             objects.extend(setup.keys());
         }
         if judge.injection.needs_role_services() {

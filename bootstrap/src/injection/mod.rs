@@ -18,6 +18,7 @@ pub(crate) mod mounted;
 pub(crate) mod pools;
 mod requests;
 mod ring;
+mod secure;
 pub(crate) mod shell;
 pub(crate) mod start;
 mod traits;
@@ -28,6 +29,7 @@ pub(crate) mod warnings;
 pub use companions::Companions;
 pub(crate) use traits::Injection;
 
+use crate::access::{ACCESS_VARIABLE, AccessSpec};
 use crate::backup::{Backup, RestoreFrom, WriteOptions};
 use crate::manifest::print::PrintError;
 use crate::manifest::tree::{Map, Value, map};
@@ -97,6 +99,8 @@ pub struct Extras {
     pub restore_time: Option<String>,
     /// Where `restore_from` is stored, if not in `backup`.
     pub(crate) restore_source: Option<Backup>,
+    /// Whether to generate the Secrets that are not named.
+    pub(crate) secure: bool,
     /// Which objects to add to a file beside the StatefulSet.
     pub companions: Companions,
     /// Whether to leave the user and group IDs to the platform.
@@ -154,6 +158,7 @@ pub(crate) fn inject_with(
     notes.extend(dropped);
     let mut root = Value::Map(object);
     let (profile, injection) = select(&root, options, extras);
+    let (options, extras) = &secure::with_defaults(injection, &root, options, extras);
     let repair = member_service::repair((profile, injection), &mut root, others, options, extras);
     notes.extend(repair.as_ref().map(|repair| repair.note.clone()));
     let repaired = repair.map(|repair| repair.service);
@@ -192,6 +197,7 @@ pub(crate) fn inject_with(
         notes: Vec::new(),
         container: facts.container.clone(),
         earlier,
+        access: secure::access(&judge, &facts, options),
     };
     let parts = work.bring(&facts, options, extras, had_pilots);
     notes.append(&mut judge.notes);
@@ -330,6 +336,7 @@ pub(crate) struct Work {
     /// The database container.
     pub(crate) container: String,
     earlier: Vec<Earlier>,
+    access: Option<AccessSpec>,
 }
 
 impl Work {
@@ -379,6 +386,10 @@ impl Work {
             self.join_pools(group, facts, &mut agent);
         }
         self.inherit(names, &mut agent);
+        agent.append(
+            "env",
+            self.access.as_ref().map(|access| map! { "name": ACCESS_VARIABLE, "value": access.to_argument() }),
+        );
         self.mount_parent(&facts.data, &mut agent);
         if let Some(translation) = &facts.translation {
             self.bring_key_file(translation, &mut agent);

@@ -108,7 +108,7 @@ impl Judge<'_> {
             }
             if self.injection.security_is_fixed() {
                 let rule = "be given as in the earlier injection, or the pilots would lose that Secret";
-                let remedy = "repeat the flag. If you mean to drop the Secret, inject the original manifest instead";
+                let remedy = "repeat the flag, or --secure. If you mean to drop the Secret, inject the original manifest instead";
                 self.missing(&keys(&[flag]), rule, remedy);
             } else {
                 self.notes.push(format!(

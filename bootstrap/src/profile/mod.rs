@@ -4,11 +4,13 @@ pub(crate) mod cautions;
 pub(crate) mod image;
 pub(crate) mod requests;
 pub(crate) mod rules;
+pub(crate) mod security;
 
 pub use requests::Protection;
 
 use crate::labels::Labels;
 use rules::Rules;
+use security::Security;
 use serde::Serialize;
 use std::fmt;
 
@@ -84,6 +86,7 @@ pub struct Profile {
     pub has_primary: bool,
     #[serde(skip_serializing_if = "Rendering::is_plain")]
     pub(crate) rendering: Rendering,
+    pub(crate) security: Security,
     pub(crate) rules: Rules,
     #[serde(skip)]
     pub(crate) pool_kind: PoolKind,

@@ -38,10 +38,12 @@ pub(super) fn object(object: &mut Map, cluster: &Cluster) {
     let (set, features) = (&cluster.metadata.name, &cluster.spec.features);
     let name = object.get("metadata").and_then(Value::name).unwrap_or_default();
     let is_client_service = object.get("kind").and_then(Value::text) == Some("Service") && name == set;
-    let own = match (object.get("kind").and_then(Value::text), &features.service) {
+    let is_for_reads = name == names::read_service(set);
+    let service = if is_for_reads { &features.clients.read_service } else { &features.service };
+    let own = match (object.get("kind").and_then(Value::text), service) {
         (Some("ServiceAccount"), _) if name == names::account(set) => features.service_account.as_ref(),
-        (Some("Service"), _) if name == names::read_service(set) => None,
-        (Some("Service"), _) if name != set => features.headless_service.as_ref(),
+        (Some("Service"), _) if name == crate::access::pooler_name(set) => None,
+        (Some("Service"), _) if name != set && !is_for_reads => features.headless_service.as_ref(),
         (Some("Service"), Some(service)) => {
             let ranges = service.load_balancer_source_ranges.clone().filter(|ranges| !ranges.is_empty());
             let spec = Map::default().with("type", service.kind.as_ref()).with("loadBalancerSourceRanges", ranges);

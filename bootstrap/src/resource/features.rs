@@ -1,6 +1,10 @@
 //! The optional fields that the spec of every database has. The comments on them are the reference that people read.
 
+use super::access::ClientFields;
+use super::pooler::Pooler;
 use super::reader::{Found, Reader, Section};
+use super::transition::Transition;
+use crate::access::Certificates;
 use crate::backup::{Backup, BackupSection, Problem, RestoreFrom, RestoreSection, WriteOptions, source, time_problem};
 use crate::manifest::Map;
 use crate::profile::rules::matches;
@@ -10,6 +14,8 @@ use schemars::JsonSchema;
 
 /// The names of the fields of [`Features`].
 pub(crate) const FIELDS: &[&str] = &[
+    "secure",
+    "certificates",
     "backup",
     "restoreFrom",
     "clusterName",
@@ -37,6 +43,20 @@ pub(crate) const CLUSTER_NAME: &str = "^[-_. A-Za-z0-9]{1,53}$";
 #[schemars(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Features {
+    /// Whether to generate each password and certificate that `authentication` and `tls` do not name (docs/tasks/secure.md).
+    /// `members`, `storage`, `resources` and `authentication` are then optional. Default: `false`.
+    pub(crate) secure: Option<bool>,
+    /// The certificate that `secure` issues. A change needs no restart.
+    pub(crate) certificates: Option<Certificates>,
+    /// Only a database that has these fields has them in its schema.
+    #[schemars(skip)]
+    pub(crate) clients: ClientFields,
+    /// The same holds for this one.
+    #[schemars(skip)]
+    pub(crate) pooler: Option<Pooler>,
+    /// The fields `tls.mode` and `authentication.optional`.
+    #[schemars(skip)]
+    pub(crate) transition: Transition,
     /// Where backups are stored. The policy sets their schedule and retention. A change starts a rolling restart.
     #[schemars(with = "Option<BackupSection>")]
     pub backup: Option<Backup>,
@@ -132,6 +152,11 @@ impl Reader {
         let source = spec.get("restoreFrom").and_then(|found| found.find("source"));
         let restore_source = source.and_then(|found| self.restore_source(&found, backup.as_ref()));
         Features {
+            secure: spec.get("secure").and_then(|found| self.flag(&found)),
+            certificates: self.certificates(spec),
+            clients: self.client_fields(spec),
+            pooler: Pooler::read(self, spec),
+            transition: Transition::read(self, spec),
             backup,
             restore_source,
             backup_options: backup_options.unwrap_or_default(),
@@ -165,7 +190,7 @@ impl Reader {
         Some(self.labels_and_annotations(&s))
     }
 
-    fn service(&mut self, found: &Found<'_>) -> Option<Service> {
+    pub(super) fn service(&mut self, found: &Found<'_>) -> Option<Service> {
         let s = self.section(found, &["type", "loadBalancerSourceRanges", "labels", "annotations"])?;
         let kind = s.get("type").and_then(|found| self.one_of(&found, &SERVICE_TYPES.map(|kind| (kind, kind))));
         Some(Service {

@@ -1,5 +1,6 @@
 //! Reads, validates and renders the fields that the cluster resources of all databases share.
 
+pub(crate) mod access;
 pub(crate) mod accounts;
 pub(crate) mod check;
 mod customize;
@@ -7,12 +8,15 @@ mod desired;
 pub(crate) mod features;
 pub(crate) mod normalize;
 pub(crate) mod pool_pod;
+pub(crate) mod pooler;
 mod quantity;
 pub(crate) mod read;
 pub(crate) mod reader;
 pub(crate) mod render;
+pub(crate) mod secure;
 pub(crate) mod spec;
 mod traits;
+pub(crate) mod transition;
 pub(crate) mod voters;
 
 pub(crate) use desired::AWARENESS;

@@ -25,8 +25,10 @@ pub(crate) fn normalize(profile: &Profile, resource: &dyn Resource, root: &mut N
     for path in ["metadata", "spec", "spec.pod"] {
         root.find_mut(path).into_iter().for_each(|node| node.retain(|_, value| value.value != Written::Nothing));
     }
+    let name = root.scalar_at("metadata.name").unwrap_or_default();
     let Some(spec) = root.find_mut("spec") else { return Ok(Vec::new()) };
     spellings(spec);
+    super::secure::add_defaults(profile, &name, spec);
     let mut ignored = configuration_file(profile, resource, spec)?;
     ignored.extend(resource.drop_stock_settings(spec));
     let warning =

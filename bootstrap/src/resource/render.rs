@@ -1,6 +1,7 @@
 //! Every object of a cluster, from its document: ready for `kubectl apply`.
 
 use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, SharedSpec, Storage, customize};
+use crate::access::{ACCESS_FILE, AccessSpec};
 use crate::backup::{self, Backup};
 use crate::labels::Labels;
 use crate::manifest::merge::merge;
@@ -19,7 +20,7 @@ const DATA: &str = "data";
 /// The label in which a node's name is told.
 const NODE: &str = "kubernetes.io/hostname";
 /// The label that pods carry which may connect under `clients: labelled`.
-const CLIENT_OF: &str = "pilotmesh.io/client-of";
+pub(super) const CLIENT_OF: &str = "pilotmesh.io/client-of";
 
 impl Cluster {
     /// The objects, in the order in which they are applied.
@@ -63,8 +64,14 @@ impl Cluster {
         Ok(objects)
     }
 
-    /// Adds a Job that creates the mesh key to the rendered objects, unless the spec names its own Secret.
+    /// Adds a Job that creates the mesh key to the rendered objects, unless the spec names its own Secret or they have one.
     pub fn add_key_job(&self, objects: &mut Vec<Map>) {
+        if (Render { cluster: self, labels: self.profile.labels(&self.metadata.name), document: None })
+            .access()
+            .is_some()
+        {
+            return;
+        }
         let Some(set) = objects.pop_if(|_| self.spec.keys.is_none()) else { return };
         for mut object in Setup::of(self.profile, &set).keys() {
             customize::add_metadata(&mut object, &self.metadata.common);
@@ -129,6 +136,11 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
     );
     objects.push(render.network());
     let set = render.set()?;
+    let access = render.access();
+    objects.extend(access.iter().flat_map(|access| Setup::of(cluster.profile, &set).access(access)));
+    if let (Some(pooler), Some(access)) = (&cluster.spec.features.pooler, &access) {
+        objects.extend(pooler.objects(cluster, &render.parts(), access, &set, render.client_rule()));
+    }
     if let Some(binding) = &cluster.spec.features.binding {
         let tls = render.parts().client_tls;
         let setup = Setup::of(cluster.profile, &set);
@@ -148,6 +160,9 @@ fn objects(cluster: &Cluster, document: Option<Document>) -> Result<Vec<Map>, Pr
             cluster.heading(),
             names::make_keys(&render.keys())
         ));
+        if access.is_some_and(|access| access.mesh_keys.is_some()) {
+            first.why = Some(cluster.heading());
+        }
     }
     Ok(objects)
 }
@@ -197,6 +212,10 @@ impl Render<'_> {
         map! { "apiVersion": api, "kind": kind, "metadata": metadata }
     }
 
+    fn access(&self) -> Option<AccessSpec> {
+        super::access::spec_of(self.cluster, &self.parts())
+    }
+
     fn policy(&self) -> Result<Map, PrintError> {
         let spec = self.spec().policy.clone().unwrap_or_default();
         let policy = map! {
@@ -205,14 +224,16 @@ impl Render<'_> {
             "metadata": map! { "name": self.name() },
             "spec": spec,
         };
+        let files = map! { "policy.yaml": print::document(&policy)? };
+        let files = files.with(ACCESS_FILE, self.access().map(|access| access.to_json() + "\n"));
         let object = self.object("v1", "ConfigMap", &names::policy(self.name()));
         Ok(object
-            .with("data", Some(map! { "policy.yaml": print::document(&policy)? }))
+            .with("data", Some(files))
             .about("What the pilots may do without approval. Changes apply without a restart, in about a minute."))
     }
 
     fn settings(&self) -> Result<Map, PrintError> {
-        let driver = self.cluster.database.driver_settings()?;
+        let driver = self.spec().features.transition.add_to_driver(self.cluster.database.driver_settings()?);
         let object = self.object("v1", "ConfigMap", &names::settings(self.name()));
         Ok(object
             .with("data", Some(map! { "driver.yaml": print::document(&driver)? }))
@@ -226,12 +247,10 @@ impl Render<'_> {
         Ok(said.as_object().is_some_and(|said| !said.is_empty()).then(|| crate::manifest::digest::digest(&said)))
     }
 
-    fn network(&self) -> Map {
-        let profile = self.cluster.profile;
-        let client_port = profile.client_port.number;
-        let tcp = |port: u16| map! { "port": port, "protocol": "TCP" };
-        let own = map! { "podSelector": map! { "matchLabels": self.labels.selector() } };
-        let clients = match self.spec().network.as_ref().map(|network| network.clients) {
+    /// The NetworkPolicy's rule for clients.
+    fn client_rule(&self) -> Map {
+        let client_port = self.cluster.profile.client_port.number;
+        match self.spec().network.as_ref().map(|network| network.clients) {
             None | Some(Clients::Namespace) => {
                 map! { "from": list![map! { "podSelector": map! {} }], "ports": list![tcp(client_port)] }
             }
@@ -244,7 +263,13 @@ impl Render<'_> {
                     "ports": list![tcp(client_port)],
                 }
             }
-        };
+        }
+    }
+
+    fn network(&self) -> Map {
+        let profile = self.cluster.profile;
+        let client_port = profile.client_port.number;
+        let own = map! { "podSelector": map! { "matchLabels": self.labels.selector() } };
         let mut member_ports = Vec::from_iter(profile.separate_peer_port().map(|port| tcp(port.number)));
         member_ports.extend([tcp(client_port), tcp(STREAM_PORT), map! { "port": GOSSIP_PORT, "protocol": "UDP" }]);
         let mut read_only_ports = vec![tcp(HTTP_PORT)];
@@ -252,7 +277,7 @@ impl Render<'_> {
         let mut ingress = vec![
             map! { "from": list![own], "ports": member_ports }
                 .about(&format!("Between members: {}, and the pilots' control connections and gossip.", profile.title)),
-            clients.about(&format!("{} clients.", profile.client_protocol)),
+            self.client_rule().about(&format!("{} clients.", profile.client_protocol)),
             map! { "ports": read_only_ports }
                 .with("from", self.state_readers())
                 .about("Probes, metrics and status. These endpoints are read-only."),
@@ -326,6 +351,7 @@ impl Render<'_> {
             backup::DIGEST,
             spec.features.backup.as_ref().map(|backup| backup.digest(&spec.features.backup_options)),
         );
+        let digests = spec.features.transition.add_to_annotations(digests);
         let told = Some(digests).filter(|digests| !digests.is_empty());
         let metadata = map! { "labels": self.labels.object() }.with("annotations", told);
         let mut template = map! { "metadata": metadata, "spec": self.pod(&parts) };
@@ -513,6 +539,10 @@ impl Render<'_> {
                  No probes: they would kill a waiting or bootstrapping member, and the launcher restarts a crashed one.",
             )
     }
+}
+
+fn tcp(port: u16) -> Map {
+    map! { "port": port, "protocol": "TCP" }
 }
 
 /// The volumeClaimTemplate of the data.

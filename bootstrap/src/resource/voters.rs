@@ -1,5 +1,6 @@
 //! The parts of a spec that databases of voters share. The comments on the types are the reference that people read.
 
+use super::access::CLIENT_FIELDS;
 use super::read::{self, all};
 use super::reader::{Found, Reader, Section};
 use super::{Apart, Features, Keys, Metadata, Network, Pilot, Pod, Resources, SharedSpec, Storage, features};
@@ -116,7 +117,8 @@ impl Validation {
     ) -> Result<(Metadata, SharedSpec, T), Faults> {
         let (metadata, (shared, own)) = read::parse(profile, root, source, |reader, found, _| {
             require_namespace(reader, root, self.namespace_rule);
-            let section = reader.section(found, &[FIELDS, own_fields, features::FIELDS].concat())?;
+            let client_fields = if profile.security.has_users { CLIENT_FIELDS } else { &[] };
+            let section = reader.section(found, &[FIELDS, own_fields, client_fields, features::FIELDS].concat())?;
             let shared = self.read_shared(reader, &section);
             let own = read_own(reader, &section);
             Some((shared?, own?))
@@ -223,7 +225,7 @@ pub(crate) fn read_superuser(reader: &mut Reader, authentication: &Section<'_>) 
 
 /// Reads a `tls` whose one certificate serves clients and members.
 pub(crate) fn read_one_certificate(reader: &mut Reader, found: &Found<'_>) -> Option<Certificate> {
-    let s = reader.section(found, &["client"])?;
+    let s = reader.section(found, &["client", "mode"])?;
     let remedy = "add the line \"client: { secret: orders-tls }\", which members use too";
     let client = reader.needed(&s, "client", remedy)?;
     read_certificate(reader, &client)

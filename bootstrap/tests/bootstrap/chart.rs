@@ -30,6 +30,7 @@ mod postgresql;
 mod requests;
 mod ring;
 mod search;
+mod secure;
 mod spec;
 use crate::support::pinned;
 
@@ -365,7 +366,9 @@ fn notes_of(mut helm: Command, values: &str, arguments: &[&str]) -> String {
         if chart.exists() {
             std::fs::remove_dir_all(&chart).unwrap();
         }
-        assert!(Command::new("cp").arg("-R").arg(root().join("bootstrap/chart")).arg(&chart).status().unwrap().success());
+        assert!(
+            Command::new("cp").arg("-R").arg(root().join("bootstrap/chart")).arg(&chart).status().unwrap().success()
+        );
         let manifest = r#"notes: {{ include (print .Template.BasePath "/NOTES.txt") . | toJson }}"#;
         std::fs::write(chart.join("templates/notes.yaml"), manifest).unwrap();
         chart

@@ -1,6 +1,7 @@
 //! The steps of `pilot inject` that are specific to Cassandra.
 
 use super::{Cassandra, PROFILE, adoption, configuration, layout, ring};
+use crate::access::Generated;
 use crate::injection::Injection;
 use crate::injection::Options;
 use crate::injection::adoption::hosts;
@@ -104,6 +105,8 @@ impl Injection for Cassandra {
 
     fn driver_settings(&self, parts: &PilotParts) -> Map {
         let tls = map! { "folder": pod::TLS_AT, "client": map! { "secret": pod::CLIENT_TLS_AT } };
+        let is_generated = parts.client_tls == Some(Generated::Certificate.name(&parts.set));
+        let tls = tls.with("internode", is_generated.then(|| map! { "secret": pod::CLIENT_TLS_AT }));
         map! {
             "run": map! { "image": map! { "conf": "/etc/cassandra" } },
             "volume": &parts.data,

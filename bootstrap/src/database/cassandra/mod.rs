@@ -1,6 +1,7 @@
 //! Apache Cassandra: its profile, the `CassandraCluster` resource, and the settings that the pilot manages.
 
 mod adoption;
+mod client;
 mod configuration;
 mod inject;
 mod layout;
@@ -66,6 +67,7 @@ pub static PROFILE: Profile = Profile {
     pools_guide: "docs/databases/cassandra/racks.md",
     has_primary: false,
     rendering: Rendering::PLAIN,
+    security: client::SECURITY,
     rules: rules::RULES,
     pool_kind: PoolKind::Racks,
     registry: &REGISTRY,

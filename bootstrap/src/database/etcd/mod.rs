@@ -1,6 +1,7 @@
 //! etcd: its profile, the `EtcdCluster` resource, and the flags that the pilot manages.
 
 mod check;
+mod client;
 mod flags;
 mod inject;
 mod read;
@@ -62,6 +63,7 @@ pub static PROFILE: Profile = Profile {
         binding_lists_members: true,
         ..Rendering::PLAIN
     },
+    security: client::SECURITY,
     rules: rules::RULES,
     pool_kind: PoolKind::Racks,
     registry: &REGISTRY,

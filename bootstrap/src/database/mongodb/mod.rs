@@ -1,6 +1,7 @@
 //! MongoDB: its profile, the `MongoDBCluster` resource, and the settings that the pilot manages.
 
 mod check;
+mod client;
 mod inject;
 mod read;
 mod render;
@@ -55,6 +56,7 @@ pub static PROFILE: Profile = Profile {
     pools_guide: "docs/databases/mongodb/index.md",
     has_primary: true,
     rendering: Rendering { cluster_parameter: Some("replicaSet"), archives_log: true, ..Rendering::PLAIN },
+    security: client::SECURITY,
     rules: rules::RULES,
     pool_kind: PoolKind::Racks,
     registry: &REGISTRY,

@@ -2,13 +2,14 @@
 
 use super::render::Driver;
 use super::settings::PARAMETERS;
-use super::spec::{Authentication, MongoDbCluster, Spec, Tls};
+use super::spec::{Authentication, MongoDbCluster, Spec};
 use super::{MongoDb, PROFILE, check, is_owned};
 use crate::manifest::Map;
 use crate::manifest::node::NodeExt;
 use crate::profile::Profile;
 use crate::resource::read::all;
 use crate::resource::reader::{Found, Reader};
+use crate::resource::transition;
 use crate::resource::voters::{self, Validation, read_one_certificate, read_superuser};
 use crate::resource::{Cluster, Resource};
 use policies::fault::{FaultKind, Faults, quiet};
@@ -29,7 +30,7 @@ impl Resource for MongoDb {
             VALIDATION.parse(profile, root, source, |reader, s| {
                 let settings = s.get("settings").map(|found| read_settings(reader, &found));
                 let authentication = s.get("authentication").map(|found| read_authentication(reader, &found));
-                let tls = s.get("tls").map(|found| read_tls(reader, &found));
+                let tls = s.get("tls").map(|found| read_one_certificate(reader, &found));
                 Some((all(settings)?, all(authentication)?, all(tls)?))
             })?;
         let database = Box::new(Driver {
@@ -62,16 +63,7 @@ impl Resource for MongoDb {
 
     fn add_validations(&self, spec: &mut Value) {
         spec["properties"]["version"]["pattern"] = PROFILE.versions.pattern.into();
-        let fixed = |field: &str| {
-            json!({
-                "rule": format!("has(self.{field}) == has(oldSelf.{field})"),
-                "message": format!(
-                    "{field} cannot be added or removed, because members with and without it cannot communicate: restore a \
-                     backup into a new cluster"
-                ),
-            })
-        };
-        spec["x-kubernetes-validations"] = json!([fixed("authentication"), fixed("tls")]);
+        spec["x-kubernetes-validations"] = json!([transition::password_validation(), transition::tls_validation()]);
     }
 }
 
@@ -103,14 +95,10 @@ fn check_names(reader: &mut Reader, section: &Found<'_>, prefix: &str) {
 }
 
 fn read_authentication(reader: &mut Reader, found: &Found<'_>) -> Option<Authentication> {
-    let s = reader.section(found, &["secret", "superuser", "keyFile"])?;
+    let s = reader.section(found, &["secret", "superuser", "keyFile", "optional"])?;
     let secret = reader.secret_of(&s);
     let superuser = read_superuser(reader, &s);
     let key_file = reader.needed(&s, "keyFile", "name a Secret whose entry `key` is the replica set's key file");
     let key_file = key_file.and_then(|found| reader.name_of_secret(&found));
-    Some(Authentication { secret: secret?, superuser: superuser?, key_file: key_file? })
-}
-
-fn read_tls(reader: &mut Reader, found: &Found<'_>) -> Option<Tls> {
-    Some(Tls { client: read_one_certificate(reader, found)? })
+    Some(Authentication { secret: secret?, superuser: superuser?, key_file: key_file?, optional: None })
 }

@@ -1,12 +1,12 @@
 //! What a `MongoDBCluster` adds to the rendered objects: `driver.yaml` and the Secrets.
 
-use super::spec::{Authentication, Tls};
+use super::spec::Authentication;
 use super::{KEY_FILE_AT, PROFILE};
 use crate::manifest::Map;
 use crate::manifest::print::{self, PrintError};
 use crate::pod::{self, PilotParts};
 use crate::resource::DatabaseSpec;
-use crate::resource::voters::{directories, one_certificate};
+use crate::resource::voters::{Certificate, directories, one_certificate};
 
 /// The input of `driver.yaml`.
 #[derive(Debug)]
@@ -16,7 +16,7 @@ pub(super) struct Driver {
     pub(super) replica_set: String,
     pub(super) settings: Option<Map>,
     pub(super) authentication: Option<Authentication>,
-    pub(super) tls: Option<Tls>,
+    pub(super) tls: Option<Certificate>,
 }
 
 impl DatabaseSpec for Driver {
@@ -41,7 +41,7 @@ impl DatabaseSpec for Driver {
             parts.credentials = Some(users.secret.clone());
             parts.superuser = Some(users.superuser.clone());
         }
-        parts.client_tls = self.tls.as_ref().map(|tls| tls.client.secret.clone());
+        parts.client_tls = self.tls.as_ref().map(|tls| tls.secret.clone());
     }
 
     fn key_file(&self) -> Option<&str> {

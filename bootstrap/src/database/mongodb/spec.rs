@@ -1,6 +1,8 @@
 //! The `MongoDBCluster` resource. The comments here are the reference that people read.
 
+use crate::access::tls_mode::TlsMode;
 use crate::manifest::Map;
+use crate::resource::access::ClientFields;
 use crate::resource::voters::{Certificate, Common};
 use crate::resource::{Metadata, Resources, Seconds};
 use schemars::JsonSchema;
@@ -37,13 +39,16 @@ pub(super) struct Spec {
     /// pilot manages (addresses, directories, security, sharding) are rejected. `replication.replSetName` is the same as
     /// `clusterName`, which is the replica set's exact name.
     pub(super) settings: Option<Map>,
-    /// Password authentication. Choose it at creation. Without it, any client that can connect has full access.
+    /// Password authentication. Without it, any client that can connect has full access.
     pub(super) authentication: Option<Authentication>,
-    /// TLS for clients and members. Choose it at creation. Without it, all MongoDB traffic is unencrypted.
+    /// TLS for clients and members. Without it, all MongoDB traffic is unencrypted.
     pub(super) tls: Option<Tls>,
     /// The pods' termination grace period, in which a primary steps down, and a member leaves the replica set if it is
     /// scaled in. 60 s to 24 h, in whole seconds. Default: `60s`.
     pub(super) grace: Option<Seconds>,
+    /// Declared users and databases, and the read Service.
+    #[schemars(flatten)]
+    clients: ClientFields,
     /// The fields that all databases of voters have.
     #[schemars(flatten)]
     pub(super) common: Common,
@@ -61,12 +66,19 @@ pub(super) struct Authentication {
     /// The Secret whose entry `key` is the replica set's key file: 6 to 1024 base64 characters, such as the output of
     /// `openssl rand -base64 756`. It grants full access. You create this Secret.
     pub(super) key_file: String,
+    /// Whether clients without a password keep full access. It is the step by which a running cluster gets passwords
+    /// (docs/tasks/secure.md). Default: `false`.
+    pub(super) optional: Option<bool>,
 }
 
 /// TLS settings.
 #[derive(Debug, Clone, PartialEq, JsonSchema)]
+#[allow(dead_code, reason = "only its schema is used")]
 pub(super) struct Tls {
     /// The certificate for clients and members, which share one port. It must be valid for both server and client
     /// authentication, for `*.NAME-members.NAMESPACE.svc`, and for the Services that your clients use.
-    pub(super) client: Certificate,
+    client: Certificate,
+    /// A running cluster must go through these steps in order, each with a rolling restart (docs/tasks/secure.md). Default:
+    /// `require`.
+    mode: Option<TlsMode>,
 }

@@ -1,6 +1,7 @@
 //! MySQL: its profile, the `MySQLCluster` resource, and the options that the pilot manages.
 
 mod check;
+mod client;
 mod inject;
 mod option_file;
 mod read;
@@ -66,6 +67,7 @@ pub static PROFILE: Profile = Profile {
         socket_dir: Some("/var/run/mysqld"),
         ..Rendering::PLAIN
     },
+    security: client::SECURITY,
     rules: rules::RULES,
     pool_kind: PoolKind::Racks,
     registry: &REGISTRY,

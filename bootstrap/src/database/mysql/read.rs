@@ -3,7 +3,7 @@
 use super::option_file::{OptionFileError, numbered_settings};
 use super::render::Driver;
 use super::settings::{JOINED, is_name};
-use super::spec::{MySqlCluster, Spec, Tls};
+use super::spec::{MySqlCluster, Spec};
 use super::{MOST_MEMBERS, MySql, PROFILE, check, is_owned};
 use crate::manifest::Map;
 use crate::manifest::node::NodeExt;
@@ -12,6 +12,7 @@ use crate::profile::Profile;
 use crate::profile::rules::matches;
 use crate::resource::read::all;
 use crate::resource::reader::{Found, Reader, Section};
+use crate::resource::transition;
 use crate::resource::voters::{self, Validation, read_one_certificate};
 use crate::resource::{Cluster, Resource, accounts};
 use policies::fault::{Fault, FaultKind, Faults, Position, quiet};
@@ -71,11 +72,7 @@ impl Resource for MySql {
 
     fn add_validations(&self, spec: &mut Value) {
         spec["properties"]["version"]["pattern"] = PROFILE.versions.pattern.into();
-        spec["x-kubernetes-validations"] = json!([{
-            "rule": "has(self.tls) == has(oldSelf.tls)",
-            "message": "tls cannot be added or removed, because members with it reject the certificates of those without: \
-                        restore a backup into a new cluster",
-        }]);
+        spec["x-kubernetes-validations"] = json!([transition::tls_validation()]);
     }
 }
 
@@ -108,7 +105,7 @@ fn read_driver(reader: &mut Reader, spec: &Section<'_>) -> Option<Driver> {
         settings: all(settings)?.filter(|settings| !settings.is_empty()),
         joined: spec.get("settings").map(|found| joined_lists(found.node)).unwrap_or_default(),
         authentication: accounts?,
-        tls: all(certificate)?.map(|client| Tls { client }),
+        tls: all(certificate)?,
     })
 }
 

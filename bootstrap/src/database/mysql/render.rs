@@ -1,6 +1,5 @@
 //! What a `MySQLCluster` adds to the rendered objects: `driver.yaml` and the Secrets.
 
-use super::spec::Tls;
 use super::{PROFILE, Setting, option_file};
 use crate::manifest::print::PrintError;
 use crate::manifest::{Map, Value};
@@ -8,6 +7,7 @@ use crate::pod::{self, PilotParts};
 use crate::profile::rules::matches;
 use crate::resource::DatabaseSpec;
 use crate::resource::accounts::{self, Authentication};
+use crate::resource::voters::Certificate;
 
 /// The options that are turned on by their name alone. Some of them reject a value.
 const SWITCHES: &str = "(loose_)?(skip_.*|ansi)";
@@ -21,7 +21,7 @@ pub(super) struct Driver {
     /// The settings whose list becomes one line.
     pub(super) joined: Vec<String>,
     pub(super) authentication: Authentication,
-    pub(super) tls: Option<Tls>,
+    pub(super) tls: Option<Certificate>,
 }
 
 impl DatabaseSpec for Driver {
@@ -42,7 +42,7 @@ impl DatabaseSpec for Driver {
 
     fn configure(&self, parts: &mut PilotParts) {
         self.authentication.configure(parts);
-        parts.client_tls = self.tls.as_ref().map(|tls| tls.client.secret.clone());
+        parts.client_tls = self.tls.as_ref().map(|tls| tls.secret.clone());
     }
 
     fn application(&self) -> Option<&str> {

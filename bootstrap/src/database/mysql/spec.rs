@@ -1,6 +1,8 @@
 //! The `MySQLCluster` resource. The comments here are the reference that people read.
 
+use crate::access::tls_mode::TlsMode;
 use crate::manifest::Map;
+use crate::resource::access::ClientFields;
 use crate::resource::accounts::Authentication;
 use crate::resource::voters::{Certificate, Common};
 use crate::resource::{Metadata, Resources, Seconds};
@@ -40,12 +42,15 @@ pub(super) struct Spec {
     settings: Option<Map>,
     /// The accounts. Passwords are always on.
     authentication: Authentication,
-    /// Your certificate, which members verify. Clients must then use TLS. Choose it at creation. Without it, members
+    /// Your certificate, which members verify. Clients must then use TLS. Without it, members
     /// encrypt their traffic with self-signed certificates, and clients may connect without TLS.
     tls: Option<Tls>,
     /// The pods' termination grace period, in which a primary hands over, and a member leaves the group and shuts down.
     /// 60 s to 24 h, in whole seconds. Default: `120s`.
     grace: Option<Seconds>,
+    /// Declared users and databases, and the read Service.
+    #[schemars(flatten)]
+    clients: ClientFields,
     /// The fields that all databases of voters have.
     #[schemars(flatten)]
     common: Common,
@@ -53,8 +58,12 @@ pub(super) struct Spec {
 
 /// TLS settings.
 #[derive(Debug, JsonSchema)]
+#[allow(dead_code, reason = "only its schema is used")]
 pub(super) struct Tls {
     /// The certificate for clients and members. It must be valid for server and client authentication, for
     /// `*.NAME-members.NAMESPACE.svc`, and for the Services `NAME` and `NAME-read` as your clients write them.
-    pub(super) client: Certificate,
+    client: Certificate,
+    /// A running cluster must go through these steps in order, each with a rolling restart (docs/tasks/secure.md). Default:
+    /// `require`.
+    mode: Option<TlsMode>,
 }

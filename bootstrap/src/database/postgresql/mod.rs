@@ -1,6 +1,7 @@
 //! PostgreSQL: its profile, the `PostgreSQLCluster` resource, and the settings that the pilot manages.
 
 mod check;
+mod client;
 mod conf_file;
 mod hba;
 mod inject;
@@ -74,6 +75,7 @@ pub static PROFILE: Profile = Profile {
         socket_dir: Some(SOCKET_DIR),
         ..Rendering::PLAIN
     },
+    security: client::SECURITY,
     rules: rules::RULES,
     pool_kind: PoolKind::Racks,
     registry: &REGISTRY,

@@ -3,7 +3,7 @@
 use super::conf_file::{ConfFileError, numbered_settings};
 use super::render::Driver;
 use super::settings::is_name;
-use super::spec::{PostgreSqlCluster, Spec, Tls};
+use super::spec::{PostgreSqlCluster, Spec};
 use super::{MOST_MEMBERS, PROFILE, PostgreSql, Setting, check, hba, is_owned};
 use crate::manifest::node::NodeExt;
 use crate::manifest::read::syntax;
@@ -12,6 +12,7 @@ use crate::profile::image::Image;
 use crate::profile::rules::{ImageKind, matches};
 use crate::resource::read::all;
 use crate::resource::reader::{Found, Reader, Section};
+use crate::resource::transition;
 use crate::resource::voters::{self, Validation, read_one_certificate};
 use crate::resource::{Cluster, Resource, SharedSpec, accounts};
 use policies::fault::{Fault, FaultKind, Faults, Position, quiet};
@@ -19,7 +20,7 @@ use policies::file::{Entry, Node, Written};
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
-const FIELDS: &[&str] = &["hba", "failoverTimeout", "upgradeFrom"];
+const FIELDS: &[&str] = &["hba", "failoverTimeout", "upgradeFrom", "pooler"];
 
 const VALIDATION: Validation = Validation {
     most_members: MOST_MEMBERS,
@@ -74,9 +75,7 @@ impl Resource for PostgreSql {
     }
 
     fn add_validations(&self, spec: &mut Value) {
-        let message = "tls cannot be added or removed, because members with it do not replicate from those without: \
-                       restore a backup into a new cluster";
-        spec["x-kubernetes-validations"] = json!([{ "rule": "has(self.tls) == has(oldSelf.tls)", "message": message }]);
+        spec["x-kubernetes-validations"] = json!([transition::tls_validation()]);
         spec["properties"]["version"]["pattern"] = PROFILE.versions.pattern.into();
     }
 }
@@ -119,7 +118,7 @@ fn read_driver(reader: &mut Reader, spec: &Section<'_>) -> Option<Driver> {
         failover_timeout: all(failover_timeout)?,
         upgrade_from: all(upgrade_from)?,
         authentication: authentication?,
-        tls: all(certificate)?.map(|client| Tls { client }),
+        tls: all(certificate)?,
     })
 }
 

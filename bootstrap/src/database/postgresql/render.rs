@@ -1,12 +1,12 @@
 //! What a `PostgreSQLCluster` adds to the rendered objects: `driver.yaml`, the Secrets and parts of the pod.
 
-use super::spec::Tls;
 use super::{PROFILE, Setting, conf_file, needs_restart, upgrade};
 use crate::manifest::print::PrintError;
 use crate::manifest::tree::{Map, list, map};
 use crate::pod::{self, DATABASE, PilotParts};
 use crate::resource::DatabaseSpec;
 use crate::resource::accounts::{self, Authentication};
+use crate::resource::voters::Certificate;
 
 /// The query with which libpq tries each member until it finds the primary.
 pub(super) const MEMBERS_URI: &str = "target_session_attrs=read-write&connect_timeout=2";
@@ -27,7 +27,7 @@ pub(super) struct Driver {
     pub(super) failover_timeout: Option<String>,
     pub(super) upgrade_from: Option<String>,
     pub(super) authentication: Authentication,
-    pub(super) tls: Option<Tls>,
+    pub(super) tls: Option<Certificate>,
 }
 
 impl DatabaseSpec for Driver {
@@ -64,7 +64,7 @@ impl DatabaseSpec for Driver {
 
     fn configure(&self, parts: &mut PilotParts) {
         self.authentication.configure(parts);
-        parts.client_tls = self.tls.as_ref().map(|tls| tls.client.secret.clone());
+        parts.client_tls = self.tls.as_ref().map(|tls| tls.secret.clone());
     }
 
     fn pod_parts(&self, parts: &PilotParts) -> Map {

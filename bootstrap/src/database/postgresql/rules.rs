@@ -112,7 +112,7 @@ pub(super) const RULES: Rules = Rules {
     invalid_settings: "[^.]+",
     fixed_heap: false,
     requests: REQUESTS,
-    security_remedy: "set `tls`, which is possible only when the cluster is created",
+    security_remedy: "set `secure: true` or `tls`",
     harmful: HARMFUL,
     cautions: CAUTIONS,
     written_paths: None,

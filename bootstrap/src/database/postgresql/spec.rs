@@ -1,7 +1,10 @@
 //! The `PostgreSQLCluster` resource. The comments here are the reference that people read.
 
+use crate::access::tls_mode::TlsMode;
 use crate::manifest::Map;
+use crate::resource::access::ClientFields;
 use crate::resource::accounts::Authentication;
+use crate::resource::pooler::Pooler;
 use crate::resource::voters::{Certificate, Common};
 use crate::resource::{Metadata, Resources, Seconds};
 use schemars::JsonSchema;
@@ -54,12 +57,17 @@ pub(super) struct Spec {
     failover_timeout: Option<String>,
     /// The roles that the pilots create. Passwords are always on.
     authentication: Authentication,
-    /// Your certificate. Clients and members must then use TLS, and members verify it. Choose it at creation. A renewed
+    /// Your certificate. Clients and members must then use TLS, and members verify it. A renewed
     /// certificate is reloaded. Default: no TLS.
     tls: Option<Tls>,
     /// The pods' termination grace period, in which a primary hands over and the server writes its last checkpoint.
     /// 60 s to 24 h, in whole seconds. Default: `120s`.
     grace: Option<Seconds>,
+    /// PgBouncer for the declared `users`, behind the Service `NAME-pooler` (docs/databases/postgresql/configure.md). Default: none.
+    pooler: Option<Pooler>,
+    /// Declared users and databases, and the read Service.
+    #[schemars(flatten)]
+    clients: ClientFields,
     /// The fields that all databases of voters have.
     #[schemars(flatten)]
     common: Common,
@@ -67,8 +75,12 @@ pub(super) struct Spec {
 
 /// TLS settings.
 #[derive(Debug, JsonSchema)]
+#[allow(dead_code, reason = "only its schema is used")]
 pub(super) struct Tls {
     /// The server's certificate. It must be valid for `*.NAME-members.NAMESPACE.svc`, and for the Services `NAME` and
     /// `NAME-read` as your clients write them.
-    pub(super) client: Certificate,
+    client: Certificate,
+    /// A running cluster must go through these steps in order, each with a rolling restart (docs/tasks/secure.md). Default:
+    /// `require`.
+    mode: Option<TlsMode>,
 }

@@ -2,6 +2,7 @@
 
 mod adoption;
 mod check;
+mod client;
 mod discovery;
 mod inject;
 mod pools;
@@ -60,6 +61,7 @@ pub static OPENSEARCH: Profile = Profile {
     pools_guide: GUIDE,
     has_primary: false,
     rendering: Rendering::PLAIN,
+    security: client::SECURITY,
     rules: rules::OPENSEARCH,
     pool_kind: PoolKind::Independent,
     registry: &REGISTRY,
@@ -114,6 +116,7 @@ pub static ELASTICSEARCH: Profile = Profile {
     pools_guide: GUIDE,
     has_primary: false,
     rendering: Rendering::PLAIN,
+    security: client::SECURITY,
     rules: rules::ELASTICSEARCH,
     pool_kind: PoolKind::Independent,
     registry: &REGISTRY,

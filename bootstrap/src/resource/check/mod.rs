@@ -56,15 +56,17 @@ pub(crate) fn run(
     resource.check(&mut reader, &spec, version, warnings);
     if is_well_formed && let Some(cluster) = cluster {
         pod::check(&mut reader, &spec, cluster);
+        super::access::check_secret_names(&mut reader, &spec, cluster);
         warnings.extend(pod::identity_warnings(cluster));
     }
-    let is_exposed = spec.node.scalar_at("service.type").is_some_and(|kind| kind != "ClusterIP");
-    if is_exposed && spec.node.scalar_at("network.clients").as_deref() != Some("anybody") {
-        warnings.push(
-            "spec.service.type exposes the database, but the NetworkPolicy blocks outside clients: set spec.network.clients \
-             to anybody, or add a NetworkPolicy of your own"
-                .to_owned(),
-        );
+    for field in ["service.type", "readService.type"] {
+        let is_exposed = spec.node.scalar_at(field).is_some_and(|kind| kind != "ClusterIP");
+        if is_exposed && spec.node.scalar_at("network.clients").as_deref() != Some("anybody") {
+            warnings.push(format!(
+                "spec.{field} exposes the database, but the NetworkPolicy blocks outside clients: set spec.network.clients \
+                 to anybody, or add a NetworkPolicy of your own"
+            ));
+        }
     }
     reader.faults
 }

@@ -112,21 +112,27 @@ fn only_an_even_number_of_voters_gets_a_warning() {
 }
 
 #[test]
-fn upgrade_cannot_change_security_or_the_name() {
+fn upgrade_cannot_skip_a_step_of_security_or_change_the_name() {
     let Some(program) = helm() else { return };
-    for (before, fields, expected) in [
-        ("credentials: /c", "", "authentication cannot be added or removed"),
-        ("volume: /v", TLS, "tls cannot be added or removed"),
-        ("replica_set: rs0", "", "clusterName cannot be changed"),
+    for (volume, name, fields, expected) in [
+        ("pilot-credentials", "orders", "", "authentication must change one step at a time"),
+        ("other", "orders", TLS, "tls must change one step at a time"),
+        ("other", "rs0", "", "clusterName cannot be changed"),
     ] {
         let settings = json!({
             "apiVersion": "v1",
             "kind": "ConfigMap",
             "metadata": { "name": "orders-settings", "namespace": "shop" },
-            "data": { "driver.yaml": before },
+            "data": { "driver.yaml": format!("replica_set: {name}") },
         });
-        let objects = json!({ "/api/v1/namespaces/shop/configmaps/orders-settings": settings });
         let values = format!("{}database: mongodb\n", values(&resource(&MONGODB, fields)));
+        let mut pod = pod_template(&MONGODB, "");
+        pod["spec"]["volumes"] = json!([{ "name": volume }]);
+        let set = json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": { "replicas": 1, "template": pod } });
+        let objects = json!({
+            "/api/v1/namespaces/shop/configmaps/orders-settings": settings,
+            "/apis/apps/v1/namespaces/shop/statefulsets/orders": set,
+        });
         let errors = template(beside(program.get_program(), objects), "orders", &values).unwrap_err();
         assert!(errors.contains(expected), "{errors}");
     }

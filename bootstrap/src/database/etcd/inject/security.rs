@@ -121,6 +121,7 @@ pub(super) fn client_volume(judge: &mut Judge<'_>, launch: &Launch, options: &Op
 pub(super) fn peer_volume(judge: &mut Judge<'_>, launch: &Launch, options: &Options) -> Option<Map> {
     let https = PEER_URLS.into_iter().find(|flag| has_https(launch, flag));
     let request = PEER_FLAGS.into_iter().find(|flag| launch.is_on(flag)).or(https);
+    let request = request.or(judge.extras.secure.then_some("peer-cert-file"));
     if judge.had_pilots && request.is_some() != had(judge, pod::INTERNODE_TLS) {
         let rule = "keep peer TLS as it was, because it is part of the members' URLs";
         launch.refuse(judge, "peer-cert-file", rule, "undo the change, or restore a backup into a new cluster");

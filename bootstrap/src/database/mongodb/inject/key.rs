@@ -16,6 +16,10 @@ const ENTRY: &str = "key";
 /// The volume with the key: from the Secret that the manifest uses, or else from the one with the pilot's credentials.
 pub(super) fn volume(judge: &mut Judge<'_>, launch: &Launch<'_>, credentials: &str) -> Map {
     let (secret, entry) = source(judge, launch).unwrap_or_else(|| {
+        let set = judge.set.text_at(&["metadata", "name"]).unwrap_or_default();
+        if judge.extras.secure && credentials == crate::access::Generated::PilotLogin.name(set) {
+            return (credentials.to_owned(), ENTRY.to_owned());
+        }
         judge.notes.push(format!(
             "the manifest takes no key file from a Secret, so Secret {} needs the entry `{ENTRY}`: the key of the running \
              members, or for a new cluster the output of `openssl rand -base64 756`",

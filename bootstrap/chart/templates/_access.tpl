@@ -1,0 +1,77 @@
+{{/* Fills in what `secure` leaves out of the values. Takes `root` and the profile `db`. */}}
+{{- define "pilotmesh.secureDefaults" -}}
+{{- $values := .root.Values -}}
+{{- $name := include "pilotmesh.name" .root -}}
+{{- $certificate := dict "secret" (print $name "-certificate") -}}
+{{- $tls := dict "client" $certificate -}}
+{{- if .db.security.hasInternodeTls }}{{ $_ := set $tls "internode" (deepCopy $certificate) }}{{ end -}}
+{{- $logins := dict "secret" (print $name "-pilot-login") "superuser" (print $name "-admin-login") -}}
+{{- if .db.security.hasKeyFile }}{{ $_ := set $logins "keyFile" (print $name "-member-key") }}{{ end -}}
+{{- $limits := dict "memory" ((($values.resources).requests).memory | default .db.security.memory) -}}
+{{- range $field, $defaults := dict "authentication" $logins "tls" $tls "storage" (dict "size" "10Gi") "resources" (dict "limits" $limits) -}}
+  {{- $_ := set $values $field (merge (get $values $field | default dict) $defaults) -}}
+{{- end -}}
+{{- if and .db.security.hasUsers (not (kindIs "slice" $values.users)) (not $values.authentication.application) -}}
+  {{- $_ := set $values "users" (list (dict "name" "app" "database" "app" "access" "owner")) -}}
+{{- end -}}
+{{- end -}}
+
+{{/* What the setup Job and the pilots know about generated Secrets and declared users, as JSON. Empty if there are none. */}}
+{{- define "pilotmesh.access" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- if or .Values.secure .Values.users .Values.databases -}}
+{{- $name := include "pilotmesh.name" . -}}
+{{- $logins := .Values.authentication | default dict -}}
+{{- $tls := .Values.tls | default dict -}}
+{{- $mounted := list $logins.secret $logins.superuser $logins.keyFile ($tls.client).secret ($tls.internode).secret -}}
+{{- $generated := list -}}
+{{- range list "pilot-login" "admin-login" "member-key" "certificate" -}}
+  {{- if and $.Values.secure (has (print $name "-" .) $mounted) }}{{ $generated = append $generated (print $name "-" .) }}{{ end -}}
+{{- end -}}
+{{- if has (print $name "-certificate") $generated }}{{ $generated = append $generated (print $name "-authority") }}{{ end -}}
+{{- $access := dict "database" $db.name "cluster" $name "clusterName" (.Values.clusterName | default $name) -}}
+{{- $_ := set $access "services" (empty $db.hasPrimary | ternary (list $name) (list $name (print $name "-read"))) -}}
+{{- if .Values.pooler }}{{ $_ := set $access "services" (append $access.services (print $name "-pooler")) }}{{ end -}}
+{{- $_ := set $access "headlessService" (print $name "-members") -}}
+{{- $_ := set $access "generated" (sortAlpha $generated) -}}
+{{- $_ := set $access "meshKeys" (empty .Values.keys | ternary (include "pilotmesh.keys" .) nil) -}}
+{{- $_ := set $access "clientTls" (eq (toString $tls.mode) "offer" | ternary nil ($tls.client).secret) -}}
+{{- $_ := set $access "optionalPasswords" (not (empty $logins.optional)) -}}
+{{- $_ := set $access "certificates" (.Values.certificates | default dict) -}}
+{{- $_ := set $access "databases" (.Values.databases | default list) -}}
+{{- $_ := set $access "users" (.Values.users | default list) -}}
+{{- toRawJson $access -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Takes the root and a declared user. The name of that user's Secret. */}}
+{{- define "pilotmesh.userSecret" -}}
+{{- (last .).secret | default (printf "%s-user-%s" (include "pilotmesh.name" (first .)) (lower (last .).name | replace "_" "-")) -}}
+{{- end -}}
+
+{{- define "pilotmesh.checkAccess" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- if and (hasKey .Values "certificates") (not .Values.secure) -}}
+  {{- fail "certificates must come with `secure: true`: set that, or remove this field" -}}
+{{- end -}}
+{{- if and .Values.users (not .Values.authentication) }}{{ fail "users need passwords: set `secure: true`" }}{{ end -}}
+{{- range $field, $entries := pick .Values "users" "databases" -}}
+  {{- $names := list -}}
+  {{- range $number, $entry := $entries -}}
+    {{- if has .name $names }}{{ fail (printf "%s.%d.name is %q but must be listed only once: remove one of the two entries" $field $number .name) }}{{ end -}}
+    {{- if and (hasKey . "extensions") (not $db.security.hasExtensions) -}}
+      {{- fail (printf "databases.%d.extensions is unknown to %s: remove it" $number $db.title) -}}
+    {{- end -}}
+    {{- $names = append $names .name -}}
+  {{- end -}}
+{{- end -}}
+{{- $taken := list -}}
+{{- range .Values.users }}{{ $taken = append $taken .passwordSecret }}{{ end -}}
+{{- range $number, $user := .Values.users -}}
+  {{- $secret := include "pilotmesh.userSecret" (list $ $user) -}}
+  {{- if or (has $secret $taken) (not (regexMatch `^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$` $secret)) -}}
+    {{- fail (printf "users.%d must have a Secret of its own with a valid name: name one in its field `secret`" $number) -}}
+  {{- end -}}
+  {{- $taken = append $taken $secret -}}
+{{- end -}}
+{{- end -}}

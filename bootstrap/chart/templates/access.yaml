@@ -1,0 +1,52 @@
+{{- /*
+The Job that creates the generated Secrets, in place of the one in keys.yaml, and the pilots' permission to keep them current. For an
+existing cluster the Job is a hook, so that a refusal stops the upgrade before any pod changes.
+*/ -}}
+{{- $json := include "pilotmesh.access" . -}}
+{{- if $json -}}
+{{- $access := fromJson $json -}}
+{{- $name := include "pilotmesh.name" . -}}
+{{- $maintained := has (print $name "-certificate") $access.generated | ternary (list (print $name "-authority") (print $name "-certificate")) list -}}
+{{- if .Values.pooler }}{{ $maintained = append $maintained (print $name "-pooler") }}{{ end -}}
+{{- $passwords := list -}}
+{{- range $access.users -}}
+  {{- $maintained = append $maintained (include "pilotmesh.userSecret" (list $ .)) -}}
+  {{- $passwords = append $passwords .passwordSecret -}}
+{{- end -}}
+{{- $secrets := dict "apiGroups" (list "") "resources" (list "secrets") -}}
+{{- $rules := list -}}
+{{- with $maintained }}{{ $rules = append $rules (merge (dict "resourceNames" (sortAlpha .) "verbs" (list "get" "update")) $secrets) }}{{ end -}}
+{{- with compact $passwords | uniq }}{{ $rules = append $rules (merge (dict "resourceNames" (sortAlpha .) "verbs" (list "get")) $secrets) }}{{ end -}}
+{{- $jobRules := $rules -}}
+{{- with append $access.generated $access.clientTls | compact | uniq -}}
+  {{- $jobRules = append $jobRules (merge (dict "resourceNames" (sortAlpha .) "verbs" (list "get")) $secrets) -}}
+{{- end -}}
+{{- $jobRules = append $jobRules (merge (dict "verbs" (list "create")) $secrets) -}}
+{{- $jobRules = append $jobRules (dict "apiGroups" (list "") "resources" (list "persistentvolumeclaims") "verbs" (list "list")) -}}
+{{- $job := dict "root" . "purpose" "keys" "rules" $jobRules "args" (list "create-secrets" (replace "$" "$$" $json)) -}}
+{{- if and .Release.IsUpgrade (lookup "apps/v1" "StatefulSet" .Release.Namespace $name) -}}
+  {{- $job = set (set (set $job "purpose" "new-keys") "hook" "pre-upgrade,pre-rollback") "attempts" 2 -}}
+{{- end -}}
+{{- include "pilotmesh.job" $job }}
+{{- if $rules }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}-secrets
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "pilotmesh.metadata" (list . dict) | nindent 2 }}
+rules:
+  {{- toYaml $rules | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}-secrets
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "pilotmesh.metadata" (list . dict) | nindent 2 }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-secrets }
+subjects:
+  - { kind: ServiceAccount, name: {{ include "pilotmesh.account" . }}, namespace: {{ .Release.Namespace | quote }} }
+{{- end }}
+{{- end }}

@@ -1,0 +1,86 @@
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
+{{- with .Values.pooler -}}
+{{- if not $.Values.users }}{{ fail "pooler must come with `users`, because it admits only those: declare one" }}{{ end -}}
+{{- $name := include "pilotmesh.name" $ -}}
+{{- $selector := dict "pilotmesh.io/pooler-of" $name | toJson -}}
+{{- $member := (include "pilotmesh.podTemplate" $ | fromYaml).spec -}}
+{{- $tls := (include "pilotmesh.access" $ | fromJson).clientTls -}}
+{{- $metadata := dict "name" (print $name "-pooler") "namespace" $.Release.Namespace "labels" (include "pilotmesh.labels" $ | fromYaml) | toJson -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{ $metadata }}
+spec:
+  replicas: {{ empty $.Values.stopped | ternary (.replicas | default 2) 0 | int }}
+  selector: { matchLabels: {{ $selector }} }
+  template:
+    metadata:
+      labels: { pilotmesh.io/pooler-of: {{ quote $name }}, pilotmesh.io/client-of: {{ quote $name }} }
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      {{- range $field, $value := pick $member "securityContext" "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" }}
+      {{ $field }}: {{ toJson $value }}
+      {{- end }}
+      topologySpreadConstraints:
+        - { maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: {{ $selector }} } }
+      initContainers:
+        - {{ first (include "pilotmesh.basePod" $ | fromYaml).spec.initContainers | toJson }}
+      containers:
+        - name: pooler
+          image: {{ quote .image }}
+          {{- with $.Values.imagePullPolicy }}
+          imagePullPolicy: {{ . }}
+          {{- end }}
+          command: [/pilot-bin/pilot]
+          args:
+            - {{ $db.name }}
+            - pooler
+            - --members={{ $name }}-members.{{ $.Release.Namespace }}.svc
+            - --logins=/etc/pilot/logins
+            - --pool-size={{ .poolSize | default 20 | int }}
+            - --max-clients={{ .maxClients | default 1000 | int }}
+            {{- if $tls }}
+            - --tls=/etc/pilot/tls/client
+            {{- if ne (toString $.Values.tls.mode) "use" }}
+            - --require-tls
+            {{- end }}
+            {{- end }}
+          readinessProbe: { tcpSocket: { port: {{ $db.clientPort.number }} }, periodSeconds: 2 }
+          resources:
+            {{- hasKey . "resources" | ternary (include "pilotmesh.resources" .resources) (include "pilotmesh.pilotResources" $) | nindent 12 }}
+          securityContext:
+            {{- include "pilotmesh.restricted" true | nindent 12 }}
+          volumeMounts:
+            - { name: pilot-bin, mountPath: /pilot-bin, readOnly: true }
+            - { name: pilot-run, mountPath: /var/run/pilot }
+            - { name: pilot-logins, mountPath: /etc/pilot/logins, readOnly: true }
+            {{- if $tls }}
+            - { name: pilot-client-tls, mountPath: /etc/pilot/tls/client, readOnly: true }
+            {{- end }}
+      volumes:
+        - { name: pilot-bin, emptyDir: {} }
+        - { name: pilot-run, emptyDir: {} }
+        - { name: pilot-logins, secret: { secretName: {{ $name }}-pooler, defaultMode: 288 } }
+        {{- with $tls }}
+        - { name: pilot-client-tls, secret: { secretName: {{ quote . }}, defaultMode: 288 } }
+        {{- end }}
+---
+apiVersion: v1
+kind: Service
+metadata: {{ $metadata }}
+spec:
+  selector: {{ $selector }}
+  ports:
+    - { name: {{ $db.clientPort.name }}, port: {{ $db.clientPort.number }} }
+{{- if $.Values.networkPolicy }}
+---
+# It admits the same clients as the members.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {{ $metadata }}
+spec:
+  podSelector: { matchLabels: {{ $selector }} }
+  ingress:
+    - {{ index (include (print $.Template.BasePath "/network.yaml") $ | fromYaml).spec.ingress 1 | toJson }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,64 @@
+//! Declared databases and users. The comments on the fields are the reference that people read.
+
+use crate::names::SUBDOMAIN;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The primary's pilot reads each user's Secret, and connects to each database, twice a minute.
+pub(crate) const MOST_ENTRIES: usize = 64;
+/// One line without spaces at its ends. Each server has further limits.
+pub(crate) const NAME: &str = r"^[^\x00-\x20]([^\x00-\x1f]{0,62}[^\x00-\x20])?$";
+
+/// A database that the pilots create if it is missing.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct DeclaredDatabase {
+    /// Its name.
+    #[schemars(regex(pattern = NAME))]
+    pub name: String,
+    /// PostgreSQL only: the extensions to create in it. The image must have them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(inner(regex(pattern = NAME)))]
+    pub extensions: Option<Vec<String>>,
+}
+
+/// A user of one database.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct DeclaredUser {
+    /// Its name.
+    #[schemars(regex(pattern = NAME))]
+    pub name: String,
+    /// Its database, which is created if it is missing.
+    #[schemars(regex(pattern = NAME))]
+    pub database: String,
+    /// What it may do there.
+    pub access: AccessLevel,
+    /// The Secret that is generated with its connection details. Default: `NAME-user-USER`, in lower case and with dashes
+    /// for underscores.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(regex(pattern = SUBDOMAIN))]
+    pub secret: Option<String>,
+    /// Your own Secret with its `password`. Default: a password is generated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(regex(pattern = SUBDOMAIN))]
+    pub password_secret: Option<String>,
+}
+
+impl DeclaredUser {
+    /// The name of the Secret with its connection details.
+    pub fn secret_name(&self, cluster: &str) -> String {
+        self.secret.clone().unwrap_or_else(|| format!("{cluster}-user-{}", self.name.to_lowercase().replace('_', "-")))
+    }
+}
+
+/// What a user may do in its database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum AccessLevel {
+    /// Everything, including changes of the schema.
+    Owner,
+    /// Read and change data.
+    ReadWrite,
+    /// Read data.
+    ReadOnly,
+}

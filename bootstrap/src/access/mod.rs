@@ -1,0 +1,183 @@
+//! The generated Secrets and the declared users of a cluster, as the setup Job and the pilots read them.
+
+pub(crate) mod client;
+pub(crate) mod declared;
+pub(crate) mod tls_mode;
+
+use declared::{DeclaredDatabase, DeclaredUser};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The file with the [`AccessSpec`], beside the policy file.
+pub const ACCESS_FILE: &str = "access.json";
+/// The variable that has it in an injected cluster, whose policy ConfigMap belongs to the user.
+pub const ACCESS_VARIABLE: &str = "PILOT_ACCESS";
+/// A renewal starts with a third of the lifetime left, in which the kubelet must deliver the files.
+pub(crate) const LIFETIME: &str = "^(([5-9]|[1-9][0-9]{1,3})m|[1-9][0-9]{0,3}h|[1-9][0-9]{0,2}d)$";
+/// A DNS name, which may begin with a wildcard, or an IP address.
+pub(crate) const HOST: &str = r"^(\*\.)?[a-z0-9:]([-a-z0-9.:]{0,251}[a-z0-9])?$";
+const DEFAULT_LIFETIME: Duration = Duration::from_hours(30 * 24);
+
+/// A Secret that `secure` creates.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Generated {
+    /// The pilots' `username` and `password`.
+    PilotLogin,
+    /// The administrator's.
+    AdminLogin,
+    /// The `key` with which members authenticate each other.
+    MemberKey,
+    /// `tls.crt`, `tls.key` and `ca.crt`.
+    Certificate,
+    /// The CA and its key. No pod mounts it.
+    Authority,
+}
+
+impl Generated {
+    /// Its name in this cluster. These differ from the names that the manual suggests for the user's own Secrets, which
+    /// another controller may be about to create.
+    pub fn name(self, cluster: &str) -> String {
+        let suffix = match self {
+            Self::PilotLogin => "pilot-login",
+            Self::AdminLogin => "admin-login",
+            Self::MemberKey => "member-key",
+            Self::Certificate => "certificate",
+            Self::Authority => "authority",
+        };
+        format!("{cluster}-{suffix}")
+    }
+
+    /// The names of those that a pod with these Secrets needs.
+    pub(crate) fn among(cluster: &str, mounted: &[&str]) -> BTreeSet<String> {
+        let all = [Self::PilotLogin, Self::AdminLogin, Self::MemberKey, Self::Certificate];
+        let mut names = BTreeSet::from(all.map(|secret| secret.name(cluster)));
+        names.retain(|name| mounted.contains(&name.as_str()));
+        if names.contains(&Self::Certificate.name(cluster)) {
+            names.insert(Self::Authority.name(cluster));
+        }
+        names
+    }
+}
+
+/// The name of the pooler's Deployment, Service and Secret.
+pub(crate) fn pooler_name(cluster: &str) -> String {
+    format!("{cluster}-pooler")
+}
+
+/// The entry of that Secret with the [`PoolerLogins`], as JSON.
+pub const POOLER_LOGINS: &str = "logins.json";
+
+/// The users that the pooler admits, by name.
+pub type PoolerLogins = BTreeMap<String, PoolerLogin>;
+
+/// A declared user, as the database has it.
+#[derive(Serialize, Deserialize)]
+pub struct PoolerLogin {
+    /// Its password.
+    pub password: String,
+    /// Its database.
+    pub database: String,
+}
+
+/// The certificate that `secure` issues.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Certificates {
+    /// How long it is valid, in minutes, hours or days: `5m` to `999d`. It is renewed after two thirds of that. Default:
+    /// `30d`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(regex(pattern = LIFETIME))]
+    pub lifetime: Option<String>,
+    /// Further DNS names or IP addresses, such as those of a load balancer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(inner(regex(pattern = HOST)))]
+    pub names: Option<Vec<String>>,
+}
+
+/// Has no secret content. The chart's `_access.tpl` writes the same JSON, and an older pilot ignores new fields.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct AccessSpec {
+    /// The name of the database's profile.
+    pub database: String,
+    /// The name of the first StatefulSet.
+    pub cluster: String,
+    /// The name that the database itself has for the cluster.
+    pub cluster_name: String,
+    /// The clients' Services, beginning with those for writes and for reads.
+    pub services: Vec<String>,
+    /// The Service that gives the pods their DNS names.
+    pub headless_service: String,
+    /// The names of the [`Generated`] Secrets in use.
+    pub generated: BTreeSet<String>,
+    /// The Secret with the mesh key, unless the user provides it.
+    pub mesh_keys: Option<String>,
+    /// The Secret with the certificate that clients verify, once all members present it.
+    pub client_tls: Option<String>,
+    /// Whether the database admits clients without a password.
+    pub optional_passwords: bool,
+    /// The settings of the generated certificate.
+    pub certificates: Certificates,
+    /// The declared databases.
+    pub databases: Vec<DeclaredDatabase>,
+    /// The declared users.
+    pub users: Vec<DeclaredUser>,
+}
+
+impl AccessSpec {
+    /// Whether the cluster uses this generated Secret.
+    pub fn generates(&self, secret: Generated) -> bool {
+        self.generated.contains(&secret.name(&self.cluster))
+    }
+
+    /// The name of the pooler's Service and Secret, if there is one.
+    pub fn pooler(&self) -> Option<String> {
+        Some(pooler_name(&self.cluster)).filter(|name| !self.users.is_empty() && self.services.contains(name))
+    }
+
+    /// How long a generated certificate is valid.
+    pub fn lifetime(&self) -> Duration {
+        let given = self.certificates.lifetime.as_deref();
+        given.and_then(|text| humantime::parse_duration(text).ok()).unwrap_or(DEFAULT_LIFETIME)
+    }
+
+    /// The names for which it is valid. `localhost` serves `kubectl port-forward`.
+    pub fn host_names(&self, namespace: &str) -> BTreeSet<String> {
+        let mut names = BTreeSet::from_iter(self.certificates.names.iter().flatten().cloned());
+        names.insert("localhost".to_owned());
+        names.extend(self.services.iter().cloned());
+        let members = format!("*.{}", self.headless_service);
+        for service in self.services.iter().chain([&members]) {
+            names.extend(["", ".svc", ".svc.cluster.local"].map(|suffix| format!("{service}.{namespace}{suffix}")));
+        }
+        names
+    }
+
+    /// The Secrets that the pilots keep current.
+    pub(crate) fn maintained_secrets(&self) -> BTreeSet<String> {
+        let mut names: BTreeSet<String> = self.users.iter().map(|user| user.secret_name(&self.cluster)).collect();
+        names.extend(self.pooler());
+        if self.generates(Generated::Certificate) {
+            names.extend([Generated::Certificate, Generated::Authority].map(|secret| secret.name(&self.cluster)));
+        }
+        names
+    }
+
+    /// The user's own Secrets with the passwords of declared users.
+    pub(crate) fn password_secrets(&self) -> BTreeSet<String> {
+        self.users.iter().filter_map(|user| user.password_secret.clone()).collect()
+    }
+
+    /// The JSON, with sorted keys.
+    pub(crate) fn to_json(&self) -> String {
+        let mut json = serde_json::json!(self);
+        json.sort_all_objects();
+        json.to_string()
+    }
+
+    /// The same for a container's argument or variable, in which Kubernetes would expand `$(NAME)`.
+    pub(crate) fn to_argument(&self) -> String {
+        self.to_json().replace('$', "$$")
+    }
+}

@@ -1,0 +1,60 @@
+//! `pilot inject --secure`: generated Secrets for the flags that the user has left out.
+
+use super::companions::{identity, selects};
+use super::facts::{Facts, Judge};
+use super::{Extras, Injection, Options};
+use crate::access::{AccessSpec, Generated};
+use crate::manifest::Value;
+use crate::names;
+use std::collections::BTreeSet;
+
+/// The options with the names of the generated Secrets, if the user has asked for those.
+pub(super) fn with_defaults(
+    injection: &dyn Injection,
+    set: &Value,
+    options: &Options,
+    extras: &Extras,
+) -> (Options, Extras) {
+    let mut options = options.clone();
+    let mut extras = extras.clone();
+    if extras.secure {
+        let name = set.text_at(&["metadata", "name"]).unwrap_or_default();
+        options.credentials.get_or_insert_with(|| Generated::PilotLogin.name(name));
+        options.tls.get_or_insert_with(|| Generated::Certificate.name(name));
+        extras.superuser.get_or_insert_with(|| Generated::AdminLogin.name(name));
+        if !injection.translates_configuration() {
+            options.settings.get_or_insert_with(|| names::settings(name));
+        }
+    }
+    (options, extras)
+}
+
+/// The certificate covers every Service of the input that leads to the pods.
+pub(super) fn access(judge: &Judge<'_>, facts: &Facts, options: &Options) -> Option<AccessSpec> {
+    if !judge.extras.secure {
+        return None;
+    }
+    let name = &facts.set;
+    let mut services = BTreeSet::from([name.clone(), names::write_service(name), names::read_service(name)]);
+    for other in judge.others {
+        if let ("Service", service) = identity(other)
+            && let Some(selector) = other.get("spec").and_then(|spec| spec.at(&["selector"])?.map())
+            && selects(selector, judge.set)
+            && service != names::discovery(name)
+        {
+            services.insert(service.to_owned());
+        }
+    }
+    let mounted = [&options.credentials, &judge.extras.superuser, &options.tls];
+    let mounted: Vec<&str> = mounted.into_iter().filter_map(Option::as_deref).collect();
+    let has_keys = options.keys.is_some() || judge.other("Secret", &names::keys(name)).is_some();
+    Some(AccessSpec {
+        database: judge.profile.name.to_owned(),
+        cluster: name.clone(),
+        services: services.into_iter().collect(),
+        headless_service: judge.set.text_at(&["spec", "serviceName"]).unwrap_or(name).to_owned(),
+        generated: Generated::among(name, &mounted),
+        mesh_keys: (!has_keys).then(|| names::keys(name)),
+        ..AccessSpec::default()
+    })
+}

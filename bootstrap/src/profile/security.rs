@@ -1,0 +1,32 @@
+//! What `secure`, declared users and `pilot connect` need to know about a database.
+
+use crate::access::client::{ClientProgram, Session, Target, UnsupportedSession, Urls};
+use serde::Serialize;
+
+/// A part of the profile.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Security {
+    /// The memory limit that `secure` defaults to.
+    pub(crate) memory: &'static str,
+    /// Whether the spec has `users` and `databases`.
+    pub(crate) has_users: bool,
+    /// Whether a declared database can have extensions.
+    pub(crate) has_extensions: bool,
+    /// Whether the spec has `tls.internode`. Otherwise it has `tls.mode`.
+    pub(crate) has_internode_tls: bool,
+    /// Whether members authenticate each other with a shared key.
+    pub has_key_file: bool,
+    /// Whether the pilots can apply new passwords to existing data without knowing the old ones.
+    #[serde(skip)]
+    pub resets_passwords: bool,
+    /// Whether a running server loads a changed `ca.crt`.
+    #[serde(skip)]
+    pub reloads_ca: bool,
+    /// The connection strings of a declared user.
+    #[serde(skip)]
+    pub urls: Option<fn(&Target<'_>) -> Urls>,
+    /// The database's own client.
+    #[serde(skip)]
+    pub client: fn(&Session<'_>) -> Result<ClientProgram, UnsupportedSession>,
+}

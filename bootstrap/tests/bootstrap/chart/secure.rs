@@ -1,0 +1,102 @@
+//! `secure`, declared users and the steps of TLS, in `pilot render` and the chart.
+
+use super::spec::{accepted, driver, find, item, pod_template, refused};
+use super::{beside, helm, same, template};
+use bootstrap::cluster::Cluster;
+use bootstrap::database::mongodb::PROFILE as MONGODB;
+use bootstrap::database::postgresql::PROFILE as POSTGRESQL;
+use serde_json::{Value, json};
+
+const USERS: &str = "users: [{name: Shop_1, database: shop, access: owner}, \
+                     {name: \"$(A)'<é\", database: shop, access: readOnly, secret: odd, passwordSecret: own}]";
+
+fn access(objects: &[Value]) -> Value {
+    serde_json::from_str(find(objects, "ConfigMap", "orders-policy")["data"]["access.json"].as_str().unwrap()).unwrap()
+}
+
+#[test]
+fn image_alone_gives_passwords_and_tls_on_every_database() {
+    for profile in bootstrap::database::ALL {
+        let text = format!(
+            "{{apiVersion: pilotmesh.io/v1alpha1, kind: {}, metadata: {{name: orders, namespace: shop}}, \
+             spec: {{secure: true, pilot: {{image: p}}}}}}",
+            profile.kind
+        );
+        let set = json!(Cluster::load(&text, "orders.yaml").unwrap().cluster.render().unwrap().last());
+        let volumes = &set["spec"]["template"]["spec"]["volumes"];
+        assert_eq!(item(volumes, "pilot-client-tls")["secret"]["secretName"], "orders-certificate");
+        assert_eq!(item(volumes, "pilot-superuser")["secret"]["secretName"], "orders-admin-login");
+        assert!(!set.to_string().contains("orders-authority"), "no pod may mount the CA's key");
+        if let Some(helm) = helm() {
+            same(helm, &text);
+        }
+    }
+}
+
+#[test]
+fn own_secrets_are_neither_generated_nor_writable() {
+    let fields = "secure: true\nauthentication: {superuser: admin}\ntls: {client: {secret: own}}\nusers: []";
+    let objects = accepted(&POSTGRESQL, fields);
+    assert_eq!(access(&objects)["generated"], json!(["orders-pilot-login"]));
+    assert!(objects.iter().all(|object| object["metadata"]["name"] != "orders-secrets"));
+}
+
+#[test]
+fn users_change_no_pod_and_open_only_their_secrets() {
+    assert_eq!(pod_template(&POSTGRESQL, USERS), pod_template(&POSTGRESQL, ""));
+    let objects = accepted(&POSTGRESQL, USERS);
+    let rules = find(&objects, "Role", "orders-secrets")["rules"].as_array().unwrap().iter();
+    let rules: Value = rules.map(|rule| json!([rule["resourceNames"], rule["verbs"]])).collect();
+    assert_eq!(rules, json!([[["odd", "orders-user-shop-1"], ["get", "update"]], [["own"], ["get"]]]));
+    assert_eq!(access(&objects)["users"][1]["name"], "$(A)'<é");
+    assert!(find(&objects, "Job", "orders-keys").to_string().contains("$$(A)"), "Kubernetes would expand it");
+}
+
+#[test]
+fn ambiguous_or_unusable_entries_are_refused() {
+    refused(&POSTGRESQL, "databases: [{name: a}, {name: a}]", "listed only once");
+    refused(&POSTGRESQL, "users: [{name: a b, database: a, access: owner}]", "Secret of its own");
+    refused(&POSTGRESQL, "secure: true\ncertificates: {lifetime: 1m}", "lifetime");
+    refused(&POSTGRESQL, "certificates: {lifetime: 1d}", "secure: true");
+    refused(&MONGODB, USERS, "users need passwords");
+    refused(&MONGODB, "databases: [{name: a, extensions: [b]}]", "extensions");
+}
+
+#[test]
+fn read_service_is_exposed_by_its_own_field() {
+    let objects = accepted(&POSTGRESQL, "readService: {type: NodePort, labels: {a: b}}");
+    let exposed: Vec<&Value> = objects.iter().filter(|object| object["spec"]["type"] == "NodePort").collect();
+    assert_eq!(exposed, [find(&objects, "Service", "orders-read")]);
+}
+
+#[test]
+fn step_of_tls_waits_for_the_last_pod_of_the_previous_one() {
+    let step = |mode: &str| format!("secure: true\ntls: {{mode: {mode}}}\nauthentication: {{optional: true}}\n");
+    let settings = driver(&accepted(&MONGODB, &step("offer")));
+    assert_eq!([&settings["tls_mode"], &settings["optional_passwords"]], [&json!("offer"), &json!(true)]);
+    let Some(helm) = helm() else { return };
+    let offering = pod_template(&MONGODB, &step("offer"));
+    let upgrade = |mode: &str, mut pod: Value| {
+        pod["apiVersion"] = json!("v1");
+        pod["kind"] = json!("Pod");
+        pod["metadata"]["name"] = json!("orders-0");
+        let set =
+            json!({ "apiVersion": "apps/v1", "kind": "StatefulSet", "spec": { "replicas": 1, "template": offering } });
+        let there = json!({ "/apis/apps/v1/namespaces/shop/statefulsets/orders": set, "/api/v1/namespaces/shop/pods/orders-0": pod });
+        template(beside(helm.get_program(), there), "orders", &(step(mode) + "database: mongodb\npilot: {image: p}"))
+    };
+    upgrade("use", offering.clone()).unwrap();
+    assert!(upgrade("require", offering.clone()).unwrap_err().contains("apply tls.mode=use"));
+    assert!(upgrade("use", pod_template(&MONGODB, "")).unwrap_err().contains("pod orders-0 has no tls"));
+}
+
+#[test]
+fn pooler_changes_no_member_and_admits_the_same_clients() {
+    let fields = "secure: true\nnetwork: {clients: labelled}\npod: {nodeSelector: {a: b}}";
+    let objects = accepted(&POSTGRESQL, &format!("{fields}\npooler: {{image: bouncer, poolSize: 7}}"));
+    assert_eq!(objects.last().unwrap()["spec"]["template"], pod_template(&POSTGRESQL, fields));
+    let rules = |name: &str| &find(&objects, "NetworkPolicy", name)["spec"]["ingress"];
+    assert_eq!(rules("orders-pooler"), &json!([rules("orders")[1]]));
+    assert!(!find(&objects, "Deployment", "orders-pooler").to_string().contains("-login\""));
+    refused(&POSTGRESQL, "pooler: {image: bouncer}", "come with `users`");
+}
