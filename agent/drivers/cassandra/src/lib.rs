@@ -29,6 +29,7 @@ mod lock;
 mod maintenance;
 mod modes;
 mod notes;
+mod password;
 mod preflight;
 mod probe;
 mod racks;
@@ -60,6 +61,7 @@ use certificates::Certificates;
 use cql::Node;
 use datacenters::Datacenters;
 use driver_core::backup::BackupSettings;
+use driver_core::internal::accounts::PasswordDriver;
 use driver_core::internal::{HealthDriver, VolumeReading};
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, Figure, JobDriver, Look, MovedAside, RenderError, RingDriver,
@@ -334,6 +336,10 @@ impl Driver for Cassandra {
 
     fn ring_details(&self) -> Option<RingDetails> {
         self.details()
+    }
+
+    fn passwords(&self) -> Option<&dyn PasswordDriver> {
+        Some(self)
     }
 
     fn health(&self) -> Option<&dyn HealthDriver> {

@@ -185,6 +185,18 @@ pub trait Driver: Send + Sync {
         None
     }
 
+    /// Declared users and databases. Unstable, like all of [`crate::internal`].
+    #[doc(hidden)]
+    fn users(&self) -> Option<&dyn crate::internal::accounts::UsersDriver> {
+        None
+    }
+
+    /// The administrator's password, unless the driver follows that Secret by itself. Unstable too.
+    #[doc(hidden)]
+    fn passwords(&self) -> Option<&dyn crate::internal::accounts::PasswordDriver> {
+        None
+    }
+
     /// The check for commits. Unstable, like all of [`crate::internal`].
     #[doc(hidden)]
     fn health(&self) -> Option<&dyn crate::internal::HealthDriver> {

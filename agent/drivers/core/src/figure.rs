@@ -22,6 +22,6 @@ pub struct Figure {
     pub help: &'static str,
     /// What its parts are called; empty where there is one number.
     pub label: &'static str,
-    /// Each part with its number. Parts are words of the driver's own: their number does not grow with data or members.
+    /// Each part with its number. The number of parts is bounded, whatever the data or members are.
     pub parts: Vec<(&'static str, f64)>,
 }

@@ -106,6 +106,11 @@ impl Gateway {
     pub(crate) async fn log_in(&mut self) -> Result<(), ApiError> {
         let Some(secret) = &self.credentials else { return Ok(()) };
         let user = Credentials::read(secret).map_err(|error| ApiError::Denied(error.to_string()))?;
+        self.log_in_as(&user).await
+    }
+
+    /// [`Self::log_in`] as another user, until etcd rejects that token.
+    pub(crate) async fn log_in_as(&mut self, user: &Credentials) -> Result<(), ApiError> {
         let body = json!({ "name": user.username, "password": user.password });
         match self.post::<Value>("auth/authenticate", None, &body).await {
             Ok(answer) => self.login = Login::Token(answer["token"].as_str().unwrap_or_default().to_owned()),

@@ -20,6 +20,7 @@ mod join;
 mod launch;
 mod members;
 mod metrics;
+mod password;
 mod peers;
 mod prepare;
 mod probe;
@@ -38,6 +39,7 @@ pub use settings::{Certificate, Settings, Tls};
 
 use bootstrap::database::etcd::{CLIENT_PORT, METRICS_PORT};
 use driver_core::internal::HealthDriver;
+use driver_core::internal::accounts::PasswordDriver;
 use driver_core::layout::Layout;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
@@ -217,6 +219,10 @@ impl Driver for Etcd {
 
     fn figures(&self) -> Vec<Figure> {
         self.shared().figures.clone()
+    }
+
+    fn passwords(&self) -> Option<&dyn PasswordDriver> {
+        Some(self)
     }
 
     fn health(&self) -> Option<&dyn HealthDriver> {

@@ -8,7 +8,7 @@ use serde_json::json;
 use std::path::Path;
 
 /// The user and the role that etcd requires. Only that role may change members or take snapshots, so the pilot has it too.
-const ROOT: &str = "root";
+pub(crate) const ROOT: &str = "root";
 
 /// The users in the cluster's Secrets.
 pub(crate) struct Users {

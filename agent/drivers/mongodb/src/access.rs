@@ -3,8 +3,10 @@
 use crate::certificate::Bundle;
 use crate::role;
 use crate::wire::{Client, Endpoint, WireError};
+use bootstrap::internal::TlsMode;
 use bson::doc;
 use driver_core::credentials::Credentials;
+use driver_core::internal::transition;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, Read};
@@ -17,11 +19,16 @@ const LONGEST_KEY_FILE: u64 = 16 << 10;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Access {
     pub(crate) tls: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "TlsMode::is_required")]
+    pub(crate) tls_mode: TlsMode,
     /// The copy of that Secret as the local server has loaded it.
     #[serde(default)]
     pub(crate) loaded_tls: Option<PathBuf>,
     pub(crate) credentials: Option<PathBuf>,
     pub(crate) key_file: Option<PathBuf>,
+    /// Whether members and clients without a password are admitted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) optional_passwords: bool,
 }
 
 /// Why a key file is of no use. It never quotes the key.
@@ -38,6 +45,16 @@ pub(crate) enum KeyError {
 }
 
 impl Access {
+    /// The Secret by which other members are verified, once all of them have it.
+    pub(crate) fn peer_tls(&self) -> Option<&Path> {
+        if self.tls_mode == TlsMode::Offer { None } else { self.tls.as_deref() }
+    }
+
+    /// How far this member has turned TLS on.
+    pub(crate) fn tls_step(&self) -> &'static str {
+        transition::tls_step(self.tls.is_some(), self.tls_mode)
+    }
+
     /// Connects without logging in. A server that has not loaded a changed Secret may accept only the last certificate.
     pub(crate) async fn open(&self, endpoint: &Endpoint) -> Result<Client, WireError> {
         // With TLS 1.3, a refused client certificate shows only in the first command.
@@ -47,11 +64,11 @@ impl Access {
         {
             return Ok(client);
         }
-        Client::open(endpoint, self.tls.as_deref()).await
+        Client::open(endpoint, self.peer_tls()).await
     }
 
     fn superseded_tls(&self) -> Option<&Path> {
-        let secret = self.tls.as_deref()?;
+        let secret = self.peer_tls()?;
         let copy = self.loaded_tls.as_deref()?;
         let loaded = Bundle::read(copy).ok()?;
         (Bundle::read(secret).ok() != Some(loaded)).then_some(copy)
@@ -71,7 +88,11 @@ impl Access {
         let mut client = self.open(endpoint).await?;
         if let Some(path) = &self.key_file {
             let password = read_key(path).map_err(|error| WireError::Denied(error.to_string()))?;
-            client.log_in("local", &Credentials { username: "__system".to_owned(), password }).await?;
+            match client.log_in("local", &Credentials { username: "__system".to_owned(), password }).await {
+                // That member has no key yet, and needs no login.
+                Err(WireError::Denied(_) | WireError::Server { .. }) if self.optional_passwords => {}
+                result => result?,
+            }
         }
         Ok(client)
     }

@@ -135,7 +135,13 @@ impl Mongo {
                 let remove = |set: &ReplicaSet| membership::remove_abandoned(set, id);
                 self.follow(address, &remove).await.map(drop)
             }
-            Task::SetUpUsers => within(WRITE_WITHIN, users::repair(&self.access, &endpoint(address))).await,
+            Task::SetUpUsers => {
+                within(
+                    WRITE_WITHIN,
+                    users::repair(&self.access, self.settings.superuser.as_deref(), &endpoint(address)),
+                )
+                .await
+            }
             Task::Finalize(line) => within(FINALIZE_WITHIN, self.finalize(*line, address)).await,
             _ => return Err(AdminError::NoSuchCall(name.to_owned())),
         };

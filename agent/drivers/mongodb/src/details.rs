@@ -1,7 +1,8 @@
 //! What is read less often than the state: the oplog's extent, the size of the data, and the metrics.
 
-use crate::wire::{Client, WireError, integer, within};
+use crate::wire::{Client, WireError, documents, integer, within};
 use bson::{Document, doc};
+use driver_core::internal::sizes::database_sizes;
 use driver_core::{Figure, FigureKind};
 use std::time::Duration;
 use steps::database::mongodb::member::primary;
@@ -14,7 +15,14 @@ const MAX_MILLIS: i32 = 1000;
 /// A figure's path in `serverStatus`, and its name, kind, unit and help.
 type Exported = (&'static str, &'static str, FigureKind, &'static str, &'static str);
 
-const EXPORTED: [Exported; 6] = [
+const EXPORTED: [Exported; 7] = [
+    (
+        "globalLock/currentQueue/total",
+        "mongodb_lock_waits",
+        FigureKind::Gauge,
+        "",
+        "Operations that are waiting for a lock.",
+    ),
     ("connections/current", "mongodb_connections", FigureKind::Gauge, "", "Open connections."),
     (
         "connections/available",
@@ -86,6 +94,12 @@ impl Details {
         self.oplog = Some(read_oplog(client).await?);
         let databases = client.admin(doc! { "listDatabases": 1, "maxTimeMS": MAX_MILLIS }).await?;
         self.load = integer(&databases, "totalSize").and_then(|size| u64::try_from(size).ok());
+        let size = |database: &Document| {
+            Some((database.get_str("name").ok()?.to_owned(), u64::try_from(integer(database, "sizeOnDisk")?).ok()?))
+        };
+        let sizes = documents(&databases, "databases").filter_map(size).collect();
+        self.figures.push(database_sizes("mongodb_database_size_bytes", sizes));
+        self.figures.push(longest_transaction(client).await?);
         Ok(())
     }
 
@@ -141,6 +155,27 @@ fn number_at(document: &Document, path: &str) -> Option<i64> {
         Some((section, rest)) => number_at(document.get_document(section).ok()?, rest),
         None => integer(document, path),
     }
+}
+
+async fn longest_transaction(client: &mut Client) -> Result<Figure, WireError> {
+    let longest = doc! {
+        "aggregate": 1,
+        "pipeline": [
+            { "$currentOp": { "allUsers": true } },
+            { "$group": { "_id": null, "micros": { "$max": "$transaction.timeOpenMicros" } } },
+        ],
+        "cursor": {},
+        "maxTimeMS": MAX_MILLIS,
+    };
+    let found = client.all("admin", longest).await?.pop().unwrap_or_default();
+    Ok(Figure {
+        name: "mongodb_longest_transaction_seconds",
+        unit: "seconds",
+        kind: FigureKind::Gauge,
+        help: "The age of the oldest open transaction.",
+        label: "",
+        parts: vec![("", integer(&found, "micros").unwrap_or_default() as f64 / 1e6)],
+    })
 }
 
 async fn read_oplog(client: &mut Client) -> Result<Oplog, WireError> {

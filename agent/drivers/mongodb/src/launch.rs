@@ -5,6 +5,7 @@ use crate::settings::Overrides;
 use crate::volume::Files;
 use crate::{Mongo, NAME};
 use bootstrap::database::mongodb::PORT;
+use driver_core::internal::transition::{PASSWORD_STEPS, TLS_STEPS, is_within_one_step};
 use driver_core::{RenderError, task};
 use protocol::launcher::Program;
 use serde::{Deserialize, Serialize};
@@ -43,16 +44,34 @@ pub(crate) struct Launch {
 impl Launch {
     /// The settings that all members must share, and that this one must keep.
     pub(crate) fn known_as(&self) -> String {
-        let passwords = if self.access.key_file.is_some() { "with" } else { "without" };
-        let tls = if self.access.tls.is_some() { "with" } else { "without" };
+        let [without, optional, with] = PASSWORD_STEPS;
+        let passwords = match self.access.key_file {
+            None => without,
+            Some(_) if self.access.optional_passwords => optional,
+            Some(_) => with,
+        };
+        let tls = self.access.tls_step();
         format!("{} in {}, {passwords} passwords, {tls} TLS", self.host, self.replica_set)
     }
 
-    /// Whether the member has kept the settings in this note. An adopted member's host may have been a wrong guess.
+    /// Whether the member is at most one step from this note. An adopted member's host may have been a wrong guess.
     pub(crate) fn fits(&self, noted: &str) -> bool {
         let own = self.known_as();
-        if self.adopted { own.split(' ').skip(1).eq(noted.split(' ').skip(1)) } else { own == noted }
+        let (Some([host, set, passwords, tls]), Some(last)) = (parts(&own), parts(noted)) else { return false };
+        let [last_host, last_set, last_passwords, last_tls] = last;
+        (self.adopted || host == last_host)
+            && set == last_set
+            && is_within_one_step(&PASSWORD_STEPS, last_passwords, passwords)
+            && is_within_one_step(&TLS_STEPS, last_tls, tls)
     }
+}
+
+/// The host, the replica set, and the steps of passwords and TLS in [`Launch::known_as`].
+fn parts(known_as: &str) -> Option<[&str; 4]> {
+    let (host, rest) = known_as.strip_suffix(" TLS")?.split_once(" in ")?;
+    let (rest, tls) = rest.rsplit_once(" passwords, ")?;
+    let (set, passwords) = rest.rsplit_once(", ")?;
+    Some([host, set, passwords, tls])
 }
 
 impl Mongo {

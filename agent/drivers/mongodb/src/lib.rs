@@ -10,6 +10,7 @@ mod backup;
 mod certificate;
 mod commits;
 mod container;
+mod declared;
 mod details;
 mod election;
 mod entry;
@@ -36,6 +37,8 @@ pub use settings::{Certificate, Settings, Tls};
 use access::Access;
 use bootstrap::database::mongodb::PORT;
 use driver_core::internal::HealthDriver;
+use driver_core::internal::accounts::{PasswordDriver, UsersDriver};
+use driver_core::internal::transition::mounted_certificate;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
     UpgradeDriver, VolumeError, member, task,
@@ -106,13 +109,20 @@ fn endpoint(address: IpAddr) -> Endpoint {
 }
 
 impl Mongo {
-    fn new(args: &DriverArgs, settings: Settings, overrides: Overrides) -> Self {
+    fn new(args: &DriverArgs, mut settings: Settings, overrides: Overrides) -> Self {
+        // The settings with optional passwords reach a pod before it is recreated with their Secrets.
+        if settings.optional_passwords && settings.key_file.take_if(|key| !key.exists()).is_some() {
+            settings.credentials = None;
+            settings.superuser = None;
+        }
         Self {
             name: args.pod.clone(),
             adopted: args.adopt,
             overrides,
             access: Access {
-                tls: settings.client_tls(),
+                tls: mounted_certificate(settings.client_tls(), settings.tls_mode),
+                tls_mode: settings.tls_mode,
+                optional_passwords: settings.optional_passwords,
                 loaded_tls: Some(settings.config.join(certificate::LOADED)),
                 credentials: settings.credentials.clone(),
                 key_file: settings.key_file.clone(),
@@ -213,6 +223,14 @@ impl Driver for Mongo {
 
     fn figures(&self) -> Vec<Figure> {
         self.shared().figures.clone()
+    }
+
+    fn users(&self) -> Option<&dyn UsersDriver> {
+        Some(self)
+    }
+
+    fn passwords(&self) -> Option<&dyn PasswordDriver> {
+        Some(self)
     }
 
     fn health(&self) -> Option<&dyn HealthDriver> {

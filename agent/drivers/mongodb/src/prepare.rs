@@ -29,7 +29,7 @@ pub(crate) enum NotReady {
     Certificate(#[from] Unfit),
     #[error(
         "this member would start as {0}, which is not how the others know it: revert the change to the headless Service, \
-         the replica set's name, `authentication` or `tls`. To change those, restore a backup into a new cluster"
+         the replica set's name, `authentication` or `tls`. The last two change in steps (docs/tasks/secure.md)"
     )]
     Changed(String),
     #[error("cannot prepare the data volume or the configuration directory: {0}")]

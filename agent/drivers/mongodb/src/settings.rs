@@ -1,6 +1,7 @@
 //! The driver's settings, and the user's `mongod.conf` within them.
 
 use bootstrap::database::mongodb::is_owned;
+use bootstrap::internal::TlsMode;
 use driver_core::member;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -42,8 +43,14 @@ pub struct Settings {
     pub superuser: Option<PathBuf>,
     /// A file in a mounted Secret, with the key by which members know each other.
     pub key_file: Option<PathBuf>,
+    /// Whether members and clients without a password are admitted.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) optional_passwords: bool,
     /// The certificate.
     pub tls: Tls,
+    /// How far it is enforced.
+    #[serde(skip_serializing_if = "TlsMode::is_required")]
+    pub(crate) tls_mode: TlsMode,
 }
 
 impl Default for Settings {
@@ -61,7 +68,9 @@ impl Default for Settings {
             credentials: None,
             superuser: None,
             key_file: None,
+            optional_passwords: false,
             tls: Tls::default(),
+            tls_mode: TlsMode::Require,
         }
     }
 }

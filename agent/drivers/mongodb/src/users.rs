@@ -23,11 +23,17 @@ pub(crate) async fn set_up(client: &mut Client, pilot: &Path, superuser: Option<
 
 /// On a live primary, makes the pilot's Secret work. It changes no more than that takes, and never the password or the
 /// restrictions of a user that others may depend on.
-pub(crate) async fn repair(access: &Access, primary: &Endpoint) -> Result<(), WireError> {
+pub(crate) async fn repair(access: &Access, superuser: Option<&Path>, primary: &Endpoint) -> Result<(), WireError> {
     let Some(secret) = &access.credentials else { return Ok(()) };
     let pilot = read_user(secret)?;
     let name = pilot.username.as_str();
     let mut client = access.connect_as_member(primary).await?;
+    if access.optional_passwords
+        && let Some(secret) = superuser
+    {
+        // Every client has full access, so this takes nothing from anyone. The pilot's own user follows it.
+        set_user(&mut client, &read_user(secret)?, "root").await?;
+    }
     set_role(&mut client).await?;
     if can_log_in(access, primary).await? {
         return client.admin(durable(doc! { "grantRolesToUser": name, "roles": [ROLE] })).await.map(drop);
@@ -84,7 +90,7 @@ async fn set_user(client: &mut Client, user: &Credentials, role: &str) -> Result
     client.admin(durable(doc! { "updateUser": name, "pwd": password })).await.map(drop)
 }
 
-fn durable(mut command: Document) -> Document {
+pub(crate) fn durable(mut command: Document) -> Document {
     command.insert("writeConcern", doc! { "w": "majority", "wtimeout": 15_000 });
     command
 }

@@ -181,7 +181,7 @@ impl Mongo {
         }
         let Ok(launch) = self.launch(address) else { return };
         let written = self.on_volume(move |files| {
-            if files.note(KNOWN_AS)?.is_none() {
+            if files.note(KNOWN_AS)?.is_none_or(|noted| noted != launch.known_as() && launch.fits(&noted)) {
                 files.write_note(KNOWN_AS, &launch.known_as())?;
             }
             files.write_note(COMPATIBILITY, &line.to_string())

@@ -1,13 +1,15 @@
 //! How the pilot logs in.
 
 use crate::sql::{Connection, Endpoint, Security, SqlError};
+use bootstrap::internal::TlsMode;
 use driver_core::credentials::Credentials;
+use driver_core::internal::transition;
 use driver_core::volume::Volume;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The account with which members join the group and clone each other.
 pub(crate) const REPLICATION_USER: &str = "pilotmesh_replication";
@@ -29,12 +31,24 @@ pub(crate) struct Access {
     /// The directory with the local server's socket.
     pub(crate) config: PathBuf,
     pub(crate) tls: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "TlsMode::is_required")]
+    pub(crate) tls_mode: TlsMode,
     pub(crate) credentials: Option<PathBuf>,
     /// The member's own address, if it shares the loopback interface with others.
     pub(crate) own_address: Option<IpAddr>,
 }
 
 impl Access {
+    /// The Secret by which other members are verified, once all of them have it.
+    pub(crate) fn peer_tls(&self) -> Option<&Path> {
+        if self.tls_mode == TlsMode::Offer { None } else { self.tls.as_deref() }
+    }
+
+    /// How far this member has turned TLS on.
+    pub(crate) fn tls_step(&self) -> &'static str {
+        transition::tls_step(self.tls.is_some(), self.tls_mode)
+    }
+
     /// The pilot's account, as in its Secret.
     pub(crate) fn pilot(&self) -> Result<Credentials, SqlError> {
         let missing = || SqlError::Denied("set `credentials` in driver.yaml to the pilot's Secret".to_owned());
@@ -62,7 +76,7 @@ impl Access {
 
     /// The protection of connections to other members.
     pub(crate) fn security(&self) -> Security {
-        self.tls.clone().map_or(Security::Encrypted, Security::Verified)
+        self.peer_tls().map(Path::to_owned).map_or(Security::Encrypted, Security::Verified)
     }
 
     /// Connects to the member in this pod. Its socket works even if its certificate has expired.

@@ -53,11 +53,6 @@ impl Launch {
         name.trim_matches(['[', ']'])
     }
 
-    /// The text of the note [`TLS`](crate::volume::TLS) for this start.
-    pub(crate) fn tls_note(&self) -> &'static str {
-        if self.access.tls.is_some() { "with" } else { "without" }
-    }
-
     /// Where other members may be: their last known addresses, and the headless Service in case they have all moved.
     pub(crate) fn seeds(&self) -> Vec<Endpoint> {
         let bytes = Volume::new(&self.config).read(&self.config.join(SEEDS), 4096).unwrap_or_default();

@@ -28,6 +28,8 @@ pub use settings::{Settings, Tls};
 
 use access::Access;
 use driver_core::internal::HealthDriver;
+use driver_core::internal::accounts::UsersDriver;
+use driver_core::internal::transition::mounted_certificate;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
     UpgradeDriver, VolumeError, member, task,
@@ -79,7 +81,8 @@ impl Mysql {
     fn new(args: &DriverArgs, settings: Settings, overrides: Overrides) -> Self {
         let access = Access {
             config: settings.config.clone(),
-            tls: settings.client_tls(),
+            tls: mounted_certificate(settings.client_tls(), settings.tls_mode),
+            tls_mode: settings.tls_mode,
             credentials: settings.credentials.clone(),
             own_address: settings.peer_address,
         };
@@ -178,6 +181,10 @@ impl Driver for Mysql {
     }
 
     fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
+    fn users(&self) -> Option<&dyn UsersDriver> {
         Some(self)
     }
 

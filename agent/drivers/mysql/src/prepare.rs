@@ -5,6 +5,7 @@ use crate::launch::{Launch, MAY_CLONE, MAY_FORM, Progress, write_seeds};
 use crate::sql::SqlError;
 use crate::volume::{Files, ORIGIN, TLS, new_member_id};
 use driver_core::credentials::{Credentials, CredentialsError};
+use driver_core::internal::transition::{TLS_STEPS, is_within_one_step};
 use driver_core::tls::mounted::{Mounted, TlsError};
 use driver_core::volume::{ORDINARY, Volume};
 use driver_core::{RenderError, StartContext, StartKind};
@@ -33,8 +34,8 @@ pub(crate) enum NotReady {
     )]
     Name(&'static str),
     #[error(
-        "this member would start {0} `tls`, unlike before, and could not reach the others: revert the change. To change \
-         `tls`, restore a backup into a new cluster"
+        "this member would start {0} TLS, which skips a step: revert the change, and go through `tls.mode` offer, use and \
+         require in order (docs/tasks/secure.md)"
     )]
     ChangedTls(&'static str),
     #[error("cannot prepare the data volume or the configuration directory: {0}")]
@@ -60,8 +61,9 @@ impl Mysql {
         let launch = self.launch(context.address)?;
         self.check_secrets()?;
         let found = self.on_volume(inspect).await?;
-        if !found.is_empty && found.tls.is_some_and(|noted| noted != launch.tls_note()) {
-            return Err(NotReady::ChangedTls(launch.tls_note()));
+        let tls = self.access.tls_step();
+        if !found.is_empty && found.tls.is_some_and(|noted| !is_within_one_step(&TLS_STEPS, &noted, tls)) {
+            return Err(NotReady::ChangedTls(tls));
         }
         let permit = match context.kind {
             StartKind::Found if found.is_empty => Some(MAY_FORM),

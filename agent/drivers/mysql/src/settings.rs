@@ -1,6 +1,7 @@
 //! The driver's settings.
 
 use crate::overrides::{self, Overrides};
+use bootstrap::internal::TlsMode;
 use driver_core::member::{self, Certificate};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -35,6 +36,9 @@ pub struct Settings {
     pub application: Option<PathBuf>,
     /// The server's certificate.
     pub tls: Tls,
+    /// How far it is enforced.
+    #[serde(skip_serializing_if = "TlsMode::is_required")]
+    pub(crate) tls_mode: TlsMode,
 }
 
 impl Default for Settings {
@@ -52,6 +56,7 @@ impl Default for Settings {
             superuser: None,
             application: None,
             tls: Tls::default(),
+            tls_mode: TlsMode::Require,
         }
     }
 }

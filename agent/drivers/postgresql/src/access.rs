@@ -2,7 +2,9 @@
 
 use crate::sql::{Connection, Endpoint, Login, SqlError};
 use bootstrap::database::postgresql::PORT;
+use bootstrap::internal::TlsMode;
 use driver_core::credentials::Credentials;
+use driver_core::internal::transition;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -20,10 +22,22 @@ pub(crate) struct Access {
     /// The configuration directory.
     pub(crate) config: PathBuf,
     pub(crate) tls: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "TlsMode::is_required")]
+    pub(crate) tls_mode: TlsMode,
     pub(crate) credentials: Option<PathBuf>,
 }
 
 impl Access {
+    /// The Secret by which other members are verified, once all of them have it.
+    pub(crate) fn peer_tls(&self) -> Option<&Path> {
+        if self.tls_mode == TlsMode::Offer { None } else { self.tls.as_deref() }
+    }
+
+    /// How far this member has turned TLS on.
+    pub(crate) fn tls_step(&self) -> &'static str {
+        transition::tls_step(self.tls.is_some(), self.tls_mode)
+    }
+
     /// The pilots' role, as in its Secret.
     pub(crate) fn pilot(&self) -> Result<Credentials, SqlError> {
         let Some(secret) = &self.credentials else {
@@ -64,7 +78,7 @@ impl Access {
 
     /// Connects to another member as the pilot.
     pub(crate) async fn member(&self, address: IpAddr) -> Result<Connection, SqlError> {
-        let endpoint = Endpoint::Tcp { address: SocketAddr::new(address, PORT), tls: self.tls.as_deref() };
+        let endpoint = Endpoint::Tcp { address: SocketAddr::new(address, PORT), tls: self.peer_tls() };
         self.as_pilot(endpoint, DATABASE).await
     }
 

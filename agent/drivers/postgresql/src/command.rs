@@ -2,7 +2,7 @@
 
 use crate::container::{TaskError, exec, provide, restore};
 use crate::launch::{Launch, VARIABLE};
-use crate::{leave, supervisor};
+use crate::{leave, pooler, supervisor};
 use driver_core::task;
 
 /// A task of `pilot postgresql`.
@@ -14,6 +14,8 @@ pub(crate) enum Task {
     Exec(exec::Exec),
     /// Finish a decommission that the coordinator has granted.
     Leave,
+    /// Run the connection pooler, in a pod of its own.
+    Pooler(pooler::Pooler),
     #[command(flatten)]
     Backup(restore::BackupTask),
 }
@@ -29,6 +31,7 @@ impl Task {
                 supervisor::run(&launch).await
             }
             Self::Exec(exec) => exec.run(),
+            Self::Pooler(pooler) => pooler.run().await,
             Self::Leave => leave::run(&launch()?).await,
             Self::Backup(task) => task.run(&launch()?).await,
         }

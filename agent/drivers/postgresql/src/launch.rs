@@ -79,7 +79,7 @@ impl Launch {
             peer_address: None,
             domain: Some("orders.shop.svc".to_owned()),
             files: Files::new(root, "data"),
-            access: Access { config: config.clone(), tls: None, credentials: Some(root.join("secret")) },
+            access: Access { config: config.clone(), credentials: Some(root.join("secret")), ..Access::default() },
             config,
             bin: Some(root.join("bin")),
             previous_bin: None,

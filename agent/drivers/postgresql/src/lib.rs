@@ -15,6 +15,7 @@ mod launch;
 mod leave;
 mod link;
 mod live;
+mod pooler;
 mod prepare;
 mod reload;
 mod settings;
@@ -29,6 +30,8 @@ pub use settings::{Settings, Tls};
 
 use access::Access;
 use driver_core::internal::HealthDriver;
+use driver_core::internal::accounts::UsersDriver;
+use driver_core::internal::transition::mounted_certificate;
 use driver_core::mesh::MeshDriver;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
@@ -84,7 +87,12 @@ impl Postgresql {
         Self {
             name: args.pod.clone(),
             adopted: args.adopt,
-            access: Access { config: settings.config.clone(), tls, credentials: settings.credentials.clone() },
+            access: Access {
+                config: settings.config.clone(),
+                tls: mounted_certificate(tls, settings.tls_mode),
+                tls_mode: settings.tls_mode,
+                credentials: settings.credentials.clone(),
+            },
             files: Files::new(&settings.volume, &settings.data),
             backups: None,
             live: Arc::default(),
@@ -173,6 +181,10 @@ impl Driver for Postgresql {
     }
 
     fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
+    fn users(&self) -> Option<&dyn UsersDriver> {
         Some(self)
     }
 

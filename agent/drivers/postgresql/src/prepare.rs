@@ -4,7 +4,8 @@ use crate::Postgresql;
 use crate::container::accounts::{Secrets, SecretsError};
 use crate::launch::{MAY_ADOPT, MAY_FORM};
 use crate::live::ClaimError;
-use crate::volume::{Files, TLS, tls_note};
+use crate::volume::{Files, TLS};
+use driver_core::internal::transition::{TLS_STEPS, is_within_one_step};
 use driver_core::tls::mounted::{Mounted, TlsError};
 use driver_core::volume::{ORDINARY, Volume};
 use driver_core::{StartKind, member};
@@ -22,8 +23,8 @@ pub(crate) enum NotReady {
     #[error(transparent)]
     Claim(#[from] ClaimError),
     #[error(
-        "this member would start {0} TLS, unlike before, and could not replicate with the others: take the change of `tls` \
-         back, and restore a backup into a new cluster that has it"
+        "this member would start {0} TLS, which skips a step: revert the change, and go through `tls.mode` offer, use and \
+         require in order (docs/tasks/secure.md)"
     )]
     ChangedTls(&'static str),
     #[error("cannot prepare the volume or the configuration directory: {0}")]
@@ -61,8 +62,11 @@ impl Postgresql {
         }
         self.require_own_volume().await?;
         let found = self.on_volume(inspect).await?;
-        let tls = tls_note(self.access.tls.is_some());
-        if found.has_data && found.id.is_some() && found.tls.as_ref().is_some_and(|noted| noted != tls) {
+        let tls = self.access.tls_step();
+        if found.has_data
+            && found.id.is_some()
+            && found.tls.as_ref().is_some_and(|noted| !is_within_one_step(&TLS_STEPS, noted, tls))
+        {
             return Err(NotReady::ChangedTls(tls));
         }
         let permit = match kind {

@@ -1,6 +1,7 @@
 //! The driver's settings.
 
 use bootstrap::database::postgresql::{is_owned, server_settings};
+use bootstrap::internal::TlsMode;
 use driver_core::DriverArgs;
 use driver_core::member::{self, Certificate};
 use serde::{Deserialize, Serialize};
@@ -48,6 +49,9 @@ pub struct Settings {
     pub application: Option<PathBuf>,
     /// The server's certificate.
     pub tls: Tls,
+    /// How far it is enforced.
+    #[serde(skip_serializing_if = "TlsMode::is_required")]
+    pub(crate) tls_mode: TlsMode,
 }
 
 /// Whether clients and members must use TLS. Start from `default()`.
@@ -94,6 +98,7 @@ impl Default for Settings {
             superuser: None,
             application: None,
             tls: Tls::default(),
+            tls_mode: TlsMode::Require,
         }
     }
 }

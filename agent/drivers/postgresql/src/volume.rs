@@ -38,7 +38,7 @@ pub(crate) const CLAIM: &str = "postgresql-claim";
 pub(crate) const RESTORED: &str = "postgresql-restored";
 /// The note with the primary that the member last followed.
 pub(crate) const PRIMARY: &str = "postgresql-primary";
-/// The note that records whether the member has started `with` or `without` TLS.
+/// The note that records the step of TLS at which the member last started.
 pub(crate) const TLS: &str = "postgresql-tls";
 /// The note with the kind of staged data that was installed, such as [`FORM`].
 pub(crate) const ORIGIN: &str = "postgresql-origin";
@@ -74,11 +74,6 @@ pub(crate) struct Files {
     pub(crate) root: PathBuf,
     /// `PGDATA`, which is never the root.
     pub(crate) data_dir: PathBuf,
-}
-
-/// The text of the note [`TLS`].
-pub(crate) fn tls_note(has_tls: bool) -> &'static str {
-    if has_tls { "with" } else { "without" }
 }
 
 impl Files {

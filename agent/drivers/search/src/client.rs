@@ -62,6 +62,8 @@ fn denied(error: impl Display) -> ApiError {
 /// A client that keeps its connection between requests. It has no timeouts: callers drop the future.
 pub(super) struct Client {
     endpoint: Endpoint,
+    /// Takes the place of the endpoint's Secret.
+    login: Option<Credentials>,
     /// Taken for the duration of a request, so that an abandoned request closes the connection.
     connection: Option<SendRequest<Full<Bytes>>>,
 }
@@ -80,7 +82,11 @@ impl ApiError {
 
 impl Client {
     pub(super) fn new(endpoint: Endpoint) -> Self {
-        Self { endpoint, connection: None }
+        Self { endpoint, login: None, connection: None }
+    }
+
+    pub(super) fn with_login(endpoint: Endpoint, login: &Credentials) -> Self {
+        Self { endpoint: Endpoint { credentials: None, ..endpoint }, login: Some(login.clone()), connection: None }
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, ApiError> {
@@ -106,8 +112,8 @@ impl Client {
             .uri(path)
             .header(header::HOST, self.endpoint.address.to_string())
             .header(header::CONTENT_TYPE, "application/json");
-        if let Some(secret) = &self.endpoint.credentials {
-            let Credentials { username, password } = Credentials::read(secret).map_err(denied)?;
+        let mounted = self.endpoint.credentials.as_deref().map(Credentials::read).transpose().map_err(denied)?;
+        if let Some(Credentials { username, password }) = mounted.as_ref().or(self.login.as_ref()) {
             let token = BASE64_STANDARD.encode(format!("{username}:{password}"));
             request = request.header(header::AUTHORIZATION, format!("Basic {token}"));
         }

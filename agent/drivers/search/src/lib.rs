@@ -18,6 +18,7 @@ mod files;
 mod filters;
 mod history;
 mod launch;
+mod password;
 mod placement;
 mod probe;
 mod product;
@@ -38,6 +39,7 @@ use bootstrap::pod::SUPERUSER_AT;
 use client::{ApiError, Client};
 use cluster::Reader;
 use driver_core::backup::BackupSettings;
+use driver_core::internal::accounts::PasswordDriver;
 use driver_core::internal::{HealthDriver, VolumeReading};
 use driver_core::{
     AdminDriver, AdminError, BackupDriver, BoxFuture, Driver, Figure, JobContext, Look, MovedAside, RenderError,
@@ -318,6 +320,10 @@ impl Driver for Search {
 
     fn reload_seeds(&self, context: &StartContext) -> Result<Program, RenderError> {
         self.command("seeds", &self.launch(context)?)
+    }
+
+    fn passwords(&self) -> Option<&dyn PasswordDriver> {
+        Some(self)
     }
 
     fn health(&self) -> Option<&dyn HealthDriver> {

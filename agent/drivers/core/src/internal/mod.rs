@@ -1,5 +1,6 @@
 //! Items that only pilotmesh's own crates use. **Unstable:** any release may change them.
 
+pub mod accounts;
 pub mod backup;
 pub mod drill;
 mod headroom;
@@ -7,6 +8,8 @@ mod health;
 pub mod old_data;
 mod reading;
 pub mod restore_source;
+pub mod sizes;
+pub mod transition;
 
 pub use headroom::{DiskShortage, MemoryShortage, disk_shortage, memory_shortage};
 pub use health::HealthDriver;

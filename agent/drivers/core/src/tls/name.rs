@@ -8,7 +8,9 @@ pub fn shared_name(names: &BTreeSet<String>) -> Option<String> {
         let label = name.split('.').next().unwrap_or_default();
         label.rsplit_once('-').is_some_and(|(_, ordinal)| ordinal.parse::<u32>().is_ok())
     };
-    let name = names.iter().min_by_key(|name| (names_a_pod(name), *name == "localhost", name.starts_with('*')))?;
+    // A Service's name stays when a renewal adds an outside name, which the others' certificates do not have yet.
+    let rank = |name: &str| (names_a_pod(name), name == "localhost", name.starts_with('*'), !name.ends_with(".svc"));
+    let name = names.iter().min_by_key(|name| rank(name))?;
     Some(name.replace('*', "member"))
 }
 

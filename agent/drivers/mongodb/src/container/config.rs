@@ -3,6 +3,7 @@
 use crate::certificate::PEM;
 use crate::launch::Launch;
 use bootstrap::database::mongodb::PORT;
+use bootstrap::internal::TlsMode;
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -28,13 +29,22 @@ pub(super) fn build(launch: &Launch, cache_gigabytes: Option<f64>) -> Value {
         None => set("net.bindIpAll", json!(true)),
     }
     if launch.access.key_file.is_some() {
-        set("security.authorization", json!("enabled"));
+        if launch.access.optional_passwords {
+            set("security.transitionToAuth", json!(true));
+        } else {
+            set("security.authorization", json!("enabled"));
+        }
         set("security.keyFile", path(&launch.config.join(KEY)));
         // A member has no users until its initial sync has copied them.
         set("setParameter.enableLocalhostAuthBypass", json!(false));
     }
     if let Some(secret) = &launch.access.tls {
-        set("net.tls.mode", json!("requireTLS"));
+        let mode = match launch.access.tls_mode {
+            TlsMode::Offer => "allowTLS",
+            TlsMode::Use => "preferTLS",
+            TlsMode::Require => "requireTLS",
+        };
+        set("net.tls.mode", json!(mode));
         set("net.tls.certificateKeyFile", path(&launch.config.join(PEM)));
         set("net.tls.CAFile", path(&secret.join("ca.crt")));
     }

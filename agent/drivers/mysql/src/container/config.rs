@@ -180,15 +180,19 @@ pub(super) fn live(launch: &Launch, member: &str, socket: &str, memory: Option<u
         Some(peer) => options.set("bind_address", format!("{},{peer}", launch.address)),
         None => options.set("bind_address", "*"),
     }
-    let Some(secret) = &launch.access.tls else {
+    if let Some(secret) = &launch.access.tls {
+        for (name, file) in [("ca", "ca.crt"), ("cert", "tls.crt"), ("key", "tls.key")] {
+            options.set(&format!("ssl_{name}"), secret.join(file).display());
+        }
+    }
+    let Some(secret) = launch.access.peer_tls() else {
         options.set("group_replication_ssl_mode", "REQUIRED");
         return options;
     };
-    options.set("require_secure_transport", "ON");
-    options.set("group_replication_ssl_mode", "VERIFY_CA");
-    for (name, file) in [("ca", "ca.crt"), ("cert", "tls.crt"), ("key", "tls.key")] {
-        options.set(&format!("ssl_{name}"), secret.join(file).display());
+    if launch.access.tls_mode.is_required() {
+        options.set("require_secure_transport", "ON");
     }
+    options.set("group_replication_ssl_mode", "VERIFY_CA");
     options.set("group_replication_recovery_ssl_ca", secret.join("ca.crt").display());
     options
 }
@@ -202,7 +206,7 @@ pub(super) fn private(launch: &Launch, data: &Path, home: &Path, socket: &str, l
     options.place(data, home, socket);
     options.set("log_error", log.display());
     options.set("server_id", rand::random_range(0x4000_0000_u32..0x8000_0000));
-    if let Some(secret) = &launch.access.tls {
+    if let Some(secret) = launch.access.peer_tls() {
         options.set("clone_ssl_ca", secret.join("ca.crt").display());
     }
     options

@@ -28,7 +28,7 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     unflushed::set_aside_empty(files).map_err(failed("write to", &files.data_dir))?;
     crate::relay_logs::repair_index(files).map_err(failed("write to", &files.data_dir))?;
     persisted::remove_owned(files)?;
-    files.write_note(TLS, launch.tls_note()).map_err(failed("write to", &files.root))?;
+    files.write_note(TLS, launch.access.tls_step()).map_err(failed("write to", &files.root))?;
     user_files::provide(files);
     write_accounts(launch)?;
     prepare_directory(launch).map_err(failed("write to", &launch.config))?;

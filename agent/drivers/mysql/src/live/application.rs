@@ -4,7 +4,7 @@
 //! and is replaced together with the grant tables. The application could change an attribute of its own account.
 
 use super::accounts::run;
-use super::local_account::is_accepted;
+use super::password::has_password;
 use super::read::only_row;
 use crate::access::REPLICATION_USER;
 use crate::sql::{Connection, SqlError, account, identifier, literal};
@@ -43,7 +43,7 @@ pub(super) async fn apply(
     let hosts = admin.rows(&format!("SELECT Host FROM mysql.user WHERE User = {}", literal(&user.username))).await?;
     let found = Found {
         hosts: hosts.iter().map(|host| host.text(0).to_owned()).collect(),
-        has_password: is_accepted(config, user).await?,
+        has_password: has_password(config, admin, user).await?,
         has_database: row.flag(0),
         granted: serde_json::from_str(row.text(1)).ok(),
         has_partial_revokes: row.flag(2),
@@ -100,7 +100,7 @@ fn record(user: &Credentials, granted: &BTreeSet<String>) -> String {
 }
 
 /// `GRANT` reads a database's name as a pattern, unless `partial_revokes` is on.
-fn without_wildcards(database: &str) -> String {
+pub(super) fn without_wildcards(database: &str) -> String {
     database.replace('\\', "\\\\").replace('_', "\\_").replace('%', "\\%")
 }
 

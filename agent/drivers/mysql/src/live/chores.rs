@@ -180,8 +180,9 @@ async fn inspect(mysql: &Mysql, process: &Process, connection: &mut Connection) 
             findings.log();
             mysql.live.changed.notify_one();
         }
-        let size = figures::data_size(connection).await?;
-        process.facts().data_size = size;
+        let (total, by_database) = figures::data_size(connection).await?;
+        process.facts().data_size = Some(total);
+        process.facts().database_sizes = Some(by_database);
         sleep(began.elapsed().saturating_mul(INSPECTION_SHARE).clamp(INSPECT_EVERY, INSPECT_AT_LEAST_EVERY)).await;
     }
 }

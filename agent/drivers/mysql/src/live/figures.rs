@@ -2,6 +2,7 @@
 
 use crate::sql::{Connection, SqlError};
 use crate::volume::{BINARY_LOG, Files};
+use driver_core::internal::sizes::database_sizes;
 use driver_core::volume::if_found;
 use driver_core::{Figure, FigureKind};
 use std::collections::BTreeMap;
@@ -11,13 +12,27 @@ use steps::database::mysql::observe::Observation;
 const STATUS: &str = "SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME IN \
     ('Threads_connected', 'Threads_running', 'Questions', 'Slow_queries', 'Innodb_buffer_pool_bytes_data') \
     UNION ALL SELECT VARIABLE_NAME, VARIABLE_VALUE FROM performance_schema.global_variables WHERE VARIABLE_NAME IN \
-    ('max_connections', 'innodb_buffer_pool_size')";
-const DATA_SIZE: &str = "SELECT SUM(FILE_SIZE) FROM information_schema.INNODB_TABLESPACES";
+    ('max_connections', 'innodb_buffer_pool_size') \
+    UNION ALL SELECT 'longest_transaction', COALESCE(MAX(TIMER_WAIT) DIV 1000000000000, 0) \
+    FROM performance_schema.events_transactions_current WHERE STATE = 'ACTIVE' \
+    UNION ALL SELECT 'lock_waits', COUNT(*) + (SELECT COUNT(*) FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT') \
+    FROM performance_schema.threads WHERE PROCESSLIST_STATE LIKE 'Waiting for % lock'";
+/// A tablespace that belongs to no database has an empty name here.
+const DATA_SIZE: &str =
+    "SELECT LEFT(NAME, LOCATE('/', NAME) - 1), SUM(FILE_SIZE) FROM information_schema.INNODB_TABLESPACES GROUP BY 1";
 
 /// A variable of the server, and its figure's name, kind, unit and help.
 type Exported = (&'static str, &'static str, FigureKind, &'static str, &'static str);
 
-const EXPORTED: [Exported; 7] = [
+const EXPORTED: [Exported; 9] = [
+    ("lock_waits", "mysql_lock_waits", FigureKind::Gauge, "", "Sessions that are waiting for a row or metadata lock."),
+    (
+        "longest_transaction",
+        "mysql_longest_transaction_seconds",
+        FigureKind::Gauge,
+        "seconds",
+        "The age of the oldest open transaction.",
+    ),
     ("Threads_connected", "mysql_connections", FigureKind::Gauge, "", "Open connections."),
     ("max_connections", "mysql_max_connections", FigureKind::Gauge, "", "The limit of open connections."),
     ("Threads_running", "mysql_threads_running", FigureKind::Gauge, "", "Threads that are not sleeping."),
@@ -59,9 +74,14 @@ pub(super) fn of_binary_logs(files: &Files) -> io::Result<Figure> {
     Ok(gauge("mysql_binary_log_bytes", "bytes", "The size of the binary logs on the volume.", bytes as f64))
 }
 
-/// The size of InnoDB's files. The server inspects each of them for this.
-pub(super) async fn data_size(connection: &mut Connection) -> Result<Option<u64>, SqlError> {
-    Ok(connection.row(DATA_SIZE).await?.and_then(|row| row.number(0)))
+/// The size of InnoDB's files, in all and by database. The server inspects each of them for this.
+pub(super) async fn data_size(connection: &mut Connection) -> Result<(u64, Figure), SqlError> {
+    let rows = connection.rows(DATA_SIZE).await?;
+    let mut sizes: Vec<(String, u64)> =
+        rows.iter().filter_map(|row| Some((row.text(0).to_owned(), row.number(1)?))).collect();
+    let total = sizes.iter().map(|(_, bytes)| bytes).sum();
+    sizes.retain(|(name, _)| !name.is_empty());
+    Ok((total, database_sizes("mysql_database_size_bytes", sizes)))
 }
 
 /// The figures that follow from a probe.

@@ -20,6 +20,7 @@ pub(crate) mod local_account;
 mod marks;
 mod membership;
 mod notes;
+mod password;
 pub(crate) mod peers;
 mod probe;
 mod process;
@@ -30,6 +31,7 @@ mod root;
 mod schema;
 mod standing;
 mod turn;
+mod users;
 
 use crate::Mysql;
 use crate::sql::SqlError;

@@ -316,7 +316,7 @@ impl Mysql {
         let mut state = seen.state();
         let mut report = seen.report();
         let mut figures = figures::of_probe(seen);
-        figures.extend(facts.figures.iter().cloned());
+        figures.extend(facts.figures.iter().chain(&facts.database_sizes).cloned());
         state.load = facts.data_size;
         if let Some(group) = &mut report.group {
             group.torn_log = facts.has_torn_relay_log;

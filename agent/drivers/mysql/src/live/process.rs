@@ -56,6 +56,7 @@ pub(super) struct Facts {
     /// The problems with Secrets, events and channels, by the name of their check in `pilot doctor`.
     pub(super) problems: BTreeMap<&'static str, String>,
     pub(super) figures: Vec<Figure>,
+    pub(super) database_sizes: Option<Figure>,
     pub(super) data_size: Option<u64>,
     /// Why the binary logs take more than their share of the volume.
     pub(super) logs_kept: Option<String>,

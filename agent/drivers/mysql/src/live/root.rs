@@ -48,7 +48,9 @@ fn identified_as(digest: &str) -> String {
 }
 
 /// Tries the password on an unlogged account without privileges. `root` itself may be for another host, or count failed logins.
-async fn is_digest_of(config: &Path, digest: &str, password: &str) -> Result<bool, SqlError> {
+pub(super) async fn is_digest_of(config: &Path, digest: &str, password: &str) -> Result<bool, SqlError> {
+    static ONE_AT_A_TIME: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    let _turn = ONE_AT_A_TIME.lock().await;
     let name = account(PRIVATE_USER, "localhost");
     let remove = format!("DROP USER IF EXISTS {name}");
     let mut admin = local_account::connect(config).await?;

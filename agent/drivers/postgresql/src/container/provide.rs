@@ -2,7 +2,7 @@
 
 use super::{TaskError, adopt, failed, form};
 use crate::launch::{Launch, MAY_ADOPT, MAY_FORM};
-use crate::volume::{FORM, TLS, tls_note};
+use crate::volume::{FORM, TLS};
 use bootstrap::database::Protection;
 use bootstrap::database::postgresql::PROFILE;
 use driver_core::requests;
@@ -31,7 +31,7 @@ pub(crate) async fn run(launch: &Launch) -> Result<(), TaskError> {
     }
     files.clear_staging(FORM).map_err(failed("remove", &files.staging_dir(FORM)))?;
     check_volume(launch)?;
-    files.write_note(TLS, tls_note(launch.access.tls.is_some())).map_err(failed("write to", &files.root))
+    files.write_note(TLS, launch.access.tls_step()).map_err(failed("write to", &files.root))
 }
 
 pub(crate) fn refuse_root() -> Result<(), TaskError> {

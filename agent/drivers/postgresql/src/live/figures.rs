@@ -1,7 +1,9 @@
 //! The server's metrics.
 
-use crate::sql::{Connection, SqlError};
+use crate::access::Access;
+use crate::sql::{Connection, SqlError, UNLIMITED};
 use driver_core::FigureKind::{Counter, Gauge};
+use driver_core::internal::sizes::database_sizes;
 use driver_core::{Figure, FigureKind};
 use protocol::admin::AdminReport;
 use steps::database::postgresql::voter::Voter;
@@ -15,7 +17,7 @@ struct Queried {
     expression: &'static str,
 }
 
-const QUERIED: [Queried; 12] = [
+const QUERIED: [Queried; 13] = [
     Queried {
         name: "postgresql_connections",
         kind: Gauge,
@@ -82,6 +84,13 @@ const QUERIED: [Queried; 12] = [
             WHERE backend_type = 'client backend' AND application_name <> 'pilotmesh')",
     },
     Queried {
+        name: "postgresql_lock_waits",
+        kind: Gauge,
+        unit: "",
+        help: "Sessions that are waiting for a lock.",
+        expression: "(SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock')",
+    },
+    Queried {
         name: "postgresql_transaction_id_age",
         kind: Gauge,
         unit: "",
@@ -116,6 +125,16 @@ pub(super) async fn read(connection: &Connection) -> Result<Vec<Figure>, SqlErro
         }
     }
     Ok(figures)
+}
+
+/// The server inspects every file for this, so it has a connection of its own.
+pub(super) async fn sizes(access: &Access) -> Result<Figure, SqlError> {
+    let mut connection = access.local().await?;
+    connection.set_deadline(UNLIMITED);
+    let rows =
+        connection.rows("SELECT datname, pg_database_size(oid) FROM pg_database WHERE NOT datistemplate").await?;
+    let sizes = rows.iter().filter_map(|row| Some((row.text(0).to_owned(), row.number(1)?)));
+    Ok(database_sizes("postgresql_database_size_bytes", sizes.collect()))
 }
 
 /// The figures of the election and of replication.

@@ -16,6 +16,7 @@ mod recovery;
 mod statistics;
 mod subscriptions;
 mod unlogged;
+mod users;
 mod voting;
 
 pub(crate) use claim::ClaimError;
@@ -138,6 +139,7 @@ impl MeshDriver for Postgresql {
                 () = claim::learn(self, &pod, surroundings) => {}
                 () = recall::run(self) => {}
                 () = statistics::collect(self) => {}
+                () = statistics::measure_databases(self) => {}
                 () = unlogged::watch(self) => {}
                 () = recovery::delete_unused(self) => {}
                 () = departure::serve(self) => {}

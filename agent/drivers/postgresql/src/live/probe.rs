@@ -59,6 +59,7 @@ impl Postgresql {
     pub(crate) fn last_figures(&self) -> Vec<Figure> {
         let shared = self.live.shared();
         let mut all = shared.statistics.figures.clone();
+        all.extend(shared.statistics.sizes.clone());
         if let Some(voter) = &shared.voter {
             all.extend(figures::of_voter(voter, &shared.report));
         }

@@ -12,6 +12,9 @@ use tokio::time::{Instant, sleep};
 
 const READ_EVERY: Duration = Duration::from_secs(2);
 const CHECK_EVERY: Duration = Duration::from_secs(15);
+const MEASURE_EVERY: Duration = Duration::from_secs(30);
+/// Measuring the databases takes at most one part in so many of the time.
+const MEASURING_SHARE: u32 = 100;
 const FAILOVER_SLOTS: &str = "SELECT slot_name FROM pg_replication_slots \
     WHERE failover AND NOT temporary AND invalidation_reason IS NULL AND (synced OR NOT pg_is_in_recovery())";
 
@@ -20,6 +23,7 @@ const FAILOVER_SLOTS: &str = "SELECT slot_name FROM pg_replication_slots \
 pub(super) struct Statistics {
     pub(super) disk: Option<Disk>,
     pub(super) figures: Vec<Figure>,
+    pub(super) sizes: Option<Figure>,
     /// The usable logical failover slots, which an older supervisor does not report.
     pub(super) failover_slots: Option<BTreeSet<String>>,
     /// Empty unless this member is the primary.
@@ -68,6 +72,19 @@ pub(super) async fn collect(driver: &Postgresql) {
             driver.live.shared().statistics = Statistics { disk, checks, ..Statistics::default() };
         }
         sleep(READ_EVERY).await;
+    }
+}
+
+/// Never returns.
+pub(super) async fn measure_databases(driver: &Postgresql) {
+    let mut pause = MEASURE_EVERY;
+    loop {
+        sleep(pause).await;
+        let began = Instant::now();
+        let sizes = figures::sizes(&driver.access).await;
+        let sizes = sizes.inspect_err(|error| tracing::debug!(%error, "cannot measure the databases"));
+        driver.live.shared().statistics.sizes = sizes.ok();
+        pause = began.elapsed().saturating_mul(MEASURING_SHARE).clamp(MEASURE_EVERY, MEASURE_EVERY * 20);
     }
 }
 

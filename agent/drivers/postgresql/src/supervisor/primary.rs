@@ -158,8 +158,10 @@ pub(super) async fn resign(server: &Server) {
                 tracing::warn!(%error, statement, "cannot prepare the shutdown");
             }
         }
+        let pause = crate::pooler::pause_all(&server.launch.access).await;
+        pause.inspect_err(|error| tracing::warn!(%error, "cannot pause the poolers"))
     };
-    showing_progress(server, prepare).await;
+    let _pause = showing_progress(server, prepare).await;
     server.stop(STOP_WITHIN).await;
     server.closed().clean_state = Some(STOPPED_PRIMARY);
 }

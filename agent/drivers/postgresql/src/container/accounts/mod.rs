@@ -6,7 +6,8 @@ mod secrets;
 pub(crate) mod supervisor_role;
 mod takeover;
 
-pub(crate) use secrets::{Secrets, SecretsError};
+pub(crate) use password::changed_verifier;
+pub(crate) use secrets::{Secrets, SecretsError, check_name};
 
 use super::TaskError;
 use crate::launch::Launch;

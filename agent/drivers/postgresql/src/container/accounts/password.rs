@@ -9,7 +9,7 @@ use std::num::NonZeroU32;
 const MOST_ITERATIONS: u32 = 1_000_000;
 
 /// A new verifier, unless the stored one is of this password. A new salt would break poolers that have copied it.
-pub(super) fn changed_verifier(password: &str, stored: &str) -> Option<String> {
+pub(crate) fn changed_verifier(password: &str, stored: &str) -> Option<String> {
     if is_of(password, stored) == Some(true) {
         return None;
     }

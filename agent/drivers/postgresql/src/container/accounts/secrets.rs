@@ -91,7 +91,7 @@ impl Application {
 }
 
 /// In `pg_hba.conf`, a name that begins with a slash is a pattern, even in quotes.
-fn check_name(name: &str, what: &'static str) -> Result<(), SecretsError> {
+pub(crate) fn check_name(name: &str, what: &'static str) -> Result<(), SecretsError> {
     let is_reserved = ["public", "none", "template0", "template1", SUPERVISOR].contains(&name)
         || name.starts_with("pg_")
         || name.starts_with('/');

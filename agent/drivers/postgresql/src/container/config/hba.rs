@@ -6,11 +6,11 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The rules that admit the supervisor and the pilots. Without further rules, every client is refused.
-pub(super) fn own_rules(pilot: &str, has_tls: bool) -> String {
+pub(super) fn own_rules(pilot: &str, requires_tls: bool) -> String {
     let pilot = quoted(pilot);
     let mut rules = format!("local all,replication {SUPERVISOR},{pilot} trust\n");
     rules.push_str(&format!("host all,replication {SUPERVISOR} all reject\n"));
-    if has_tls {
+    if requires_tls {
         rules.push_str("hostnossl all,replication all all reject\n");
     }
     rules.push_str(&format!("host all,replication {pilot} all scram-sha-256\n"));

@@ -213,7 +213,8 @@ impl Config {
         let data = &self.launch.files.data_dir;
         let settings = self.text(binaries.major, data, self.accepted.as_deref().unwrap_or_default(), wanted);
         let settings = format!("{settings}{raised}");
-        let mut rules = hba::own_rules(&self.copies.pilot, self.launch.access.tls.is_some());
+        let requires_tls = self.launch.access.tls.is_some() && self.launch.access.tls_mode.is_required();
+        let mut rules = hba::own_rules(&self.copies.pilot, requires_tls);
         let mut users_rules = None;
         if wanted.admits_clients {
             let usable = self.verdicts.usable(&self.user.hba);

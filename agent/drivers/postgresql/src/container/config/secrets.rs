@@ -27,11 +27,13 @@ pub(super) struct Copies {
     certificate: Vec<Vec<u8>>,
     /// A name that every member's certificate has.
     common_name: Option<String>,
+    /// Whether other members may have no certificate.
+    has_plain_peers: bool,
 }
 
 impl Copies {
     pub(super) fn new(access: &Access) -> Self {
-        Self { directory: access.private_directory(), ..Self::default() }
+        Self { directory: access.private_directory(), has_plain_peers: access.peer_tls().is_none(), ..Self::default() }
     }
 
     /// libpq reads the file for each connection, so a change needs no reload.
@@ -67,7 +69,7 @@ impl Copies {
     pub(super) fn conninfo(&self, address: IpAddr) -> String {
         let path = |name: &str| quoted(&self.directory.join(name).to_string_lossy());
         let host = self.common_name.as_deref().map_or_else(|| address.to_string(), quoted);
-        let tls = if self.certificate.is_empty() {
+        let tls = if self.certificate.is_empty() || self.has_plain_peers {
             "sslmode=disable".to_owned()
         } else {
             let mode = if self.common_name.is_some() { "verify-full" } else { "verify-ca" };

@@ -43,7 +43,7 @@ impl<'a> Primary<'a> {
 
     pub(super) async fn connect_to(&self, database: &str) -> Result<Connection, TaskError> {
         let address = SocketAddr::new(self.address, PORT);
-        let endpoint = Endpoint::Tcp { address, tls: self.launch.access.tls.as_deref() };
+        let endpoint = Endpoint::Tcp { address, tls: self.launch.access.peer_tls() };
         let password = Some(self.superuser.password.as_str());
         let login = Login { user: &self.superuser.username, password, database, is_superuser: true };
         let mut session = Connection::open(endpoint, login).await?;

@@ -1,0 +1,79 @@
+//! The parts of a driver that apply declared users, and a changed password of the administrator.
+
+use crate::BoxFuture;
+use crate::credentials::Credentials;
+use bootstrap::internal::AccessLevel;
+use serde::{Deserialize, Serialize};
+use std::error::Error;
+use std::net::IpAddr;
+use std::path::Path;
+
+/// A call whose error is reported to the user, and so never holds a password.
+pub type AccountCall<'a, T = ()> = BoxFuture<'a, Result<T, AccountError>>;
+/// A [`Refusal`], or the server's error.
+pub type AccountError = Box<dyn Error + Send + Sync>;
+
+/// A declared user's access. It is also stored with the user in the database, which marks that user as declared.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grant {
+    /// The database's name.
+    pub database: String,
+    /// What the user may do there.
+    pub access: AccessLevel,
+}
+
+/// Why a declared entry is left as it is.
+#[derive(Debug, thiserror::Error)]
+pub enum Refusal {
+    /// The name is not the user's to declare.
+    #[error("the name is too long, or belongs to the server or to `authentication`: choose another")]
+    Name,
+    /// A new password would lock out whoever uses the account.
+    #[error(
+        "it exists with another password: name a Secret with that password in `passwordSecret`, or choose another name"
+    )]
+    Taken,
+    /// The database has no such objects.
+    #[error("this database does not support it: remove it")]
+    Unsupported,
+}
+
+/// Creates what the spec declares. The pilot calls it on the primary, twice a minute, so a call that finds nothing to do must
+/// write nothing. No call drops anything.
+pub trait UsersDriver: Send + Sync {
+    /// Creates a database if it is missing.
+    fn create_database<'a>(&'a self, name: &'a str) -> AccountCall<'a>;
+
+    /// Creates an extension if it is missing.
+    fn create_extension<'a>(&'a self, _database: &'a str, _extension: &'a str) -> AccountCall<'a> {
+        Box::pin(async { Err(Refusal::Unsupported.into()) })
+    }
+
+    /// Creates a user or sets its password, and replaces its last grant with this one.
+    fn apply_user<'a>(&'a self, address: IpAddr, user: &'a Credentials, grant: &'a Grant) -> AccountCall<'a>;
+}
+
+/// Changes the administrator's password by logging in with the previous one.
+pub trait PasswordDriver: Send + Sync {
+    /// The administrator's mounted Secret.
+    fn admin_secret(&self) -> Option<&Path>;
+
+    /// Whether the member at this address accepts this login.
+    fn accepts<'a>(&'a self, address: IpAddr, login: &'a Credentials) -> AccountCall<'a, bool>;
+
+    /// Gives the user of a working login a new password.
+    fn change_password<'a>(&'a self, address: IpAddr, login: &'a Credentials, password: &'a str) -> AccountCall<'a>;
+}
+
+/// Refuses a name that one of these mounted Secrets has.
+///
+/// # Errors
+/// Also if one of them cannot be read.
+pub fn refuse_own_account(name: &str, secrets: &[Option<&Path>]) -> Result<(), AccountError> {
+    for secret in secrets.iter().flatten() {
+        if Credentials::read(secret)?.username == name {
+            return Err(Refusal::Name.into());
+        }
+    }
+    Ok(())
+}

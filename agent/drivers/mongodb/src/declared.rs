@@ -1,0 +1,92 @@
+//! Declared users, and the administrator's password. A user's custom data records its grant.
+
+use crate::users::durable;
+use crate::wire::{Client, Endpoint, WireError, documents};
+use crate::{Mongo, endpoint};
+use bootstrap::internal::AccessLevel;
+use bson::{Document, doc};
+use driver_core::credentials::Credentials;
+use driver_core::internal::accounts::{AccountCall, Grant, PasswordDriver, Refusal, UsersDriver, refuse_own_account};
+use std::net::IpAddr;
+use std::path::Path;
+
+const MARK: &str = "pilotmesh";
+/// A role in one of these reaches beyond its database.
+const SYSTEM_DATABASES: [&str; 3] = ["admin", "config", "local"];
+
+impl UsersDriver for Mongo {
+    /// A database begins with its first collection.
+    fn create_database<'a>(&'a self, name: &'a str) -> AccountCall<'a> {
+        Box::pin(async move { if SYSTEM_DATABASES.contains(&name) { Err(Refusal::Name.into()) } else { Ok(()) } })
+    }
+
+    fn apply_user<'a>(&'a self, address: IpAddr, user: &'a Credentials, grant: &'a Grant) -> AccountCall<'a> {
+        Box::pin(async move {
+            let name = user.username.as_str();
+            refuse_own_account(name, &[self.access.credentials.as_deref(), self.settings.superuser.as_deref()])?;
+            let mut client = self.access.connect_as_member(&endpoint(address)).await?;
+            let mark = serde_json::to_string(grant)?;
+            let reply = client.admin(doc! { "usersInfo": name }).await?;
+            let Some(found) = documents(&reply, "users").next() else {
+                let create = doc! { "createUser": name, "pwd": &user.password, "roles": [role(grant)], "customData": { MARK: mark } };
+                return Ok(write(&mut client, create).await?);
+            };
+            let mut custom = found.get_document("customData").cloned().unwrap_or_default();
+            let last: Option<Grant> = custom.get_str(MARK).ok().and_then(|json| serde_json::from_str(json).ok());
+            if !self.accepts(address, user).await? {
+                last.as_ref().ok_or(Refusal::Taken)?;
+                write(&mut client, doc! { "updateUser": name, "pwd": &user.password }).await?;
+            }
+            if last.as_ref() != Some(grant) {
+                write(&mut client, doc! { "grantRolesToUser": name, "roles": [role(grant)] }).await?;
+                if let Some(last) = &last {
+                    write(&mut client, doc! { "revokeRolesFromUser": name, "roles": [role(last)] }).await?;
+                }
+                custom.insert(MARK, mark);
+                write(&mut client, doc! { "updateUser": name, "customData": custom }).await?;
+            }
+            Ok(())
+        })
+    }
+}
+
+fn role(grant: &Grant) -> Document {
+    let role = match grant.access {
+        AccessLevel::Owner => "dbOwner",
+        AccessLevel::ReadWrite => "readWrite",
+        AccessLevel::ReadOnly => "read",
+    };
+    doc! { "role": role, "db": &grant.database }
+}
+
+async fn write(client: &mut Client, command: Document) -> Result<(), WireError> {
+    client.admin(durable(command)).await.map(drop)
+}
+
+impl PasswordDriver for Mongo {
+    fn admin_secret(&self) -> Option<&Path> {
+        self.settings.superuser.as_deref()
+    }
+
+    fn accepts<'a>(&'a self, address: IpAddr, login: &'a Credentials) -> AccountCall<'a, bool> {
+        Box::pin(async move {
+            match self.access.open(&endpoint(address)).await?.log_in("admin", login).await {
+                Ok(()) => Ok(true),
+                Err(WireError::Denied(_)) => Ok(false),
+                Err(error) => Err(error.into()),
+            }
+        })
+    }
+
+    fn change_password<'a>(&'a self, address: IpAddr, login: &'a Credentials, password: &'a str) -> AccountCall<'a> {
+        Box::pin(async move {
+            let mut client = self.access.open(&endpoint(address)).await?;
+            let hello = client.admin(doc! { "hello": 1 }).await?;
+            if !hello.get_bool("isWritablePrimary")? {
+                client = self.access.open(&Endpoint::Host(hello.get_str("primary")?.to_owned())).await?;
+            }
+            client.log_in("admin", login).await?;
+            Ok(write(&mut client, doc! { "updateUser": &login.username, "pwd": password }).await?)
+        })
+    }
+}

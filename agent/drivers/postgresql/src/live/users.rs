@@ -1,0 +1,273 @@
+//! Declared databases, extensions and roles. A role's comment records its grant, so that privileges are written only on a change.
+
+use crate::Postgresql;
+use crate::access::DATABASE;
+use crate::container::accounts::{changed_verifier, check_name};
+use crate::sql::{Connection, SqlError, identifier, literal};
+use bootstrap::internal::AccessLevel;
+use driver_core::credentials::Credentials;
+use driver_core::internal::accounts::{AccountCall, AccountError, Grant, Refusal, UsersDriver, refuse_own_account};
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// New objects belong to the role that `initdb` created, and not to the supervisor's. A user's transaction may hold any lock.
+const SESSION: &str = "SELECT set_config('role', pg_get_userbyid(10), false); SET lock_timeout = '3s'";
+const STATEMENT_WITHIN: Duration = Duration::from_secs(50);
+/// The connection limit that marks a new database until it is closed to other roles, which takes a second transaction.
+const UNFINISHED: i32 = i32::MAX - 1;
+const COMMENT: &str = "Declared to pilotmesh: ";
+/// The kind and quoted name of the users' schemas, tables and sequences. An extension grants access to its own.
+const OBJECTS: &str = "SELECT kind, name FROM (\
+    SELECT tableoid, oid, 'SCHEMA' AS kind, quote_ident(nspname) AS name FROM pg_namespace \
+        WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' \
+    UNION ALL SELECT tableoid, oid, CASE relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END, oid::regclass::text FROM pg_class \
+        WHERE oid >= 16384 AND relpersistence <> 't' AND relkind IN ('r', 'p', 'v', 'm', 'f', 'S')) o \
+    WHERE NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = o.tableoid AND d.objid = o.oid AND d.deptype = 'e')";
+
+/// What a role was last given. A recreated database or a new owner may need privileges again.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Applied {
+    #[serde(flatten)]
+    grant: Grant,
+    oid: String,
+    owner: String,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum OwnerError {
+    #[error("the role {0:?} owns its database: give this user `readWrite`, or move the objects with REASSIGN OWNED")]
+    Other(String),
+    #[error("it still owns the database {0:?}: first move its objects to another role with REASSIGN OWNED")]
+    Former(String),
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("the role has NOLOGIN, or is past its VALID UNTIL: change that with ALTER ROLE, or remove the entry")]
+struct CannotLogIn;
+
+impl UsersDriver for Postgresql {
+    fn create_database<'a>(&'a self, name: &'a str) -> AccountCall<'a> {
+        Box::pin(async move {
+            check_name(name, "database").map_err(|_| Refusal::Name)?;
+            let session = self.session(DATABASE).await?;
+            if find_database(&session, name).await?.is_none() {
+                session.execute(&format!("CREATE DATABASE {} CONNECTION LIMIT {UNFINISHED}", identifier(name))).await?;
+            }
+            if find_database(&session, name).await?.is_some_and(|database| database.is_unfinished) {
+                let database = format!("DATABASE {}", identifier(name));
+                session
+                    .execute(&format!("REVOKE CONNECT ON {database} FROM PUBLIC; ALTER {database} CONNECTION LIMIT -1"))
+                    .await?;
+            }
+            Ok(())
+        })
+    }
+
+    fn create_extension<'a>(&'a self, database: &'a str, extension: &'a str) -> AccountCall<'a> {
+        Box::pin(async move {
+            let create =
+                format!("SET search_path = public; CREATE EXTENSION IF NOT EXISTS {} CASCADE", identifier(extension));
+            Ok(self.session(database).await?.execute(&create).await?)
+        })
+    }
+
+    fn apply_user<'a>(&'a self, _address: IpAddr, user: &'a Credentials, grant: &'a Grant) -> AccountCall<'a> {
+        Box::pin(async move {
+            let settings = &self.settings;
+            let own = [&settings.credentials, &settings.superuser, &settings.application];
+            refuse_own_account(&user.username, &own.map(Option::as_deref))?;
+            if check_name(&user.username, "role").is_err() || grant.database == DATABASE {
+                return Err(Refusal::Name.into());
+            }
+            let session = self.session(DATABASE).await?;
+            let role = find_or_create_role(&session, user).await?;
+            self.replace_grant(&session, &user.username, role.last, grant).await?;
+            // Last, because the URLs of an entry that fails keep the old password.
+            if let Some(verifier) = role.new_verifier {
+                session
+                    .execute(&format!("ALTER ROLE {} PASSWORD {}", identifier(&user.username), literal(&verifier)))
+                    .await?;
+            }
+            Ok(())
+        })
+    }
+}
+
+impl Postgresql {
+    async fn session(&self, database: &str) -> Result<Connection, SqlError> {
+        let mut session = self.access.supervisor_in(database).await?;
+        session.execute(SESSION).await?;
+        session.set_deadline(STATEMENT_WITHIN);
+        Ok(session)
+    }
+
+    async fn replace_grant(
+        &self,
+        session: &Connection,
+        role: &str,
+        last: Option<Applied>,
+        grant: &Grant,
+    ) -> Result<(), AccountError> {
+        if let Some(last) = &last
+            && last.grant.database != grant.database
+            && let Some(former) = find_database(session, &last.grant.database).await?
+        {
+            if former.owner == role {
+                return Err(OwnerError::Former(last.grant.database.clone()).into());
+            }
+            let mut statements = Privileges::new(role, &former.owner, None).all().to_vec();
+            statements.push(format!(
+                "REVOKE CONNECT ON DATABASE {} FROM {}",
+                identifier(&last.grant.database),
+                identifier(role)
+            ));
+            self.session(&last.grant.database).await?.execute(&statements.join("; ")).await?;
+        }
+        let missing = || SqlError::Unexpected("the database does not exist".to_owned());
+        let mut database = find_database(session, &grant.database).await?.ok_or_else(missing)?;
+        let name = identifier(&grant.database);
+        let mut statements = Vec::new();
+        match (grant.access == AccessLevel::Owner, database.owner == role) {
+            (true, false) if database.is_superusers => {
+                statements.push(format!("ALTER DATABASE {name} OWNER TO {}", identifier(role)));
+                role.clone_into(&mut database.owner);
+            }
+            (true, false) => return Err(OwnerError::Other(database.owner).into()),
+            (false, true) => return Err(OwnerError::Former(grant.database.clone()).into()),
+            (true, true) | (false, false) => {}
+        }
+        let next = Applied { grant: grant.clone(), oid: database.oid, owner: database.owner };
+        if statements.is_empty() && last.as_ref() == Some(&next) {
+            return Ok(());
+        }
+        // These run as one transaction, so an application sees no moment without privileges.
+        let wanted = Privileges::new(role, &next.owner, Some(grant.access));
+        match last {
+            // A restore or a new owner must not undo the administrator's REVOKE.
+            Some(last) if last.grant == *grant && has_privileges(session, role, &next.oid).await? => {
+                if last.owner != next.owner {
+                    statements.push(wanted.later);
+                }
+            }
+            Some(last) if last.grant.access != grant.access && grant.access != AccessLevel::Owner => {
+                statements.extend(Privileges::new(role, &next.owner, None).all());
+                statements.extend(wanted.all());
+            }
+            Some(_) | None => statements.extend(wanted.all()),
+        }
+        statements.push(format!("GRANT CONNECT ON DATABASE {name} TO {}", identifier(role)));
+        statements.push(comment(role, &serde_json::to_string(&next)?));
+        Ok(self.session(&grant.database).await?.execute(&statements.join("; ")).await?)
+    }
+}
+
+struct Database {
+    oid: String,
+    owner: String,
+    is_superusers: bool,
+    is_unfinished: bool,
+}
+
+async fn find_database(session: &Connection, name: &str) -> Result<Option<Database>, SqlError> {
+    let query = format!(
+        "SELECT d.oid, r.rolname, r.rolsuper, d.datconnlimit = {UNFINISHED} \
+         FROM pg_database d JOIN pg_authid r ON r.oid = d.datdba WHERE d.datname = {}",
+        literal(name)
+    );
+    let rows = session.rows(&query).await?;
+    Ok(rows.first().map(|row| Database {
+        oid: row.text(0).to_owned(),
+        owner: row.text(1).to_owned(),
+        is_superusers: row.flag(2),
+        is_unfinished: row.flag(3),
+    }))
+}
+
+fn comment(role: &str, json: &str) -> String {
+    format!("COMMENT ON ROLE {} IS {}", identifier(role), literal(&format!("{COMMENT}{json}")))
+}
+
+/// Whether any object or default privilege in the database with this OID names the role.
+async fn has_privileges(session: &Connection, role: &str, oid: &str) -> Result<bool, SqlError> {
+    let query = format!(
+        "SELECT 1 FROM pg_shdepend d JOIN pg_authid r ON (r.tableoid, r.oid) = (d.refclassid, d.refobjid) \
+         WHERE r.rolname = {} AND d.dbid = {} LIMIT 1",
+        literal(role),
+        literal(oid)
+    );
+    Ok(!session.rows(&query).await?.is_empty())
+}
+
+struct Role {
+    last: Option<Applied>,
+    /// Set if its password differs from the Secret's.
+    new_verifier: Option<String>,
+}
+
+async fn find_or_create_role(session: &Connection, user: &Credentials) -> Result<Role, AccountError> {
+    let query = format!(
+        "SELECT rolpassword, shobj_description(oid, 'pg_authid'), rolsuper, NOT rolcanlogin OR rolvaliduntil < now() \
+         FROM pg_authid WHERE rolname = {}",
+        literal(&user.username)
+    );
+    let found = session.rows(&query).await?.pop();
+    let exists = found.is_some();
+    let row = found.unwrap_or_default();
+    let mark = row.text(1).strip_prefix(COMMENT);
+    if row.flag(2) && mark.is_none() {
+        return Err(Refusal::Name.into());
+    }
+    if row.flag(3) {
+        return Err(CannotLogIn.into());
+    }
+    let password = user.password.clone();
+    let stored = row.text(0).to_owned();
+    match tokio::task::spawn_blocking(move || changed_verifier(&password, &stored)).await? {
+        Some(verifier) if !exists => {
+            let create = format!("CREATE ROLE {} LOGIN PASSWORD {}", identifier(&user.username), literal(&verifier));
+            session.execute(&format!("{create}; {}", comment(&user.username, "{}"))).await?;
+            Ok(Role { last: None, new_verifier: None })
+        }
+        Some(_) if mark.is_none() => Err(Refusal::Taken.into()),
+        new_verifier => Ok(Role { last: mark.and_then(|json| serde_json::from_str(json).ok()), new_verifier }),
+    }
+}
+
+/// The statements that give a role access to a database's objects.
+struct Privileges {
+    existing: String,
+    /// For those that the owner creates later.
+    later: String,
+}
+
+impl Privileges {
+    /// `None` revokes all access.
+    fn new(role: &str, owner: &str, access: Option<AccessLevel>) -> Self {
+        let by_kind = match access {
+            Some(AccessLevel::Owner) | None => ["ALL"; 3],
+            Some(AccessLevel::ReadWrite) => ["USAGE", "SELECT, INSERT, UPDATE, DELETE", "USAGE, SELECT, UPDATE"],
+            Some(AccessLevel::ReadOnly) => ["USAGE", "SELECT", "SELECT"],
+        };
+        let verb = if access.is_some() { "GRANT" } else { "REVOKE" };
+        let grantee = format!(" {} {}", if access.is_some() { "TO" } else { "FROM" }, identifier(role));
+        let mut loops = Vec::new();
+        let mut later = Vec::new();
+        for (kind, privileges) in ["SCHEMA", "TABLE", "SEQUENCE"].into_iter().zip(by_kind) {
+            let action = format!("{verb} {privileges} ON {kind}");
+            loops.push(format!(
+                "FOR item IN {OBJECTS} AND kind = '{kind}' LOOP EXECUTE '{action} ' || item.name || {}; END LOOP;",
+                literal(&grantee)
+            ));
+            if role != owner {
+                later.push(format!("ALTER DEFAULT PRIVILEGES FOR ROLE {} {action}S{grantee}", identifier(owner)));
+            }
+        }
+        let block = format!("DECLARE item record; BEGIN {} END", loops.join(" "));
+        Self { existing: format!("DO {}", literal(&block)), later: later.join("; ") }
+    }
+
+    fn all(self) -> [String; 2] {
+        [self.existing, self.later]
+    }
+}

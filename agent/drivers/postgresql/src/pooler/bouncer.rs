@@ -1,0 +1,154 @@
+//! The PgBouncer process, and its files.
+
+use super::Pooler;
+use crate::access::PRIVATE;
+use crate::container::{TaskError, failed};
+use crate::sql::SqlError;
+use bootstrap::database::postgresql::PORT;
+use bootstrap::internal::PoolerLogins;
+use bootstrap::pod::RUN_AT;
+use driver_core::volume::Volume;
+use rustix::process::{Pid, Signal, kill_process};
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+use tokio::process::{Child, Command};
+use tokio_postgres::NoTls;
+
+const PROGRAM: &str = "pgbouncer";
+const SETTINGS: &str = "pgbouncer.ini";
+const USERS: &str = "users.txt";
+const ANSWER_WITHIN: Duration = Duration::from_secs(15);
+
+/// It starts with its first configuration, so its port opens only when it has a primary.
+#[derive(Default)]
+pub(super) struct Bouncer {
+    child: Option<Child>,
+    /// The contents of its files and certificates, as it has loaded them.
+    loaded: Vec<String>,
+    is_paused: bool,
+}
+
+impl Bouncer {
+    /// Starts it, or has it reload what has changed.
+    pub(super) async fn configure(
+        &mut self,
+        pooler: &Pooler,
+        primary: SocketAddr,
+        logins: &PoolerLogins,
+    ) -> Result<(), TaskError> {
+        if let Some(Ok(Some(status))) = self.child.as_mut().map(Child::try_wait) {
+            return Err(TaskError::Refused(format!("{PROGRAM} has ended with {status}")));
+        }
+        if self.child.is_some() && tokio::time::timeout(ANSWER_WITHIN, console("SHOW VERSION")).await.is_err() {
+            return Err(TaskError::Refused(format!("{PROGRAM} has not answered for {} s", ANSWER_WITHIN.as_secs())));
+        }
+        let mut contents = vec![settings(pooler, primary, logins), users(logins)];
+        for name in ["tls.crt", "ca.crt"] {
+            contents.extend(pooler.tls.as_ref().and_then(|secret| std::fs::read_to_string(secret.join(name)).ok()));
+        }
+        if contents == self.loaded {
+            return Ok(());
+        }
+        let directory = Path::new(RUN_AT);
+        for (name, text) in [SETTINGS, USERS].into_iter().zip(&contents) {
+            Volume::new(directory)
+                .replace(&directory.join(name), text.as_bytes(), PRIVATE)
+                .map_err(failed("write to", directory))?;
+        }
+        if self.child.is_some() {
+            crate::sql::within(Duration::from_secs(5), console("RELOAD")).await?;
+        } else {
+            let spawned = Command::new(PROGRAM).arg(directory.join(SETTINGS)).kill_on_drop(true).spawn();
+            self.child = Some(spawned.map_err(failed("run", Path::new(PROGRAM)))?);
+        }
+        self.loaded = contents;
+        Ok(())
+    }
+
+    /// Holds new transactions back, and returns when the open ones have ended.
+    pub(super) async fn pause(&mut self) -> Result<(), SqlError> {
+        self.is_paused = true;
+        console("PAUSE").await
+    }
+
+    pub(super) fn resume(&mut self) {
+        if std::mem::take(&mut self.is_paused) {
+            self.signal(Signal::USR2);
+        }
+    }
+
+    /// Lets the open transactions end.
+    pub(super) async fn stop(mut self) {
+        self.signal(Signal::INT);
+        if let Some(child) = &mut self.child {
+            drop(child.wait().await);
+        }
+    }
+
+    fn signal(&self, signal: Signal) {
+        let pid = self.child.as_ref().and_then(|child| Pid::from_raw(child.id()?.cast_signed()));
+        if let Some(Err(error)) = pid.map(|pid| kill_process(pid, signal)) {
+            tracing::warn!(%error, "cannot signal {PROGRAM}");
+        }
+    }
+}
+
+/// Runs a command of the admin console, which admits the process's own user on its socket.
+async fn console(command: &str) -> Result<(), SqlError> {
+    let mut config = tokio_postgres::Config::new();
+    let (client, transport) = config.host_path(RUN_AT).port(PORT).user(PROGRAM).dbname(PROGRAM).connect(NoTls).await?;
+    tokio::spawn(transport);
+    Ok(client.batch_execute(command).await?)
+}
+
+fn settings(pooler: &Pooler, primary: SocketAddr, logins: &PoolerLogins) -> String {
+    let Pooler { pool_size, max_clients, .. } = pooler;
+    let databases: BTreeSet<&String> = logins.values().map(|login| &login.database).collect();
+    // One user's slow queries must not take all connections from the others.
+    let per_user = if databases.len() < logins.len() { pool_size.div_ceil(2) } else { *pool_size };
+    let mut text = format!(
+        "[databases]\n\
+         * = host={} port={PORT}\n\
+         [pgbouncer]\n\
+         listen_addr = *\n\
+         listen_port = {PORT}\n\
+         unix_socket_dir = {RUN_AT}\n\
+         auth_type = scram-sha-256\n\
+         auth_file = {RUN_AT}/{USERS}\n\
+         pool_mode = transaction\n\
+         default_pool_size = {per_user}\n\
+         max_db_connections = {pool_size}\n\
+         max_client_conn = {max_clients}\n\
+         ignore_startup_parameters = extra_float_digits\n\
+         server_connect_timeout = 3\n\
+         server_login_retry = 1\n\
+         tcp_user_timeout = 15000\n\
+         tcp_keepidle = 5\n\
+         tcp_keepintvl = 3\n\
+         log_connections = 0\n\
+         log_disconnections = 0\n",
+        primary.ip()
+    );
+    if let Some(secret) = pooler.tls.as_deref().map(Path::display) {
+        // The pooler's own session has verified the name of the server at this address.
+        text.push_str(&format!(
+            "client_tls_sslmode = {}\n\
+             client_tls_cert_file = {secret}/tls.crt\n\
+             client_tls_key_file = {secret}/tls.key\n\
+             client_tls_ca_file = {secret}/ca.crt\n\
+             server_tls_sslmode = verify-ca\n\
+             server_tls_ca_file = {secret}/ca.crt\n",
+            if pooler.require_tls { "require" } else { "allow" }
+        ));
+    }
+    text
+}
+
+/// A user with the console's name would get to use it.
+fn users(logins: &PoolerLogins) -> String {
+    let quoted = |text: &str| format!("\"{}\"", text.replace('"', "\"\""));
+    let admitted = logins.iter().filter(|(name, _)| *name != PROGRAM);
+    admitted.map(|(name, login)| format!("{} {}\n", quoted(name), quoted(&login.password))).collect::<Vec<_>>().concat()
+}

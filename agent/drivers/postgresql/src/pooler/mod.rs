@@ -1,0 +1,187 @@
+//! `pilot postgresql pooler` runs PgBouncer in a pod of its own, and keeps it pointed at the primary.
+//!
+//! It holds one session on the primary. The two sides of a hand-over signal through `application_name`, so the pooler needs no
+//! port, token or privilege of its own. See [`pause_all`].
+
+mod bouncer;
+
+use crate::access::{Access, DATABASE, SUPERVISOR};
+use crate::container::{TaskError, failed};
+use crate::sql::{Connection, Endpoint, Login, SqlError, within};
+use bootstrap::database::postgresql::PORT;
+use bootstrap::internal::{POOLER_LOGINS, PoolerLogins};
+use bouncer::Bouncer;
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::{Instant, sleep, timeout};
+
+/// The `application_name` of a pooler's session while it passes transactions on, and while it holds them back.
+const ACTIVE: &str = "pilotmesh pooler";
+const PAUSED: &str = "pilotmesh pooler, paused";
+/// That of the supervisor's session on a primary that is about to stop.
+const HANDING_OVER: &str = "pilotmesh hand-over";
+/// How long a hand-over waits for the poolers' open transactions.
+const PAUSE_WITHIN: Duration = Duration::from_secs(5);
+const POLL_EVERY: Duration = Duration::from_millis(200);
+const CONFIGURE_EVERY: Duration = Duration::from_secs(2);
+/// A member that does not answer must not delay the next search.
+const SEARCH_WITHIN: Duration = Duration::from_secs(2);
+/// The Service needs a moment to stop sending clients to a terminating pod.
+const LINGER: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct Pooler {
+    /// The DNS name of the members' headless Service.
+    #[arg(long)]
+    members: String,
+    /// The mounted Secret with the declared users.
+    #[arg(long)]
+    logins: PathBuf,
+    /// The mounted Secret with the certificate.
+    #[arg(long)]
+    tls: Option<PathBuf>,
+    /// Refuse clients without TLS.
+    #[arg(long)]
+    require_tls: bool,
+    #[arg(long)]
+    pool_size: u32,
+    #[arg(long)]
+    max_clients: u32,
+}
+
+/// On the primary, waits briefly until no pooler has an open transaction. They stay paused while the returned session is open.
+pub(crate) async fn pause_all(access: &Access) -> Result<Connection, SqlError> {
+    let session = access.supervisor().await?;
+    let active = format!("SELECT FROM pg_stat_activity WHERE application_name = '{ACTIVE}'");
+    let paused = async {
+        session.execute(&format!("SET application_name = '{HANDING_OVER}'")).await?;
+        while !session.rows(&active).await?.is_empty() {
+            sleep(POLL_EVERY / 10).await;
+        }
+        Ok(())
+    };
+    if let Err(error) = within(PAUSE_WITHIN, paused).await {
+        tracing::warn!(%error, "a pooler has not paused, so its open transactions fail");
+    }
+    Ok(session)
+}
+
+impl Pooler {
+    /// If PgBouncer exits or hangs, this exits, and Kubernetes restarts the container.
+    pub(crate) async fn run(&self) -> Result<(), TaskError> {
+        let mut termination =
+            signal(SignalKind::terminate()).map_err(failed("handle signals in", Path::new("pilot")))?;
+        let mut bouncer = Bouncer::default();
+        let terminated = async {
+            termination.recv().await;
+            sleep(LINGER).await;
+        };
+        tokio::select! {
+            Err(error) = self.follow(&mut bouncer) => return Err(error),
+            () = terminated => {}
+        }
+        bouncer.stop().await;
+        Ok(())
+    }
+
+    async fn follow(&self, bouncer: &mut Bouncer) -> Result<Infallible, TaskError> {
+        let mut began = Instant::now();
+        let mut has_warned = false;
+        loop {
+            match within(SEARCH_WITHIN, self.find_primary()).await {
+                Ok((address, session)) => {
+                    tracing::info!(%address, "connected to the primary");
+                    let Err(error) = self.serve(bouncer, address, &session).await;
+                    let TaskError::Sql(error) = error else { return Err(error) };
+                    tracing::info!(%error, "searching for the primary");
+                    began = Instant::now();
+                    has_warned = false;
+                }
+                Err(error) if began.elapsed() > PAUSE_WITHIN * 6 && !has_warned => {
+                    tracing::warn!(%error, "cannot log in to a primary as any declared user");
+                    has_warned = true;
+                    // The last primary may only be refusing this session.
+                    bouncer.resume();
+                }
+                Err(_) => {}
+            }
+            sleep(if has_warned { CONFIGURE_EVERY } else { POLL_EVERY }).await;
+        }
+    }
+
+    async fn serve(
+        &self,
+        bouncer: &mut Bouncer,
+        address: SocketAddr,
+        session: &Connection,
+    ) -> Result<Infallible, TaskError> {
+        let is_requested = format!(
+            "SELECT FROM pg_stat_activity WHERE usename = '{SUPERVISOR}' AND application_name = '{HANDING_OVER}'"
+        );
+        let mut announced = "";
+        let mut configured: Option<Instant> = None;
+        loop {
+            if configured.is_none_or(|at| at.elapsed() >= CONFIGURE_EVERY) {
+                bouncer.configure(self, address, &self.read_logins()).await?;
+                configured = Some(Instant::now());
+            }
+            let state = if session.rows(&is_requested).await?.is_empty() { ACTIVE } else { PAUSED };
+            if state != announced {
+                if state == PAUSED {
+                    drop(timeout(PAUSE_WITHIN, bouncer.pause()).await);
+                }
+                session.execute(&format!("SET application_name = '{state}'")).await?;
+                // Only a server that still answers has given up its hand-over.
+                if state == ACTIVE {
+                    bouncer.resume();
+                }
+                announced = state;
+            }
+            sleep(POLL_EVERY).await;
+        }
+    }
+
+    fn read_logins(&self) -> PoolerLogins {
+        let json = std::fs::read(self.logins.join(POOLER_LOGINS)).unwrap_or_default();
+        serde_json::from_slice(&json).unwrap_or_default()
+    }
+
+    async fn find_primary(&self) -> Result<(SocketAddr, Connection), SqlError> {
+        let members = tokio::net::lookup_host((self.members.as_str(), PORT)).await;
+        let members = members.map_err(|error| SqlError::Unreachable(error.to_string()))?;
+        let logins = &self.read_logins();
+        let probe = |address| async move {
+            let session = self.log_in(address, logins).await?;
+            Ok(session.row("SELECT NOT pg_is_in_recovery()").await?.flag(0).then_some((address, session)))
+        };
+        let mut probes: FuturesUnordered<_> = members.map(probe).collect();
+        let mut failure = SqlError::NotAccepting("all members are standbys".to_owned());
+        while let Some(result) = probes.next().await {
+            match result {
+                Ok(Some(primary)) => return Ok(primary),
+                Ok(None) => {}
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
+    /// A session in a user's own database would block dropping or restoring that, so it is the second choice.
+    async fn log_in(&self, address: SocketAddr, logins: &PoolerLogins) -> Result<Connection, SqlError> {
+        let mut failure = SqlError::Denied("the pilots have applied no user yet".to_owned());
+        for (user, known) in logins {
+            for database in [DATABASE, &known.database] {
+                let login = Login { user, password: Some(&known.password), database, is_superuser: false };
+                match Connection::open(Endpoint::Tcp { address, tls: self.tls.as_deref() }, login).await {
+                    Err(error @ (SqlError::Denied(_) | SqlError::Failed { .. })) => failure = error,
+                    result => return result,
+                }
+            }
+        }
+        Err(failure)
+    }
+}
