@@ -7,6 +7,7 @@
 //! | `clock`, `network`, [`keyring`], [`state_file`], [`caught`] | Time, sockets, mesh keys, state files and caught panics. |
 //! | `answered`, `golden` | Helpers for unit tests. |
 //! | [`backup`], [`driver`] | The registry of drivers, and re-exports of their crates. |
+//! | `access` | Generated Secrets and declared users. |
 //! | [`gossip`], [`stream`] | Traffic between pilots. |
 //! | [`http`] | Probes, metrics and the status page. |
 //! | [`machine`] | All that a pilot takes from its host, behind one trait. |
@@ -15,6 +16,7 @@
 //! | `forecast` | The planner behind `pilot plan`. |
 //! | [`cli`] | The command line. |
 
+mod access;
 #[cfg(test)]
 mod answered;
 pub mod backup;

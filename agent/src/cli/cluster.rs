@@ -2,7 +2,10 @@
 
 use super::objects::{self, items, name_of};
 use super::text::quiet;
+use crate::access::secrets::{IfMissing, Secrets};
 use crate::runtime::api;
+use bootstrap::database::Profile;
+use bootstrap::internal::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec};
 use clap::Args;
 use protocol::id::PilotName;
 use protocol::record::ClusterRecord;
@@ -50,19 +53,56 @@ impl Cluster {
     }
 
     pub(super) async fn find(client: kube::Client, namespace: String, wanted: Option<&str>) -> Result<Self, String> {
-        let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-        if namespace.is_empty() || !namespace.chars().all(is_allowed) {
-            return Err(format!("`{}` is not a namespace: use lowercase letters, digits and `-`", quiet(&namespace)));
-        }
-        let mut clusters: BTreeMap<String, Vec<Value>> = BTreeMap::new();
-        for set in objects::list(&client, &format!("/apis/apps/v1/namespaces/{namespace}/statefulsets")).await? {
-            if let Some(name) = agent(&set["spec"]["template"]).and_then(|agent| flag(agent, "--set", "PILOT_SET")) {
-                clusters.entry(name.to_owned()).or_default().push(set);
-            }
-        }
+        let mut clusters = by_cluster(objects::list(&client, &sets_in(&namespace)?).await?);
         let name = choose(&clusters, wanted).map_err(|problem| format!("namespace {namespace} {problem}"))?;
         let sets = clusters.remove(&name).unwrap_or_default();
         Ok(Self { client, namespace, name, sets })
+    }
+
+    /// The clusters of one namespace, or of all.
+    pub(super) async fn all(args: &KubeArgs, everywhere: bool) -> Result<Vec<Self>, String> {
+        let connected = api::client_of_a_person(args.kubeconfig.as_deref(), args.context.as_deref()).await;
+        let (client, default) = connected.map_err(|error| error.to_string())?;
+        let path = if everywhere {
+            "/apis/apps/v1/statefulsets".to_owned()
+        } else {
+            sets_in(args.namespace.as_ref().unwrap_or(&default))?
+        };
+        let mut namespaces: BTreeMap<String, Vec<Value>> = BTreeMap::new();
+        for set in objects::list(&client, &path).await? {
+            namespaces.entry(objects::text(&set, "/metadata/namespace")?).or_default().push(set);
+        }
+        let mut clusters = Vec::new();
+        for (namespace, sets) in namespaces {
+            for (name, sets) in by_cluster(sets) {
+                clusters.push(Self { client: client.clone(), namespace: namespace.clone(), name, sets });
+            }
+        }
+        Ok(clusters)
+    }
+
+    pub(super) fn profile(&self) -> &'static Profile {
+        bootstrap::database::of_stateful_set(self.sets.first().unwrap_or(&Value::Null))
+    }
+
+    /// Its Secrets, with what it generates and declares.
+    pub(super) async fn secrets(&self) -> Result<Secrets, String> {
+        let policy =
+            self.read(&format!("configmaps/{}", bootstrap::names::policy(&self.name))).await?.unwrap_or_default();
+        let mut variables =
+            self.sets.iter().filter_map(|set| agent(&set["spec"]["template"])).flat_map(|agent| items(&agent["env"]));
+        let injected = variables
+            .find(|variable| variable["name"] == ACCESS_VARIABLE)
+            .and_then(|variable| variable["value"].as_str());
+        let spec = match policy["data"][ACCESS_FILE].as_str().or(injected) {
+            Some(json) => serde_json::from_str(json).map_err(|error| format!("cannot parse {ACCESS_FILE}: {error}"))?,
+            None => AccessSpec {
+                database: self.profile().name.to_owned(),
+                cluster: self.name.clone(),
+                ..AccessSpec::default()
+            },
+        };
+        Secrets::new(&self.client, &self.namespace, spec, IfMissing::Fail).map_err(|error| error.to_string())
     }
 
     /// The API path of a core resource in the cluster's namespace, such as `pods/orders-0`.
@@ -99,6 +139,26 @@ impl Cluster {
     }
 }
 
+/// The API path of a namespace's StatefulSets.
+fn sets_in(namespace: &str) -> Result<String, String> {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    if namespace.is_empty() || !namespace.chars().all(is_allowed) {
+        return Err(format!("`{}` is not a namespace: use lowercase letters, digits and `-`", quiet(namespace)));
+    }
+    Ok(format!("/apis/apps/v1/namespaces/{namespace}/statefulsets"))
+}
+
+/// Those of one namespace's StatefulSets that have pilots.
+fn by_cluster(sets: Vec<Value>) -> BTreeMap<String, Vec<Value>> {
+    let mut clusters: BTreeMap<String, Vec<Value>> = BTreeMap::new();
+    for set in sets {
+        if let Some(name) = agent(&set["spec"]["template"]).and_then(|agent| flag(agent, "--set", "PILOT_SET")) {
+            clusters.entry(name.to_owned()).or_default().push(set);
+        }
+    }
+    clusters
+}
+
 fn choose(clusters: &BTreeMap<String, Vec<Value>>, wanted: Option<&str>) -> Result<String, String> {
     let names = clusters.keys().map(|name| quiet(name)).collect::<Vec<_>>().join(", ");
     let Some(first) = clusters.keys().next() else {
@@ -127,6 +187,11 @@ pub(super) fn agent(pod: &Value) -> Option<&Value> {
     containers.find(|container| {
         words(container).any(|word| word == "agent") && flag(container, "--set", "PILOT_SET").is_some()
     })
+}
+
+/// The name of a pod's container that runs the launcher.
+pub(super) fn database(pod: &Value) -> Option<&str> {
+    items(&pod["spec"]["containers"]).find(|container| words(container).nth(1) == Some("launch"))?["name"].as_str()
 }
 
 fn words(container: &Value) -> impl Iterator<Item = &str> {

@@ -14,7 +14,6 @@ use bootstrap::manifest::read::MAX_FILE_BYTES;
 use bootstrap::manifest::{Map, Value, print};
 use bootstrap::pod::Sidecar;
 use bootstrap::rbac::{self, Subject};
-use bootstrap::ring::Ring;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
 use policies::document::Kept;
@@ -335,16 +334,11 @@ pub(super) fn run_render(args: RenderArgs) -> Result<Told, String> {
 /// # Errors
 /// With every reason why it cannot be done safely.
 pub fn inject(args: &InjectArgs, text: &str, source: &str) -> Result<Told, String> {
-    inject_with(args, Vec::new(), None, text, source)
+    inject_with(args, Extras::default(), text, source)
 }
 
-fn inject_with(
-    args: &InjectArgs,
-    pools: Vec<String>,
-    ring: Option<Ring>,
-    text: &str,
-    source: &str,
-) -> Result<Told, String> {
+/// `extras` has the flags that [`InjectArgs`] lacks.
+fn inject_with(args: &InjectArgs, mut extras: Extras, text: &str, source: &str) -> Result<Told, String> {
     // Without a look at it, a variable PILOT_IMAGE that is empty would go into the set.
     let image = args.image.as_deref().unwrap_or_default();
     if !args.remove && !bootstrap::names::is_image(image) {
@@ -353,7 +347,6 @@ fn inject_with(
     let done = if args.remove {
         remove_file(text, source, args.set.as_deref())
     } else {
-        let mut extras = Extras::default();
         extras.profile = args.database.as_deref().and_then(database::named);
         extras.superuser = args.superuser_secret.clone();
         extras.backup = args.backup.backup();
@@ -362,8 +355,6 @@ fn inject_with(
         extras.restore_time = args.backup.restore_time();
         bootstrap::internal::set_restore_source(&mut extras, args.backup.restore_source());
         extras.platform_ids = args.platform_ids;
-        extras.pools = pools;
-        extras.ring = ring;
         extras.companions = match args.output {
             _ if args.all => Companions::All,
             _ if args.statefulset_only || args.component => Companions::None,
@@ -434,16 +425,30 @@ pub(super) fn pool_flag() -> clap::Arg {
     )
 }
 
+const SECURE: &str = "secure";
+
+/// Another such flag.
+pub(super) fn secure_flag() -> clap::Arg {
+    let flag = clap::Arg::new(SECURE).long(SECURE).action(clap::ArgAction::SetTrue);
+    let help = "Generate the passwords and the certificate that no other flag names, for a new cluster. It needs --all";
+    flag.requires("all").conflicts_with("adopt").help(help)
+}
+
 /// `matches` are those of `pilot`.
 pub(super) fn run_inject(args: &InjectArgs, matches: &clap::ArgMatches) -> Done {
     let flags = matches.subcommand_matches("inject");
     let pools = flags.and_then(|inject| inject.get_many::<String>(POOL));
     let (text, source) = read(&args.file)?;
-    if let Some(error) = missing_settings(args, &text, &source) {
+    let is_secure = flags.is_some_and(|inject| inject.get_flag(SECURE));
+    if !is_secure && let Some(error) = missing_settings(args, &text, &source) {
         eprintln!("pilot: {error}");
         return Ok(USAGE);
     }
-    tell(inject_with(args, pools.into_iter().flatten().cloned().collect(), flags.and_then(ring::read), &text, &source))
+    let mut extras = Extras::default();
+    extras.pools = pools.into_iter().flatten().cloned().collect();
+    extras.ring = flags.and_then(ring::read);
+    bootstrap::internal::set_secure(&mut extras, is_secure);
+    tell(inject_with(args, extras, &text, &source))
 }
 
 /// The usage error for a Secret that no `driver.yaml` would name. It depends on the database, which only the file tells.

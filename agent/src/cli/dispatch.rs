@@ -4,22 +4,47 @@ use super::datacenter::DatacenterCommand;
 use super::old_data::{self, OldDataCommand};
 use super::switchover::SwitchoverArgs;
 use super::{
-    Cli, Command, FAILED, agent, approve, backup, blocking, completions, container, datacenter, deploy, doctor, expand,
-    fail, first_size, image, install, job, launch, pause, plan, policy, replace, setup, status, switchover, version,
-    why,
+    Cli, Command, Done, FAILED, agent, approve, backup, blocking, certificate, completions, connect, container,
+    create_secrets, datacenter, deploy, doctor, expand, fail, first_size, image, install, job, launch, list, pause,
+    plan, pod_logs, policy, push, replace, setup, status, switchover, version, why,
 };
 use crate::driver::registry;
-use clap::{ArgMatches, FromArgMatches};
+use clap::{ArgMatches, FromArgMatches, Subcommand};
 use protocol::request::SWITCHOVER;
 use std::process::ExitCode;
 
-/// Every command of `pilot`. A new one gets a variant here, because the public [`Command`] cannot grow.
+// The commands that the public enum lacks. A doc comment here would replace the program's description.
+#[derive(Subcommand)]
+pub(super) enum Added {
+    /// Open the database's own shell on the primary or a replica, or run one statement.
+    Connect(connect::ConnectArgs),
+    /// List clusters with their health, primary and last backup.
+    List(list::ListArgs),
+    /// Print the logs of all members, merged by time.
+    Logs(pod_logs::LogsArgs),
+    /// Show a generated certificate, or rotate its CA.
+    #[command(subcommand)]
+    Certificate(certificate::CertificateCommand),
+    #[command(hide = true)]
+    CreateSecrets(create_secrets::CreateSecretsArgs),
+    #[command(hide = true, subcommand)]
+    Client(connect::container::ClientCommand),
+}
+
+/// Runs a command whose errors have a chain of causes.
+fn with_causes(work: impl Future<Output = anyhow::Result<u8>>) -> Done {
+    blocking(async { work.await.map_err(|error| format!("{error:#}")) })
+}
+
+/// Every command of `pilot`. A new one gets a variant in [`Added`], because the public [`Command`] cannot grow.
 #[allow(clippy::large_enum_variant, reason = "a process has one value")]
 pub(super) enum Invocation {
     /// A command that the public enum lists.
     Listed(Command),
     /// A backup command that the public enum lacks, or whose flags it lacks.
     Backup(backup::Extension),
+    Added(Added),
+    Push(push::PushArgs),
     Switchover(SwitchoverArgs),
     Datacenter(DatacenterCommand),
     OldData(OldDataCommand),
@@ -36,7 +61,11 @@ impl Invocation {
         if let Some(extension) = backup::Extension::of(matches) {
             return Ok(Self::Backup(extension));
         }
+        if let Some(args) = push::PushArgs::of(matches) {
+            return Ok(Self::Push(args));
+        }
         match matches.subcommand() {
+            Some((name, _)) if Added::has_subcommand(name) => Added::from_arg_matches(matches).map(Self::Added),
             Some((SWITCHOVER, own)) => SwitchoverArgs::from_arg_matches(own).map(Self::Switchover),
             Some((datacenter::NAME, own)) => DatacenterCommand::from_arg_matches(own).map(Self::Datacenter),
             Some((old_data::NAME, own)) => OldDataCommand::from_arg_matches(own).map(Self::OldData),
@@ -72,6 +101,13 @@ impl Invocation {
             Self::Listed(Command::Policy { command }) => policy::run(command),
             Self::Listed(Command::Completions(args)) => completions::run(&args),
             Self::Listed(Command::Version(args)) => version(args.output),
+            Self::Added(Added::Connect(args)) => with_causes(connect::run(args)),
+            Self::Added(Added::List(args)) => blocking(list::run(args)),
+            Self::Added(Added::Logs(args)) => blocking(pod_logs::run(args)),
+            Self::Added(Added::Certificate(command)) => with_causes(certificate::run(command)),
+            Self::Added(Added::CreateSecrets(args)) => with_causes(create_secrets::run(args)),
+            Self::Added(Added::Client(command)) => with_causes(connect::container::run(command)),
+            Self::Push(args) => with_causes(push::run(args)),
             Self::Backup(extension) => blocking(extension.run()),
             Self::OldData(command) => blocking(old_data::run(command)),
             Self::Switchover(args) => blocking(switchover::run(args)),

@@ -8,9 +8,12 @@ pub mod agent;
 mod allocator;
 pub mod approve;
 pub mod backup;
+mod certificate;
 mod cluster;
 mod completions;
+mod connect;
 mod container;
+mod create_secrets;
 mod datacenter;
 pub mod deploy;
 mod dispatch;
@@ -21,6 +24,7 @@ pub mod first_size;
 mod image;
 mod install;
 mod job;
+mod list;
 mod log_filter;
 #[cfg(target_env = "gnu")]
 mod name_service;
@@ -29,7 +33,9 @@ mod old_data;
 mod paint;
 mod pause;
 mod plan;
+mod pod_logs;
 mod policy;
+mod push;
 pub mod reference;
 mod replace;
 mod request;
@@ -110,7 +116,7 @@ pub enum Command {
         /// The target directory. The copy is named `pilot`.
         folder: std::path::PathBuf,
     },
-    /// Build the pilot's container image as an archive that container runtimes can import.
+    /// Build the pilot's container image and push it, or write it as an archive.
     Image(image::ImageArgs),
     /// Set the initial replica count of a new StatefulSet, once. The Helm chart's Job runs this.
     FirstSize(first_size::FirstSizeArgs),
@@ -120,7 +126,7 @@ pub enum Command {
     /// Print the Kubernetes manifests for a cluster resource in a file, ready for `kubectl apply`.
     Render(deploy::RenderArgs),
     /// Add pilots to an existing StatefulSet manifest, or remove them.
-    #[command(arg(deploy::pool_flag()), args(deploy::ring::flags()))]
+    #[command(arg(deploy::pool_flag()), arg(deploy::secure_flag()), args(deploy::ring::flags()))]
     Inject(Box<deploy::InjectArgs>),
     /// Print the ServiceAccount, Role and RoleBinding for a StatefulSet's pilots.
     Rbac(deploy::RbacArgs),
@@ -304,7 +310,12 @@ type Done = Result<u8, String>;
 
 /// The whole command line. [`Command`] is a released type that cannot grow, so later subcommands are added here.
 fn command() -> clap::Command {
-    Cli::command().subcommand(switchover::command()).subcommand(datacenter::command()).subcommand(old_data::command())
+    let listed = Cli::command()
+        .mut_subcommands(|command| if command.get_name() == "image" { push::add_flags(command) } else { command });
+    dispatch::Added::augment_subcommands(listed)
+        .subcommand(switchover::command())
+        .subcommand(datacenter::command())
+        .subcommand(old_data::command())
 }
 
 /// Runs the whole program.

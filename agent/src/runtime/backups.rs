@@ -10,9 +10,11 @@ use driver_core::BackupDriver;
 use driver_core::internal::backup::{format_1_meter, use_scratch_directory};
 use futures_util::future::LocalBoxFuture;
 use protocol::archive::target_time;
-use protocol::backup::{Action, Failure, Summary, Work};
+use protocol::backup::{Action, Failure, Step, Summary, Work};
+use protocol::id::{OperationId, PilotName};
 use protocol::internal::drill;
 use protocol::internal::restore_target::is_to_latest;
+use protocol::report::Report;
 use protocol::restore::{RestoreStep, describe_step, task_name};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -113,4 +115,10 @@ async fn drill_step(
 
 fn describe(run: &StepRun) -> String {
     format!("{}: {}", task_name(&run.task.id), describe_step(&run.task))
+}
+
+/// The step that a coordinator's report assigns to one member.
+pub(super) fn assignment(report: &Report) -> Option<(&PilotName, &OperationId, Step)> {
+    let task = report.jobs.backup.as_ref()?.coordinated.as_ref()?.task.as_ref()?;
+    Some((task.member.as_ref()?, &task.id, task.step))
 }

@@ -1,5 +1,6 @@
 //! The agent's main loop: wait for an event, pass it to the state machine, perform the effects, publish the result.
 
+use super::access::AccessTasks;
 use super::applied::{gossip_settings, rules};
 use super::archive::Archive;
 use super::cuts::CutFile;
@@ -78,6 +79,7 @@ pub(super) struct Agent<M: Machine> {
     pub(super) logged_phase: Option<DatabasePhase>,
     pub(super) last_report: Option<Report>,
     pub(super) last_admin_report: Option<AdminReport>,
+    pub(super) access: AccessTasks,
     pub(super) last_health: Option<MemberHealth>,
     /// The database serves, no operation is open, and gossip has slowed down.
     pub(super) is_idle: bool,
@@ -185,6 +187,7 @@ impl<M: Machine> Agent<M> {
                     report.rebuild = self.executor.driver.jobs().and_then(|jobs| jobs.rebuild_stage());
                 }
             }
+            self.access.follow(state.phase, &mut admin);
             return Input::Probe(state, admin.map(Box::new));
         }
         if let Event::View(view) = event {
@@ -349,7 +352,7 @@ impl<M: Machine> Agent<M> {
         }
     }
 
-    /// Sends the coordinator, or its successor, a report that it may be waiting for, ahead of the next gossip round.
+    /// Sends the coordinator, its successor or the member with a backup step a report that it may be waiting for, ahead of the next gossip round.
     fn push_news(&mut self, report: Report, has_admin_news: bool) {
         if (has_admin_news || self.last_report.as_ref().is_none_or(|last| is_news(last, &report)))
             && let Some(coordinator) = self.pilot.remote_coordinator(self.now())
@@ -360,6 +363,12 @@ impl<M: Machine> Agent<M> {
             && let Some(successor) = self.pilot.remote_successor(self.now())
         {
             self.gossip.push_to(&successor);
+        }
+        let assignment = super::backups::assignment(&report);
+        if assignment != self.last_report.as_ref().and_then(super::backups::assignment)
+            && let Some((member, ..)) = assignment
+        {
+            self.gossip.push_to(member);
         }
         self.last_report = Some(report);
     }

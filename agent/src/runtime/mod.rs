@@ -1,5 +1,6 @@
 //! Connects the state machine to its adapters: events in, effects out, one loop.
 
+mod access;
 pub mod api;
 mod applied;
 mod archive;

@@ -1,6 +1,7 @@
 //! Starts an agent: load its state, join the mesh, connect the adapters and spawn the background tasks.
 
 use super::AgentError;
+use super::access::AccessTasks;
 use super::api::Api;
 use super::applied::{gossip_settings, rules};
 use super::archive::Archive;
@@ -120,6 +121,7 @@ pub(super) async fn start<M: Machine>(
     };
     let transfers_data =
         super::consolidation::protect(account.client.clone(), &settings.namespace, settings.pod.to_string());
+    let access = AccessTasks::start(settings, account.client.clone(), keys.ring(), &executor.driver_runtime);
     spawn_permission_check(account, executor.events.clone());
     let probe_target = spawn_probes(&executor, pilot.durable());
     let mut vitals = Vitals::new(clock.clone());
@@ -156,6 +158,7 @@ pub(super) async fn start<M: Machine>(
         vitals,
         archive: Archive::new(settings.driver.clone(), settings.address),
         transfers_data,
+        access,
         seed_names: settings.seeds.clone(),
         launcher_status: None,
         logged_phase: None,

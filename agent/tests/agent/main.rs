@@ -7,5 +7,6 @@ mod cli_reference;
 mod install_page;
 mod launcher;
 mod manifests;
+mod push;
 mod reference;
 mod settings;

@@ -1,6 +1,7 @@
 //! Checks when the TLS certificates expire.
 
 use super::{Outcome, Template};
+use crate::access::authority::Parsed;
 use crate::cli::cluster::Cluster;
 use crate::cli::objects::items;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -27,18 +28,27 @@ pub(super) async fn check(cluster: &Cluster, template: Template<'_>, now: System
             let Some(end) = (if key == "ca.crt" { dates.max() } else { dates.min() }) else {
                 return Ok(Outcome::Failed(format!("{key} in Secret {name} is not a PEM certificate: replace it")));
             };
-            ends.push((end, format!("{key} in Secret {name}")));
+            ends.push((end - warn_before(encoded), end, format!("{key} in Secret {name}")));
         }
     }
-    let Some((end, what)) = ends.into_iter().min() else {
+    let Some((late, end, what)) = ends.into_iter().min() else {
         return Err("the pilots have no TLS certificates".to_owned());
     };
     let date = humantime::format_rfc3339_seconds(end);
     Ok(match end.duration_since(now) {
         Err(_) => Outcome::Failed(format!("{what} expired at {date}: renew it, and restart no member until then")),
-        Ok(left) if left < WARN_BEFORE => Outcome::Warning(format!("{what} expires at {date}: renew it")),
+        Ok(_) if now > late => Outcome::Warning(format!("{what} expires at {date}: renew it")),
         Ok(_) => Outcome::Ok(format!("the first to expire is {what}, at {date}")),
     })
+}
+
+/// The pilots renew a generated certificate with a third of its lifetime left.
+fn warn_before(encoded: &str) -> Duration {
+    let text = String::from_utf8(BASE64_STANDARD.decode(encoded).unwrap_or_default()).unwrap_or_default();
+    let generated = Parsed::of(&text).filter(Parsed::is_generated);
+    generated
+        .and_then(|parsed| parsed.expires.duration_since(parsed.issued).ok())
+        .map_or(WARN_BEFORE, |lifetime| lifetime / 4)
 }
 
 fn expiry_dates(encoded: &str) -> Option<Vec<SystemTime>> {

@@ -1,0 +1,167 @@
+//! Declared databases and users: each user's Secret, and the pass that applies all entries.
+
+use super::secrets::{Entries, Secrets, Stored, new_password};
+use super::{AccessError, within};
+use bootstrap::internal::{
+    AccessLevel, DeclaredUser, Login, POOLER_LOGINS, PoolerLogin, PoolerLogins, Target, security,
+};
+use driver_core::credentials::Credentials;
+use driver_core::internal::accounts::{Grant, UsersDriver};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+/// The annotation with the cluster for which a user's Secret was generated. No other Secret is overwritten.
+const USER_OF: &str = "pilotmesh.io/user-of";
+/// The annotation that appears once the database has the user.
+pub(crate) const USER_APPLIED: &str = "pilotmesh.io/user-applied";
+
+/// The Secret of a declared user, and the login that it should have.
+pub(crate) struct UserSecret<'a> {
+    secrets: &'a Secrets,
+    user: &'a DeclaredUser,
+    stored: Stored,
+    login: Credentials,
+}
+
+impl<'a> UserSecret<'a> {
+    async fn read(secrets: &'a Secrets, user: &'a DeclaredUser) -> Result<Self, AccessError> {
+        let mut stored = secrets.read(&user.secret_name(&secrets.spec.cluster)).await?;
+        if stored.annotations().get(USER_OF) != Some(&secrets.spec.cluster) {
+            return Err(AccessError::Foreign(stored.name()));
+        }
+        let password = match &user.password_secret {
+            Some(name) => secrets.read_provided(name).await?.line("password")?.to_owned(),
+            None => stored.line("password")?.to_owned(),
+        };
+        Ok(Self { secrets, user, stored, login: Credentials { username: user.name.clone(), password } })
+    }
+
+    /// Creates it if it is missing. It is complete at once, because `envFrom` reads it only when a container starts. If a
+    /// Secret that it depends on is not there yet, the pilots complete it later.
+    pub(crate) async fn create(secrets: &'a Secrets, user: &'a DeclaredUser) -> Result<(), AccessError> {
+        let mut stored = secrets.read(&user.secret_name(&secrets.spec.cluster)).await?;
+        if stored.exists() {
+            return Ok(());
+        }
+        stored.annotations().insert(USER_OF.to_owned(), secrets.spec.cluster.clone());
+        let login = Credentials { username: user.name.clone(), password: new_password() };
+        let mut secret = Self { secrets, user, stored, login };
+        let entries = secret.first_entries().await.unwrap_or_else(|error| {
+            tracing::warn!("the Secret of the user {:?} has no URLs yet: {error}", user.name);
+            vec![("username", secret.login.username), ("password", secret.login.password)]
+        });
+        secrets.write(secret.stored, entries).await
+    }
+
+    async fn first_entries(&mut self) -> Result<Entries, AccessError> {
+        if let Some(name) = &self.user.password_secret {
+            self.secrets.read_provided(name).await?.line("password")?.clone_into(&mut self.login.password);
+        }
+        match &self.secrets.spec.client_tls {
+            Some(name) => Ok(self.entries(self.secrets.read_provided(name).await?.text("ca.crt"))),
+            None => Ok(self.entries("")),
+        }
+    }
+
+    async fn record_applied(mut self, ca: &str) -> Result<(), AccessError> {
+        let entries = self.entries(ca);
+        match self.stored.annotations().insert(USER_APPLIED.to_owned(), "true".to_owned()) {
+            Some(_) => self.secrets.write(self.stored, entries).await,
+            None => self.secrets.store(self.stored, entries).await,
+        }
+    }
+
+    /// The names in lower case are those of the Service Binding format. `ca` is empty without TLS.
+    fn entries(&self, ca: &str) -> Entries {
+        let Secrets { spec, profile, namespace, .. } = self.secrets;
+        let host = |service: Option<&String>| format!("{}.{namespace}.svc", service.unwrap_or(&spec.cluster));
+        let ca_file = format!("/etc/database/{}/ca.crt", spec.cluster);
+        let target = Target {
+            host: &host(spec.services.first()),
+            cluster_name: &spec.cluster_name,
+            login: Login { username: &self.login.username, password: &self.login.password },
+            database: &self.user.database,
+            ca_file: (!ca.is_empty()).then_some(&ca_file),
+        };
+        let mut entries = vec![
+            ("type", profile.name.to_owned()),
+            ("host", target.host.to_owned()),
+            ("read-host", host(spec.services.get(1))),
+            ("port", profile.client_port.number.to_string()),
+            ("database", self.user.database.clone()),
+            ("username", self.login.username.clone()),
+            ("password", self.login.password.clone()),
+            ("ca.crt", ca.to_owned()),
+            ("DATABASE_CA", ca.to_owned()),
+        ];
+        if let Some(urls_of) = security(profile).urls {
+            let pooled = spec.pooler().map(|service| urls_of(&Target { host: &host(Some(&service)), ..target }).uri);
+            entries.extend(["pooler-uri", "POOLER_URL"].map(|entry| (entry, pooled.clone().unwrap_or_default())));
+            let urls = urls_of(&target);
+            entries.extend(["uri", "DATABASE_URL"].map(|entry| (entry, urls.uri.clone())));
+            entries
+                .extend(["jdbc-url", "JDBC_DATABASE_URL"].map(|entry| (entry, urls.jdbc.clone().unwrap_or_default())));
+        }
+        entries
+    }
+}
+
+/// Applies every entry on the primary at this address, and describes those that have failed.
+pub(crate) async fn apply_all(secrets: &Secrets, driver: &dyn UsersDriver, address: IpAddr, ca: &str) -> Vec<String> {
+    let spec = &secrets.spec;
+    let mut failures = Vec::new();
+    let listed = spec.databases.iter().map(|database| &database.name);
+    let mut existing = BTreeSet::new();
+    for name in BTreeSet::from_iter(listed.chain(spec.users.iter().map(|user| &user.database))) {
+        match within(driver.create_database(name)).await {
+            Ok(()) => existing.extend([name]),
+            Err(error) => failures.push(format!("database {name:?} and its users: {error}")),
+        }
+    }
+    // Before the users, whose migrations may need them.
+    for database in spec.databases.iter().filter(|database| existing.contains(&database.name)) {
+        for extension in database.extensions.iter().flatten() {
+            if let Err(error) = within(driver.create_extension(&database.name, extension)).await {
+                failures.push(format!("extension {extension:?} in {:?}: {error}", database.name));
+            }
+        }
+    }
+    let mut users: Vec<&DeclaredUser> = spec.users.iter().filter(|user| existing.contains(&user.database)).collect();
+    // The others get access to what the owner will create.
+    users.sort_by_key(|user| user.access != AccessLevel::Owner);
+    let mut applied = PoolerLogins::new();
+    for user in users {
+        match apply_user(secrets, driver, address, user, ca).await {
+            Ok(login) => applied.extend([(user.name.clone(), login)]),
+            Err(error) => failures.push(format!("user {:?}: {error}", user.name)),
+        }
+    }
+    failures.extend(update_pooler(secrets, applied).await.err().map(|error| format!("the pooler's users: {error}")));
+    failures
+}
+
+/// Writes these logins into the pooler's Secret. Any other declared user keeps its last one.
+pub(crate) async fn update_pooler(secrets: &Secrets, applied: PoolerLogins) -> Result<(), AccessError> {
+    let Some(name) = secrets.spec.pooler() else { return Ok(()) };
+    let secret = secrets.read(&name).await?;
+    let mut logins: PoolerLogins = serde_json::from_str(secret.text(POOLER_LOGINS)).unwrap_or_default();
+    logins.retain(|name, _| secrets.spec.users.iter().any(|user| user.name == *name));
+    logins.extend(applied);
+    secrets.write(secret, vec![(POOLER_LOGINS, serde_json::json!(logins).to_string())]).await
+}
+
+/// The URLs get a new password only after the database has it.
+async fn apply_user(
+    secrets: &Secrets,
+    driver: &dyn UsersDriver,
+    address: IpAddr,
+    user: &DeclaredUser,
+    ca: &str,
+) -> Result<PoolerLogin, AccessError> {
+    let secret = UserSecret::read(secrets, user).await?;
+    let grant = Grant { database: user.database.clone(), access: user.access };
+    within(driver.apply_user(address, &secret.login, &grant)).await?;
+    let login = PoolerLogin { password: secret.login.password.clone(), database: grant.database };
+    secret.record_applied(ca).await?;
+    Ok(login)
+}

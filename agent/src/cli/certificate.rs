@@ -1,0 +1,112 @@
+//! `pilot certificate`.
+
+use super::cluster::{Cluster, KubeArgs};
+use super::objects::name_of;
+use super::say;
+use super::text::quiet;
+use crate::access::authority::Parsed;
+use crate::access::certificate::{Certificates, MOUNTED_ISSUER};
+use crate::access::secrets::Secrets;
+use anyhow::Error;
+use bootstrap::internal::{Generated, security};
+use clap::{Args, Subcommand};
+use humantime::format_rfc3339_seconds;
+use serde_json::Value;
+use std::time::SystemTime;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum CertificateCommand {
+    /// Show the names and the expiry of the certificate and its CA.
+    Show(CertificateTarget),
+    /// Switch to a new CA. Clients that trust only the old one keep working.
+    RotateCa(CertificateTarget),
+    /// End a rotation. Clients that trust only the old CA can then no longer connect.
+    DropOldCa(CertificateTarget),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct CertificateTarget {
+    /// The cluster's name. Default: the only one in the namespace.
+    cluster: Option<String>,
+    #[command(flatten)]
+    kube: KubeArgs,
+}
+
+#[derive(Debug, PartialEq, thiserror::Error)]
+enum Refusal {
+    #[error("this cluster has no generated certificate: renew your own in its Secret")]
+    NotGenerated,
+    #[error("pod {0} does not have the new CA's certificate yet: wait a few minutes, and check that its pilot runs")]
+    NotMounted(String),
+    #[error(
+        "the server in pod {0} reads the CA only when it starts: first restart the members (docs/tasks/restart.md)"
+    )]
+    NotRestarted(String),
+}
+
+pub(super) async fn run(command: CertificateCommand) -> anyhow::Result<u8> {
+    let (CertificateCommand::Show(target)
+    | CertificateCommand::RotateCa(target)
+    | CertificateCommand::DropOldCa(target)) = &command;
+    let cluster = Cluster::connect(&target.kube, target.cluster.as_deref()).await.map_err(Error::msg)?;
+    let secrets = cluster.secrets().await.map_err(Error::msg)?;
+    anyhow::ensure!(secrets.spec.generates(Generated::Certificate), Refusal::NotGenerated);
+    let now = SystemTime::now();
+    let mut certificates = Certificates::load(&secrets, now).await?.ok_or(Refusal::NotGenerated)?;
+    let is_rotating = certificates.authority.is_rotating();
+    let mut report = match command {
+        CertificateCommand::Show(_) => return say(&describe(&certificates)?).map_err(Error::msg),
+        CertificateCommand::RotateCa(_) if is_rotating => "A rotation is already under way.".to_owned(),
+        CertificateCommand::RotateCa(_) => {
+            certificates.authority.rotate(now)?;
+            "The cluster has a new CA, and trusts both.".to_owned()
+        }
+        CertificateCommand::DropOldCa(_) => {
+            if is_rotating {
+                let root = certificates.root()?;
+                let pods = cluster.pods().await.map_err(Error::msg)?;
+                pods.iter().try_for_each(|pod| check_switched(&secrets, &root, pod))?;
+            }
+            certificates.authority.finish_rotation();
+            "The cluster has one CA.".to_owned()
+        }
+    };
+    if !security(secrets.profile).reloads_ca {
+        report.push_str(" Restart the members, which read the CA only when they start.");
+    }
+    if certificates.authority.is_rotating() {
+        let next = format!("pilot certificate drop-old-ca -n {} {}", cluster.namespace, cluster.name);
+        report.push_str(&format!(" When all clients have the new ca.crt, run:\n  {next}"));
+    }
+    certificates.save(&secrets, now).await?;
+    say(&format!("{report}\n")).map_err(Error::msg)
+}
+
+/// A pod that is not running gets the current files when it starts.
+fn check_switched(secrets: &Secrets, root: &Parsed, pod: &Value) -> Result<(), Refusal> {
+    let metadata = &pod["metadata"];
+    if pod["status"]["phase"] != "Running" || metadata["deletionTimestamp"].is_string() {
+        return Ok(());
+    }
+    let created = metadata["creationTimestamp"].as_str().and_then(|time| humantime::parse_rfc3339(time).ok());
+    if !security(secrets.profile).reloads_ca && created < Some(root.issued) {
+        return Err(Refusal::NotRestarted(name_of(pod).to_owned()));
+    }
+    if metadata["annotations"][MOUNTED_ISSUER] != root.issuer {
+        return Err(Refusal::NotMounted(name_of(pod).to_owned()));
+    }
+    Ok(())
+}
+
+fn describe(certificates: &Certificates) -> anyhow::Result<String> {
+    let line = |what: &str, parsed: &Parsed| {
+        format!("{what:<13}{}, until {}\n", quiet(&parsed.issuer), format_rfc3339_seconds(parsed.expires))
+    };
+    let mut text = line("CA", &certificates.root()?);
+    text.extend(Parsed::of(&certificates.authority.previous).map(|old| line("Old CA", &old)));
+    if let Some(leaf) = certificates.leaf() {
+        text.push_str(&line("Certificate", &leaf));
+        text.extend(leaf.names.iter().map(|name| format!("  {}\n", quiet(name))));
+    }
+    Ok(text)
+}

@@ -1,0 +1,226 @@
+//! `pilot connect` runs the database's own client in a member's container, through `kubectl exec`.
+//!
+//! The API server logs the arguments of an exec, so a first one delivers the login on its standard input. It then
+//! carries a heartbeat, because a container runtime lets a client and its locks outlive the terminal.
+
+pub(super) mod container;
+
+use super::cluster::{self, Cluster, KubeArgs};
+use super::objects::{items, name_of};
+use crate::access::secrets::{Secrets, Stored};
+use crate::access::users::USER_APPLIED;
+use anyhow::{Context, Error};
+use bootstrap::internal::{ClientProgram, Login, Session, security};
+use bootstrap::pod::{BIN_AT, CLIENT_TLS, CREDENTIALS, RUN_AT, SUPERUSER};
+use clap::Args;
+use protocol::primary::{ROLE_LABEL, RoleLabel};
+use serde_json::Value;
+use std::io::{IsTerminal, Read, Write};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+const POLL_EVERY: Duration = Duration::from_secs(1);
+const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
+const REPORT_EVERY: Duration = Duration::from_secs(15);
+
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  pilot connect -n shop orders                          a shell on the primary, as the administrator
+  pilot connect -n shop orders -u app -c 'SELECT 1'     one statement, as a declared user
+  pilot connect -n shop orders --replica < report.sql   a script on a replica
+
+It needs kubectl, and exits with the client's exit code.")]
+pub(super) struct ConnectArgs {
+    /// The cluster, or one of its pods. Default: the only cluster in the namespace.
+    cluster: Option<String>,
+    #[command(flatten)]
+    kube: KubeArgs,
+    /// Connect to a replica that has caught up, instead of the primary.
+    #[arg(long)]
+    replica: bool,
+    /// Log in as this declared user. Default: the administrator.
+    #[arg(short, long, value_name = "NAME")]
+    user: Option<String>,
+    /// Log in with the `username` and `password` in this Secret.
+    #[arg(long, value_name = "NAME", conflicts_with = "user")]
+    secret: Option<String>,
+    /// The database or keyspace. Default: that of the user.
+    #[arg(short, long, value_name = "NAME")]
+    database: Option<String>,
+    /// Run this statement, and exit.
+    #[arg(short, long, value_name = "STATEMENT")]
+    command: Option<String>,
+    /// How long to wait for a member that serves.
+    #[arg(long, default_value = "5m", value_parser = humantime::parse_duration)]
+    timeout: Duration,
+    /// Further arguments for the client.
+    #[arg(last = true)]
+    arguments: Vec<String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum ConnectError {
+    #[error("{0} is not ready: `pilot why` gives the reason")]
+    NotReady(String),
+    #[error("the user {0:?} is not declared in `users`: to log in as another, name its Secret with --secret")]
+    Undeclared(String),
+    #[error("the cluster has no administrator's Secret: name one with a `username` and `password` with --secret")]
+    NoAdministrator,
+    #[error("pod {0} started with a pilot that lacks this command: restart the members (docs/tasks/restart.md)")]
+    OldLauncher(String),
+    #[error("cannot open a session in pod {pod}: {reason}")]
+    Exec { pod: String, reason: String },
+}
+
+pub(super) async fn run(args: ConnectArgs) -> anyhow::Result<u8> {
+    let cluster = Cluster::connect(&args.kube, args.cluster.as_deref()).await.map_err(Error::msg)?;
+    let secrets = cluster.secrets().await.map_err(Error::msg)?;
+    let pod = await_member(&args, &cluster, secrets.profile.has_primary).await?;
+    let directory = format!("{RUN_AT}/client-{:016x}", rand::random::<u64>());
+    let program = client_program(&args, &secrets, &pod, &directory).await?;
+    let exec = |step: &str, has_terminal: bool| {
+        let mut kubectl = Command::new("kubectl");
+        kubectl.args(["exec", "--stdin", "--namespace", &cluster.namespace, name_of(&pod)]);
+        kubectl.args(cluster::database(&pod).map(|name| format!("--container={name}")));
+        kubectl.args(args.kube.kubeconfig.as_ref().map(|path| format!("--kubeconfig={}", path.display())));
+        kubectl.args(args.kube.context.as_ref().map(|context| format!("--context={context}")));
+        kubectl.args(has_terminal.then_some("--tty"));
+        kubectl.args(["--", &format!("{BIN_AT}/pilot"), "client", step, &directory]);
+        kubectl
+    };
+    let mut heartbeat = deliver(exec("prepare", false), &program, name_of(&pod))?;
+    let is_interactive = args.command.is_none() && std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
+    let status = exec("run", is_interactive).status();
+    heartbeat.kill()?;
+    heartbeat.wait()?;
+    Ok(container::exit_code(status?.code()))
+}
+
+/// Polls until `find` has a result, and shows progress.
+async fn wait_for<T>(
+    wanted: String,
+    timeout: Duration,
+    find: impl AsyncFn() -> anyhow::Result<Option<T>>,
+) -> anyhow::Result<T> {
+    let began = Instant::now();
+    let mut next_report = Duration::ZERO;
+    loop {
+        if let Some(found) = find().await? {
+            return Ok(found);
+        }
+        anyhow::ensure!(began.elapsed() < timeout, ConnectError::NotReady(wanted));
+        if began.elapsed() >= next_report {
+            eprintln!("waiting for {wanted} ({}s)", next_report.as_secs());
+            next_report += REPORT_EVERY;
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+}
+
+async fn await_member(args: &ConnectArgs, cluster: &Cluster, has_primary: bool) -> anyhow::Result<Value> {
+    let named = args.cluster.as_deref().filter(|name| cluster.sets.iter().any(|set| cluster::owns(set, name)));
+    let role = if args.replica { RoleLabel::Replica } else { RoleLabel::Primary }.as_str();
+    let fits = |pod: &Value| match named {
+        Some(name) => name_of(pod) == name && pod["status"]["phase"] == "Running",
+        None => {
+            let has_role = !has_primary || pod["metadata"]["labels"][ROLE_LABEL] == role;
+            has_role && cluster::is_ready(pod) && pod["metadata"]["deletionTimestamp"].is_null()
+        }
+    };
+    let any = || format!("a {} of {}", if has_primary { role } else { "member" }, cluster.name);
+    let wanted = named.map_or_else(any, |name| format!("pod {name}"));
+    wait_for(wanted, args.timeout, async || Ok(cluster.pods().await.map_err(Error::msg)?.into_iter().find(fits))).await
+}
+
+async fn await_user(secrets: &Secrets, name: &str, timeout: Duration) -> anyhow::Result<Stored> {
+    let user = secrets.spec.users.iter().find(|user| user.name == name);
+    let user = user.ok_or_else(|| ConnectError::Undeclared(name.to_owned()))?;
+    let applied = async || {
+        let mut secret = secrets.read(&user.secret_name(&secrets.spec.cluster)).await?;
+        Ok(secret.annotations().contains_key(USER_APPLIED).then_some(secret))
+    };
+    wait_for(format!("the user {name:?}"), timeout, applied).await
+}
+
+fn volume<'a>(pod: &'a Value, name: &str) -> &'a Value {
+    items(&pod["spec"]["volumes"]).find(|volume| volume["name"] == name).unwrap_or(&Value::Null)
+}
+
+/// The Secret to log in with, unless the cluster has no passwords.
+async fn login_secret(args: &ConnectArgs, secrets: &Secrets, pod: &Value) -> anyhow::Result<Option<Stored>> {
+    let name = match (&args.user, args.secret.as_deref().or(volume(pod, SUPERUSER)["secret"]["secretName"].as_str())) {
+        (Some(name), _) => return await_user(secrets, name, args.timeout).await.map(Some),
+        (None, Some(secret)) => secret.to_owned(),
+        (None, None) if volume(pod, CREDENTIALS).is_null() => return Ok(None),
+        (None, None) => return Err(ConnectError::NoAdministrator.into()),
+    };
+    anyhow::ensure!(bootstrap::names::is_subdomain(&name), "{name:?} is not the name of a Secret");
+    Ok(Some(secrets.read_provided(&name).await?))
+}
+
+/// The files of the client certificate's volume, which an injected cluster may project from several Secrets.
+async fn tls_files(secrets: &Secrets, pod: &Value) -> anyhow::Result<Vec<(String, String)>> {
+    let volume = volume(pod, CLIENT_TLS);
+    let mut files = Vec::new();
+    for source in items(&volume["projected"]["sources"]).chain([volume]).map(|source| &source["secret"]) {
+        let Some(name) = source["secretName"].as_str().or(source["name"].as_str()) else { continue };
+        let secret = secrets.read_provided(name).await?;
+        for file in ["ca.crt", "tls.crt", "tls.key"] {
+            let mapped =
+                items(&source["items"]).find(|item| item["path"] == file).and_then(|item| item["key"].as_str());
+            let entry = if source["items"].is_null() { Some(file) } else { mapped };
+            files.extend(entry.map(|entry| (file.to_owned(), secret.text(entry).to_owned())));
+        }
+    }
+    Ok(files)
+}
+
+async fn client_program(
+    args: &ConnectArgs,
+    secrets: &Secrets,
+    pod: &Value,
+    directory: &str,
+) -> anyhow::Result<ClientProgram> {
+    let secret = login_secret(args, secrets, pod).await?;
+    let login = match &secret {
+        Some(secret) => Some(Login { username: secret.line("username")?, password: secret.line("password")? }),
+        None => None,
+    };
+    let files = tls_files(secrets, pod).await?;
+    let namespace = &secrets.namespace;
+    let session = Session {
+        host: &format!("{}.{}.{namespace}.svc", name_of(pod), pod["spec"]["subdomain"].as_str().unwrap_or_default()),
+        address: pod["status"]["podIP"].as_str().unwrap_or_default(),
+        service: &format!("{}.{namespace}.svc", secrets.spec.cluster),
+        login,
+        database: args.database.as_deref().or_else(|| secret.as_ref()?.line("database").ok()),
+        has_tls: !files.is_empty(),
+        directory,
+        statement: args.command.as_deref(),
+        arguments: &args.arguments,
+    };
+    let mut program = (security(secrets.profile).client)(&session)?;
+    program.files.extend(files);
+    Ok(program)
+}
+
+/// Returns the process that carries the heartbeat, once the container has stored the program.
+fn deliver(mut kubectl: Command, program: &ClientProgram, pod: &str) -> anyhow::Result<Child> {
+    let mut line = serde_json::to_string(program)?;
+    let spawned = kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+    let mut child = spawned.context("cannot run kubectl, which must be in PATH")?;
+    let mut input = child.stdin.take().context("kubectl has no standard input")?;
+    std::thread::spawn(move || {
+        while writeln!(input, "{line}").is_ok() {
+            line.clear();
+            std::thread::sleep(HEARTBEAT_EVERY);
+        }
+    });
+    if child.stdout.as_mut().is_some_and(|output| output.read_exact(&mut [0]).is_ok()) {
+        return Ok(child);
+    }
+    let reason = String::from_utf8_lossy(&child.wait_with_output()?.stderr).trim().to_owned();
+    anyhow::ensure!(!reason.contains("unrecognized subcommand"), ConnectError::OldLauncher(pod.to_owned()));
+    Err(ConnectError::Exec { pod: pod.to_owned(), reason }.into())
+}

@@ -1,0 +1,108 @@
+//! `pilot create-secrets`, which the setup Job runs. It changes no password that exists.
+
+use super::objects::{self, name_of};
+use crate::access::secrets::{Entries, IfMissing, Secrets, new_password};
+use crate::access::users::{UserSecret, update_pooler};
+use crate::access::{AccessError, certificate};
+use crate::kubernetes::translate::CLUSTER;
+use crate::runtime::api;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use bootstrap::internal::{AccessSpec, Generated, PoolerLogins, security};
+use clap::Args;
+use std::time::SystemTime;
+
+#[derive(Debug, Args)]
+pub(super) struct CreateSecretsArgs {
+    /// What to create, as JSON.
+    spec: String,
+    /// The cluster's namespace.
+    #[arg(long, env = "POD_NAMESPACE")]
+    namespace: String,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "Secret {secret} is missing, but PVC {claim} has data that a new one would not open. Restore the Secret, or create it with a \
+     login that works. To start without that data, delete the cluster's PVCs and its state (docs/tasks/uninstall.md)"
+)]
+struct LockedOut {
+    secret: String,
+    claim: String,
+}
+
+pub(super) async fn run(args: CreateSecretsArgs) -> anyhow::Result<u8> {
+    super::logs(false).map_err(anyhow::Error::msg)?;
+    let spec: AccessSpec = serde_json::from_str(&args.spec)?;
+    let client = api::client(None).await?;
+    let secrets = Secrets::new(&client, &args.namespace, spec, IfMissing::Create)?;
+    create_logins(&client, &secrets).await?;
+    if secrets.spec.generates(Generated::Certificate) {
+        certificate::renew(&secrets, SystemTime::now()).await?;
+    }
+    if let Some(name) = &secrets.spec.mesh_keys {
+        // The Job may not read this one.
+        match secrets.write(secrets.blank(name), vec![("first", new_key()), ("primary", "first".to_owned())]).await {
+            Err(AccessError::Conflict(_)) => {}
+            result => result?,
+        }
+    }
+    update_pooler(&secrets, PoolerLogins::new()).await?;
+    for user in &secrets.spec.users {
+        UserSecret::create(&secrets, user).await?;
+    }
+    Ok(0)
+}
+
+fn new_key() -> String {
+    BASE64_STANDARD.encode(rand::random::<[u8; 32]>())
+}
+
+async fn create_logins(client: &kube::Client, secrets: &Secrets) -> anyhow::Result<()> {
+    let spec = &secrets.spec;
+    let security = security(secrets.profile);
+    let login = |name: &str| -> Entries { vec![("username", name.to_owned()), ("password", new_password())] };
+    let mut pilot = login("pilot");
+    // An injected cluster reads the members' key from the pilots' Secret.
+    if security.has_key_file && !spec.generates(Generated::MemberKey) {
+        pilot.push(("key", new_key()));
+    }
+    for (kind, entries) in [
+        (Generated::PilotLogin, pilot),
+        (Generated::AdminLogin, login("admin")),
+        (Generated::MemberKey, vec![("key", new_key())]),
+    ] {
+        if !spec.generates(kind) {
+            continue;
+        }
+        let secret = secrets.read(&kind.name(&spec.cluster)).await?;
+        if secret.exists() {
+            continue;
+        }
+        if !security.resets_passwords
+            && !spec.optional_passwords
+            && let Some(claim) = claim_with_data(client, secrets).await.map_err(anyhow::Error::msg)?
+        {
+            return Err(LockedOut { secret: secret.name(), claim }.into());
+        }
+        secrets.write(secret, entries).await?;
+    }
+    Ok(())
+}
+
+/// A PVC of the first StatefulSet on which the pilots have recorded a cluster.
+async fn claim_with_data(client: &kube::Client, secrets: &Secrets) -> Result<Option<String>, String> {
+    let cluster = &secrets.spec.cluster;
+    let path = format!("/api/v1/namespaces/{}/persistentvolumeclaims", secrets.namespace);
+    for claim in objects::list(client, &path).await? {
+        let metadata = &claim["metadata"];
+        let Some((template_and_set, _)) = name_of(&claim).rsplit_once('-') else { continue };
+        // The PVCs of `old-orders` have the same ending as those of `orders`.
+        let instance = metadata["labels"]["app.kubernetes.io/instance"].as_str().unwrap_or_default();
+        let is_anothers = instance.len() > cluster.len() && template_and_set.ends_with(instance);
+        let is_recorded = metadata["annotations"][CLUSTER].is_string() || metadata["labels"][CLUSTER].is_string();
+        if template_and_set.ends_with(&format!("-{cluster}")) && !is_anothers && is_recorded {
+            return Ok(Some(name_of(&claim).to_owned()));
+        }
+    }
+    Ok(None)
+}

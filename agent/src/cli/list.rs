@@ -1,0 +1,120 @@
+//! `pilot list`.
+
+use super::cluster::{Cluster, KubeArgs};
+use super::paint::{Paint, Tone};
+use super::source::Source;
+use super::state::ClusterState;
+use super::table::{self, Cell};
+use super::text::{quiet, since_unix};
+use super::{Done, Output, document, say};
+use crate::http::summary::{Level, Summary};
+use clap::Args;
+use futures_util::{StreamExt, stream};
+use protocol::admin::MemberRole;
+use serde::Serialize;
+use std::time::Duration;
+
+/// So many clusters are queried at once.
+const PARALLEL: usize = 8;
+
+#[derive(Debug, Args)]
+pub(super) struct ListArgs {
+    /// List the clusters of all namespaces.
+    #[arg(short = 'A', long, conflicts_with = "namespace")]
+    all_namespaces: bool,
+    #[command(flatten)]
+    kube: KubeArgs,
+    /// How long to wait for each pilot.
+    #[arg(long, default_value = "5s", value_parser = humantime::parse_duration)]
+    timeout: Duration,
+    /// Output format.
+    #[arg(short, long, value_enum, default_value_t = Output::Text)]
+    output: Output,
+}
+
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Row {
+    namespace: String,
+    name: String,
+    database: &'static str,
+    health: &'static str,
+    ready: u64,
+    members: u64,
+    primary: Option<String>,
+    /// When the newest backup started, in Unix seconds.
+    last_backup: Option<u64>,
+    summary: String,
+}
+
+pub(super) async fn run(args: ListArgs) -> Done {
+    let clusters = Cluster::all(&args.kube, args.all_namespaces).await?;
+    let rows: Vec<Row> =
+        stream::iter(&clusters).map(|cluster| row(cluster, args.timeout)).buffered(PARALLEL).collect().await;
+    match args.output {
+        Output::Json | Output::Yaml => say(&document(&rows, args.output)?),
+        Output::Text | Output::Wide if rows.is_empty() => {
+            eprintln!("No cluster found. Choose a namespace with -n, or all with -A.");
+            Ok(0)
+        }
+        Output::Text | Output::Wide => {
+            let heading = ["NAMESPACE", "NAME", "DATABASE", "HEALTH", "READY", "PRIMARY", "LAST BACKUP", "SUMMARY"];
+            let columns = if args.output == Output::Wide { heading.len() } else { heading.len() - 1 };
+            let cells: Vec<Vec<Cell>> = rows.iter().map(|row| cells(row)[..columns].to_vec()).collect();
+            say(&table::render(Paint::for_stdout(), &heading[..columns], &cells))
+        }
+    }
+}
+
+async fn row(cluster: &Cluster, timeout: Duration) -> Row {
+    let sum = |pointer: &str| cluster.sets.iter().filter_map(|set| set.pointer(pointer)?.as_u64()).sum();
+    let row = Row {
+        namespace: cluster.namespace.clone(),
+        name: cluster.name.clone(),
+        database: cluster.profile().name,
+        ready: sum("/status/readyReplicas"),
+        members: sum("/spec/replicas"),
+        ..Row::default()
+    };
+    if row.members == 0 {
+        return Row { health: "stopped", ..row };
+    }
+    let read = async { Source::best(cluster, timeout).await?.get::<ClusterState>("/state").await };
+    let state = match read.await {
+        Ok(state) => state,
+        Err(summary) => return Row { health: "unknown", summary, ..row },
+    };
+    let summary = Summary::of(&state.document, &state.admin_view(), Some(&cluster.namespace));
+    let claims = state.admin.iter().filter(|(_, report)| report.role == Some(MemberRole::Primary));
+    Row {
+        health: match summary.level {
+            Level::Healthy => "healthy",
+            Level::Working => "working",
+            Level::Attention => "attention",
+        },
+        ready: summary.ready as u64,
+        members: summary.desired.map_or(row.members, |desired| desired as u64),
+        primary: claims.max_by_key(|(_, report)| report.term).map(|(name, _)| name.to_string()),
+        last_backup: state.document.backups.as_ref().and_then(|backups| backups.newest),
+        summary: summary.headline,
+        ..row
+    }
+}
+
+fn cells(row: &Row) -> [Cell; 8] {
+    let tone = match row.health {
+        "healthy" => Tone::Good,
+        "working" | "stopped" => Tone::Busy,
+        _ => Tone::Bad,
+    };
+    [
+        Cell::plain(&row.namespace),
+        Cell::plain(quiet(&row.name)),
+        Cell::plain(row.database),
+        Cell::new(tone, row.health),
+        Cell::plain(format!("{}/{}", row.ready, row.members)),
+        Cell::plain(row.primary.as_deref().unwrap_or("-")),
+        Cell::plain(row.last_backup.map_or_else(|| "-".to_owned(), since_unix)),
+        Cell::plain(quiet(&row.summary)),
+    ]
+}

@@ -1,0 +1,120 @@
+//! `pilot image --push`.
+
+use super::install::own_program;
+use super::say;
+use anyhow::{Context, Error};
+use bootstrap::image::{Name, archive};
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use docker_credential::{CredentialRetrievalError, DockerCredential};
+use http::HeaderValue;
+use oci_client::client::{ClientConfig, ClientProtocol};
+use oci_client::manifest::OCI_IMAGE_MEDIA_TYPE;
+use oci_client::secrets::RegistryAuth;
+use oci_client::{Client, Reference, RegistryOperation};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::path::PathBuf;
+use std::time::Duration;
+
+const PUSH: &str = "push";
+const PLAIN_HTTP: &str = "plain-http";
+
+/// Adds the flags to `pilot image`, whose released type cannot grow.
+pub(super) fn add_flags(image: Command) -> Command {
+    let flag = |name: &'static str, help: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue).help(help);
+    image
+        .mut_arg("output", |output| output.required(false).required_unless_present(PUSH).conflicts_with(PUSH))
+        .arg(flag(
+            PUSH,
+            "Send the image to its registry, with the login that `docker login` or `podman login` has stored",
+        ))
+        .arg(flag(PLAIN_HTTP, "Reach the registry without TLS").requires(PUSH))
+}
+
+pub(super) struct PushArgs {
+    name: String,
+    program: Option<PathBuf>,
+    plain_http: bool,
+}
+
+impl PushArgs {
+    /// Reads the matches of `pilot`.
+    pub(super) fn of(matches: &ArgMatches) -> Option<Self> {
+        let image = matches.subcommand_matches("image").filter(|image| image.get_flag(PUSH))?;
+        Some(Self {
+            name: image.get_one::<String>("name")?.clone(),
+            program: image.get_one::<PathBuf>("program").cloned(),
+            plain_http: image.get_flag(PLAIN_HTTP),
+        })
+    }
+}
+
+pub(super) async fn run(args: PushArgs) -> anyhow::Result<u8> {
+    let name = Name::parse(&args.name)?;
+    let path = args.program.map_or_else(own_program, Ok).map_err(Error::msg)?;
+    let program = std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+    let (digest, mut blobs) = unpack(&archive(&program, &name).with_context(|| path.display().to_string())?)?;
+    let manifest = blobs.remove(&digest).context("the image has no manifest")?;
+    let reference: Reference = args.name.parse()?;
+    // This fails only if a provider is installed already.
+    drop(driver_core::tls::mounted::provider().install_default());
+    let client = Client::try_from(ClientConfig {
+        protocol: if args.plain_http { ClientProtocol::Http } else { ClientProtocol::Https },
+        connect_timeout: Some(Duration::from_secs(15)),
+        read_timeout: Some(Duration::from_secs(600)),
+        // Several registries refuse an upload in chunks.
+        use_monolithic_push: true,
+        ..ClientConfig::default()
+    })?;
+    let registry = reference.registry();
+    let login = stored_login(registry)?;
+    let push = async {
+        client.auth(&reference, &login, RegistryOperation::Push).await?;
+        for (digest, blob) in blobs {
+            eprintln!("sending {} to {registry}", super::text::bytes(blob.len() as u64));
+            client.push_blob(&reference, blob, &digest).await?;
+        }
+        client.push_manifest_raw(&reference, manifest, HeaderValue::from_static(OCI_IMAGE_MEDIA_TYPE)).await
+    };
+    let remedy = format!("check the name and `docker login {registry}`, and pass --plain-http only if it has no TLS");
+    push.await.with_context(|| format!("cannot push {name} ({remedy})"))?;
+    say(&format!("pushed {name}@{digest}\n")).map_err(Error::msg)
+}
+
+/// The manifest's digest, and all blobs by theirs.
+fn unpack(archive: &[u8]) -> anyhow::Result<(String, BTreeMap<String, Vec<u8>>)> {
+    let mut index = Value::Null;
+    let mut blobs = BTreeMap::new();
+    for entry in tar::Archive::new(archive).entries()? {
+        let mut entry = entry?;
+        let path = entry.path()?.display().to_string();
+        if path == "index.json" {
+            index = serde_json::from_reader(entry)?;
+        } else if let Some(hash) = path.strip_prefix("blobs/sha256/") {
+            entry.read_to_end(blobs.entry(format!("sha256:{hash}")).or_default())?;
+        }
+    }
+    Ok((index["manifests"][0]["digest"].as_str().context("the image has no index")?.to_owned(), blobs))
+}
+
+fn stored_login(registry: &str) -> anyhow::Result<RegistryAuth> {
+    let server = if registry == "docker.io" { "https://index.docker.io/v1/" } else { registry };
+    match docker_credential::get_credential(server).or_else(|_| docker_credential::get_podman_credential(server)) {
+        Ok(DockerCredential::UsernamePassword(name, password)) => Ok(RegistryAuth::Basic(name, password)),
+        Ok(DockerCredential::IdentityToken(_)) => {
+            anyhow::bail!(
+                "the login for {registry} is an identity token: log in with a user name and a password or access token"
+            )
+        }
+        Err(error) => {
+            if matches!(
+                error,
+                CredentialRetrievalError::HelperCommunicationError | CredentialRetrievalError::HelperFailure { .. }
+            ) {
+                eprintln!("pilot: the credential helper has no login for {registry}, so none is sent");
+            }
+            Ok(RegistryAuth::Anonymous)
+        }
+    }
+}

@@ -1,0 +1,218 @@
+//! The background tasks that renew a generated certificate, and apply declared users and the administrator's password.
+
+use super::settings::AgentSettings;
+use crate::access::admin_password::AdminPassword;
+use crate::access::authority::Parsed;
+use crate::access::certificate::{self, MOUNTED_ISSUER};
+use crate::access::secrets::{IfMissing, Secrets};
+use crate::access::{users, within};
+use crate::driver::Driver;
+use crate::keyring::SharedKeyRing;
+use bootstrap::internal::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Generated, tls_directories};
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::{Patch, PatchParams};
+use policies::internal::{CERTIFICATE_NOT_RENEWED, PASSWORD_NOT_APPLIED, USERS_NOT_APPLIED};
+use protocol::admin::{AdminReport, MemberRole};
+use protocol::database::DatabasePhase;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+use std::{env, fs};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+const READ_FILES_EVERY: Duration = Duration::from_secs(5);
+/// Between two passes over the users, and after a failure.
+const PASS_EVERY: Duration = Duration::from_secs(30);
+/// A lost or damaged CA is reported long before a renewal needs it.
+const CHECK_CA_EVERY: Duration = Duration::from_hours(1);
+/// The longest pause between logins with a Secret that has never worked.
+const LONGEST_PAUSE: Duration = Duration::from_hours(1);
+/// A report must fit into a gossip message. The log has the whole text.
+const LONGEST_MESSAGE: usize = 700;
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Member {
+    serves: bool,
+    is_primary: bool,
+}
+
+/// The tasks end when this is dropped.
+pub(super) struct AccessTasks {
+    shared: Arc<Shared>,
+    _tasks: JoinSet<()>,
+}
+
+struct Shared {
+    client: kube::Client,
+    driver: Arc<dyn Driver>,
+    namespace: String,
+    pod: String,
+    address: IpAddr,
+    spec_file: Option<PathBuf>,
+    member: watch::Sender<Member>,
+    conditions: watch::Sender<BTreeMap<String, String>>,
+}
+
+impl AccessTasks {
+    pub(super) fn start(settings: &AgentSettings, client: kube::Client, keys: SharedKeyRing, runtime: &Handle) -> Self {
+        let shared = Arc::new(Shared {
+            client,
+            driver: settings.driver.clone(),
+            namespace: settings.namespace.clone(),
+            pod: settings.pod.to_string(),
+            address: settings.address,
+            spec_file: settings.policy.as_ref().map(|policy| policy.with_file_name(ACCESS_FILE)),
+            member: watch::Sender::default(),
+            conditions: watch::Sender::default(),
+        });
+        let mut tasks = JoinSet::new();
+        tasks.spawn_on(keep_certificate(shared.clone()), runtime);
+        tasks.spawn_on(keep_users(shared.clone()), runtime);
+        tasks.spawn_on(keep_password(shared.clone(), AdminPassword::new(&settings.state_dir), keys), runtime);
+        Self { shared, _tasks: tasks }
+    }
+
+    /// Takes the result of a probe, and adds the tasks' conditions to it.
+    pub(super) fn follow(&self, phase: DatabasePhase, report: &mut Option<AdminReport>) {
+        let serves = phase == DatabasePhase::Serving;
+        let is_primary = serves && report.as_ref().is_some_and(|report| report.role == Some(MemberRole::Primary));
+        let member = Member { serves, is_primary };
+        self.shared.member.send_if_modified(|known| std::mem::replace(known, member) != member);
+        let conditions = self.shared.conditions.borrow().clone();
+        if !conditions.is_empty() {
+            report.get_or_insert_default().conditions.extend(conditions);
+        }
+    }
+}
+
+impl Shared {
+    /// `None` if the cluster generates and declares nothing. An unreadable spec raises this condition.
+    fn secrets(&self, condition: &str) -> Option<Secrets> {
+        let file = self.spec_file.as_ref().and_then(|path| fs::read_to_string(path).ok());
+        let Some(text) = file.or_else(|| env::var(ACCESS_VARIABLE).ok()) else {
+            self.report(condition, None);
+            return None;
+        };
+        let unreadable =
+            |error: &dyn std::error::Error| self.report(condition, Some(format!("cannot use {ACCESS_FILE}: {error}")));
+        let spec: AccessSpec = serde_json::from_str(&text).inspect_err(|error| unreadable(error)).ok()?;
+        Secrets::new(&self.client, &self.namespace, spec, IfMissing::Fail).inspect_err(|error| unreadable(error)).ok()
+    }
+
+    fn report(&self, condition: &str, problem: Option<String>) {
+        self.conditions.send_modify(|conditions| {
+            let before = conditions.remove(condition);
+            let Some(problem) = problem else { return };
+            let message: String = problem.chars().take(LONGEST_MESSAGE).collect();
+            if before.as_ref() != Some(&message) {
+                tracing::warn!("{problem}");
+            }
+            conditions.insert(condition.to_owned(), message);
+        });
+    }
+
+    /// Any change of a pod also makes its kubelet refresh the mounted Secrets at once.
+    async fn annotate(&self, issuer: Option<&str>) -> bool {
+        let pods = kube::Api::<Pod>::namespaced(self.client.clone(), &self.namespace);
+        let patch =
+            Patch::Merge(json!({ "metadata": { "annotations": { MOUNTED_ISSUER: issuer.unwrap_or("renewing") } } }));
+        matches!(timeout(PASS_EVERY, pods.patch(&self.pod, &PatchParams::default(), &patch)).await, Ok(Ok(_)))
+    }
+}
+
+fn mounted_certificate(secrets: &Secrets) -> Option<Parsed> {
+    let files = tls_directories(secrets.profile).map(|directory| fs::read_to_string(format!("{directory}/tls.crt")));
+    files.into_iter().filter_map(|text| Parsed::of(&text.ok()?)).find(Parsed::is_generated)
+}
+
+/// It depends neither on the database nor on a majority, because an expired certificate may be what keeps both down.
+async fn keep_certificate(shared: Arc<Shared>) {
+    let mut checked: Option<Instant> = None;
+    let mut has_failed = false;
+    let mut annotated = None;
+    loop {
+        if let Some(secrets) = shared.secrets(CERTIFICATE_NOT_RENEWED)
+            && secrets.spec.generates(Generated::Certificate)
+            && let Some(mounted) = mounted_certificate(&secrets)
+        {
+            let now = SystemTime::now();
+            let is_due = mounted.is_due(&secrets.spec.host_names(&shared.namespace), secrets.spec.lifetime(), now);
+            let pause = if is_due || has_failed { PASS_EVERY } else { CHECK_CA_EVERY };
+            if checked.is_none_or(|at| at.elapsed() >= pause) {
+                let expires = humantime::format_rfc3339_seconds(mounted.expires);
+                let error = certificate::renew(&secrets, now).await.err();
+                has_failed = error.is_some();
+                checked = Some(Instant::now());
+                let problem =
+                    error.map(|error| format!("the certificate expires at {expires}, and cannot be renewed: {error}"));
+                shared.report(CERTIFICATE_NOT_RENEWED, problem);
+            }
+            let issuer = (!is_due).then_some(mounted.issuer);
+            if annotated.as_ref() != Some(&issuer) && shared.annotate(issuer.as_deref()).await {
+                annotated = Some(issuer);
+            }
+        }
+        sleep(READ_FILES_EVERY).await;
+    }
+}
+
+async fn keep_users(shared: Arc<Shared>) {
+    let Some(driver) = shared.driver.users() else { return };
+    let mut member = shared.member.subscribe();
+    let mut failures_in_a_row = 0;
+    while member.wait_for(|member| member.is_primary).await.is_ok() {
+        if let Some(secrets) = shared.secrets(USERS_NOT_APPLIED) {
+            let [directory, _] = tls_directories(secrets.profile);
+            let ca = if secrets.spec.client_tls.is_some() {
+                fs::read_to_string(format!("{directory}/ca.crt"))
+            } else {
+                Ok(String::new())
+            };
+            let failures = match ca {
+                Ok(ca) => users::apply_all(&secrets, driver, shared.address, &ca).await,
+                Err(error) => vec![format!("all users: cannot read {directory}/ca.crt: {error}")],
+            };
+            failures_in_a_row = if failures.is_empty() { 0 } else { failures_in_a_row + 1 };
+            // One pass may meet a hand-over, or a Secret that the Job has not created yet.
+            shared.report(
+                USERS_NOT_APPLIED,
+                (failures_in_a_row > 1).then(|| format!("cannot apply {}", failures.join("; "))),
+            );
+        }
+        let pause = if failures_in_a_row == 1 { READ_FILES_EVERY } else { PASS_EVERY };
+        if timeout(pause, member.wait_for(|member| !member.is_primary)).await.is_ok() {
+            failures_in_a_row = 0;
+            shared.report(USERS_NOT_APPLIED, None);
+        }
+    }
+}
+
+async fn keep_password(shared: Arc<Shared>, mut password: AdminPassword, keys: SharedKeyRing) {
+    let Some(driver) = shared.driver.passwords() else { return };
+    let mut member = shared.member.subscribe();
+    let mut pause = READ_FILES_EVERY;
+    let mut has_failed = false;
+    while member.wait_for(|member| member.serves).await.is_ok() {
+        let ring = keys.borrow().clone();
+        let result = within(password.follow(driver, shared.address, &ring)).await;
+        pause = match result {
+            Ok(true) => READ_FILES_EVERY,
+            Ok(false) => (pause * 2).min(LONGEST_PAUSE),
+            Err(_) => PASS_EVERY,
+        };
+        // Another pilot may have made the change between two logins.
+        let is_repeated = std::mem::replace(&mut has_failed, result.is_err());
+        let error = if is_repeated { result.err() } else { None };
+        shared.report(
+            PASSWORD_NOT_APPLIED,
+            error.map(|error| format!("cannot apply the administrator's Secret: {error}")),
+        );
+        sleep(pause).await;
+    }
+}
