@@ -34,6 +34,17 @@ const READ_ONLY: &[&str] =
 
 /// Which file types the command that begins so. The beginning stands in that file, as it is here or word by word.
 const TYPED: &[(&str, &[&str])] = &[
+    ("simulation/acceptance/secure/cluster.py", &["pilot list -n shop"]),
+    (
+        "simulation/acceptance/secure/scenarios.py",
+        &[
+            "pilot certificate show ",
+            "pilot certificate rotate-ca ",
+            "pilot certificate drop-old-ca ",
+            "pilot logs -n shop orders ",
+            "kubectl -n shop logs -l pilotmesh.io/set=orders",
+        ],
+    ),
     (".ci/run", &["cargo test --workspace", ".ci/lint"]),
     (
         "simulation/acceptance/tests/kubernetes/cassandra/backup.rs",
@@ -116,7 +127,7 @@ const TYPED: &[(&str, &[&str])] = &[
     ),
     (
         "simulation/acceptance/tests/kubernetes/cassandra/readme.rs",
-        &["helm install orders bootstrap/chart -n shop --create-namespace "],
+        &["helm install orders bootstrap/chart -n shop --create-namespace --set members="],
     ),
     ("simulation/acceptance/tests/kubernetes/cluster.rs", &["kubectl create namespace ", "kubectl label namespace "]),
     (
@@ -316,6 +327,14 @@ const HERE: &[&str] = &[
 
 /// Not typed as they stand, and why.
 const NOT_TYPED: &[(&str, &str)] = &[
+    (
+        "helm install orders bootstrap/chart -n shop --create-namespace --set database=",
+        "the kubernetes-secure suites pass these values in a file, with their own images",
+    ),
+    (
+        "kubectl -n shop patch secret orders-admin-login ",
+        "the kubernetes-secure suites patch in a password with special characters",
+    ),
     ("kubectl -n shop create secret generic orders-s3 ", "S3 is tested in the sandbox, with the mounted files"),
     ("pilot approve -n shop restore-", "the tests approve the name that the restore prints"),
     ("pilot backup list orders ", "the cassandra-backup suite reads a destination with its own server's address"),
@@ -342,6 +361,9 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("CONFORMANCE_RECORD=1 ", "it writes down anew what the others are compared with"),
     ("sudo ctr ", "it is typed on a node"),
     ("cargo install ", "it writes into the reader's home directory"),
+    ("pilot connect -n shop orders", "the kubernetes-secure suites pass statements of their own"),
+    ("kubectl -n shop get pods -l pilotmesh.io/pooler-of=", "it only lists pods"),
+    ("\"target/$host/dist/pilot\" image registry.example/pilot:0.2.0 --push", "the registry suite pushes to its own"),
     ("docker ", "it needs a container engine and a registry"),
     ("kubectl patch pv ", "no test binds a volume to another PVC"),
     ("kubectl get pv VOLUME ", "it only reads a volume"),
@@ -358,14 +380,12 @@ const NOT_TYPED: &[(&str, &str)] = &[
         "the kubernetes-mongodb suite installs a smaller copy of these values",
     ),
     ("kubectl -n shop create secret generic orders-key ", "the kubernetes-mongodb suite creates it with its own key"),
-    ("kubectl -n shop exec -it orders-0 -c database -- mongosh ", "the tests' images have no mongosh"),
     ("pilot render -f docs/examples/mysql.yaml ", "the chart's tests render this file, but none applies it"),
     (
         "helm install orders bootstrap/chart -n shop -f docs/examples/mysql-values.yaml",
         "the kubernetes-mysql suite installs a smaller copy of these values",
     ),
     ("kubectl -n shop patch secret orders-application ", "the kubernetes-mysql suite applies the same patch"),
-    ("kubectl -n shop exec -it orders-0 -c database -- mysql ", "it opens an interactive client"),
     ("pilot inject -f mysql.yaml ", "the kubernetes-mysql suite runs it with its own file and image"),
     ("pilot inject -f postgresql.yaml ", "the kubernetes-postgresql suite runs it with its own file and image"),
     ("pilot render -f docs/examples/postgresql.yaml ", "the chart's tests render this file, but none applies it"),
@@ -373,7 +393,6 @@ const NOT_TYPED: &[(&str, &str)] = &[
         "helm install orders bootstrap/chart -n shop -f docs/examples/postgresql-values.yaml",
         "the kubernetes-postgresql suite installs a smaller copy of these values",
     ),
-    ("kubectl -n shop exec -it orders-0 -c database -- env PGPASSWORD=", "it opens an interactive client"),
     (
         "pilot backup restore -n shop orders latest --as shop_restored ",
         "the postgresql-backup suite restores a database of its own",

@@ -40,8 +40,9 @@ fn quick_start(laptop: &Laptop) {
         "settings": { "num_tokens": 1 },
         "resources": { "requests": { "cpu": "100m", "memory": "512Mi" } },
     });
-    let install =
-        include_str!("../../../../../README.md").lines().find(|line| line.starts_with("helm install orders "));
+    let install = include_str!("../../../../../README.md")
+        .lines()
+        .find(|line| line.starts_with("helm install orders ") && line.contains("members="));
     let images = "$PILOT_E2E_PILOT_IMAGE,image=$PILOT_E2E_CASSANDRA_IMAGE";
     let install = install.expect("the README installs the chart").replace("registry.example/pilot:0.2.0", images);
     laptop.run("kubectl version; kubectl get nodes; kubectl cordon $VICTIM");

@@ -23,7 +23,7 @@ impl Story {
         self.desk.put(VALUES, &values.to_string())?;
         let begun = Instant::now();
         self.types(
-            "helm install orders bootstrap/chart -n shop --create-namespace ",
+            "helm install orders bootstrap/chart -n shop --create-namespace --set members=",
             &[(IMAGE, &format!("{pilot},image={cassandra}"))],
         )?;
         self.formed("helm install, as the front page has it", begun).await

@@ -1,0 +1,38 @@
+"""Times `helm install` up to a commit on three ready members, with generated and with handmade Secrets."""
+
+import os
+import statistics
+import tempfile
+import time
+from pathlib import Path
+
+from cluster import Cluster
+from scenarios import use_handmade_secrets
+
+
+def measure(database: str, is_secure: bool) -> float:
+    with tempfile.TemporaryDirectory() as directory:
+        cluster = Cluster(database, f"install-{os.urandom(4).hex()}", 3, Path(directory))
+        cluster.create_namespace()
+        try:
+            del cluster.values["policy"]
+            if not is_secure:
+                use_handmade_secrets(cluster)
+                cluster.values["users"] = []
+            began = time.monotonic()
+            cluster.helm()
+            cluster.run("kubectl wait statefulset/orders --for=jsonpath={.status.readyReplicas}=3 --timeout=10m")
+            cluster.connect(cluster.database.create, "")
+            return time.monotonic() - began
+        finally:
+            cluster.delete_namespace()
+
+
+def compare(database: str, rounds: int) -> None:
+    ratios = []
+    for _ in range(rounds):
+        generated = measure(database, is_secure=True)
+        handmade = measure(database, is_secure=False)
+        print(f"generated Secrets {generated:.1f} s, handmade Secrets {handmade:.1f} s")
+        ratios.append(generated / handmade)
+    print(f"median ratio {statistics.median(ratios):.2f}")

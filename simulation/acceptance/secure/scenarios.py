@@ -1,0 +1,318 @@
+"""What a user does with generated Secrets. `install` or `turn_on_later` comes first."""
+
+import json
+import os
+import shlex
+
+from cluster import Cluster, eventually, refusal, run
+
+PASSWORD = "Pm1 '\"\\%s$(HOME)#@:/?&=;--"
+
+
+def install(cluster: Cluster) -> None:
+    cluster.helm()
+    cluster.connect(cluster.database.create)
+    cluster.write()
+    cluster.await_healthy()
+
+
+def use_handmade_secrets(cluster: Cluster) -> None:
+    logins = {"secret": "orders-pilot-login", "superuser": "orders-admin-login"}
+    if cluster.name != "mongodb":
+        for user in ["pilot", "admin"]:
+            entries = f"--from-literal=username={user} --from-literal=password=$(openssl rand -hex 12)"
+            cluster.run(f"kubectl create secret generic orders-{user}-login {entries}")
+        cluster.values.update(authentication=logins, users=[{"name": "app", "database": "app", "access": "owner"}])
+    else:
+        cluster.login = "-d app"
+    cluster.values.update(secure=False, storage={"size": "1Gi"}, resources={"limits": {"memory": "1Gi"}})
+
+
+def turn_on_later(cluster: Cluster) -> None:
+    use_handmade_secrets(cluster)
+    install(cluster)
+    assert "one step at a time" in refusal(lambda: cluster.helm(secure=True))
+    for mode in ["offer", "use", "require"]:
+        if cluster.name == "mongodb":
+            cluster.values["authentication"] = {"optional": mode == "offer"}
+        with cluster.writing(allowed_failures=3), cluster.restarting():
+            cluster.helm(secure=True, tls={"mode": mode})
+    cluster.login = "-u app"
+
+
+def clients_need_tls_and_a_password(cluster: Cluster) -> None:
+    password = cluster.secret("orders-user-app" if cluster.login else "orders-admin-login", "password")
+    for template, expected in [cluster.database.without_password, cluster.database.without_tls]:
+        command = template.replace("HOST", cluster.host).replace("PASSWORD", password)
+        output = cluster.run(f"! kubectl exec orders-0 -c database -- {command} 2>&1")
+        assert expected in output, output
+    ca = cluster.secret("orders-certificate", "ca.crt")
+    cluster.await_certificate(ca)
+    assert "hostname mismatch" in refusal(lambda: cluster.served(ca, "other.example"))
+    logs = cluster.run("pilot logs -n shop orders --since 1h")
+    assert "orders-0 pilot" in logs and f"orders-{cluster.members - 1} database" in logs
+    assert password not in logs and "orbidden" not in logs
+
+
+def start_application(cluster: Cluster, secret: str, script: str) -> None:
+    container = {
+        "name": "application",
+        "image": cluster.image,
+        "command": ["sh", "-c", script],
+        "envFrom": [{"secretRef": {"name": secret}}],
+        "volumeMounts": [{"name": "database", "mountPath": "/etc/database/orders"}],
+    }
+    start_pod(cluster, {"containers": [container], "volumes": [{"name": "database", "secret": {"secretName": secret}}]})
+
+
+def start_pod(cluster: Cluster, spec: dict[str, object]) -> None:
+    overrides = shlex.quote(json.dumps({"spec": spec}))
+    cluster.run(f"kubectl run application --image={cluster.image} --restart=Never --overrides={overrides}")
+
+
+def application_output(cluster: Cluster) -> str:
+    eventually("the application", lambda: "exitCode" in cluster.run("kubectl get pod application -o json"))
+    return cluster.run("kubectl logs application && kubectl delete pod application >/dev/null")
+
+
+def users_get_their_access(cluster: Cluster) -> None:
+    pods = cluster.pod_ids()
+    odd = "o'; \"`\\$(POD_NAMESPACE)"
+    cluster.run(f"kubectl create secret generic own --from-literal=password={shlex.quote(PASSWORD)}")
+    users = [
+        {"name": "app", "database": "app", "access": "owner"},
+        {"name": "reader", "database": "app", "access": "readOnly"},
+        {"name": odd, "database": "app", "access": "readWrite", "secret": "odd", "passwordSecret": "own"},
+    ]
+    extensions = {"extensions": ["missing", "pg_trgm"]} if cluster.name == "postgresql" else {}
+    reserved = {"name": "admin", "database": "app", "access": "readOnly"}
+    late = {"name": "late", "database": "other", "access": "owner", "passwordSecret": "late"}
+    cluster.helm(users=[reserved, late, *users], databases=[{"name": "app", **extensions}])
+    eventually("the writer", lambda: cluster.write("--secret odd"))
+    assert cluster.secret("odd", "username") == odd
+    start_application(cluster, "odd", cluster.database.application)
+    assert "42" in application_output(cluster)
+    assert cluster.written[0] in cluster.connect(cluster.database.read, "-u reader --replica")
+    assert refusal(lambda: cluster.write("-u reader"))
+    eventually("the condition", lambda: 'user "admin"' in cluster.run("pilot why -n shop orders"))
+    cluster.run("kubectl create secret generic late --from-literal=password=Pm1-late")
+    cluster.connect(cluster.database.create, "-u late")
+    assert "Pm1-late" in cluster.secret("orders-user-late", "uri")
+    assert refusal(lambda: cluster.connect(cluster.database.read, "-u late -d app"))
+    if extensions:
+        assert "CONNECT privilege" in refusal(lambda: cluster.connect("-c 'SELECT 1'", "-u late -d app"))
+        cluster.connect("-c \"CREATE TABLE later AS SELECT similarity('a', 'b')\"")
+        cluster.connect("-c 'SELECT * FROM later'", "-u reader")
+    cluster.set_password("orders-user-app", "Pm1-changed")
+    cluster.helm(users=[users[0], {**users[2], "access": "readOnly"}], databases=[])
+    eventually("the revocation", lambda: refusal(lambda: cluster.write("--secret odd")))
+    assert "Pm1-changed" in cluster.secret("orders-user-app", "uri")
+    for kept in ["odd", "orders-user-reader", "orders-user-app"]:
+        assert cluster.written[-1] in cluster.connect(cluster.database.read, f"--secret {kept}")
+    cluster.await_healthy()
+    assert cluster.pod_ids() == pods
+    metrics = cluster.run(f"kubectl get --raw /api/v1/namespaces/{cluster.namespace}/pods/orders-0:7300/proxy/metrics")
+    for metric in ["lock_waits", "longest_transaction_seconds", "database_size_bytes"]:
+        assert f"\n{cluster.name}_{metric}" in metrics, metric
+
+
+def revocation_survives_a_replaced_database(cluster: Cluster) -> None:
+    clerk = {"name": "clerk", "database": "till", "access": "readOnly"}
+    cluster.helm(users=[{"name": "app", "database": "app", "access": "owner"}, clerk])
+    cluster.connect("-c 'SELECT 1'", "-u clerk")
+    cluster.connect("-c 'CREATE TABLE cards (); REVOKE ALL ON cards FROM clerk'", "-d till")
+    cluster.connect("-c 'CREATE DATABASE copy TEMPLATE till'", "")
+    cluster.connect("-c 'ALTER DATABASE till RENAME TO old; ALTER DATABASE copy RENAME TO till'", "")
+    is_granted = "-c \"SELECT 1 FROM pg_database WHERE datname = 'till' AND datacl::text ~ 'clerk'\" -- -At"
+    eventually("the pilot's next pass", lambda: cluster.connect(is_granted))
+    assert "permission denied for table" in refusal(lambda: cluster.connect("-c 'TABLE cards'", "-u clerk"))
+
+
+def lost_terminal_releases_its_locks(cluster: Cluster) -> None:
+    session = "timeout -s KILL 10 script -qc 'pilot connect orders -u app' /dev/null"
+    assert "LOCK TABLE" in refusal(lambda: cluster.run(f"(sleep 5; echo 'BEGIN; LOCK t;'; sleep 6) | {session}"))
+    eventually("the lock's end", lambda: cluster.connect("-c 'BEGIN; LOCK t NOWAIT'"))
+
+
+def restricted_account_keeps_its_password(cluster: Cluster) -> None:
+    cluster.connect("-c \"CREATE USER strict IDENTIFIED BY 'Pm1-strict' REQUIRE SSL\"", "")
+    cluster.run("kubectl create secret generic strict --from-literal=password=Pm1-strict")
+    strict = {"name": "strict", "database": "app", "access": "readWrite", "passwordSecret": "strict"}
+    cluster.helm(users=[{"name": "app", "database": "app", "access": "owner"}, strict])
+    cluster.write("-u strict")
+
+
+def password_follows_its_secret(cluster: Cluster) -> None:
+    old = cluster.secret("orders-admin-login", "password")
+    cluster.run(f"kubectl create secret generic old --from-literal=username=admin --from-literal=password={old}")
+    database = "-d app" if cluster.login else ""
+    cluster.set_password("orders-admin-login", PASSWORD)
+    eventually("the new password", lambda: cluster.write(database))
+    eventually("the end of the old one", lambda: refusal(lambda: cluster.write(f"{database} --secret old")))
+
+
+def restart(cluster: Cluster) -> None:
+    with cluster.restarting():
+        cluster.run("kubectl rollout restart statefulset orders")
+
+
+def pooler_hides_a_rolling_restart(cluster: Cluster) -> None:
+    cluster.helm(pooler={"image": os.environ["PILOT_E2E_POOLER_IMAGE"]})
+    cluster.run("kubectl rollout status deployment orders-pooler --timeout=300s")
+    start_application(cluster, "orders-user-app", 'psql "$POOLER_URL&sslmode=disable"; pgbench -iq "$POOLER_URL"')
+    assert "SSL required" in application_output(cluster)
+    load = 'until [ -e /tmp/stop ]; do pgbench -n -c 8 -R 40 -T 20 "$POOLER_URL" || exit; done; echo finished'
+    start_application(cluster, "orders-user-app", load)
+    eventually("the load", lambda: cluster.connect("-c 'SELECT 1 FROM pgbench_history LIMIT 1' -- -At"))
+    restart(cluster)
+    cluster.run("pilot switchover")
+    cluster.run("kubectl exec application -- touch /tmp/stop || true")
+    output = application_output(cluster)
+    assert output.endswith("finished\n") and "error" not in output, output
+    print(" ", cluster.connect("-c 'SELECT count(*) FROM pgbench_history' -- -At").strip(), "transactions, none failed")
+
+
+def ca_rotates_under_writes(cluster: Cluster) -> None:
+    old = cluster.secret("orders-certificate", "ca.crt")
+    drop = "pilot certificate drop-old-ca -n shop orders"
+    with cluster.writing(allowed_failures=3 if cluster.name == "etcd" else 0):
+        cluster.run("pilot certificate rotate-ca -n shop orders")
+        assert "pod orders-" in refusal(lambda: cluster.run(drop))
+        cluster.await_certificate(old)
+        if cluster.name == "etcd":
+            restart(cluster)
+        eventually("the end of the rotation", lambda: cluster.run(drop))
+        cluster.await_certificate(cluster.secret("orders-certificate", "ca.crt"))
+    assert refusal(lambda: cluster.served(old))
+    assert "Old CA" not in cluster.run("pilot certificate show -n shop orders")
+    # Its peers must accept a member that has never known the old CA.
+    cluster.run(f"kubectl delete pod orders-{cluster.members - 1}")
+    cluster.await_healthy()
+
+
+def shorten_lifetime(cluster: Cluster) -> str:
+    cluster.helm(certificates={"lifetime": "5m"})
+    eventually("a short certificate", lambda: expires_within(cluster, 301))
+    return cluster.secret("orders-certificate", "tls.crt")
+
+
+def expires_within(cluster: Cluster, seconds: int) -> bool:
+    certificate = shlex.quote(cluster.secret("orders-certificate", "tls.crt"))
+    return "will expire" in refusal(lambda: cluster.run(f"openssl x509 -checkend {seconds} <<<{certificate}"))
+
+
+def certificate_renews_under_writes(cluster: Cluster) -> None:
+    with cluster.writing():
+        first = shorten_lifetime(cluster)
+        eventually("a renewal", lambda: cluster.secret("orders-certificate", "tls.crt") != first)
+        cluster.await_certificate(cluster.secret("orders-certificate", "ca.crt"))
+
+
+def cluster_starts_after_the_expiry(cluster: Cluster) -> None:
+    shorten_lifetime(cluster)
+    cluster.helm(stopped=True)
+    eventually("the stop", lambda: not cluster.pods())
+    eventually("the expiry", lambda: expires_within(cluster, 0))
+    # Without Helm, whose Job would renew it in the pilots' place.
+    cluster.run("kubectl annotate statefulset orders pilotmesh.io/stopped-")
+    cluster.run(f"kubectl scale statefulset orders --replicas={cluster.members}")
+    del cluster.values["stopped"]
+    cluster.await_healthy()
+    eventually("a write", cluster.write)
+    cluster.check_rows()
+
+
+def secrets_survive_a_reinstall(cluster: Cluster) -> None:
+    entries = [("orders-admin-login", "password"), ("orders-authority", "ca.key")]
+    before = [cluster.secret(*entry) for entry in entries]
+    cluster.run("helm uninstall orders")
+    eventually("the pods' end", lambda: not cluster.pods())
+    cluster.helm()
+    cluster.await_healthy()
+    assert [cluster.secret(*entry) for entry in entries] == before
+    cluster.check_rows()
+
+
+def mount_backups(cluster: Cluster, directory: str) -> None:
+    """Creates the PVC `backups` on a directory of the node, so all pods must share a node."""
+    spec = {"accessModes": ["ReadWriteMany"], "storageClassName": cluster.namespace}
+    size = {"storage": "1Gi"}
+    for kind, name, fields in [
+        (
+            "PersistentVolume",
+            cluster.namespace,
+            {"capacity": size, "hostPath": {"path": directory, "type": "DirectoryOrCreate"}},
+        ),
+        ("PersistentVolumeClaim", "backups", {"resources": {"requests": size}}),
+    ]:
+        manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": {**spec, **fields}}
+        run(f"kubectl -n {cluster.namespace} create -f - <<<{shlex.quote(json.dumps(manifest))}")
+    container = {
+        "name": "application",
+        "image": cluster.image,
+        "command": ["chmod", "777", "/backups"],
+        "securityContext": {"runAsUser": 0},
+        "volumeMounts": [{"name": "backups", "mountPath": "/backups"}],
+    }
+    volume = {"name": "backups", "persistentVolumeClaim": {"claimName": "backups"}}
+    start_pod(cluster, {"containers": [container], "volumes": [volume]})
+    assert not application_output(cluster)
+    cluster.values["backup"] = {"destination": "file:///backups", "claim": "backups"}
+
+
+def restore_works_with_new_secrets(cluster: Cluster) -> None:
+    directory = f"/var/tmp/{cluster.namespace}"
+    mount_backups(cluster, directory)
+    with cluster.restarting():
+        cluster.helm()
+    eventually("a backup", lambda: cluster.run("pilot backup create -n shop orders"))
+    (cluster.directory / "copy").mkdir()
+    copy = Cluster(cluster.name, f"{cluster.namespace}-copy", 1, cluster.directory / "copy")
+    copy.create_namespace()
+    try:
+        mount_backups(copy, directory)
+        copy.helm(restoreFrom={"cluster": "orders"})
+        copy.written = cluster.written.copy()
+        copy.write()
+        copy.write("-d app")
+        copy.check_rows()
+        assert copy.secret("orders-user-app", "password") != cluster.secret("orders-user-app", "password")
+    finally:
+        copy.delete_namespace()
+        run(f"kubectl delete pv {cluster.namespace} {copy.namespace} --wait=false")
+
+
+def lost_login_is_replaced_or_refused(cluster: Cluster) -> None:
+    cluster.run("kubectl delete secret orders-admin-login")
+    if cluster.name in ("postgresql", "mysql"):
+        cluster.helm()
+        eventually("the new password", lambda: cluster.write("-d app"))
+    else:
+        assert "pre-upgrade" in refusal(cluster.helm)
+        assert "would not open" in cluster.run("kubectl -n shop logs -l pilotmesh.io/set=orders")
+        assert "NotFound" in refusal(lambda: cluster.secret("orders-admin-login", "password"))
+
+
+AFTER_INSTALL = [
+    clients_need_tls_and_a_password,
+    users_get_their_access,
+    revocation_survives_a_replaced_database,
+    lost_terminal_releases_its_locks,
+    restricted_account_keeps_its_password,
+    password_follows_its_secret,
+    pooler_hides_a_rolling_restart,
+    ca_rotates_under_writes,
+    certificate_renews_under_writes,
+    cluster_starts_after_the_expiry,
+    secrets_survive_a_reinstall,
+    restore_works_with_new_secrets,
+    lost_login_is_replaced_or_refused,
+]
+ONLY_FOR = {
+    restore_works_with_new_secrets: ["postgresql", "mysql", "mongodb"],
+    users_get_their_access: ["postgresql", "mysql", "mongodb"],
+    revocation_survives_a_replaced_database: ["postgresql"],
+    lost_terminal_releases_its_locks: ["postgresql"],
+    restricted_account_keeps_its_password: ["mysql"],
+    pooler_hides_a_rolling_restart: ["postgresql"],
+}
