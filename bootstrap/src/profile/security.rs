@@ -4,7 +4,7 @@ use crate::access::client::{ClientProgram, Session, Target, UnsupportedSession, 
 use serde::Serialize;
 
 /// A part of the profile.
-#[derive(Serialize)]
+#[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Security {
     /// The memory limit that `secure` defaults to.
