@@ -35,7 +35,7 @@ pub(super) struct CertificateTarget {
 #[derive(Debug, PartialEq, thiserror::Error)]
 enum Refusal {
     #[error("this cluster has no generated certificate: renew your own in its Secret")]
-    NotGenerated,
+    OwnCertificate,
     #[error("pod {0} does not have the new CA's certificate yet: wait a few minutes, and check that its pilot runs")]
     NotMounted(String),
     #[error(
@@ -50,9 +50,9 @@ pub(super) async fn run(command: CertificateCommand) -> anyhow::Result<u8> {
     | CertificateCommand::DropOldCa(target)) = &command;
     let cluster = Cluster::connect(&target.kube, target.cluster.as_deref()).await.map_err(Error::msg)?;
     let secrets = cluster.secrets().await.map_err(Error::msg)?;
-    anyhow::ensure!(secrets.spec.generates(Generated::Certificate), Refusal::NotGenerated);
+    anyhow::ensure!(secrets.spec.generates(Generated::Certificate), Refusal::OwnCertificate);
     let now = SystemTime::now();
-    let mut certificates = Certificates::load(&secrets, now).await?.ok_or(Refusal::NotGenerated)?;
+    let mut certificates = Certificates::load(&secrets, now).await?.ok_or(Refusal::OwnCertificate)?;
     let is_rotating = certificates.authority.is_rotating();
     let mut report = match command {
         CertificateCommand::Show(_) => return say(&describe(&certificates)?).map_err(Error::msg),

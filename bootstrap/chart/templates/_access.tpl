@@ -8,7 +8,9 @@
 {{- $logins := dict "secret" (print $name "-pilot-login") "superuser" (print $name "-admin-login") -}}
 {{- if .db.security.hasKeyFile }}{{ $_ := set $logins "keyFile" (print $name "-member-key") }}{{ end -}}
 {{- $limits := dict "memory" ((($values.resources).requests).memory | default .db.security.memory) -}}
-{{- range $field, $defaults := dict "authentication" $logins "tls" $tls "storage" (dict "size" "10Gi") "resources" (dict "limits" $limits) -}}
+{{- $resources := dict "limits" $limits -}}
+{{- if not (($values.resources).limits).cpu }}{{ $_ := set $resources "requests" (dict "cpu" "100m") }}{{ end -}}
+{{- range $field, $defaults := dict "authentication" $logins "tls" $tls "storage" (dict "size" "10Gi") "resources" $resources -}}
   {{- $_ := set $values $field (merge (get $values $field | default dict) $defaults) -}}
 {{- end -}}
 {{- if and .db.security.hasUsers (not (kindIs "slice" $values.users)) (not $values.authentication.application) -}}

@@ -22,6 +22,10 @@ pub(super) fn add_defaults(profile: &Profile, cluster: &str, spec: &mut Node) {
     }
     let memory = spec.scalar_at("resources.requests.memory").unwrap_or_else(|| security.memory.to_owned());
     set_default(spec, "resources.limits.memory", Written::Text(memory));
+    // Without a request, a busy node gives the database a tenth of its pilot's share.
+    if spec.find("resources.limits.cpu").is_none() {
+        set_default(spec, "resources.requests.cpu", Written::Text("100m".to_owned()));
+    }
     set_default(spec, "storage.size", Written::Text("10Gi".to_owned()));
     for (path, secret, is_needed) in [
         ("authentication.secret", Generated::PilotLogin, true),

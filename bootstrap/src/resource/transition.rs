@@ -37,23 +37,27 @@ impl Transition {
     }
 }
 
-/// The CRD's rule that no step of TLS is skipped.
-pub(crate) fn tls_validation() -> Value {
-    let step = "(!has(SPEC.tls) ? 0 : !has(SPEC.tls.mode) ? 3 : SPEC.tls.mode == 'offer' ? 1 : SPEC.tls.mode == 'use' ? 2 : 3)";
-    one_step_at_a_time(step, "tls must change one step at a time: none, then tls.mode offer, use and require")
+/// The CRD's rule that TLS is added and removed through `offer`. It also gives `tls` the rule that `use` is not skipped.
+pub(crate) fn tls_validation(spec: &mut Value) -> Value {
+    let message = "tls must change one step at a time: none, then tls.mode offer, use and require";
+    let offers = before_and_after("has(SELF.mode) && SELF.mode == 'offer'").join(" == ");
+    let uses = before_and_after("has(SELF.mode) && SELF.mode == 'use'").join(" || ");
+    let rule = format!("!has(self.mode) && !has(oldSelf.mode) || {offers} || {uses}");
+    spec["properties"]["tls"]["x-kubernetes-validations"] = json!([{ "rule": rule, "message": message }]);
+    through_first_step("tls", "has(SELF.tls.mode) && SELF.tls.mode == 'offer'", message)
 }
 
-/// The same for passwords.
+/// The rule that passwords are added and removed through `optional`.
 pub(crate) fn password_validation() -> Value {
-    let step =
-        "(!has(SPEC.authentication) ? 0 : has(SPEC.authentication.optional) && SPEC.authentication.optional ? 1 : 2)";
-    one_step_at_a_time(
-        step,
-        "authentication must change one step at a time: none, then `optional: true`, then required",
-    )
+    let message = "authentication must change one step at a time: none, then `optional: true`, then required";
+    through_first_step("authentication", "has(SELF.authentication.optional) && SELF.authentication.optional", message)
 }
 
-fn one_step_at_a_time(step: &str, message: &str) -> Value {
-    let [new, old] = ["self", "oldSelf"].map(|spec| step.replace("SPEC", spec));
-    json!({ "rule": format!("{new} - {old} in [-1, 0, 1]"), "message": message })
+fn through_first_step(field: &str, is_first_step: &str, message: &str) -> Value {
+    let either = before_and_after(&format!("has(SELF.{field}) && {is_first_step}")).join(" || ");
+    json!({ "rule": format!("has(self.{field}) == has(oldSelf.{field}) || {either}"), "message": message })
+}
+
+fn before_and_after(condition: &str) -> [String; 2] {
+    ["oldSelf", "self"].map(|object| format!("({})", condition.replace("SELF", object)))
 }

@@ -25,7 +25,7 @@ class Database:
 SQL = ("-c 'CREATE TABLE t (k varchar(60) PRIMARY KEY)'", "-c \"INSERT INTO t VALUES ('KEY')\"", "-c 'SELECT k FROM t'")
 SEARCH = Database(
     9200,
-    "-c 'PUT /t' -- --fail",
+    """-c 'PUT /t {"settings": {"auto_expand_replicas": "0-1"}}' -- --fail""",
     "-c 'PUT /t/_doc/KEY?refresh=true {}' -- --fail",
     "-c 'GET /t/_search?size=1000' -- --fail",
     ("curl -sSfk https://HOST:9200", "401"),
@@ -74,9 +74,9 @@ DATABASES = {
     "cassandra": Database(
         9042,
         "-c \"CREATE KEYSPACE IF NOT EXISTS s WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};"
-        ' CREATE TABLE IF NOT EXISTS s.t (k text PRIMARY KEY)" -- --request-timeout=60',
-        "-c \"INSERT INTO s.t (k) VALUES ('KEY')\"",
-        "-c 'SELECT k FROM s.t'",
+        ' CREATE TABLE IF NOT EXISTS s.t (k text PRIMARY KEY)" -- --connect-timeout=60 --request-timeout=60',
+        "-c \"INSERT INTO s.t (k) VALUES ('KEY')\" -- --connect-timeout=60",
+        "-c 'SELECT k FROM s.t' -- --connect-timeout=60",
         ("env SSL_VALIDATE=false cqlsh --ssl HOST -e 'SHOW VERSION'", "requires authentication"),
         ("cqlsh HOST -u admin -p PASSWORD -e 'SHOW VERSION'", "Unable to connect"),
         values={**SMALL_JVM},

@@ -3,6 +3,8 @@
 import json
 import os
 import shlex
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from cluster import Cluster, eventually, refusal, run
 
@@ -233,17 +235,33 @@ def secrets_survive_a_reinstall(cluster: Cluster) -> None:
     cluster.check_rows()
 
 
-def mount_backups(cluster: Cluster, directory: str) -> None:
-    """Creates the PVC `backups` on a directory of the node, so all pods must share a node."""
+@contextmanager
+def single_member_with_backups(parent: Cluster, suffix: str) -> Iterator[Cluster]:
+    """A cluster to install in another namespace. Those of one parent share a directory on one node."""
+    (parent.directory / suffix).mkdir()
+    cluster = Cluster(parent.name, f"{parent.namespace}-{suffix}", 1, parent.directory / suffix)
+    cluster.create_namespace()
+    try:
+        mount_backups(cluster, parent.pods()[0]["spec"]["nodeName"], f"/var/tmp/{parent.namespace}")
+        yield cluster
+    finally:
+        cluster.delete_namespace()
+        run(f"kubectl delete pv {cluster.namespace} --wait=false")
+
+
+def mount_backups(cluster: Cluster, node: str, directory: str) -> None:
     spec = {"accessModes": ["ReadWriteMany"], "storageClassName": cluster.namespace}
     size = {"storage": "1Gi"}
+    selector = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}
+    source = {
+        "capacity": size,
+        "hostPath": {"path": directory, "type": "DirectoryOrCreate"},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [selector]}},
+    }
+    request: dict[str, object] = {"resources": {"requests": size}, "volumeName": cluster.namespace}
     for kind, name, fields in [
-        (
-            "PersistentVolume",
-            cluster.namespace,
-            {"capacity": size, "hostPath": {"path": directory, "type": "DirectoryOrCreate"}},
-        ),
-        ("PersistentVolumeClaim", "backups", {"resources": {"requests": size}}),
+        ("PersistentVolume", cluster.namespace, source),
+        ("PersistentVolumeClaim", "backups", request),
     ]:
         manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": {**spec, **fields}}
         run(f"kubectl -n {cluster.namespace} create -f - <<<{shlex.quote(json.dumps(manifest))}")
@@ -261,25 +279,17 @@ def mount_backups(cluster: Cluster, directory: str) -> None:
 
 
 def restore_works_with_new_secrets(cluster: Cluster) -> None:
-    directory = f"/var/tmp/{cluster.namespace}"
-    mount_backups(cluster, directory)
-    with cluster.restarting():
-        cluster.helm()
-    eventually("a backup", lambda: cluster.run("pilot backup create -n shop orders"))
-    (cluster.directory / "copy").mkdir()
-    copy = Cluster(cluster.name, f"{cluster.namespace}-copy", 1, cluster.directory / "copy")
-    copy.create_namespace()
-    try:
-        mount_backups(copy, directory)
-        copy.helm(restoreFrom={"cluster": "orders"})
-        copy.written = cluster.written.copy()
-        copy.write()
-        copy.write("-d app")
-        copy.check_rows()
-        assert copy.secret("orders-user-app", "password") != cluster.secret("orders-user-app", "password")
-    finally:
-        copy.delete_namespace()
-        run(f"kubectl delete pv {cluster.namespace} {copy.namespace} --wait=false")
+    with single_member_with_backups(cluster, "old") as old:
+        install(old)
+        eventually("a backup", lambda: old.run("pilot backup create -n shop orders"))
+        password = old.secret("orders-admin-login", "password")
+    with single_member_with_backups(cluster, "new") as new:
+        new.helm(restoreFrom={"cluster": "orders"})
+        new.written = old.written
+        new.write()
+        new.write("-d app" if new.login else "")
+        new.check_rows()
+        assert new.secret("orders-admin-login", "password") != password
 
 
 def lost_login_is_replaced_or_refused(cluster: Cluster) -> None:
@@ -309,7 +319,7 @@ AFTER_INSTALL = [
     lost_login_is_replaced_or_refused,
 ]
 ONLY_FOR = {
-    restore_works_with_new_secrets: ["postgresql", "mysql", "mongodb"],
+    restore_works_with_new_secrets: ["postgresql", "mysql", "mongodb", "etcd"],
     users_get_their_access: ["postgresql", "mysql", "mongodb"],
     revocation_survives_a_replaced_database: ["postgresql"],
     lost_terminal_releases_its_locks: ["postgresql"],

@@ -141,7 +141,7 @@ fn guarding_fields(rule: &str) -> Option<Vec<&str>> {
     }
     let mut fields = Vec::new();
     for term in rule.split(" || ").next()?.split(" && ") {
-        let field = term.strip_prefix("!has(self.")?.strip_suffix(')')?;
+        let field = term.strip_prefix("!has(self.").or(term.strip_prefix("!has(oldSelf."))?.strip_suffix(')')?;
         if !field.chars().all(char::is_alphanumeric) {
             return None;
         }
@@ -167,13 +167,58 @@ impl<'a> Comparison<'a> {
             }
             return vec![format!("{path} changed")];
         };
-        let keywords: BTreeSet<&String> = old_keywords.keys().chain(new_keywords.keys()).collect();
+        if new["$ref"].is_null()
+            && let Some(target) = self.old_target(old)
+        {
+            return self.schema(path, target, new);
+        }
+        let mut keywords: BTreeSet<&String> = old_keywords.keys().chain(new_keywords.keys()).collect();
         let mut found = Vec::new();
+        // No released document meets a condition that requires a new field, so `else` applies to all of them.
+        let is_new = |field: &Value| field.as_str().is_some_and(|field| old["properties"][field].is_null());
+        if old["additionalProperties"] == false && items(&new["if"]["required"]).iter().any(is_new) {
+            keywords.retain(|keyword| !["if", "else"].contains(&keyword.as_str()));
+            found.extend(self.new_demands(path, &self.old_parts(old), &new["else"]));
+        }
         for keyword in keywords {
             if keyword == RULES {
                 found.extend(new_rules(path, old, new));
             } else if !ANNOTATIONS.contains(&keyword.as_str()) {
                 found.extend(self.keyword(path, keyword, &old[keyword], &new[keyword]));
+            }
+        }
+        found
+    }
+
+    fn old_target(&self, old: &Value) -> Option<&'a Value> {
+        self.old_root.pointer(old["$ref"].as_str()?.trim_start_matches('#'))
+    }
+
+    /// A released schema, and all others that it applies to an object.
+    fn old_parts(&self, old: &'a Value) -> Vec<&'a Value> {
+        let optional = match items(&old["anyOf"]) {
+            [object, other] if other["type"] == "null" => Some(object),
+            _ => None,
+        };
+        let nested = items(&old["allOf"]).iter().chain(optional).chain(self.old_target(old));
+        nested.flat_map(|part| self.old_parts(part)).chain([old]).collect()
+    }
+
+    /// What `new` demands of an object, and none of these released schemas did.
+    fn new_demands(&self, path: &str, parts: &[&'a Value], new: &Value) -> Vec<String> {
+        let required: Value = parts.iter().flat_map(|part| items(&part["required"])).cloned().collect();
+        let mut found = Vec::new();
+        for (keyword, value) in new.as_object().into_iter().flatten() {
+            match keyword.as_str() {
+                "required" => found.extend(missing(&required, value).map(|name| format!("{path} now requires {name}"))),
+                "properties" => {
+                    for (name, field) in value.as_object().into_iter().flatten() {
+                        let inner: Vec<&Value> =
+                            parts.iter().flat_map(|part| self.old_parts(&part["properties"][name])).collect();
+                        found.extend(self.new_demands(&format!("{path}/{name}"), &inner, field));
+                    }
+                }
+                _ => found.push(format!("{path} has the new {keyword} {value}")),
             }
         }
         found
@@ -191,6 +236,9 @@ impl<'a> Comparison<'a> {
             "allOf" | "prefixItems" if items(old).len() == self.for_released_databases(new).len() => {
                 let pairs = items(old).iter().zip(self.for_released_databases(new));
                 return pairs.flat_map(|(old, new)| self.schema(path, old, new)).collect();
+            }
+            "allOf" if is_input && items(new).len() < items(old).len() && !new.is_null() => {
+                return items(old).iter().zip(items(new)).flat_map(|(old, new)| self.schema(path, old, new)).collect();
             }
             "required" if is_input => {
                 return missing(old, new).map(|name| format!("{path} now requires {name}")).collect();
@@ -281,6 +329,14 @@ fn narrower_input_is_found_behind_references() {
             r#"x: /spec now requires "size""#,
         ]
     );
+}
+
+#[test]
+fn new_field_may_lift_requirements_but_its_absence_adds_none() {
+    let old = json!({ "additionalProperties": false, "required": ["size"] });
+    let new = |field| json!({ "if": { "required": ["added"] }, "else": { "required": [field] } });
+    assert_eq!(breaks("x", Direction::Input, &old, &new("size")), [""; 0]);
+    assert_eq!(breaks("x", Direction::Input, &old, &new("name")), [r#"x:  now requires "name""#]);
 }
 
 #[test]

@@ -63,7 +63,7 @@ impl Resource for MongoDb {
 
     fn add_validations(&self, spec: &mut Value) {
         spec["properties"]["version"]["pattern"] = PROFILE.versions.pattern.into();
-        spec["x-kubernetes-validations"] = json!([transition::password_validation(), transition::tls_validation()]);
+        spec["x-kubernetes-validations"] = json!([transition::password_validation(), transition::tls_validation(spec)]);
     }
 }
 

@@ -72,7 +72,7 @@ impl Resource for MySql {
 
     fn add_validations(&self, spec: &mut Value) {
         spec["properties"]["version"]["pattern"] = PROFILE.versions.pattern.into();
-        spec["x-kubernetes-validations"] = json!([transition::tls_validation()]);
+        spec["x-kubernetes-validations"] = json!([transition::tls_validation(spec)]);
     }
 }
 

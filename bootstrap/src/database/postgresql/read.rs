@@ -75,7 +75,7 @@ impl Resource for PostgreSql {
     }
 
     fn add_validations(&self, spec: &mut Value) {
-        spec["x-kubernetes-validations"] = json!([transition::tls_validation()]);
+        spec["x-kubernetes-validations"] = json!([transition::tls_validation(spec)]);
         spec["properties"]["version"]["pattern"] = PROFILE.versions.pattern.into();
     }
 }

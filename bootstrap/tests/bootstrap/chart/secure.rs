@@ -34,6 +34,19 @@ fn image_alone_gives_passwords_and_tls_on_every_database() {
 }
 
 #[test]
+fn database_requests_cpu_unless_its_limit_implies_that() {
+    for (limits, expected) in [("{}", json!("100m")), ("{cpu: 2}", Value::Null), ("{cpu: 50m}", Value::Null)] {
+        let text = format!(
+            "apiVersion: pilotmesh.io/v1alpha1\nkind: PostgreSQLCluster\nmetadata: {{name: orders, namespace: shop}}\n\
+             spec: {{secure: true, pilot: {{image: p}}, resources: {{limits: {limits}}}}}"
+        );
+        let set = json!(Cluster::load(&text, "orders.yaml").unwrap().cluster.render().unwrap().last());
+        let database = &set["spec"]["template"]["spec"]["containers"][0];
+        assert_eq!(database["resources"]["requests"]["cpu"], expected, "{limits}");
+    }
+}
+
+#[test]
 fn own_secrets_are_neither_generated_nor_writable() {
     let fields = "secure: true\nauthentication: {superuser: admin}\ntls: {client: {secret: own}}\nusers: []";
     let objects = accepted(&POSTGRESQL, fields);

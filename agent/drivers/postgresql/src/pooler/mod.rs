@@ -109,7 +109,8 @@ impl Pooler {
                 }
                 Err(_) => {}
             }
-            sleep(if has_warned { CONFIGURE_EVERY } else { POLL_EVERY }).await;
+            // Logins must not slow down members that already struggle to elect a primary.
+            sleep((began.elapsed() / 5).clamp(POLL_EVERY, CONFIGURE_EVERY)).await;
         }
     }
 
