@@ -22,6 +22,7 @@
 
 {{/* Fails if the values are two steps away from the installed template, or from a pod that has not restarted yet. */}}
 {{- define "pilotmesh.checkTransition" -}}
+{{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- $name := include "pilotmesh.name" . -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
   {{- $installed := dict (print "StatefulSet " $name) .spec.template -}}
@@ -30,11 +31,13 @@
   {{- end -}}
   {{- $wanted := include "pilotmesh.podTemplate" $ | fromYaml | include "pilotmesh.securitySteps" | fromJson -}}
   {{- $words := dict "tls" (list "no tls" "tls.mode=offer" "tls.mode=use" "tls.mode=require") -}}
-  {{- $_ := set $words "authentication" (list "no authentication" "authentication.optional=true" "authentication.optional=false") -}}
+  {{- if $db.security.hasKeyFile -}}
+    {{- $_ := set $words "authentication" (list "no authentication" "authentication.optional=true" "authentication.optional=false") -}}
+  {{- end -}}
   {{- range $object, $pod := $installed -}}
     {{- range $field, $step := include "pilotmesh.securitySteps" $pod | fromJson -}}
       {{- $distance := sub (get $wanted $field) $step -}}
-      {{- if or (gt $distance 1) (lt $distance -1) -}}
+      {{- if and (hasKey $words $field) (or (gt $distance 1) (lt $distance -1)) -}}
         {{- $next := index (get $words $field) (add $step (gt $distance 0 | ternary 1 -1)) -}}
         {{- fail (printf "%s must change one step at a time, and %s has %s: apply %s, and wait until all members have restarted (docs/tasks/secure.md)" $field $object (index (get $words $field) (int $step)) $next) -}}
       {{- end -}}
