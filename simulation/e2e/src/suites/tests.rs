@@ -72,7 +72,10 @@ fn database_selects_its_suites_of_the_running_command() {
 
 #[test]
 fn databases_narrow_the_named_suites() {
-    assert_eq!(of_databases("kubernetes", "etcd opensearch", Tier::E2e), ["kubernetes-search", "kubernetes-etcd"]);
+    assert_eq!(
+        of_databases("kubernetes", "etcd opensearch", Tier::E2e),
+        ["kubernetes-search", "kubernetes-etcd", "kubernetes-secure-opensearch", "kubernetes-secure-etcd"]
+    );
     assert!(of_databases("kubernetes-etcd kubernetes-conformance", "cassandra", Tier::E2e).is_empty());
     assert_eq!(of_databases("chart", "", Tier::E2e), ["chart"]);
 }
@@ -125,6 +128,13 @@ fn prefix_prefers_the_suites_of_the_running_command() {
             "kubernetes-mongodb",
             "kubernetes-mysql",
             "kubernetes-postgresql",
+            "kubernetes-secure-cassandra",
+            "kubernetes-secure-opensearch",
+            "kubernetes-secure-elasticsearch",
+            "kubernetes-secure-etcd",
+            "kubernetes-secure-mongodb",
+            "kubernetes-secure-mysql",
+            "kubernetes-secure-postgresql",
             "kubernetes-cli",
             "kubernetes-maintenance"
         ]
