@@ -28,7 +28,7 @@ pub enum Refusal {
     /// The name is not the user's to declare.
     #[error("the name is too long, or belongs to the server or to `authentication`: choose another")]
     Name,
-    /// A new password would lock out whoever uses the account.
+    /// A new password would lock out the account's clients.
     #[error(
         "it exists with another password: name a Secret with that password in `passwordSecret`, or choose another name"
     )]

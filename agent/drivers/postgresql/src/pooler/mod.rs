@@ -104,7 +104,7 @@ impl Pooler {
                 Err(error) if began.elapsed() > PAUSE_WITHIN * 6 && !has_warned => {
                     tracing::warn!(%error, "cannot log in to a primary as any declared user");
                     has_warned = true;
-                    // The last primary may only be refusing this session.
+                    // The last primary may still serve clients, and refuse only the pooler's own login.
                     bouncer.resume();
                 }
                 Err(_) => {}
