@@ -45,11 +45,15 @@ pub(super) fn obstacles(
         ),
         (true, false) => format!("convert it to a StatefulSet {convert}"),
         (false, true) => {
-            format!("it needs a StatefulSet {convert}. {}", rebind_remedy(injection, &claims.join(", ")))
+            format!(
+                "it needs a StatefulSet {convert}. {}. Before you edit its pods, set its strategy to Recreate, or two \
+                 servers run on one volume",
+                rebind_remedy(injection, &claims.join(", "))
+            )
         }
         (false, false) => format!(
-            "for a new, empty cluster, convert it to a StatefulSet {convert}. To keep the data in PVC {}, pass --adopt for \
-             the steps",
+            "for a new, empty cluster, convert it to a StatefulSet {convert}. To keep the data in PVC {}, run \
+             `pilot adopt`",
             claims.join(", ")
         ),
     };

@@ -107,6 +107,7 @@ pub(super) fn inject_one(text: &str, source: &str, options: &Options, extras: &E
         };
         let earlier = documents.iter().position(|document| document.object.as_ref().is_some_and(is_earlier));
         match (earlier, kind) {
+            _ if extras.is_applied => {}
             (None, "Service") => done.notes.push(format!("Service {name} is added, {}", purpose(name, &done.object))),
             (None, "ConfigMap") if companion.get("data").is_some_and(|data| data.at(&["driver.yaml"]).is_none()) => done.notes.push(format!(
                 "applying this sets ConfigMap {name} to the default policy: to keep your own, add it to the input or pass --policy-configmap"

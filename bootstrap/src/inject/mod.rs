@@ -7,6 +7,7 @@ mod component;
 mod deployment;
 mod file;
 mod pools;
+pub(crate) mod survey;
 
 pub use crate::injection::{Companions, Extras, GRACE, INJECTED, Injected, Options, Removed, edit, remove};
 pub use component::component;

@@ -6,7 +6,7 @@ use super::{Injection, Options};
 use crate::manifest::tree::{Map, Value};
 use crate::profile::image::Image;
 use crate::profile::rules::ImageKind;
-use policies::fault::{quiet, quoted};
+use policies::fault::{Fault, quiet, quoted};
 
 /// Where the data volume is mounted.
 pub(crate) struct Data {
@@ -26,15 +26,29 @@ pub(crate) struct Data {
 /// The remedy for data in PVCs that come from no claim template.
 pub(crate) fn rebind_remedy(injection: &dyn Injection, claims: &str) -> String {
     format!(
-        "A new claim template starts empty, so first bind the volume of PVC {claims} to the template's PVC through \
-         volumeName, by the steps in docs/tasks/adopt.md#move-a-volume-to-a-statefulset. Or leave the server running, and {}",
+        "A new claim template starts empty, so run `pilot adopt`, which moves the volume of PVC {claims} to it \
+         (docs/tasks/adopt.md). Or leave the server running, and {}",
         injection.data_transfer()
     )
 }
 
+/// The words of every remedy for a running server whose data is outside a PVC.
+const RESTART_LOSES_DATA: &str = "any restart loses it";
+
+/// If a restart would lose the data, withdraws the remedies that restart the server.
+pub(crate) fn without_restarts(mut faults: Vec<Fault>) -> Vec<Fault> {
+    let is_about_data = |fault: &Fault| fault.remedy.contains(RESTART_LOSES_DATA);
+    if faults.iter().any(is_about_data) {
+        for fault in faults.iter_mut().filter(|fault| fault.path.starts_with("spec.") && !is_about_data(fault)) {
+            fault.remedy = "change this only in the new cluster, because a restart may lose the data".to_owned();
+        }
+    }
+    faults
+}
+
 impl Judge<'_> {
     /// The database's container.
-    pub(super) fn container(&mut self, options: &Options) -> Option<String> {
+    pub(crate) fn container(&mut self, options: &Options) -> Option<String> {
         let at = in_pod(&["containers"]);
         let containers: Vec<(String, String)> = self
             .set
@@ -95,7 +109,10 @@ impl Judge<'_> {
         } else {
             let known: Vec<&str> = profile.registry.all.iter().map(|profile| profile.name).collect();
             let rule = format!("be a known database image ({})", known.join(", "));
-            let remedy = format!("if it has the layout of an official image, pass --database {}", known.join("|"));
+            let mut remedy = format!("if it has the layout of an official image, pass --database {}", known.join("|"));
+            if options.adopt {
+                remedy.push_str(". Otherwise leave it running, and see docs/tasks/import.md");
+            }
             self.conflict(&in_container(container, &["image"]), &quoted(name), &rule, &remedy);
         }
         self.faults.len() == before
@@ -126,12 +143,16 @@ impl Judge<'_> {
                     "choose a supported version for a new cluster; upgrade a running one first, with your current tooling \
                      and by the steps that the database prescribes"
                 };
-                self.conflict(&at, &quoted(version), &format!("be {}", profile.versions.description), remedy);
+                let mut remedy = remedy.to_owned();
+                if adopts && numbers(version) < numbers(profile.versions.default) {
+                    remedy.push_str(&format!(". Or leave it running, and {}", self.injection.data_transfer()));
+                }
+                self.conflict(&at, &quoted(version), &format!("be {}", profile.versions.description), &remedy);
             }
         }
     }
 
-    pub(super) fn data(&mut self, container: &str, options: &Options) -> Option<Data> {
+    pub(crate) fn data(&mut self, container: &str, options: &Options) -> Option<Data> {
         let templates = self.claim_templates();
         let mounts_at = in_container(container, &["volumeMounts"]);
         let none = Vec::new();
@@ -209,7 +230,8 @@ impl Judge<'_> {
             format!("add a volumeClaimTemplate and mount it at {} in container {container}", self.profile.data_dir);
         let remedy = if options.adopt {
             format!(
-                "this cluster cannot be adopted, because a new volume would start empty: leave it running, and {}",
+                "this cluster cannot be adopted, because a new volume would start empty, and if the data is on \
+                 no persistent volume, {RESTART_LOSES_DATA}: leave it running, and {}",
                 self.injection.data_transfer()
             )
         } else {
@@ -238,7 +260,7 @@ impl Judge<'_> {
                     (false, true) => {
                         format!("it needs a volumeClaimTemplate. {}", rebind_remedy(self.injection, &claims))
                     }
-                    (false, false) => format!("{add}. To keep the data in PVC {claims}, pass --adopt for the steps"),
+                    (false, false) => format!("{add}. To keep the data in PVC {claims}, run `pilot adopt`"),
                 };
                 self.missing(&at, "give each member a PVC for its data", &remedy);
             }
@@ -268,7 +290,10 @@ impl Judge<'_> {
         };
         let at = in_container(container, &["securityContext", "runAsUser"]);
         let image_ids = self.injection.image_ids(self, container);
-        let remedy = format!("set it to the image's user, which is {} unless you have changed it", image_ids.0);
+        let mut remedy = format!("set it to the image's user, which is {} unless you have changed it", image_ids.0);
+        if options.adopt {
+            remedy.push_str(". It must own the data: check that with `ls -ln` in the running pod");
+        }
         let stays_root = options.adopt && self.injection.runs_as_root(self, container);
         match user.map(Value::whole) {
             Some(Some(0)) if !stays_root => {

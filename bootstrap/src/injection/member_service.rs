@@ -113,8 +113,9 @@ pub(crate) fn check<'a>(judge: &mut Judge<'a>, options: &Options) -> Option<&'a 
 /// Which Services lead to the primary, and which of the user's do not.
 pub(crate) fn role_notes(judge: &Judge<'_>) -> Vec<String> {
     let set = judge.own_name();
+    let condition = if judge.extras.is_applied { "" } else { "With --all, " };
     let mut notes = vec![format!(
-        "only the primary accepts writes. With --all, Service {} leads to it, and {} to the secondaries",
+        "only the primary accepts writes. {condition}Service {} leads to it, and {} to the secondaries",
         quiet(&names::write_service(set)),
         quiet(&names::read_service(set))
     )];

@@ -27,6 +27,7 @@ pub(crate) mod voters;
 pub(crate) mod warnings;
 
 pub use companions::Companions;
+pub use traits::AdoptionNeeds;
 pub(crate) use traits::Injection;
 
 use crate::access::{ACCESS_VARIABLE, AccessSpec};
@@ -101,6 +102,8 @@ pub struct Extras {
     pub(crate) restore_source: Option<Backup>,
     /// Whether to generate the Secrets that are not named.
     pub(crate) secure: bool,
+    /// Whether `pilot adopt` applies the result, and restarts the pods.
+    pub(crate) is_applied: bool,
     /// Which objects to add to a file beside the StatefulSet.
     pub companions: Companions,
     /// Whether to leave the user and group IDs to the platform.
@@ -188,7 +191,9 @@ pub(crate) fn inject_with(
         ring_settings = judge.ring_settings(facts, options);
         notes.extend(injection.review_configuration(&mut judge, &facts.container, options));
     }
-    let Some(facts) = facts.filter(|_| judge.faults.is_empty()) else { return Err(judge.faults) };
+    let Some(facts) = facts.filter(|_| judge.faults.is_empty()) else {
+        return Err(database::without_restarts(judge.faults));
+    };
     let Value::Map(object) = root.clone() else { return Err(Vec::new()) };
     let mut work = Work {
         profile,
@@ -368,7 +373,7 @@ impl Work {
                 self.editor.set(&keys(&["spec", &entry.key]), entry.value.clone());
             }
         }
-        if options.adopt {
+        if options.adopt && !extras.is_applied {
             self.roll();
         }
         self.pod(facts, &parts);

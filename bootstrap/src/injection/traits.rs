@@ -11,6 +11,17 @@ use crate::pod::PilotParts;
 use crate::profile::image::Image;
 use crate::ring::Ring;
 
+/// What `pilot adopt` provides for a running server.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct AdoptionNeeds {
+    /// A new login, whose account the pilots create.
+    pub login: bool,
+    /// Replication, which further arguments of the container turn on.
+    pub replication: bool,
+    /// The key with which members authenticate each other.
+    pub member_key: bool,
+}
+
 /// The steps of `pilot inject` that depend on the database, in the order in which they run.
 pub(crate) trait Injection: Sync {
     /// Whether the image's name is this database's, even if its version or layout is not supported.
@@ -82,6 +93,11 @@ pub(crate) trait Injection: Sync {
 
     /// Adds the last edits and notes, after the launcher has replaced the container's command.
     fn finish(&self, _work: &mut Work, _parts: &PilotParts) {}
+
+    /// What `pilot adopt` must provide for this container's server.
+    fn adoption_needs(&self, _judge: &Judge<'_>, _container: &str) -> AdoptionNeeds {
+        AdoptionNeeds::default()
+    }
 
     /// What an adoption changes in the server and its data. Each item completes "adoption".
     fn adoption_changes(&self) -> &'static [&'static str];

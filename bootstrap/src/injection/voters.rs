@@ -13,8 +13,8 @@ pub(crate) fn check_pod_order(judge: &mut Judge<'_>) {
     if judge.set.text_at(&["spec", "podManagementPolicy"]) != Some("Parallel") {
         let rule = "be Parallel, or after an outage the first pod waits for a majority that is never started";
         let remedy = format!(
-            "the field is immutable, so set it in the file, check that spec.replicas there is the current count, run `{}`, \
-             which keeps pods and PVCs, and apply the file",
+            "`pilot adopt` changes it for you. The field is immutable, so otherwise set it in the file, check that \
+             spec.replicas there is the current count, run `{}`, which keeps pods and PVCs, and apply the file",
             orphan_command(judge.set)
         );
         judge.object(&keys(&["spec", "podManagementPolicy"]), "OrderedReady", rule, &remedy);
@@ -39,7 +39,7 @@ pub(crate) fn check_size(judge: &mut Judge<'_>, options: &Options, most: u32, li
     if options.adopt && !judge.had_pilots && replicas > 1 {
         let rule = "be 1, because only a single server is adopted, and these pods may hold different data";
         let remedy = "if pod 0 has all data and takes all writes, scale to 1 and adopt it. Delete the other PVCs only after a \
-                      backup, and then scale out. Otherwise load a dump into a new cluster";
+                      backup, and then scale out. Otherwise import the data into a new cluster (docs/tasks/import.md)";
         judge.conflict(&at, &replicas.to_string(), rule, remedy);
     } else if replicas > most {
         let rule = format!("be at most {most}, {limit}");

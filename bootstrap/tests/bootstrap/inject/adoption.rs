@@ -35,7 +35,8 @@ fn first_adoption_lists_its_changes() {
 
 #[test]
 fn deployment_is_refused_with_its_pvc_and_every_other_obstacle() {
-    let old = replaced(&replaced(POSTGRESQL, "postgres:18.6", "postgres:16"), "max_connections=200", "port=5433");
+    let old = replaced(&replaced(POSTGRESQL, "postgres:18.6", "postgres:14"), "max_connections=200", "port=5433");
+    let old = replaced(&old, "/var/lib/postgresql }", "/var/lib/postgresql/data }");
     let deployment = on_plain_claim(&old, "Deployment");
     let errors = refused(&deployment, &options_for(POSTGRESQL, true));
     assert_has(&errors, &["volume of PVC disk", "load a dump", "upgrade a running one first", "members use port 5432"]);
@@ -47,7 +48,10 @@ fn deployment_is_refused_with_its_pvc_and_every_other_obstacle() {
 #[test]
 fn plain_pvc_and_hidden_start_do_not_hide_other_obstacles() {
     let options = options_for(POSTGRESQL, true);
-    assert_has(&refused(&on_plain_claim(POSTGRESQL, "StatefulSet"), &options), &["volume of PVC disk", "OrderedReady"]);
+    assert_has(
+        &refused(&on_plain_claim(POSTGRESQL, "StatefulSet"), &options),
+        &["`pilot adopt`", "volume of PVC disk", "OrderedReady"],
+    );
     let hidden = replaced(&replaced(MONGODB, "args: [", "command: [/start.sh, "), "Parallel", "OrderedReady");
     assert_has(&refused(&hidden, &options_for(MONGODB, true)), &["is not in the input", "OrderedReady"]);
 }
@@ -63,5 +67,21 @@ fn remedies_never_lead_to_an_empty_volume_or_a_foreign_backup() {
         (ETCD, "--snapshot-count=20000", "--wal-dir=/wal", "with etcdutl into a new StatefulSet"),
     ] {
         assert_has(&with_all(&replaced(example, from, to), &options_for(example, true)).unwrap_err(), &[expected]);
+    }
+}
+
+#[test]
+fn no_remedy_restarts_a_server_whose_data_is_outside_its_pvc() {
+    for (example, image, old) in [
+        (POSTGRESQL, "postgres:18.6", "postgres:11"),
+        (MYSQL, "mysql:8.4.10", "mysql:8.0"),
+        (MONGODB, "mongo:8.0.23", "mongo:6.0"),
+    ] {
+        for mount in ["name: data, mountPath: /elsewhere", "name: other, mountPath: "] {
+            let text = replaced(&replaced(example, image, old), "name: data, mountPath: ", mount);
+            let errors = refused(&text, &options_for(example, true));
+            assert_has(&errors, &["docs/tasks/import.md", "only in the new cluster"]);
+            assert!(!errors.contains("upgrade a running one"), "{errors}");
+        }
     }
 }

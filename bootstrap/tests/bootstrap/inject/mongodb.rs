@@ -276,11 +276,9 @@ fn name_of_the_key_files_volume_is_reserved_only_for_mongodb() {
 fn remedy_for_a_server_with_passwords_keeps_them_on() {
     let root = "{ name: MONGO_INITDB_ROOT_USERNAME, value: a }, { name: MONGO_INITDB_ROOT_PASSWORD, value: b }";
     let standalone = with_variable(&PLAIN.replace(ARGS, "").replace("replicas: 3", "replicas: 1"), root);
-    let host = "orders-0.orders.shop.svc.cluster.local:27017";
     for (text, expected) in [
-        (standalone.clone(), "keep --auth and the variables, add --replSet rs0 and --keyFile together"),
-        (standalone.clone(), host),
-        (standalone.replace("replicas: 1", "replicas: 2"), "mongodump"),
+        (standalone.clone(), "run `pilot adopt`"),
+        (standalone.replace("replicas: 1", "replicas: 2"), "docs/tasks/import.md"),
         (with_variable(PLAIN, root), "add --keyFile with the same key"),
         (with_flags("--auth"), "add --keyFile with the same key"),
         (with_flags("--auth --clusterAuthMode x509"), "one after another"),

@@ -88,6 +88,7 @@ fn files_are_copied_with_their_includes_and_arguments_win() {
 
 #[test]
 fn hidden_or_harmful_configuration_is_refused() {
+    let older_layout = SINGLE.replace("/var/lib/postgresql }", "/var/lib/postgresql/data }");
     let own_rules = |rule: &str| with_files("-c hba_file=/etc/pg/hba", json!({ "hba": rule }));
     for (text, expected) in [
         (called_with(OWN_FILE), "in no ConfigMap"),
@@ -105,8 +106,8 @@ fn hidden_or_harmful_configuration_is_refused() {
         (called_with("-c max_wal_senders=0"), "at least 10"),
         (SINGLE.replace(VARIABLE, "name: POSTGRES_HOST_AUTH_METHOD, value: trust"), "passwords are always on"),
         (SINGLE.replace(VARIABLE, "name: POSTGRES_INITDB_ARGS, value: -k --waldir=/wal"), "not move the WAL"),
-        (SINGLE.replace(IMAGE, "postgres:16"), "upgrade a running one first"),
-        (SINGLE.replace(IMAGE, "pgvector/pgvector:0.8.0-pg16"), "upgrade a running one first"),
+        (older_layout.replace(IMAGE, "postgres:14"), "upgrade a running one first"),
+        (older_layout.replace(IMAGE, "pgvector/pgvector:0.8.0-pg14"), "upgrade a running one first"),
         (SINGLE.replace(IMAGE, "bitnami/postgresql:17.5.0"), "official image's layout"),
     ] {
         for options in [fresh(), running()] {
@@ -119,6 +120,7 @@ fn hidden_or_harmful_configuration_is_refused() {
 fn data_directory_follows_the_image_and_pgdata() {
     const DATA: &str = "/var/lib/postgresql/data";
     for (image, mount, pgdata, adopted, created) in [
+        ("postgres:15", DATA, None, Some(""), "pgdata"),
         ("postgres:17", DATA, None, Some(""), "pgdata"),
         ("postgres:17", DATA, Some("/var/lib/postgresql/data/own/"), Some("own"), "own"),
         ("postgres:17", "/var/lib/postgresql", None, None, "pgdata"),

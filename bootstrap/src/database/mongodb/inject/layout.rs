@@ -49,8 +49,8 @@ pub(super) fn data_directory(
         let rule = format!(
             "keep its data in a fixed directory of the PVC at {volume}, and not on the image's own volume {DEFAULT_DIRECTORY}"
         );
-        let remedy = "if the data is outside the PVC, any restart loses it: leave the pods as they are, and copy it into a \
-                      new cluster with mongodump and mongorestore";
+        let remedy = "if the data is outside the PVC, any restart loses it: leave the pods as they are, and import it \
+                      into a new cluster (docs/tasks/import.md)";
         launch.refuse(judge, "storage.dbPath", &rule, remedy);
     } else {
         judge.notes.push(format!(

@@ -18,7 +18,7 @@ use super::{MongoDb, check, is_owned, render};
 use crate::injection::adoption::hosts;
 use crate::injection::facts::{Judge, in_container};
 use crate::injection::translation::Translation;
-use crate::injection::{Injection, Options, member_service, voters};
+use crate::injection::{AdoptionNeeds, Injection, Options, member_service, voters};
 use crate::manifest::{Map, Value};
 use crate::pod::PilotParts;
 use crate::profile::image::Image;
@@ -76,8 +76,7 @@ impl Injection for MongoDb {
             return None;
         }
         if options.adopt {
-            let wants_passwords = options.credentials.is_some() || security::password_request(judge, &launch).is_some();
-            topology::check_adoption(judge, &launch, wants_passwords);
+            topology::check_adoption(judge, &launch);
         }
         if options.adopt && launch.command.has_script {
             let note = "the container's start script is no longer run: the launcher starts mongod with its settings";
@@ -145,6 +144,14 @@ impl Injection for MongoDb {
         "the launcher starts mongod itself, with the settings that it finds there and does not manage"
     }
 
+    fn adoption_needs(&self, judge: &Judge<'_>, container: &str) -> AdoptionNeeds {
+        let launch = Launch::read(judge, container);
+        let has_key = launch.get("security.keyFile").is_some();
+        let login = has_key || security::enforces_passwords(&launch);
+        let replication = launch.replica_set().is_none() && topology::conversion_obstacle(judge, &launch).is_none();
+        AdoptionNeeds { login, replication, member_key: replication && login && !has_key }
+    }
+
     fn adoption_changes(&self) -> &'static [&'static str] {
         &[
             "starts mongod without the image's entry point, on all addresses, without a Unix socket, and with its log on \
@@ -157,7 +164,7 @@ impl Injection for MongoDb {
     }
 
     fn data_transfer(&self) -> &'static str {
-        "copy the data into a new cluster with mongodump and mongorestore"
+        "import it into a new cluster (docs/tasks/import.md)"
     }
 
     fn stores_member_hosts(&self) -> bool {

@@ -66,13 +66,13 @@ pub(super) fn passwords(judge: &mut Judge<'_>, launch: &Launch<'_>, options: &Op
 }
 
 /// What in the input asks for passwords.
-pub(super) fn password_request(judge: &Judge<'_>, launch: &Launch<'_>) -> Option<String> {
+fn password_request(judge: &Judge<'_>, launch: &Launch<'_>) -> Option<String> {
     let creates_user = || scripts::text(judge).contains("createUser").then(|| "a script with createUser".to_owned());
     request(launch, Protection::Passwords).or_else(creates_user)
 }
 
 /// Whether mongod runs with `--auth`, which the images' scripts add if the administrator has a password.
-fn enforces_passwords(launch: &Launch<'_>) -> bool {
+pub(super) fn enforces_passwords(launch: &Launch<'_>) -> bool {
     let variable = match launch.command.starter {
         Starter::Command => None,
         Starter::EntryPoint => Some("MONGO_INITDB_ROOT_PASSWORD"),

@@ -3,7 +3,6 @@
 use super::command::Starter;
 use super::launch::{Launch, REPLICA_SET};
 use super::scripts;
-use crate::database::mongodb::PORT;
 use crate::injection::companions::identity;
 use crate::injection::edit::find;
 use crate::injection::facts::{Judge, in_container, in_pod};
@@ -11,8 +10,6 @@ use crate::injection::voters;
 use crate::manifest::Value;
 use crate::profile::rules::matches;
 use policies::fault::{FaultKind, quiet};
-
-const CONVERSION_GUIDE: &str = "docs/databases/mongodb/adopt.md#convert-a-standalone-server";
 
 /// Refuses a router, a shard, a configuration server and an arbiter.
 pub(super) fn check_role(judge: &mut Judge<'_>, launch: &Launch<'_>) {
@@ -52,9 +49,12 @@ pub(super) fn check_managers(judge: &mut Judge<'_>) {
 }
 
 /// What would harm a running replica set while its pods get their pilots, or afterwards.
-pub(super) fn check_adoption(judge: &mut Judge<'_>, launch: &Launch<'_>, wants_passwords: bool) {
+pub(super) fn check_adoption(judge: &mut Judge<'_>, launch: &Launch<'_>) {
     if launch.replica_set().is_none() {
-        let remedy = conversion(judge, launch, wants_passwords);
+        let remedy = match conversion_obstacle(judge, launch) {
+            Some(obstacle) => format!("{obstacle}, so leave it running, and {}", judge.injection.data_transfer()),
+            None => "run `pilot adopt`, which converts a standalone server and keeps its passwords on".to_owned(),
+        };
         launch.refuse(judge, REPLICA_SET, "run a replica set", &remedy);
     }
     voters::check_pod_order(judge);
@@ -77,30 +77,17 @@ pub(super) fn check_adoption(judge: &mut Judge<'_>, launch: &Launch<'_>, wants_p
     }
 }
 
-/// How a running standalone server becomes a replica set. With passwords, mongod refuses `--replSet` without a key file.
-fn conversion(judge: &Judge<'_>, launch: &Launch<'_>, wants_passwords: bool) -> String {
-    let transfer = judge.injection.data_transfer();
+/// Why further arguments would not turn a standalone server into a replica set.
+pub(super) fn conversion_obstacle(judge: &Judge<'_>, launch: &Launch<'_>) -> Option<&'static str> {
     if judge.set.at(&["spec", "replicas"]).and_then(Value::whole).is_some_and(|replicas| replicas > 1) {
-        return format!("each pod is a standalone server with its own data, so leave them running, and {transfer}");
-    }
-    if launch.command.starter == Starter::Bitnami {
-        return format!(
-            "another architecture gives the standalone server a new PVC, so leave it running, and {transfer}"
-        );
-    }
-    let flags = if wants_passwords {
-        "make sure that every client has a user, keep --auth and the variables, add --replSet rs0 and --keyFile together"
+        Some("each pod is a standalone server with its own data")
+    } else if launch.command.starter == Starter::Bitnami {
+        Some("another architecture gives the standalone server a new PVC")
+    } else if launch.command.has_script {
+        Some("`pilot adopt` converts no standalone server that a script starts")
     } else {
-        "add --replSet rs0"
-    };
-    let namespace = judge.set.text_at(&["metadata", "namespace"]).unwrap_or("NAMESPACE");
-    let service = judge.set.text_at(&["spec", "serviceName"]).unwrap_or("SERVICE");
-    let host =
-        format!("{}-0.{}.{}.svc.cluster.local:{PORT}", quiet(judge.own_name()), quiet(service), quiet(namespace));
-    format!(
-        "convert the standalone server first, as {CONVERSION_GUIDE} shows: {flags}, and roll that out. It then serves no \
-         data until you run `rs.initiate({{_id: \"rs0\", members: [{{_id: 0, host: \"{host}\"}}]}})` as its administrator"
-    )
+        None
+    }
 }
 
 fn check_bitnami_user(judge: &mut Judge<'_>, launch: &Launch<'_>) {

@@ -40,8 +40,8 @@ pub(super) fn data_directory(
     if options.adopt {
         let found = format!("keeping its data in {}", quoted(directory));
         let rule = format!("keep it on the PVC at {volume}, under a name that the pilot does not use");
-        let remedy = "if the data is outside the PVC, any restart loses it: leave the pod running, and load a dump into a \
-                      new cluster";
+        let remedy = "if the data is outside the PVC, any restart loses it: leave the pod running, and import it \
+                      into a new cluster (docs/tasks/import.md)";
         judge.conflict(&in_container(container, &[]), &found, &rule, remedy);
     } else {
         judge

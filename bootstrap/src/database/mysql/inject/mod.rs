@@ -13,7 +13,7 @@ use super::{MOST_MEMBERS, MySql, PROFILE, Setting, option_file};
 use crate::injection::facts::{Judge, in_container};
 use crate::injection::start::Obstacle;
 use crate::injection::translation::Translation;
-use crate::injection::{Injection, Options, member_service, voters};
+use crate::injection::{AdoptionNeeds, Injection, Options, member_service, voters};
 use crate::manifest::Map;
 use crate::names;
 use crate::pod::PilotParts;
@@ -89,6 +89,10 @@ impl Injection for MySql {
         "the launcher starts mysqld itself, with these options and those of your option files"
     }
 
+    fn adoption_needs(&self, _: &Judge<'_>, _: &str) -> AdoptionNeeds {
+        AdoptionNeeds { login: true, ..AdoptionNeeds::default() }
+    }
+
     fn adoption_changes(&self) -> &'static [&'static str] {
         &[
             "stops the server while its pod restarts, and turns GTIDs and the binary log on, which rejects statements that are \
@@ -106,7 +110,7 @@ impl Injection for MySql {
     }
 
     fn data_transfer(&self) -> &'static str {
-        "load a dump into a new cluster"
+        "import it into a new cluster (docs/tasks/import.md), or load a dump if it is MariaDB or older than 8.0"
     }
 
     fn removal_note(&self) -> &'static str {

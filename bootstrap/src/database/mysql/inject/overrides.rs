@@ -36,12 +36,12 @@ const REFUSALS: &[(&str, &str, &str)] = &[
     (
         "group_replication.*",
         "the pilots form the group",
-        "remove it for a new cluster. A running group cannot be adopted: load a dump of it into a new cluster",
+        "remove it for a new cluster. A running group cannot be adopted: import it (docs/tasks/import.md)",
     ),
     (
         "innodb_.*(_dir|_directory|_directories)",
         "all of a member's files must be in its data directory",
-        "remove it for a new cluster. If the server has data, leave it as it is, and load a dump into a new cluster",
+        "remove it for a new cluster. If the server has data, leave it as it is, and import it (docs/tasks/import.md)",
     ),
     ("plugin_load", "it would replace the pilot's plugins", "write plugin_load_add instead"),
 ];

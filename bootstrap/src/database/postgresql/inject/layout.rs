@@ -11,7 +11,7 @@ use policies::fault::quoted;
 
 /// The volume that the images of 18 declare.
 const HOME: &str = "/var/lib/postgresql";
-/// The volume that the images of 17 declare, which is also their data directory.
+/// The volume that the images up to 17 declare, which is also their data directory.
 const DATA_OF_17: &str = "/var/lib/postgresql/data";
 
 /// The data directory within the volume if the container's own is not usable. The driver moves an adopted root there.
@@ -54,8 +54,8 @@ pub(super) fn data_directory(
         (Some(path), _) => return path.to_owned(),
         (None, true) => {
             let rule = format!("be on the PVC at {volume}, under a name that the pilot does not use");
-            let remedy = "if the data is outside the PVC, any restart loses it: leave the pod running, and load a dump into \
-                          a new cluster";
+            let remedy = "if the data is outside the PVC, any restart loses it: leave the pod running, and import it \
+                          into a new cluster (docs/tasks/import.md)";
             judge.conflict(&in_env(container, VARIABLE), &quoted(directory), &rule, remedy);
         }
     }

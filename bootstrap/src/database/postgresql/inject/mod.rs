@@ -14,7 +14,7 @@ use crate::injection::edit::{Step, find, keys};
 use crate::injection::facts::{Judge, in_container, in_pod};
 use crate::injection::start::Obstacle;
 use crate::injection::translation::Translation;
-use crate::injection::{Injection, Options, Work, member_service, voters};
+use crate::injection::{AdoptionNeeds, Injection, Options, Work, member_service, voters};
 use crate::manifest::{Map, Value};
 use crate::names;
 use crate::pod::PilotParts;
@@ -134,6 +134,10 @@ impl Injection for PostgreSql {
         work.editor.append(&in_pod(&["volumes"]), "name", upgrade::volume());
     }
 
+    fn adoption_needs(&self, _: &Judge<'_>, _: &str) -> AdoptionNeeds {
+        AdoptionNeeds { login: true, ..AdoptionNeeds::default() }
+    }
+
     fn adoption_changes(&self) -> &'static [&'static str] {
         &[
             "stops the server while its pod restarts, and sets wal_level=logical and wal_log_hints=on, which write more WAL",
@@ -151,7 +155,7 @@ impl Injection for PostgreSql {
     }
 
     fn data_transfer(&self) -> &'static str {
-        "load a dump into a new cluster"
+        "import it into a new cluster (docs/tasks/import.md), or load a dump if it is older than 14"
     }
 
     fn removal_note(&self) -> &'static str {

@@ -93,7 +93,8 @@ pub(super) fn variables(judge: &mut Judge<'_>, container: &str) {
         let at = in_env(container, &name);
         if name == "POSTGRES_INITDB_ARGS" && matches(r"(?s)(.*\s)?(-X|--waldir).*", &value) {
             let rule = "not move the WAL, which must be in a member's data directory";
-            let remedy = "remove that option for a new cluster. If the server has data, load a dump into a new cluster";
+            let remedy =
+                "remove that option for a new cluster. If the server has data, import it (docs/tasks/import.md)";
             judge.conflict(&at, "naming a WAL directory", rule, remedy);
         } else if matches("PGPORT|POSTGRES_.*", &name) {
             for (_, harmful) in PROFILE.harm(&name, &value, &[]) {

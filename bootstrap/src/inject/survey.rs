@@ -1,0 +1,61 @@
+//! What `pilot adopt` must know about a workload before it can make a StatefulSet that the injection accepts.
+
+use super::select;
+use crate::injection::database::without_restarts;
+use crate::injection::facts::Judge;
+use crate::injection::{AdoptionNeeds, Extras, Options};
+use crate::manifest::{Map, Value};
+use crate::profile::Profile;
+use policies::fault::{Fault, Position};
+
+/// The database in a workload.
+#[derive(Debug, Clone)]
+pub struct Survey {
+    /// Which one it is.
+    pub profile: &'static Profile,
+    /// Its container.
+    pub container: String,
+    /// The claim template with its data.
+    pub claim: String,
+    /// What the server lacks.
+    pub needs: AdoptionNeeds,
+    /// Whether its members have stored each other's DNS names.
+    pub stores_member_hosts: bool,
+    /// Whether a ready pod lets the next one stop.
+    pub restarts_by_readiness: bool,
+    /// How to move its data instead. It completes "and".
+    pub data_transfer: &'static str,
+}
+
+/// Surveys a StatefulSet. `others` are the objects that it refers to.
+///
+/// # Errors
+/// If it has no database container with a known layout, or the data's volume is unusable. An injection reports all else.
+pub fn survey(set: &Map, others: &[&Map], options: &Options, extras: &Extras) -> Result<Survey, Vec<Fault>> {
+    let set = Value::from(set.clone());
+    let (profile, injection) = select(&set, options, extras);
+    let mut judge = Judge {
+        profile,
+        injection,
+        extras,
+        set: &set,
+        others,
+        place: &|_| Position::START,
+        had_pilots: false,
+        earlier: &[],
+        earlier_driver: None,
+        faults: Vec::new(),
+        notes: Vec::new(),
+    };
+    let Some(container) = judge.container(options) else { return Err(judge.faults) };
+    let Some(data) = judge.data(&container, options) else { return Err(without_restarts(judge.faults)) };
+    Ok(Survey {
+        profile,
+        claim: data.claim,
+        needs: injection.adoption_needs(&judge, &container),
+        container,
+        stores_member_hosts: injection.stores_member_hosts(),
+        restarts_by_readiness: injection.adopts_by_rolling_update(),
+        data_transfer: injection.data_transfer(),
+    })
+}
