@@ -6,6 +6,8 @@ pub use crate::access::tls_mode::TlsMode;
 pub use crate::access::{
     ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Certificates, Generated, POOLER_LOGINS, PoolerLogin, PoolerLogins,
 };
+pub use crate::inject::survey::{Survey, survey};
+pub use crate::injection::AdoptionNeeds;
 pub use crate::profile::security::Security;
 
 use crate::backup::Backup;
@@ -21,6 +23,11 @@ pub fn set_restore_source(extras: &mut Extras, source: Option<Backup>) {
 /// Makes an injection generate the Secrets that its options do not name.
 pub fn set_secure(extras: &mut Extras, secure: bool) {
     extras.secure = secure;
+}
+
+/// Leaves out the notes on how to apply an injection, because `pilot adopt` does that.
+pub fn set_applied(extras: &mut Extras) {
+    extras.is_applied = true;
 }
 
 /// The part of a profile about passwords, certificates and clients.

@@ -4,7 +4,7 @@ use super::datacenter::DatacenterCommand;
 use super::old_data::{self, OldDataCommand};
 use super::switchover::SwitchoverArgs;
 use super::{
-    Cli, Command, Done, FAILED, agent, approve, backup, blocking, certificate, completions, connect, container,
+    Cli, Command, Done, FAILED, adopt, agent, approve, backup, blocking, certificate, completions, connect, container,
     create_secrets, datacenter, deploy, doctor, expand, fail, first_size, image, install, job, launch, list, pause,
     plan, pod_logs, policy, push, replace, setup, status, switchover, version, why,
 };
@@ -16,6 +16,8 @@ use std::process::ExitCode;
 // The commands that the public enum lacks. A doc comment here would replace the program's description.
 #[derive(Subcommand)]
 pub(super) enum Added {
+    /// Add pilots to a running Deployment or StatefulSet and keep its data, or undo that.
+    Adopt(Box<adopt::AdoptArgs>),
     /// Open the database's own shell on the primary or a replica, or run one statement.
     Connect(connect::ConnectArgs),
     /// List clusters with their health, primary and last backup.
@@ -101,6 +103,7 @@ impl Invocation {
             Self::Listed(Command::Policy { command }) => policy::run(command),
             Self::Listed(Command::Completions(args)) => completions::run(&args),
             Self::Listed(Command::Version(args)) => version(args.output),
+            Self::Added(Added::Adopt(args)) => with_causes(adopt::run(*args)),
             Self::Added(Added::Connect(args)) => with_causes(connect::run(args)),
             Self::Added(Added::List(args)) => blocking(list::run(args)),
             Self::Added(Added::Logs(args)) => blocking(pod_logs::run(args)),

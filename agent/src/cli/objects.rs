@@ -89,7 +89,7 @@ pub(super) async fn delete(client: &kube::Client, path: &str, options: &Value) -
 }
 
 /// The API server's own message, or the root cause if it did not answer.
-fn explain(error: &kube::Error) -> String {
+pub(super) fn explain(error: &kube::Error) -> String {
     if let kube::Error::Api(status) = error {
         return super::text::quiet(status.message.trim());
     }

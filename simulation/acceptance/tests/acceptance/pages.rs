@@ -34,6 +34,7 @@ const READ_ONLY: &[&str] =
 
 /// Which file types the command that begins so. The beginning stands in that file, as it is here or word by word.
 const TYPED: &[(&str, &[&str])] = &[
+    ("simulation/acceptance/adopt/namespace.py", &["pilot adopt -n shop orders "]),
     ("simulation/acceptance/secure/cluster.py", &["pilot list -n shop"]),
     (
         "simulation/acceptance/secure/scenarios.py",
@@ -365,9 +366,6 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("kubectl -n shop get pods -l pilotmesh.io/pooler-of=", "it only lists pods"),
     ("\"target/$host/dist/pilot\" image registry.example/pilot:0.2.0 --push", "the registry suite pushes to its own"),
     ("docker ", "it needs a container engine and a registry"),
-    ("kubectl patch pv ", "no test binds a volume to another PVC"),
-    ("kubectl get pv VOLUME ", "it only reads a volume"),
-    ("kubectl -n shop get pvc orders-disk", "it only reads a PVC"),
     ("kubectl drain ", "the tests drain the node that their member runs on"),
     ("kubectl -n shop patch secret orders-mesh-keys ", "key rotation is tested on the mounted files only"),
     ("kubectl -n shop get secret orders-tls ", "it only reads a certificate"),

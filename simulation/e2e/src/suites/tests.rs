@@ -74,7 +74,13 @@ fn database_selects_its_suites_of_the_running_command() {
 fn databases_narrow_the_named_suites() {
     assert_eq!(
         of_databases("kubernetes", "etcd opensearch", Tier::E2e),
-        ["kubernetes-search", "kubernetes-etcd", "kubernetes-secure-opensearch", "kubernetes-secure-etcd"]
+        [
+            "kubernetes-search",
+            "kubernetes-etcd",
+            "kubernetes-adopt-etcd",
+            "kubernetes-secure-opensearch",
+            "kubernetes-secure-etcd"
+        ]
     );
     assert!(of_databases("kubernetes-etcd kubernetes-conformance", "cassandra", Tier::E2e).is_empty());
     assert_eq!(of_databases("chart", "", Tier::E2e), ["chart"]);
@@ -128,6 +134,10 @@ fn prefix_prefers_the_suites_of_the_running_command() {
             "kubernetes-mongodb",
             "kubernetes-mysql",
             "kubernetes-postgresql",
+            "kubernetes-adopt-etcd",
+            "kubernetes-adopt-mongodb",
+            "kubernetes-adopt-mysql",
+            "kubernetes-adopt-postgresql",
             "kubernetes-secure-cassandra",
             "kubernetes-secure-opensearch",
             "kubernetes-secure-elasticsearch",

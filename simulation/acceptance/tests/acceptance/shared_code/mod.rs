@@ -31,6 +31,7 @@ const REGISTRIES: &[&str] = &[
     "bootstrap/src/database/mod.rs",
     "agent/steps/src/database/mod.rs",
     "agent/src/driver/registry.rs",
+    "agent/src/cli/adopt/database/mod.rs",
     "simulation/engine/src/world/database/registry.rs",
     "simulation/src/database/mod.rs",
     "simulation/src/fuzz/mod.rs",

@@ -1,0 +1,5 @@
+//! A single MySQL server. Its pilot makes the changes to the data, and `tasks.sh` takes them back.
+
+use super::Tasks;
+
+pub(super) const TASKS: Tasks = Tasks { database: "mysql", script: include_str!("tasks.sh"), replication: None };

@@ -1,0 +1,160 @@
+//! Kubernetes objects as JSON, and the questions that an adoption asks of them.
+
+use crate::cli::cluster::{agent, owns};
+use crate::cli::objects::{items, name_of};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::fmt;
+
+pub(super) const CLAIM: &str = "PersistentVolumeClaim";
+pub(super) const CONFIG_MAP: &str = "ConfigMap";
+pub(super) const DEPLOYMENT: &str = "Deployment";
+pub(super) const POD: &str = "Pod";
+pub(super) const SECRET: &str = "Secret";
+pub(super) const SERVICE: &str = "Service";
+pub(super) const SET: &str = "StatefulSet";
+pub(super) const VOLUME: &str = "PersistentVolume";
+
+/// The prefixes of annotations that belong to one incarnation of an object.
+const OF_CONTROLLERS: [&str; 2] = ["deployment.kubernetes.io/", "pv.kubernetes.io/"];
+
+/// Names an object of the namespace, or a PersistentVolume.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Key {
+    pub(super) kind: String,
+    pub(super) name: String,
+}
+
+impl Key {
+    pub(super) fn new(kind: &str, name: &str) -> Self {
+        Self { kind: kind.to_owned(), name: name.to_owned() }
+    }
+
+    pub(super) fn of(object: &Value) -> Self {
+        Self::new(text(&object["kind"]), name_of(object))
+    }
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", if self.kind == CLAIM { "PVC" } else { &self.kind }, self.name)
+    }
+}
+
+/// The objects that were read.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Objects(pub(super) Vec<Value>);
+
+impl Objects {
+    pub(super) fn get(&self, kind: &str, name: &str) -> Option<&Value> {
+        self.0.iter().find(|object| object["kind"] == kind && name_of(object) == name)
+    }
+
+    pub(super) fn find(&self, key: &Key) -> Option<&Value> {
+        self.get(&key.kind, &key.name)
+    }
+
+    pub(super) fn all(&self, kind: &'static str) -> impl Iterator<Item = &Value> {
+        self.0.iter().filter(move |object| object["kind"] == kind)
+    }
+
+    /// Adds an object, in place of one with its kind and name.
+    pub(super) fn put(&mut self, object: Value) {
+        self.0.retain(|other| Key::of(other) != Key::of(&object));
+        self.0.push(object);
+    }
+}
+
+pub(super) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(super) fn replicas(workload: &Value) -> u64 {
+    workload["spec"]["replicas"].as_u64().unwrap_or(1)
+}
+
+pub(super) fn is_terminating(object: &Value) -> bool {
+    !object["metadata"]["deletionTimestamp"].is_null()
+}
+
+/// The pod template of a workload, or the pod itself.
+pub(super) fn template(object: &Value) -> &Value {
+    let of_cron_job = object.pointer("/spec/jobTemplate/spec/template");
+    object.pointer("/spec/template").or(of_cron_job).unwrap_or(object)
+}
+
+pub(super) fn has_pilots(object: &Value) -> bool {
+    agent(template(object)).is_some()
+}
+
+/// Whether a pod is the workload's. A Deployment's ReplicaSets are named after it and the hash in the pod's label.
+pub(super) fn is_own_pod(workload: &Value, pod: &Value) -> bool {
+    if workload["kind"] == SET {
+        return owns(workload, name_of(pod));
+    }
+    let replica_set = format!("{}-{}", name_of(workload), text(&pod["metadata"]["labels"]["pod-template-hash"]));
+    items(&pod["metadata"]["ownerReferences"]).any(|owner| owner["name"] == replica_set)
+}
+
+/// The item of a list that has this name, or null.
+pub(super) fn named<'a>(list: &'a Value, name: &str) -> &'a Value {
+    items(list).find(|item| item["name"] == name).unwrap_or(&Value::Null)
+}
+
+pub(super) fn container<'a>(object: &'a Value, name: &str) -> &'a Value {
+    named(&template(object)["spec"]["containers"], name)
+}
+
+pub(super) fn mounts_claim(object: &Value, claim: &str) -> bool {
+    items(&template(object)["spec"]["volumes"]).any(|volume| volume["persistentVolumeClaim"]["claimName"] == claim)
+}
+
+/// Whether a pod or a workload's pods have all of these labels, of which there is at least one.
+pub(super) fn selects(labels: &Value, object: &Value) -> bool {
+    let Some(labels) = labels.as_object() else { return false };
+    !labels.is_empty() && labels.iter().all(|(key, value)| template(object)["metadata"]["labels"][key] == *value)
+}
+
+/// Appends to a list, which may be missing.
+pub(super) fn push(list: &mut Value, item: Value) {
+    match list.as_array_mut() {
+        Some(list) => list.push(item),
+        None => *list = json!([item]),
+    }
+}
+
+/// Removes fields from the mapping at a JSON pointer.
+pub(super) fn remove(object: &mut Value, pointer: &str, fields: &[&str]) {
+    if let Some(mapping) = object.pointer_mut(pointer).and_then(Value::as_object_mut) {
+        mapping.retain(|key, _| !fields.contains(&key.as_str()));
+    }
+}
+
+/// A copy with only these fields.
+pub(super) fn only(mapping: &Value, fields: &[&str]) -> Value {
+    fields.iter().filter_map(|field| Some((*field, mapping.get(field)?.clone()))).collect()
+}
+
+/// A copy from which the object can be created again.
+pub(super) fn recreatable(object: &Value) -> Value {
+    let mut copy = object.clone();
+    remove(&mut copy, "", &["status"]);
+    copy["metadata"] = only(&object["metadata"], &["name", "namespace", "labels", "annotations"]);
+    if let Some(annotations) = copy.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) {
+        annotations.retain(|key, _| !OF_CONTROLLERS.iter().any(|prefix| key.starts_with(prefix)));
+    }
+    copy
+}
+
+/// A copy for the user's repository.
+pub(super) fn manifest(object: &Value) -> Value {
+    let mut copy = recreatable(object);
+    remove(&mut copy, "/metadata/annotations", &["kubectl.kubernetes.io/last-applied-configuration"]);
+    if copy["metadata"]["annotations"] == json!({}) {
+        remove(&mut copy, "/metadata", &["annotations"]);
+    }
+    if copy["spec"]["clusterIP"] != "None" {
+        remove(&mut copy, "/spec", &["clusterIP", "clusterIPs"]);
+    }
+    copy
+}
