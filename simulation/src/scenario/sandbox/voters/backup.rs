@@ -84,7 +84,12 @@ pub(crate) async fn second_stores_less<D: Inspector>(stage: &mut Stage) -> Resul
 /// Takes a backup, and returns how much the destination has grown.
 async fn stored_by_backup(stage: &Stage) -> Result<u64, StoryError> {
     let destination = folder(&stage.sandbox.options().layout);
-    let size = || -> u64 { files(&destination).iter().flat_map(|file| file.metadata()).map(|file| file.len()).sum() };
+    let size = || -> u64 {
+        let mut stored = files(&destination);
+        // The log of earlier writes may be archived during either backup.
+        stored.retain(|file| !file.iter().any(|part| part == "log"));
+        stored.iter().flat_map(|file| file.metadata()).map(|file| file.len()).sum()
+    };
     let before = size();
     backup(stage, "create").await?;
     Ok(size().saturating_sub(before))
