@@ -139,7 +139,7 @@ def mysqld(programs: Path, work: str) -> list[str | Path]:
 def postgresql() -> None:
     user = "nobody" if os.geteuid() == 0 else None
     query = "SELECT lower(name) || ' ' || context AS setting FROM pg_settings WHERE context <> 'internal'"
-    for major in ["17", "18"]:
+    for major in ["15", "16", "17", "18"]:
         programs = directory("postgresql", major)
         with tempfile.TemporaryDirectory() as work:
             if user:

@@ -7,8 +7,8 @@ plural: postgresqlclusters
 image: postgres
 versions:
   default: "18.6"
-  pattern: ^(17|18)\.[0-9]{1,2}$
-  description: a release of 17 or 18, such as 18.6
+  pattern: ^(15\.(1[3-9]|[2-9][0-9])|16\.(9|[1-9][0-9])|(17|18)\.[0-9]{1,2})$
+  description: a release of 15 (from 15.13), 16 (from 16.9), 17 or 18, such as 18.6
 user: 999
 group: 999
 readOnlyRoot: true
@@ -92,7 +92,7 @@ security:
 rules:
   foreignImages: >-
     .*(bitnami|cloudnative-pg|crunchy|enterprisedb|kartoza|percona|rhel[0-9]+/|sclorg/|spilo|timescaledb-ha).*
-  tags: 1[78](\..*)?
+  tags: 15(\.(1[3-9]|[2-9][0-9]))?|16(\.(9|[1-9][0-9]))?|1[78](\..*)?
   clusterNameSetting: ""
   stockClusterName: ""
   ignoredSettings:
@@ -127,7 +127,9 @@ rules:
   - names: >-
       checkpoint_segments|db_user_namespace|force_parallel_mode|old_snapshot_threshold|promote_trigger_file|stats_temp_directory|vacuum_defer_cleanup_age|wal_keep_segments
     unless: ""
-    rule: be omitted, because PostgreSQL 17 and later do not start with it
+    rule: >-
+      be omitted, because it is obsolete, and PostgreSQL 17 and later do not start
+      with it
     remedy: remove it
   - names: max_wal_senders|max_replication_slots
     unless: "[1-9][0-9]+"

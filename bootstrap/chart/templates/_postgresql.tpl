@@ -249,6 +249,8 @@ The image seems to have another C library than {{ .image }}. That sorts text dif
 {{- $newRelease := include "pilotmesh.postgresql.release" $image -}}
 {{- if or (include "pilotmesh.matches" (list $db.rules.foreignImages .)) (and $old (not (include "pilotmesh.matches" (list $db.rules.tags $old)))) -}}
 {{- fail "upgradeFrom must be an image of a supported version with the official layout: name the image that runs now" -}}
+{{- else if regexMatch `^(.*/)?postgres:(15\.([0-9]|1[0-2])|16\.[0-8])([-@].*)?$` . -}}
+{{- fail "upgradeFrom must be at least 15.13 or 16.9: name the image that runs now" -}}
 {{- else if and $old (ge (atoi $old) (atoi $new)) -}}
 {{- fail "upgradeFrom must be an image of an earlier major version: set the new version too, or remove it" -}}
 {{- else if ne (include "pilotmesh.postgresql.isAlpine" .) (include "pilotmesh.postgresql.isAlpine" $image) -}}

@@ -83,6 +83,7 @@ pub struct VersionRules {
     /// earlier one.
     pub line: usize,
     /// The place of the number that may grow by one at most from one start to the next, counted from 0.
+    /// If it is not among those of a release line, an upgrade may skip versions.
     pub step: usize,
 }
 
@@ -156,6 +157,9 @@ impl VersionRules {
 
     /// The version that has to come between these two, if any.
     fn skipped(&self, new: &Version, old: &Version) -> Option<String> {
+        if self.step >= self.line {
+            return None;
+        }
         let mut orders = (0..self.step).map(|place| new.number(place).cmp(&old.number(place)));
         let ahead = orders.find(|order| order.is_ne()).map(Ordering::is_gt);
         let ahead = ahead.unwrap_or_else(|| new.number(self.step) > old.number(self.step).saturating_add(1));

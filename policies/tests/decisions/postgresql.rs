@@ -51,7 +51,7 @@ fn member_without_consistent_data_is_neither_a_voter_nor_a_survivor() {
 
 #[test]
 fn minor_versions_go_both_ways_and_major_ones_only_forwards() {
-    for (program, data, is_refused) in [("18.4", "18.6", false), ("18.6", "17.10", false), ("17.10", "18.6", true)] {
+    for (program, data, is_refused) in [("18.4", "18.6", false), ("18.6", "15.18", false), ("17.10", "18.6", true)] {
         let data = Some(data.to_owned());
         let versions = Versions { program: Some(program.to_owned()), last: data.clone(), readable_from: data };
         assert_eq!(VERSION_RULES.refuse(&versions).is_some(), is_refused, "{versions:?}");

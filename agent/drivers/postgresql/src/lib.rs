@@ -8,6 +8,7 @@ mod archive;
 mod backup;
 mod command;
 mod container;
+mod dialect;
 mod entry;
 #[doc(hidden)]
 pub mod harness;

@@ -42,15 +42,15 @@ pub static PROFILE: Profile = Profile {
     image: "postgres",
     versions: Versions {
         default: "18.6",
-        pattern: r"^(17|18)\.[0-9]{1,2}$",
-        description: "a release of 17 or 18, such as 18.6",
+        pattern: r"^(15\.(1[3-9]|[2-9][0-9])|16\.(9|[1-9][0-9])|(17|18)\.[0-9]{1,2})$",
+        description: "a release of 15 (from 15.13), 16 (from 16.9), 17 or 18, such as 18.6",
     },
     user: 999,
     group: 999,
     read_only_root: true,
     // A shutdown ends with a checkpoint, which writes all changed buffers.
     grace: 120,
-    // The images of 17 and 18 declare different volumes in /var/lib/postgresql, which would hide parts of a PVC there.
+    // The images up to 17 and those of 18 declare different volumes in /var/lib/postgresql, which would hide parts of a PVC there.
     data_dir: "/var/lib/pgdata",
     volume_contents: "WAL and room for a second copy in a clone, restore or major upgrade",
     tls_dir: Some("/etc/pilot/tls"),

@@ -8,6 +8,9 @@ use crate::resource::DatabaseSpec;
 use crate::resource::accounts::{self, Authentication};
 use crate::resource::voters::Certificate;
 
+/// Decides which settings need a restart if the spec shows no version. Those of 15 and 16 are the same in it.
+const ASSUMED_MAJOR: &str = "17";
+
 /// The query with which libpq tries each member until it finds the primary.
 pub(super) const MEMBERS_URI: &str = "target_session_attrs=read-write&connect_timeout=2";
 
@@ -52,10 +55,9 @@ impl DatabaseSpec for Driver {
 
     fn restart_on(&self) -> Map {
         let major = self.major.map(|major| major.to_string());
-        let (oldest, _) = PROFILE.rules.catalogs[0];
         let mut all = Map::default();
         for setting in &self.settings {
-            if needs_restart(&setting.name, major.as_deref().unwrap_or(oldest)) {
+            if needs_restart(&setting.name, major.as_deref().unwrap_or(ASSUMED_MAJOR)) {
                 all.set(&setting.name, &setting.value);
             }
         }

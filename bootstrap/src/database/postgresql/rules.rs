@@ -29,7 +29,7 @@ const HARMFUL: &[Harmful] = &[
     Harmful {
         names: "checkpoint_segments|db_user_namespace|force_parallel_mode|old_snapshot_threshold|promote_trigger_file|stats_temp_directory|vacuum_defer_cleanup_age|wal_keep_segments",
         unless: "",
-        rule: "be omitted, because PostgreSQL 17 and later do not start with it",
+        rule: "be omitted, because it is obsolete, and PostgreSQL 17 and later do not start with it",
         remedy: "remove it",
     },
     Harmful {
@@ -104,7 +104,7 @@ const CAUTIONS: Cautions = Cautions {
 
 pub(super) const RULES: Rules = Rules {
     foreign_images: ".*(bitnami|cloudnative-pg|crunchy|enterprisedb|kartoza|percona|rhel[0-9]+/|sclorg/|spilo|timescaledb-ha).*",
-    tags: r"1[78](\..*)?",
+    tags: r"15(\.(1[3-9]|[2-9][0-9]))?|16(\.(9|[1-9][0-9]))?|1[78](\..*)?",
     cluster_name_setting: "",
     stock_cluster_name: "",
     ignored_settings: REPLACED,
@@ -128,6 +128,8 @@ pub(super) const RULES: Rules = Rules {
     operator_fields: "instances or numberOfInstances is `members`, parameters are `settings`, pg_hba is `hba`, and \
                       certificates are `tls`",
     catalogs: &[
+        ("15", include_str!("../../../chart/settings/postgresql-15.yaml")),
+        ("16", include_str!("../../../chart/settings/postgresql-16.yaml")),
         ("17", include_str!("../../../chart/settings/postgresql-17.yaml")),
         ("18", include_str!("../../../chart/settings/postgresql-18.yaml")),
     ],

@@ -12,6 +12,9 @@ const MOUNTED_AT: &str = "/pilot-previous";
 /// The value of `previous_bin` in `driver.yaml`.
 pub(super) const PREVIOUS_BIN: &str = "/pilot-previous/bin";
 
+/// The official images of the minor releases that pilots do not run.
+const EARLY_IMAGES: &str = r"(.*/)?postgres:(15\.([0-9]|1[0-2])|16\.[0-8])([-@].*)?";
+
 /// The server finds its modules and shared files relative to its own path, so the copy keeps the directories' names.
 const COPY: &str = "set -e
 bin=`pg_config --bindir`
@@ -82,6 +85,9 @@ pub(super) fn objection(previous: &str, image: &str, major: Option<u32>) -> Opti
     let old = major_of(previous);
     if PROFILE.image_kind(&Image::parse(previous)) == ImageKind::Foreign || old.is_some_and(|old| !is_supported(old)) {
         return Some(("be an image of a supported version with the official layout", "name the image that runs now"));
+    }
+    if matches(EARLY_IMAGES, previous) {
+        return Some(("be at least 15.13 or 16.9", "name the image that runs now"));
     }
     if old.zip(major).is_some_and(|(old, new)| old >= new) {
         return Some(("be an image of an earlier major version", "set the new version too, or remove it"));

@@ -138,7 +138,11 @@ fn specs_that_cannot_work_are_refused() {
         ("failoverTimeout: 1s", "failoverTimeout"),
         ("version: 17.10", "without quotes"),
         ("upgradeFrom: postgres:18.4", "an earlier major version"),
-        ("upgradeFrom: postgres:16.4", "a supported version"),
+        ("upgradeFrom: postgres:14.18", "a supported version"),
+        ("upgradeFrom: postgres:16.8-bookworm", "at least 15.13 or 16.9"),
+        ("image: postgres:15.12", "from 15.13"),
+        ("version: '15.18'\nsettings: {reserved_connections: 2}", "be a setting of"),
+        ("version: '16.14'\nsettings: {transaction_timeout: 2s}", "be a setting of"),
         ("upgradeFrom: postgres:17.10-alpine", "the same distribution"),
         ("upgradeFrom: postgres:17.10\nimage: timescale/timescaledb:2.23.0-pg18", "the same distribution"),
         ("upgradeFrom: postgres:17.10-bookworm\nimage: postgres:18.6-trixie", "the same release of Debian"),
@@ -147,6 +151,14 @@ fn specs_that_cannot_work_are_refused() {
         ("authentication: {secret: one, superuser: one}", "a Secret of its own"),
     ] {
         refused(&POSTGRESQL, fields, expected);
+    }
+}
+
+#[test]
+fn versions_15_and_16_run_and_can_be_upgraded() {
+    for version in ["15.13", "15.20", "16.9", "16.14"] {
+        accepted(&POSTGRESQL, &format!("version: '{version}'\nsettings: {{max_connections: 50, work_mem: 8MB}}"));
+        accepted(&POSTGRESQL, &format!("upgradeFrom: postgres:{version}"));
     }
 }
 

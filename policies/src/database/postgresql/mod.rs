@@ -59,8 +59,8 @@ pub static TRAITS: DatabaseTraits = DatabaseTraits {
 pub const CAPABILITIES: Capabilities =
     Capabilities { rebalances_itself: true, needs_schema_agreement: false, ..Capabilities::RING };
 
-/// The first number is the major version, and all its minor versions read the same data.
-pub const VERSION_RULES: VersionRules = VersionRules { line: 1, step: 0 };
+/// The first number is the major version, and all its minor versions read the same data. `pg_upgrade` can skip majors.
+pub const VERSION_RULES: VersionRules = VersionRules { line: 1, step: 1 };
 
 static WORDING: Wording = Wording {
     admit: "it has caught up with the primary: giving it a vote",

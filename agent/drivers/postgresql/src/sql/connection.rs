@@ -74,6 +74,7 @@ pub(crate) struct Login<'a> {
     pub(crate) password: Option<&'a str>,
     pub(crate) database: &'a str,
     pub(crate) is_superuser: bool,
+    pub(crate) major: u32,
 }
 
 /// A session that uses the simple protocol. Dropping it closes it.
@@ -100,7 +101,7 @@ impl Login<'_> {
         if self.is_superuser {
             options.push_str(" -c session_preload_libraries=");
         }
-        config.options(options).ssl_mode(SslMode::Disable);
+        config.options(crate::dialect::login_options(self.major, &options)).ssl_mode(SslMode::Disable);
         if let Some(password) = self.password {
             config.password(password);
         }

@@ -8,6 +8,7 @@ use crate::backup::handover::{LOADING, Loaded, Proof};
 use crate::backup::part::{Move, Part, STAGED};
 use crate::container::private::PrivateServer;
 use crate::container::{TaskError, failed};
+use crate::dialect;
 use crate::launch::Launch;
 use crate::sql::{Connection, SqlError, identifier, literal, session_options};
 use driver_core::backup::notes::about;
@@ -135,7 +136,7 @@ async fn rename(saved: &Connection, from: &str, to: &str) -> Result<(), SqlError
 /// Runs `pg_dump | pg_restore`, and returns the error of the one that has failed first.
 async fn pipe(server: &PrivateServer, primary: &Primary<'_>, database: &str) -> Result<Option<String>, TaskError> {
     let cannot_run = |name: &str| failed("run", Path::new(name));
-    let options = session_options(true);
+    let options = dialect::tool_options(server.binaries.major, &session_options(true));
     let query = format!("SELECT pg_encoding_to_char(encoding) FROM pg_database WHERE datname = {}", literal(database));
     let encoding = server.client.row(&query).await?;
     let mut dump = server.tool("pg_dump");
