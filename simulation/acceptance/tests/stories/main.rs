@@ -10,7 +10,7 @@
 //! | `PILOT_E2E_PYMONGO` | a directory with a `python3` that has pymongo |
 //! | `PILOT_E2E_MYSQL`, `PILOT_E2E_MYSQL_NEXT` | directories with `mysqld` and `mysql` 8.4 and 9, instead of conda-forge's packages |
 //! | `PILOT_E2E_PYMYSQL` | a directory with a `python3` that has PyMySQL and `cryptography` |
-//! | `PILOT_POSTGRESQL` | the major version of the `postgresql` lines: `17`, or by default `18` |
+//! | `PILOT_POSTGRESQL` | the major version of the `postgresql` lines: `15`, `16`, `17`, or by default `18` |
 //! | `PILOT_E2E_POSTGRESQL_18`, `PILOT_E2E_POSTGRESQL_17` | directories with `postgres` and its tools, instead of conda-forge's packages; with `_BEFORE`, the start of a minor upgrade |
 //! | `PILOT_E2E_DJANGO` | a directory with a `python3` that has Django and the database's driver |
 //! | `PILOT_E2E_KUBE_APISERVER` | the `kube-apiserver` of `etcd-apiserver` |

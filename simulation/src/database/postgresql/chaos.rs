@@ -133,7 +133,9 @@ impl Workload for PostgresWorkload {
         let password = target.password().replace('\'', "''");
         let primary = open(target).await?;
         // All clients log in again and again during an outage. With the usual hash, that takes the CPU from the election.
-        query(&primary, &format!("SET scram_iterations = 1; ALTER ROLE CURRENT_USER PASSWORD '{password}'")).await?;
+        // 15 lacks the setting.
+        let cheap_hash = "SELECT set_config(name, '1', false) FROM pg_settings WHERE name = 'scram_iterations'";
+        query(&primary, &format!("{cheap_hash}; ALTER ROLE CURRENT_USER PASSWORD '{password}'")).await?;
         primary.run(&sql, PATIENT).await.map(drop).map_err(CallError::failed)
     }
 

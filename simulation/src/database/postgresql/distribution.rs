@@ -6,6 +6,8 @@ use crate::sandbox::unprivileged;
 
 /// Selects the major version of a new sandbox.
 const MAJOR_VARIABLE: &str = "PILOT_POSTGRESQL";
+/// Selects the target of a major upgrade.
+const NEXT_VARIABLE: &str = "PILOT_POSTGRESQL_NEXT";
 
 /// The builds of one major version.
 #[derive(Debug, Clone, Copy)]
@@ -44,6 +46,24 @@ pub(super) const V17: Major = Major {
     before: release!("17.9", "PILOT_E2E_POSTGRESQL_17_BEFORE"),
 };
 
+const V16: Major = Major {
+    current: release!("16.14", "PILOT_E2E_POSTGRESQL_16"),
+    before: release!("16.9", "PILOT_E2E_POSTGRESQL_16_BEFORE"),
+};
+
+const V15: Major = Major {
+    current: release!("15.18", "PILOT_E2E_POSTGRESQL_15"),
+    before: release!("15.13", "PILOT_E2E_POSTGRESQL_15_BEFORE"),
+};
+
+/// Where a major upgrade starts and ends: from the selected version, or 17, to the one that the environment names, or 18.
+pub(super) fn major_upgrade() -> Result<(Release, Release), FetchError> {
+    let selected = selected()?.current;
+    let first = if selected.name == V18.current.name { V17.current } else { selected };
+    let next = major(&std::env::var_os(NEXT_VARIABLE).unwrap_or_default().to_string_lossy())?;
+    Ok((first, next.current))
+}
+
 /// The major version that the environment selects, or else the newest.
 pub(super) fn selected() -> Result<Major, FetchError> {
     major(&std::env::var_os(MAJOR_VARIABLE).unwrap_or_default().to_string_lossy())
@@ -53,7 +73,11 @@ fn major(name: &str) -> Result<Major, FetchError> {
     match name {
         "" | "18" => Ok(V18),
         "17" => Ok(V17),
-        other => Err(missing(format!("{MAJOR_VARIABLE} is {other:?}"), "set it to 17 or 18")),
+        "16" => Ok(V16),
+        "15" => Ok(V15),
+        other => {
+            Err(missing(format!("{MAJOR_VARIABLE} or {NEXT_VARIABLE} is {other:?}"), "set it to 15, 16, 17 or 18"))
+        }
     }
 }
 
@@ -87,6 +111,6 @@ mod tests {
     fn unknown_major_version_is_refused() {
         assert_eq!(major("").unwrap().current.name, V18.current.name);
         assert_eq!(major("17").unwrap().current.name, V17.current.name);
-        assert!(major("16").unwrap_err().to_string().contains("set it to 17 or 18"));
+        assert!(major("14").unwrap_err().to_string().contains("set it to 15, 16, 17 or 18"));
     }
 }

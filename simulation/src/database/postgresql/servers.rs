@@ -2,7 +2,7 @@
 
 use super::ENTRY;
 use super::chaos::PostgresWorkload;
-use super::distribution::{self, V17, V18, install};
+use super::distribution::{self, V17, install};
 use super::sql::Target;
 use crate::chaos::Workload;
 use crate::database::{ClientError, Entry, Pod, Server};
@@ -32,7 +32,7 @@ pub(super) const SMALL: &[&str] = &["shared_buffers=16MB", "min_wal_size=32MB", 
 
 /// How a sandbox's cluster is configured. Every setup has passwords and an application's account.
 ///
-/// `PILOT_POSTGRESQL=17` selects that major version instead of 18, unless the setup names one.
+/// `PILOT_POSTGRESQL` selects 15, 16 or 17 instead of 18, unless the setup names one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Setup {
@@ -44,7 +44,8 @@ pub enum Setup {
     Secure,
     /// It starts on an older minor version, and can be upgraded to the current one.
     MinorUpgrade,
-    /// It starts on 17, and can be upgraded to 18. Pods of 18 also have the programs of 17, as with `upgradeFrom`.
+    /// It starts on 17 or an older selected version, and can be upgraded to 18. Newer pods also have the old programs,
+    /// as with `upgradeFrom`.
     MajorUpgrade,
     /// It starts without pods, and its pilots adopt the data directory that they find.
     Adoption,
@@ -61,7 +62,7 @@ impl Setup {
             Self::Plain | Self::Secure | Self::Adoption => (selected.current, selected.current),
             Self::Seventeen => (V17.current, V17.current),
             Self::MinorUpgrade => (selected.before, selected.current),
-            Self::MajorUpgrade => (V17.current, V18.current),
+            Self::MajorUpgrade => distribution::major_upgrade()?,
         };
         let first = install(first, progress)?;
         let next = install(next, progress)?;

@@ -145,6 +145,10 @@ async fn await_warning(stage: &Stage, text: &str) -> Result<String, StoryError> 
     .await
 }
 
+async fn major(stage: &Stage) -> Result<u32, StoryError> {
+    primary(stage)?.text("SELECT current_setting('server_version_num')::int / 10000").await?.parse().map_err(failed)
+}
+
 /// The primary's timeline, which is its term.
 async fn timeline(stage: &Stage) -> Result<u32, StoryError> {
     let digits = primary(stage)?.text("SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)").await?;

@@ -1,7 +1,7 @@
 //! Settings that are reloaded, and those that need a restart.
 
 use super::clients::application;
-use super::{Postgres, Starts, await_on_all, primary};
+use super::{Postgres, Starts, await_on_all, major, primary};
 use crate::database::postgresql::servers::{APPLICATION, SMALL};
 use crate::database::postgresql::sql::PATIENT;
 use crate::sandbox::engine::DATABASE_SETTINGS;
@@ -70,7 +70,9 @@ pub(super) async fn wrong_value_is_reported(stage: &mut Stage) -> Result<(), Sto
 
 pub(super) async fn alter_system_is_refused(stage: &mut Stage) -> Result<(), StoryError> {
     let result = primary(stage)?.run("ALTER SYSTEM SET synchronous_standby_names = ''", PATIENT).await;
-    let is_refused = result.as_ref().is_err_and(|error| error.is(&SqlState::FEATURE_NOT_SUPPORTED));
+    let expected =
+        if major(stage).await? >= 17 { SqlState::FEATURE_NOT_SUPPORTED } else { SqlState::WRONG_OBJECT_TYPE };
+    let is_refused = result.as_ref().is_err_and(|error| error.is(&expected));
     must(is_refused, format!("ALTER SYSTEM returned {result:?}"))?;
     stage.evidence.fact("ALTER SYSTEM", "refused", true);
     Ok(())

@@ -22,7 +22,7 @@ const UNUSUAL_DATABASE: [&str; 4] = [
     "ALTER DATABASE unusual OWNER TO unprivileged",
     "ALTER DATABASE unusual SET role = unprivileged",
 ];
-const ANALYZE_IS_DONE: &str =
+pub(super) const ANALYZE_IS_DONE: &str =
     "SELECT shobj_description(oid, 'pg_authid') IS NULL FROM pg_roles WHERE rolname = 'pilotmesh_supervisor'";
 
 /// The check's findings are a condition. After a failed conversion, the old version serves and a new approval is needed.

@@ -12,6 +12,7 @@ mod seals;
 mod slots;
 mod timelines;
 mod torn;
+mod versions;
 
 use crate::scenario::ScenarioError;
 use crate::scenario::runner::{Needs, Scenario};
@@ -71,6 +72,13 @@ pub const SCHEDULES: &[Scenario<Stage, Result<(), ScenarioError>>] = schedules![
     restarts::raised_connection_limit_stalls_no_standby on 3,
     restarts::lowered_connection_limit_stops_no_standby on 3,
     slots::idle_slots_follow_their_members on 3,
+    versions::rewind_precedes_the_primarys_checkpoint on 3,
+    versions::timeline_without_a_checkpoint_is_undone on 3,
+    versions::alter_system_changes_nothing on 2,
+    versions::own_rules_find_their_lists_of_names on 1,
+    versions::logical_slot_without_failover_is_reported on 3,
+    versions::declared_users_get_their_access on 1,
+    versions::event_trigger_blocks_no_repair on 1,
 ];
 
 /// Runs a scenario on members of its own. It returns the dangerous state that it has reached.

@@ -14,11 +14,12 @@ use election::command::Order;
 const OVERFLOW: &str = "DO $$BEGIN FOR i IN 1..80 LOOP \
     BEGIN INSERT INTO public.marks VALUES ('open'); EXCEPTION WHEN OTHERS THEN RAISE; END; \
     END LOOP; PERFORM pg_sleep(600); END$$";
-const HAS_OVERFLOWED: &str =
-    "SELECT bool_or(subxact_overflowed) FROM pg_stat_get_backend_idset() AS id, pg_stat_get_backend_subxact(id)";
+/// It sleeps once it has them all.
+const HAS_OVERFLOWED: &str = "SELECT bool_or(wait_event = 'PgSleep') FROM pg_stat_activity";
 const LIMIT: &str = "SHOW max_connections";
 const ORDINARY_CONNECTIONS: &str = "SELECT current_setting('max_connections')::int \
-    - current_setting('reserved_connections')::int - current_setting('superuser_reserved_connections')::int";
+    - coalesce(current_setting('reserved_connections', true)::int, 0) \
+    - current_setting('superuser_reserved_connections')::int";
 
 /// Commits `x`, and has every member take a checkpoint that sees over 64 subtransactions.
 async fn checkpoint_an_overflow(rig: &Rig) -> Outcome {

@@ -43,6 +43,7 @@ pub(super) async fn promotions_never_share_a_timeline(rig: &mut Rig) -> Outcome<
     rig.kill(A).await?;
     rig.seal(3, &[B, C]).await?;
     rig.promote(3, B, THREE).await?;
+    rig[B].allow_rewind().await?;
     rig[B].commit_locally("unseen").await?;
     rig.kill(B).await?;
 

@@ -8,6 +8,7 @@ use crate::sandbox::client::WriterSettings;
 use crate::sandbox::process_tree::Frozen;
 use crate::sandbox::secrets;
 use crate::scenario::sandbox::{failed, must};
+use bootstrap::internal::AccessLevel;
 use election::Lsn;
 use std::sync::{Arc, OnceLock};
 use tokio::time::timeout;
@@ -69,6 +70,18 @@ impl Member {
 
     pub(crate) async fn await_value(&self, sql: &str, expected: &str) -> Outcome {
         until(&format!("{expected:?} on {self}"), async || self.must_return(sql, expected).await).await
+    }
+
+    pub(crate) async fn major(&self) -> Outcome<u32> {
+        self.query("SELECT current_setting('server_version_num')::int / 10000").await?.parse().map_err(failed)
+    }
+
+    /// On 15, only a member with a checkpoint on its timeline can be rewound.
+    pub(crate) async fn allow_rewind(&self) -> Outcome {
+        if self.major().await? < 16 {
+            self.query("CHECKPOINT").await?;
+        }
+        Ok(())
     }
 
     async fn lsn(&self, sql: &str) -> Outcome<Lsn> {
@@ -145,6 +158,14 @@ impl Member {
             Ok(frozen)
         })
         .await
+    }
+
+    /// Declares a user of this database, which has the extension `citext`. Returns how that user connects.
+    pub(crate) async fn declare(&self, database: &str, user: &str, access: AccessLevel) -> Outcome<Target> {
+        secrets::create_password(&self.layout, user).map_err(failed)?;
+        self.pod.declare(database, "citext", &secrets::secret(&self.layout, user), access).await.map_err(failed)?;
+        let settings = secrets::log_in(&self.layout, user, WriterSettings::default()).map_err(failed)?;
+        Ok(Target::member(self.address, &settings).in_database(database))
     }
 
     fn as_client(&self) -> Outcome<Target> {

@@ -43,6 +43,7 @@ impl Rig {
         self.seal(2, members).await?;
         let lead = self.promote(2, A, voters).await?;
         self.open(&lead, members).await?;
+        self[A].allow_rewind().await?;
         self[A].query(CREATE_MARKS).await?;
         for id in members {
             self[*id].await_value(MARKS, "").await?;
