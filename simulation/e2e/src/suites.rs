@@ -86,6 +86,25 @@ macro_rules! power_cuts {
     };
 }
 
+/// Lines of the `stories` test on an older major version of PostgreSQL.
+macro_rules! older_postgresql {
+    ($major:literal, $suffix:literal, $lines:literal, $about:literal) => {
+        Suite {
+            name: concat!("postgresql-", $major, $suffix),
+            tier: Tier::E2e,
+            about: concat!("real PostgreSQL ", $major, ": ", $about),
+            inputs: REAL,
+            command: concat!(
+                "PILOT_POSTGRESQL=",
+                $major,
+                " PILOT_STORIES=",
+                $lines,
+                " cargo test --workspace --test stories"
+            ),
+        }
+    };
+}
+
 /// All suites, in the order in which they run.
 ///
 /// Commands use `--workspace` so that they share the build of `cargo test --workspace`. With `-p`, cargo resolves other features
@@ -374,6 +393,12 @@ pub(crate) const SUITES: &[Suite] = &[
     stories!("mysql-restore", "real MySQL: refused and interrupted restores"),
     stories!("mysql-archive", "real MySQL: restores to the end of the archive, old data, purged logs and a gap"),
     stories!("mysql-pitr", "real MySQL: point-in-time restore across a failover and a storage outage"),
+    older_postgresql!("15", "", "postgresql,postgresql-backup,postgresql-pitr", "a failover, backups and restores"),
+    older_postgresql!("15", "-schedules", "postgresql-schedules", "the election's schedules, and declared users"),
+    older_postgresql!("15", "-upgrade", "postgresql-major-upgrade", "a major upgrade to 18"),
+    older_postgresql!("16", "", "postgresql,postgresql-backup,postgresql-pitr", "a failover, backups and restores"),
+    older_postgresql!("16", "-schedules", "postgresql-schedules", "the election's schedules, and declared users"),
+    older_postgresql!("16", "-upgrade", "postgresql-major-upgrade", "a major upgrade to 18"),
     stories!("postgresql-17", "real PostgreSQL 17: failovers, a complete outage and a restore"),
     stories!("postgresql-failover", "real PostgreSQL: a crashed, frozen or cut-off primary, also without the API"),
     stories!("postgresql-outage", "real PostgreSQL: a lost majority, a diverged primary and complete outages"),
@@ -426,12 +451,25 @@ pub(crate) const SUITES: &[Suite] = &[
                   postgresql-backup,postgresql-restore,postgresql-archive,postgresql-pitr,postgresql-minor-upgrade,\
                   postgresql-adopt cargo test --workspace --test stories",
     },
+    Suite {
+        name: "postgresql-all-on-15-and-16",
+        tier: Tier::Soak,
+        about: "the other lines of real PostgreSQL on 15 and 16, and the upgrade of each to the next version",
+        inputs: REAL,
+        command: "export PILOT_STORIES=postgresql-failover,postgresql-outage,postgresql-operations,postgresql-settings,\
+                  postgresql-scale,postgresql-recovery,postgresql-security,postgresql-drill,postgresql-restore,\
+                  postgresql-archive,postgresql-minor-upgrade,postgresql-major-upgrade,postgresql-adopt && \
+                  PILOT_POSTGRESQL=15 PILOT_POSTGRESQL_NEXT=16 cargo test --workspace --test stories && \
+                  PILOT_POSTGRESQL=16 PILOT_POSTGRESQL_NEXT=17 cargo test --workspace --test stories",
+    },
     chaos!("cassandra", "real Cassandra under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("opensearch", "real OpenSearch under 20 minutes of faults: no lost write, and linearizable compare-and-set"),
     chaos!("etcd", "real etcd under 20 minutes of faults: no lost write, and linearizable reads and compare-and-set"),
     chaos!("mongodb", "real MongoDB under 20 minutes of faults: no lost write, and linearizable reads and updates"),
     chaos!("mysql", "real MySQL under 20 minutes of faults and complete outages: no lost write, and a constant total"),
     chaos!("postgresql", "real PostgreSQL under 20 minutes of faults and outages: no lost write, and a constant total"),
+    power_cuts!("15"),
+    power_cuts!("16"),
     power_cuts!("17"),
     power_cuts!("18"),
     Suite {
@@ -570,6 +608,27 @@ pub(crate) const SUITES: &[Suite] = &[
         about: "generated passwords and certificates, their rotation, and `pilot connect`, declared users, and TLS in steps",
         inputs: REAL_AND_PAGES,
         command: ".ci/kubernetes-secure postgresql && .ci/kubernetes-secure postgresql clients --later",
+    },
+    Suite {
+        name: "postgresql-import",
+        tier: Tier::E2e,
+        about: "real PostgreSQL: imports from a plain 14 under writes, with faults, a planted difference and cancellations",
+        inputs: REAL_AND_PAGES,
+        command: ".ci/imports postgresql",
+    },
+    Suite {
+        name: "mysql-import",
+        tier: Tier::E2e,
+        about: "real MySQL: imports from a plain 8.0 under writes, with faults, a planted difference and cancellations",
+        inputs: REAL_AND_PAGES,
+        command: ".ci/imports mysql",
+    },
+    Suite {
+        name: "mongodb-import",
+        tier: Tier::E2e,
+        about: "real MongoDB: imports from a plain 7.0 under writes, with faults, a planted difference and cancellations",
+        inputs: REAL_AND_PAGES,
+        command: ".ci/imports mongodb",
     },
     Suite {
         name: "registry",
