@@ -1,5 +1,6 @@
 //! How the pilot and the supervisor log in.
 
+use crate::dialect;
 use crate::sql::{Connection, Endpoint, Login, SqlError};
 use bootstrap::database::postgresql::PORT;
 use bootstrap::internal::TlsMode;
@@ -15,6 +16,8 @@ pub(crate) const SUPERVISOR: &str = "pilotmesh_supervisor";
 pub(crate) const DATABASE: &str = "postgres";
 /// The permissions of a file that holds a password or a key.
 pub(crate) const PRIVATE: u32 = 0o600;
+const NO_TRANSACTION_TIMEOUT: &str =
+    "SELECT set_config('transaction_timeout', '0', false) WHERE current_setting('transaction_timeout', true) <> '0'";
 
 /// The paths of the mounted Secrets. They are read for each connection.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,19 +76,24 @@ impl Access {
 
     /// [`Self::local`] in another database.
     pub(crate) async fn local_in(&self, database: &str) -> Result<Connection, SqlError> {
-        self.as_pilot(Endpoint::Unix(&self.socket()), database).await
+        let socket = self.socket();
+        self.as_pilot(Endpoint::Unix(&socket), database, dialect::noted_major(&socket)).await
     }
 
     /// Connects to another member as the pilot.
     pub(crate) async fn member(&self, address: IpAddr) -> Result<Connection, SqlError> {
         let endpoint = Endpoint::Tcp { address: SocketAddr::new(address, PORT), tls: self.peer_tls() };
-        self.as_pilot(endpoint, DATABASE).await
+        // During a major upgrade, its version may differ from this member's.
+        let session = self.as_pilot(endpoint, DATABASE, dialect::OLDEST).await?;
+        session.execute(NO_TRANSACTION_TIMEOUT).await?;
+        Ok(session)
     }
 
-    async fn as_pilot(&self, endpoint: Endpoint<'_>, database: &str) -> Result<Connection, SqlError> {
+    async fn as_pilot(&self, endpoint: Endpoint<'_>, database: &str, major: u32) -> Result<Connection, SqlError> {
         let pilot = self.pilot()?;
         let password = Some(pilot.password.as_str());
-        Connection::open(endpoint, Login { user: &pilot.username, password, database, is_superuser: false }).await
+        Connection::open(endpoint, Login { user: &pilot.username, password, database, is_superuser: false, major })
+            .await
     }
 }
 
@@ -96,6 +104,7 @@ pub(crate) fn socket_in(directory: &Path) -> PathBuf {
 
 /// Connects to the server at this socket as [`SUPERVISOR`].
 pub(crate) async fn as_supervisor(socket: &Path, database: &str) -> Result<Connection, SqlError> {
-    let login = Login { user: SUPERVISOR, password: None, database, is_superuser: true };
+    let login =
+        Login { user: SUPERVISOR, password: None, database, is_superuser: true, major: dialect::noted_major(socket) };
     Connection::open(Endpoint::Unix(socket), login).await
 }

@@ -8,7 +8,10 @@ use crate::sql::{SqlError, UNLIMITED};
 use crate::volume::CLONE;
 use crate::{Postgresql, Settings};
 use bootstrap::database::postgresql::PORT;
+use bootstrap::internal::AccessLevel;
 use driver_core::DriverArgs;
+use driver_core::credentials::Credentials;
+use driver_core::internal::accounts::{AccountError, Grant, UsersDriver};
 use driver_core::socket::SocketPath;
 use election::command::{Command, Status};
 use election::{Lsn, Stamp, Term, VoterId};
@@ -104,6 +107,20 @@ impl Pod {
             return Err(Error::Sql(warning));
         }
         Ok(rows.first().map(|row| row.text(0).to_owned()).unwrap_or_default())
+    }
+
+    /// Applies a declared database with an extension, and the user in this Secret, as the primary's pilot does.
+    pub async fn declare(
+        &self,
+        database: &str,
+        extension: &str,
+        secret: &Path,
+        access: AccessLevel,
+    ) -> Result<(), AccountError> {
+        self.driver.create_database(database).await?;
+        self.driver.create_extension(database, extension).await?;
+        let grant = Grant { database: database.to_owned(), access };
+        self.driver.apply_user(self.address, &Credentials::read(secret)?, &grant).await
     }
 
     /// Connects to the supervisor.

@@ -2,6 +2,7 @@
 
 use crate::Postgresql;
 use crate::container::binaries::{major_of, parse_version, program_path};
+use crate::dialect::OLDEST;
 use crate::volume::{Files, VERSION};
 use driver_core::{BoxFuture, ToolError, ToolRunner, UpgradeDriver, UpgradeError, VolumeError, notes};
 use policies::database::postgresql::VERSION_RULES;
@@ -14,8 +15,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The first major version with failover slots and `allow_alter_system`.
-const OLDEST: u32 = 17;
+/// Before these releases, a server that has just started may commit without its synchronous standbys. They also have the fixes
+/// of `pg_rewind`, which deleted WAL that it needed, and of a standby that looped at a record across pages.
+const LEAST_RELEASES: [&str; 2] = ["15.13", "16.9"];
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
 /// The supervisor's note in the configuration directory, for a pilot that starts beside a running server.
 pub(crate) const IMAGE_VERSION: &str = "image-version";
@@ -77,6 +79,7 @@ impl UpgradeDriver for Postgresql {
             {
                 return Err(UpgradeError::NotPrepared(cannot_run_previous(&errors)));
             }
+            check_release(&installed).map_err(UpgradeError::NotPrepared)?;
             check(major_of(&installed), previous, data).map_err(UpgradeError::NotPrepared)
         })
     }
@@ -102,6 +105,20 @@ fn versions(files: &Files) -> Versions {
     let noted = notes::version(&files.root, VERSION);
     let last = noted.filter(|text| Version::parse(text).is_some_and(|version| major_of(&version) == major));
     Versions { program: None, last: last.or_else(|| Some(major.to_string())), readable_from: Some(major.to_string()) }
+}
+
+/// Refuses a minor release that lacks a fix on which the election relies.
+pub(crate) fn check_release(version: &Version) -> Result<(), String> {
+    let major = major_of(version);
+    for least in LEAST_RELEASES.into_iter().filter_map(Version::parse) {
+        if major_of(&least) == major && *version < least {
+            return Err(format!(
+                "PostgreSQL {version} lacks fixes that a failover needs: use an image of {least} or a later {major}.x, \
+                 built on the same release of the same distribution. It opens the same data"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Whether an image of the major version `installed` can run this data, by itself or with the binaries of `previous`.
@@ -138,7 +155,15 @@ mod tests {
         assert_eq!(check(18, Some(17), Some(18)), Ok(()));
         assert!(check(18, None, Some(17)).unwrap_err().contains("`upgradeFrom`"));
         assert!(check(17, Some(18), Some(18)).unwrap_err().contains("cannot open"));
-        assert!(check(18, Some(16), Some(16)).unwrap_err().contains("17 or later"));
+        assert_eq!(check(18, Some(15), Some(15)), Ok(()));
+        assert!(check(18, Some(14), Some(14)).unwrap_err().contains("15 or later"));
+    }
+
+    #[test]
+    fn minor_releases_without_needed_fixes_are_refused() {
+        for (version, runs) in [("15.2", false), ("15.12", false), ("15.13", true), ("16.8", false), ("16.10", true)] {
+            assert_eq!(check_release(&Version::parse(version).unwrap()).is_ok(), runs, "{version}");
+        }
     }
 
     #[test]

@@ -13,7 +13,7 @@ const COMMIT_WITHIN: Duration = Duration::from_secs(30);
 const UPSTREAM: &str = "SELECT pg_is_in_recovery(), \
                         (SELECT coalesce(substring(conninfo FROM 'hostaddr=([^ ]+)'), sender_host) FROM pg_stat_wal_receiver)";
 /// A transaction that writes WAL, and therefore waits for the synchronous standbys.
-const COMMIT: &str = "SELECT lsn, (pg_split_walfile_name(pg_walfile_name(lsn))).timeline_id \
+const COMMIT: &str = "SELECT lsn, ('x' || left(pg_walfile_name(lsn), 8))::bit(32)::bigint \
                       FROM pg_logical_emit_message(true, 'pilotmesh-backup', '') AS lsn";
 
 /// The address of the primary that this server streams from. `None` if it is the primary itself.

@@ -57,7 +57,9 @@ impl Binaries {
         }
         let previous_major = previous.as_ref().map(|binaries| binaries.major);
         upgrade::check(installed.major, previous_major, needed).map_err(TaskError::Refused)?;
-        Ok(previous.unwrap_or(installed))
+        let binaries = previous.unwrap_or(installed);
+        upgrade::check_release(&binaries.version).map_err(TaskError::Refused)?;
+        Ok(binaries)
     }
 
     async fn at(bin: Option<&Path>) -> Result<Self, TaskError> {

@@ -8,6 +8,7 @@ use super::binaries::Binaries;
 use super::config::{limits, make_private};
 use super::{TaskError, failed};
 use crate::access::{DATABASE, SUPERVISOR, as_supervisor, socket_in};
+use crate::dialect;
 use crate::launch::Launch;
 use crate::sql::{Connection, Endpoint, Login, SqlError, UNLIMITED};
 use bootstrap::database::postgresql::PORT;
@@ -48,6 +49,7 @@ const SETTINGS: &[(&str, &str)] = &[
     ("wal_log_hints", "on"),
     // A server does not start with more slots on disk than this.
     ("max_replication_slots", "1000"),
+    ("max_active_replication_origins", "1000"),
 ];
 
 /// The running server. Dropping it shuts it down immediately.
@@ -95,10 +97,12 @@ impl PrivateServer {
             arguments.push(format!("--{setting}={}", path.display()));
         }
         arguments.extend(limits::as_recorded(&binaries.control(data).await?));
-        if binaries.major >= 18 {
-            arguments.push("--max_active_replication_origins=1000".to_owned());
+        for (name, value) in SETTINGS.iter().chain(settings) {
+            if dialect::has_setting(binaries.major, name) {
+                arguments.push(format!("--{name}={value}"));
+            }
         }
-        arguments.extend(SETTINGS.iter().chain(settings).map(|(name, value)| format!("--{name}={value}")));
+        dialect::note_major(&socket_in(&home), binaries.major).map_err(failed("write to", &home))?;
 
         let spawn = || {
             let mut command = binaries.server();
@@ -127,7 +131,7 @@ impl PrivateServer {
 
     /// A session of [`READER`] without a deadline.
     pub(crate) async fn connect_reader(&self, database: &str) -> Result<Connection, SqlError> {
-        let login = Login { user: READER, password: None, database, is_superuser: false };
+        let login = Login { user: READER, password: None, database, is_superuser: false, major: self.binaries.major };
         let mut client = Connection::open(Endpoint::Unix(&socket_in(&self.home)), login).await?;
         client.set_deadline(UNLIMITED);
         Ok(client)

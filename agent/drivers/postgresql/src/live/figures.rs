@@ -30,7 +30,7 @@ const QUERIED: [Queried; 13] = [
         kind: Gauge,
         unit: "",
         help: "The number of open connections at which clients are refused.",
-        expression: "current_setting('max_connections')::int - current_setting('reserved_connections')::int \
+        expression: "current_setting('max_connections')::int - coalesce(current_setting('reserved_connections', true)::int, 0) \
             - current_setting('superuser_reserved_connections')::int",
     },
     Queried {

@@ -15,8 +15,10 @@ const CHECK_EVERY: Duration = Duration::from_secs(15);
 const MEASURE_EVERY: Duration = Duration::from_secs(30);
 /// Measuring the databases takes at most one part in so many of the time.
 const MEASURING_SHARE: u32 = 100;
-const FAILOVER_SLOTS: &str = "SELECT slot_name FROM pg_replication_slots \
-    WHERE failover AND NOT temporary AND invalidation_reason IS NULL AND (synced OR NOT pg_is_in_recovery())";
+/// These columns exist from 17 on, so they are read as JSON.
+const FAILOVER_SLOTS: &str = "SELECT slot_name FROM pg_replication_slots s, to_jsonb(s) AS j \
+    WHERE (j->>'failover')::bool AND NOT temporary AND j->>'invalidation_reason' IS NULL \
+    AND ((j->>'synced')::bool OR NOT pg_is_in_recovery())";
 
 /// The last results.
 #[derive(Debug, Default)]

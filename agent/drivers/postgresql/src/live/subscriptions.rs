@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 /// A worker that cannot connect counts no error, but receives nothing. One with `disable_on_error` stops after its first.
 const QUERY: &str = "SELECT s.oid, s.subname, coalesce(apply_error_count + sync_error_count, 0), \
     CASE WHEN subenabled THEN NOT EXISTS (SELECT FROM pg_stat_subscription w \
-        WHERE w.subid = s.oid AND worker_type = 'apply' AND received_lsn IS NOT NULL) \
+        WHERE w.subid = s.oid AND relid IS NULL AND received_lsn IS NOT NULL) \
     ELSE subdisableonerr AND apply_error_count + sync_error_count > 0 END \
     FROM pg_subscription s LEFT JOIN pg_stat_subscription_stats ON subid = s.oid";
 

@@ -13,10 +13,12 @@ use std::time::Duration;
 
 /// New objects belong to the role that `initdb` created, and not to the supervisor's. A user's transaction may hold any lock.
 const SESSION: &str = "SELECT set_config('role', pg_get_userbyid(10), false); SET lock_timeout = '3s'";
+/// An extension's script may rely on its own triggers, which the supervisor's sessions turn off before 17.
+const EXTENSION_SESSION: &str = "SET search_path = public; SET session_replication_role = origin";
 const STATEMENT_WITHIN: Duration = Duration::from_secs(50);
 /// The connection limit that marks a new database until it is closed to other roles, which takes a second transaction.
 const UNFINISHED: i32 = i32::MAX - 1;
-const COMMENT: &str = "Declared to pilotmesh: ";
+pub(crate) const COMMENT: &str = "Declared to pilotmesh: ";
 /// The kind and quoted name of the users' schemas, tables and sequences. An extension grants access to its own.
 const OBJECTS: &str = "SELECT kind, name FROM (\
     SELECT tableoid, oid, 'SCHEMA' AS kind, quote_ident(nspname) AS name FROM pg_namespace \
@@ -67,7 +69,7 @@ impl UsersDriver for Postgresql {
     fn create_extension<'a>(&'a self, database: &'a str, extension: &'a str) -> AccountCall<'a> {
         Box::pin(async move {
             let create =
-                format!("SET search_path = public; CREATE EXTENSION IF NOT EXISTS {} CASCADE", identifier(extension));
+                format!("{EXTENSION_SESSION}; CREATE EXTENSION IF NOT EXISTS {} CASCADE", identifier(extension));
             Ok(self.session(database).await?.execute(&create).await?)
         })
     }

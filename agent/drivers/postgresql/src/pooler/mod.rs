@@ -7,6 +7,7 @@ mod bouncer;
 
 use crate::access::{Access, DATABASE, SUPERVISOR};
 use crate::container::{TaskError, failed};
+use crate::dialect;
 use crate::sql::{Connection, Endpoint, Login, SqlError, within};
 use bootstrap::database::postgresql::PORT;
 use bootstrap::internal::{POOLER_LOGINS, PoolerLogins};
@@ -176,7 +177,13 @@ impl Pooler {
         let mut failure = SqlError::Denied("the pilots have applied no user yet".to_owned());
         for (user, known) in logins {
             for database in [DATABASE, &known.database] {
-                let login = Login { user, password: Some(&known.password), database, is_superuser: false };
+                let login = Login {
+                    user,
+                    password: Some(&known.password),
+                    database,
+                    is_superuser: false,
+                    major: dialect::OLDEST,
+                };
                 match Connection::open(Endpoint::Tcp { address, tls: self.tls.as_deref() }, login).await {
                     Err(error @ (SqlError::Denied(_) | SqlError::Failed { .. })) => failure = error,
                     result => return result,

@@ -86,5 +86,5 @@ impl Postmaster {
 
 /// The error for a field that is missing in a control file.
 pub(super) fn unreadable_control() -> TaskError {
-    refused("pg_controldata does not print what PostgreSQL 17 and 18 do: use the official image of either")
+    refused("pg_controldata does not print what PostgreSQL 15 to 18 do: use the official image")
 }

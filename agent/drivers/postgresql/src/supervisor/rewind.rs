@@ -6,7 +6,7 @@ use super::server::Server;
 use super::session::is_temporary;
 use super::start::{self, CONSISTENT_ON, Prepared};
 use super::upstream::{self, Source};
-use super::waiting::{Interrupt, Pace, Unchanged};
+use super::waiting::{Interrupt, Pace, Unchanged, showing_progress};
 use super::{Input, early_start, refused, seal, tool};
 use crate::container::TaskError;
 use crate::container::binaries::Binaries;
@@ -17,6 +17,7 @@ use tokio::sync::oneshot;
 
 /// `pg_rewind` needs a clean shutdown, which writes all dirty buffers.
 const STOP_WITHIN: Duration = Duration::from_secs(600);
+const CHECKPOINT_WITHIN: Duration = Duration::from_secs(900);
 
 /// See [`election::gate::Action::Rewind`].
 pub(super) async fn run(server: &Server, upstream: Upstream, interrupt: &Interrupt) -> Result<Outcome, TaskError> {
@@ -84,6 +85,9 @@ async fn rewind(
         }
         server.stop(STOP_WITHIN).await;
         let source = Source::find(server, upstream).await?;
+        if binaries.major < 16 {
+            require_checkpoints(server, &binaries, &source).await?;
+        }
         let (stored, answer) = oneshot::channel();
         server.inputs.send(Input::MarkRewind(stored)).map_err(refused)?;
         answer.await.map_err(refused)?;
@@ -97,6 +101,20 @@ async fn rewind(
     command.arg("--source-server").arg(conninfo);
     tool::run(server, "pg_rewind", command, interrupt, |line| *has_written |= precedes_writes(line)).await?;
     Ok(binaries)
+}
+
+/// The `pg_rewind` of 15 takes each side's timeline from its last checkpoint, which lags behind a promotion for minutes.
+///
+/// It would then find no fork, or the wrong one. The primary can write a checkpoint, but a standby cannot, and is cloned.
+async fn require_checkpoints(server: &Server, binaries: &Binaries, source: &Source) -> Result<(), TaskError> {
+    let control = binaries.control(&server.launch.files.data_dir).await?;
+    let replayed = control.number(CONSISTENT_ON).map(Term).ok_or_else(unreadable_control)?;
+    if control.timeline() < Some(replayed) {
+        return Err(refused("PostgreSQL 15 cannot rewind data that has no checkpoint on its last timeline"));
+    }
+    let mut primary = server.launch.access.member(source.address).await?;
+    primary.set_deadline(CHECKPOINT_WITHIN);
+    Ok(showing_progress(server, primary.execute("CHECKPOINT")).await?)
 }
 
 /// `pg_rewind` takes the end of the WAL from the control file, which has only what was replayed.

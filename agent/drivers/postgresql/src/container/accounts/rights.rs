@@ -4,6 +4,7 @@ use super::takeover::COMMENT;
 use crate::access::DATABASE;
 use crate::sql::{Connection, SqlError, literal};
 
+const IS_15: &str = "current_setting('server_version_num')::int < 160000";
 const ROLES: &str = "pg_monitor, pg_checkpoint, pg_use_reserved_connections";
 /// What a backup, `pg_rewind`, slot synchronization, the metrics and `pilot doctor` read.
 const TABLES: &str = "pg_class, pg_database, pg_db_role_setting, pg_prepared_xacts, pg_replication_slots, pg_roles, \
@@ -15,13 +16,13 @@ const FUNCTIONS: &str = "current_setting, pg_backup_start, pg_backup_stop, pg_co
     pg_create_physical_replication_slot, pg_current_wal_flush_lsn, pg_current_wal_insert_lsn, pg_current_wal_lsn, \
     pg_database_collation_actual_version, pg_get_replication_slots, pg_is_in_recovery, pg_last_wal_replay_lsn, \
     pg_logical_emit_message, pg_ls_dir, pg_ls_waldir, pg_prepared_xact, pg_read_binary_file, pg_show_all_file_settings, \
-    pg_split_walfile_name, pg_stat_file, pg_stat_get_activity, pg_stat_get_subscription, pg_stat_get_wal_receiver, \
-    pg_tablespace_location, pg_walfile_name, set_config";
+    pg_stat_file, pg_stat_get_activity, pg_stat_get_subscription, pg_stat_get_wal_receiver, \
+    pg_tablespace_location, pg_walfile_name, set_config, to_jsonb";
 /// Nine members with their clones, rewinds and backups need fewer connections.
 const ENOUGH_CONNECTIONS: u32 = 50;
 
 /// Each statement, with `%I` for the role, and the condition under which the role `r` needs it.
-fn needs() -> [String; 11] {
+fn needs() -> [String; 12] {
     [
         format!("'COMMENT ON ROLE %I IS ''{COMMENT}''' WHERE shobj_description(r.oid, 'pg_authid') IS NULL"),
         "'ALTER ROLE %I LOGIN REPLICATION' WHERE NOT (rolcanlogin AND rolreplication)".to_owned(),
@@ -31,9 +32,11 @@ fn needs() -> [String; 11] {
         "'ALTER ROLE %I SET event_triggers = off' WHERE EXISTS (SELECT FROM pg_event_trigger WHERE evtevent = 'login') \
          AND NOT EXISTS (SELECT FROM pg_db_role_setting WHERE setrole = r.oid AND 'event_triggers=off' = ANY (setconfig))"
             .to_owned(),
+        // In 15, inheritance is an attribute of the role, and no role has reserved connections.
+        format!("'ALTER ROLE %I INHERIT' WHERE NOT rolinherit AND {IS_15}"),
         format!(
-            "'GRANT ' || name || ' TO %I WITH INHERIT TRUE' FROM unnest('{{{ROLES}}}'::name[]) AS name \
-             WHERE NOT pg_has_role(r.oid, name, 'USAGE')"
+            "'GRANT ' || g.rolname || ' TO %I' || CASE WHEN {IS_15} THEN '' ELSE ' WITH INHERIT TRUE' END \
+             FROM pg_authid g WHERE g.rolname = ANY ('{{{ROLES}}}') AND NOT pg_has_role(r.oid, g.oid, 'USAGE')"
         ),
         format!(
             "'GRANT CONNECT ON DATABASE {DATABASE} TO %I' WHERE NOT has_database_privilege(r.oid, '{DATABASE}', 'CONNECT')"

@@ -14,7 +14,7 @@ pub(super) const COMMENT: &str = "The role of the pilots. Its password and right
 const OTHER_ROLES: &str = "SELECT rolsuper, \
      EXISTS (SELECT FROM pg_shdepend WHERE refobjid = a.oid AND deptype = 'o'), rolpassword FROM pg_authid a \
      WHERE NOT EXISTS (SELECT FROM pg_auth_members \
-     WHERE member = a.oid AND roleid = 'pg_use_reserved_connections'::regrole AND rolreplication)";
+     WHERE member = a.oid AND roleid = to_regrole('pg_use_reserved_connections') AND rolreplication)";
 
 struct Role {
     is_superuser: bool,

@@ -2,6 +2,7 @@
 
 use super::extensions::settings_in;
 use crate::access::PRIVATE;
+use crate::dialect;
 use bootstrap::database::postgresql::Setting;
 use driver_core::volume::{Volume, if_found};
 use std::path::Path;
@@ -10,6 +11,8 @@ use std::{fs, io};
 /// The file in the data directory that takes those settings.
 pub(super) const ALTERED: &str = "postgresql.altered.conf";
 const AUTO: &str = "postgresql.auto.conf";
+/// The file that `ALTER SYSTEM` writes first. Clones, rewinds and backups leave it out.
+const AUTO_DRAFT: &str = "postgresql.auto.conf.tmp";
 /// The file in the data directory with the lines of an adopted server's `config_file` that `ALTER SYSTEM` had outranked.
 pub(crate) const OUTRANKED: &str = "postgresql.outranked.conf";
 const OUTRANKED_HEADER: &str =
@@ -57,6 +60,22 @@ fn argument_names(options: &str) -> Vec<String> {
         }
     }
     names
+}
+
+/// Makes `ALTER SYSTEM` fail on a server without `allow_alter_system`, with a directory in the place of its file.
+///
+/// It could otherwise replace `synchronous_standby_names`, or keep a sealed standby connected.
+pub(super) fn forbid(data: &Path, major: u32) -> io::Result<()> {
+    let volume = Volume::new(data);
+    let draft = data.join(AUTO_DRAFT);
+    if dialect::has_setting(major, "allow_alter_system") {
+        return volume.remove_all(&draft);
+    }
+    if !draft.is_dir() {
+        volume.remove_file(&draft)?;
+        fs::create_dir(&draft)?;
+    }
+    Ok(())
 }
 
 /// Safe to repeat. The data's own `postgresql.conf` includes the new file, so a server without a pilot reads it too.

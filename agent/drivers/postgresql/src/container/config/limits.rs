@@ -3,6 +3,7 @@
 //! The control file records the primary's values. Every member starts as a standby, so it takes the higher of the two.
 
 use crate::container::control::Control;
+use crate::dialect;
 
 /// The name of each setting, and its label in the control file.
 const LIMITS: [(&str, &str); 5] = [
@@ -14,6 +15,8 @@ const LIMITS: [(&str, &str); 5] = [
 ];
 const CONNECTIONS: &str = "max_connections";
 const RESERVED: &str = "reserved_connections";
+/// Takes its place in 15.
+const SUPERUSER_RESERVED: &str = "superuser_reserved_connections";
 const SLOTS: &str = "max_replication_slots";
 /// What the members and their pilots need, regardless of adopted files.
 const LEAST: [(&str, u32); 3] = [(CONNECTIONS, 20), ("max_wal_senders", 10), (SLOTS, 10)];
@@ -24,11 +27,12 @@ pub(super) struct Limits(Vec<(&'static str, u32)>);
 
 impl Limits {
     /// Reads the values that the settings request, all at once, because each takes a run of `postgres`.
-    pub(super) fn read<E: Send>(value_of: impl Fn(&str) -> Result<u32, E> + Sync) -> Result<Self, E> {
+    pub(super) fn read<E: Send>(major: u32, value_of: impl Fn(&str) -> Result<u32, E> + Sync) -> Result<Self, E> {
         let value_of = &value_of;
+        let reserved = if dialect::has_setting(major, RESERVED) { RESERVED } else { SUPERUSER_RESERVED };
         std::thread::scope(|scope| {
             let mut readers = Vec::new();
-            for name in LIMITS.map(|(name, _)| name).into_iter().chain([RESERVED, SLOTS]) {
+            for name in LIMITS.map(|(name, _)| name).into_iter().chain([reserved, SLOTS]) {
                 readers.push((name, scope.spawn(move || value_of(name))));
             }
             let mut values = Vec::new();
@@ -53,7 +57,7 @@ impl Limits {
             if *name == CONNECTIONS {
                 surplus = lacking;
             }
-            if *name == RESERVED {
+            if [RESERVED, SUPERUSER_RESERVED].contains(name) {
                 *value += surplus;
             }
         }
@@ -92,7 +96,7 @@ mod tests {
 
     #[test]
     fn lowered_limit_is_kept_up_and_its_connections_are_reserved() {
-        let wanted = Limits::read(|name| Ok::<u32, ()>(if name == CONNECTIONS { 50 } else { 10 })).unwrap();
+        let wanted = Limits::read(18, |name| Ok::<u32, ()>(if name == CONNECTIONS { 50 } else { 10 })).unwrap();
         let control = Control("max_connections setting: 80\nmax_wal_senders setting: 2\n".to_owned());
         assert!(wanted.is_below(&control));
         let raised = wanted.raised_to(&control);
@@ -102,7 +106,7 @@ mod tests {
 
     #[test]
     fn settings_without_room_for_members_are_raised() {
-        let wanted = Limits::read(|_| Ok::<u32, ()>(0)).unwrap();
+        let wanted = Limits::read(18, |_| Ok::<u32, ()>(0)).unwrap();
         let lines = wanted.raised_to(&Control(String::new())).lines(&wanted);
         assert_eq!(lines, "max_connections = 20\nmax_wal_senders = 10\nmax_replication_slots = 10\n");
     }

@@ -4,6 +4,7 @@ mod accepted;
 pub(super) mod altered;
 pub(super) mod extensions;
 mod hba;
+mod hba_15;
 pub(super) mod limits;
 mod secrets;
 mod settings;
@@ -11,6 +12,7 @@ mod settings;
 use super::binaries::{Binaries, direct, printed};
 use super::{TaskError, failed};
 use crate::access::PRIVATE;
+use crate::dialect;
 use crate::launch::Launch;
 use crate::settings::UserFiles;
 use accepted::Accepted;
@@ -96,6 +98,7 @@ pub(crate) struct Config {
     /// What is on the volume for later starts.
     stored: Accepted,
     secret_problem: Option<String>,
+    rules_problem: Option<String>,
     verdicts: hba::Verdicts,
     started: Option<Started>,
 }
@@ -124,6 +127,7 @@ impl Config {
             accepted: None,
             refused: None,
             secret_problem: None,
+            rules_problem: None,
             verdicts: hba::Verdicts::after(stored.hba.clone()),
             stored,
             started: None,
@@ -150,13 +154,19 @@ impl Config {
     /// Why a change of the user's is not in effect.
     pub(crate) fn problem(&self) -> Option<String> {
         let refused = self.refused.as_ref().map(|(_, problem)| problem.clone());
-        refused.or_else(|| self.verdicts.problem(&self.user.hba)).or_else(|| self.secret_problem.clone())
+        refused
+            .or_else(|| self.verdicts.problem(&self.user.hba))
+            .or_else(|| self.rules_problem.clone())
+            .or_else(|| self.secret_problem.clone())
     }
 
     /// Prepares the files and the data directory for a start, and returns the server's command. No server may be running.
     pub(crate) async fn start(&mut self, binaries: &Binaries, wanted: &Wanted) -> Result<Command, TaskError> {
         let data = self.launch.files.data_dir.clone();
         prepare_data(&data)?;
+        altered::forbid(&data, binaries.major).map_err(failed("turn ALTER SYSTEM off in", &data))?;
+        dialect::note_major(&self.launch.access.socket(), binaries.major)
+            .map_err(failed("write to", &self.directory))?;
         // Each holds a process ID, which may belong to another process by now.
         for directory in self.socket_directories() {
             let lock = crate::access::socket_in(Path::new(&directory)).with_added_extension("lock");
@@ -214,15 +224,22 @@ impl Config {
         let settings = self.text(binaries.major, data, self.accepted.as_deref().unwrap_or_default(), wanted);
         let settings = format!("{settings}{raised}");
         let requires_tls = self.launch.access.tls.is_some() && self.launch.access.tls_mode.is_required();
-        let mut rules = hba::own_rules(&self.copies.pilot, requires_tls);
+        let mut rules = hba::own_rules(&self.copies.pilot, requires_tls).into_bytes();
         let mut users_rules = None;
+        self.rules_problem = None;
         if wanted.admits_clients {
             let usable = self.verdicts.usable(&self.user.hba);
-            rules.push_str(&super::major::login_rule(&self.launch));
-            rules.push_str(&hba::client_rules(&usable, data));
+            rules.extend(super::major::login_rule(&self.launch).bytes());
+            if binaries.major >= 16 {
+                rules.extend(hba::client_rules(&usable, data).bytes());
+            } else {
+                let merged = hba_15::merge(&usable, data);
+                rules.extend(merged.rules);
+                self.rules_problem = merged.problem;
+            }
             users_rules = Some(usable);
         }
-        let has_new_rules = put(&self.directory.join(RULES_FILE), rules.as_bytes())?;
+        let has_new_rules = put(&self.directory.join(RULES_FILE), &rules)?;
         let has_new_settings = put(&self.file(), settings.as_bytes())?;
         self.verdicts.written(users_rules.as_deref(), &self.launch.access);
         let accepted = Accepted { settings: self.accepted.clone(), hba: self.verdicts.accepted() };
@@ -293,7 +310,7 @@ impl Config {
 
     fn text(&self, major: u32, data: &Path, users: &[(String, String)], wanted: &Wanted) -> String {
         let launch = &self.launch;
-        let mut lines = Lines::defaults(memory_limit(), launch.files.disk().map(|disk| disk.total));
+        let mut lines = Lines::defaults(major, memory_limit(), launch.files.disk().map(|disk| disk.total));
         lines.add_users(data, users);
         lines.add_owned(major);
         lines.set_path("data_directory", data);
@@ -311,7 +328,7 @@ impl Config {
             let name = secrets::quoted(&stream.name);
             format!("{} application_name={name} {SENDER_OPTIONS}", self.conninfo(stream.address))
         });
-        lines.add_wanted(wanted, conninfo.as_deref().unwrap_or_default());
+        lines.add_wanted(major, wanted, conninfo.as_deref().unwrap_or_default());
         lines.0
     }
 
@@ -330,7 +347,8 @@ fn arguments(data: &Path, file: &Path) -> [String; 3] {
 }
 
 async fn read_limits(binaries: Binaries, data: PathBuf, file: PathBuf) -> Result<Limits, TaskError> {
-    let read = tokio::task::spawn_blocking(move || Limits::read(|name| show(&binaries, &data, &file, name)));
+    let read =
+        tokio::task::spawn_blocking(move || Limits::read(binaries.major, |name| show(&binaries, &data, &file, name)));
     read.await.map_err(|error| TaskError::Refused(error.to_string()))?
 }
 

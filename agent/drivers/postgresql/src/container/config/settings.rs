@@ -2,6 +2,7 @@
 
 use super::altered::{self, ALTERED};
 use super::{Stage, Wanted};
+use crate::dialect;
 use bootstrap::database::postgresql::{PORT, Setting};
 use std::path::Path;
 
@@ -31,7 +32,9 @@ const OWNED: &[(&str, &str)] = &[
     ("full_page_writes", "on"),
     ("hot_standby", "on"),
     ("hot_standby_feedback", "on"),
+    ("idle_replication_slot_timeout", "0"),
     ("logging_collector", "off"),
+    ("promote_trigger_file", ""),
     ("recovery_end_command", ""),
     ("recovery_min_apply_delay", "0"),
     ("recovery_target", ""),
@@ -66,6 +69,13 @@ impl Lines {
         self.0.push_str(&format!("{}\n", Setting::new(name, value)));
     }
 
+    /// Sets it if this major version has it.
+    fn set_known(&mut self, major: u32, name: &str, value: &str) {
+        if dialect::has_setting(major, name) {
+            self.set(name, value);
+        }
+    }
+
     pub(super) fn set_path(&mut self, name: &str, path: &Path) {
         self.set(name, &path.to_string_lossy());
     }
@@ -76,10 +86,10 @@ impl Lines {
     }
 
     /// The defaults for this memory limit and this volume, in bytes.
-    pub(super) fn defaults(memory: Option<u64>, volume: Option<u64>) -> Self {
+    pub(super) fn defaults(major: u32, memory: Option<u64>, volume: Option<u64>) -> Self {
         let mut lines = Self::default();
         for (name, value) in DEFAULTS {
-            lines.set(name, value);
+            lines.set_known(major, name, value);
         }
         if let Some(memory) = memory {
             lines.set_size("shared_buffers", (memory / 4).max(16 * MEBIBYTE));
@@ -109,23 +119,25 @@ impl Lines {
 
     pub(super) fn add_owned(&mut self, major: u32) {
         for (name, value) in OWNED {
-            self.set(name, value);
+            self.set_known(major, name, value);
         }
         self.set("port", &PORT.to_string());
-        if major >= 18 {
-            self.set("idle_replication_slot_timeout", "0");
-        }
     }
 
     /// `conninfo` leads to the upstream, if there is one.
-    pub(super) fn add_wanted(&mut self, wanted: &Wanted, conninfo: &str) {
+    pub(super) fn add_wanted(&mut self, major: u32, wanted: &Wanted, conninfo: &str) {
         self.set("primary_conninfo", conninfo);
         self.set("primary_slot_name", wanted.upstream.as_ref().map_or("", |stream| stream.slot.as_str()));
         self.set("synchronous_standby_names", &wanted.synchronous_standby_names);
         // The setting has no effect on a standby, but in early minor releases a missing slot fails every parallel query.
         let unset = if wanted.upstream.is_some() { "" } else { UNMATCHED };
-        self.set("synchronized_standby_slots", wanted.synchronized_standby_slots.as_deref().unwrap_or(unset));
-        self.set("sync_replication_slots", if wanted.syncs_slots && wanted.upstream.is_some() { "on" } else { "off" });
+        self.set_known(
+            major,
+            "synchronized_standby_slots",
+            wanted.synchronized_standby_slots.as_deref().unwrap_or(unset),
+        );
+        let syncs_slots = wanted.syncs_slots && wanted.upstream.is_some();
+        self.set_known(major, "sync_replication_slots", if syncs_slots { "on" } else { "off" });
         // Without an interval, a subscription's worker confirms nothing to its source unless that demands a reply.
         self.set("wal_receiver_status_interval", if wanted.stage == Stage::Promoted { "0" } else { "1s" });
         // On a primary, it is the pause before a failed subscription is tried again.
@@ -142,7 +154,7 @@ mod tests {
 
     #[test]
     fn sizes_follow_the_container_and_the_volume() {
-        let text = Lines::defaults(Some(2 << 30), Some(10 << 30)).0;
+        let text = Lines::defaults(18, Some(2 << 30), Some(10 << 30)).0;
         assert!(text.contains("shared_buffers = '512MB'\n"), "{text}");
         assert!(text.contains("max_slot_wal_keep_size = '2560MB'\n"), "{text}");
         assert!(parse_settings(&text).unwrap().iter().all(|setting| !is_owned(&setting.name)));
@@ -152,7 +164,7 @@ mod tests {
     fn every_setting_that_outranks_the_users_is_refused_in_a_spec() {
         let mut lines = Lines::default();
         lines.add_owned(18);
-        lines.add_wanted(&Wanted::sealed(), "");
+        lines.add_wanted(18, &Wanted::sealed(), "");
         for setting in parse_settings(&lines.0).unwrap() {
             assert!(is_owned(&setting.name), "{}", setting.name);
         }
@@ -162,7 +174,7 @@ mod tests {
     fn subscriptions_confirm_only_in_an_open_term_and_retry_slowly() {
         let text = |stage| {
             let mut lines = Lines::default();
-            lines.add_wanted(&Wanted { stage, ..Wanted::sealed() }, "");
+            lines.add_wanted(18, &Wanted { stage, ..Wanted::sealed() }, "");
             lines.0
         };
         assert!(text(Stage::Standby).contains("status_interval = '1s'\nwal_retrieve_retry_interval = '100ms'\n"));
@@ -174,7 +186,7 @@ mod tests {
     fn only_a_member_that_may_be_promoted_waits_for_a_missing_slot() {
         let text = |upstream| {
             let mut lines = Lines::default();
-            lines.add_wanted(&Wanted { upstream, ..Wanted::sealed() }, "");
+            lines.add_wanted(18, &Wanted { upstream, ..Wanted::sealed() }, "");
             lines.0
         };
         let stream = super::super::Stream { address: [10, 0, 0, 3].into(), slot: "a".to_owned(), name: "b".to_owned() };

@@ -52,8 +52,9 @@ pub(crate) async fn check(launch: &Launch) -> Result<Option<String>, TaskError> 
     let survey = Survey::read(&session).await?;
     survey.check(launch.files.disk())?;
     let _login = Login::allow(launch, &session, &survey.superuser).await?;
-    let mut warnings = Vec::from_iter(survey.stale_indexes());
-    warnings.extend(Staged::create(launch, CHECK, survey.superuser).await?.check().await?);
+    let staged = Staged::create(launch, CHECK, survey.superuser.clone()).await?;
+    let mut warnings = Vec::from_iter(survey.stale_indexes(staged.new.major));
+    warnings.extend(staged.check().await?);
     if warnings.is_empty() { Ok(None) } else { Ok(Some(findings::shortened(&warnings.join(". ")))) }
 }
 

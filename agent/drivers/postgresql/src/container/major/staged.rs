@@ -6,6 +6,7 @@ use crate::container::binaries::{Binaries, printed};
 use crate::container::config::{altered, limits, make_private};
 use crate::container::control::Control;
 use crate::container::{TaskError, failed, user};
+use crate::dialect;
 use crate::launch::Launch;
 use crate::settings::UserFiles;
 use bootstrap::database::postgresql::{PORT, Setting};
@@ -29,8 +30,10 @@ const SETTINGS: &[(&str, &str)] = &[
     ("archive_mode", "off"),
     ("external_pid_file", ""),
     ("huge_pages", "off"),
+    ("idle_replication_slot_timeout", "0"),
     ("log_destination", "stderr"),
     ("logging_collector", "off"),
+    ("max_active_replication_origins", "1000"),
     ("max_replication_slots", "1000"),
     ("max_slot_wal_keep_size", "-1"),
     // A check runs beside the member's server, under the same memory limit.
@@ -42,8 +45,6 @@ const SETTINGS: &[(&str, &str)] = &[
     ("wal_level", "logical"),
     ("wal_log_hints", "on"),
 ];
-const SETTINGS_FROM_18: &[(&str, &str)] =
-    &[("idle_replication_slot_timeout", "0"), ("max_active_replication_origins", "1000")];
 
 pub(super) struct Staged {
     launch: Launch,
@@ -123,7 +124,11 @@ impl Staged {
         let mut command = self.new.command("initdb");
         user::provide_name(&self.launch, &mut command)?;
         command.args(["--no-sync", "--locale=C", "--encoding=UTF8", "--auth=trust"]);
-        command.arg(if checksums == 0 { "--no-data-checksums" } else { "--data-checksums" });
+        if checksums != 0 {
+            command.arg("--data-checksums");
+        } else if self.new.major >= 18 {
+            command.arg("--no-data-checksums");
+        }
         command.arg(format!("--wal-segsize={}", segment >> 20)).arg(format!("--username={}", self.superuser));
         command.arg("-D").arg(&self.new_data);
         printed(&initdb, &command.output().await.map_err(failed("run", &initdb))?).map(drop)
@@ -147,8 +152,8 @@ impl Staged {
         let line = |name: &str, value: &str| format!("{}\n", Setting::new(name, value));
         let mut text = line("include_if_exists", &data.join("postgresql.conf").to_string_lossy());
         text.extend(users.iter().map(|(name, value)| line(name, value)));
-        let recent = if major >= 18 { SETTINGS_FROM_18 } else { &[] };
-        text.extend(SETTINGS.iter().chain(recent).map(|(name, value)| line(name, value)));
+        let known = SETTINGS.iter().filter(|(name, _)| dialect::has_setting(major, name));
+        text.extend(known.map(|(name, value)| line(name, value)));
         text.push_str(&line("data_directory", &data.to_string_lossy()));
         text.push_str(&line("hba_file", &self.home.join(RULES).to_string_lossy()));
         text
@@ -169,7 +174,8 @@ impl Staged {
         command.arg(format!("--new-options={}", self.server_options(NEW_SETTINGS)));
         command.arg(format!("--username={}", self.superuser)).arg(format!("--socketdir={}", socket.directory()));
         command.arg("--no-sync").current_dir(&self.staging);
-        command.env("PGCTLTIMEOUT", PG_CTL_WAITS).env("PGOPTIONS", SESSION_OPTIONS);
+        command.env("PGCTLTIMEOUT", PG_CTL_WAITS);
+        command.env("PGOPTIONS", dialect::tool_options(self.old.major, SESSION_OPTIONS));
         Ok((command, socket))
     }
 

@@ -6,6 +6,7 @@ use super::SESSION_OPTIONS;
 use crate::access::SUPERVISOR;
 use crate::container::binaries::{Binaries, printed};
 use crate::container::{TaskError, failed};
+use crate::dialect;
 use crate::launch::Launch;
 use crate::sql::{Connection, SqlError, literal};
 use bootstrap::database::postgresql::PORT;
@@ -16,6 +17,8 @@ use tokio::time::Instant;
 const DUE: &str = "ANALYZE is due in version ";
 /// First a rough pass over what the planner lacks, and then the counts that autovacuum goes by.
 const PASSES: [&[&str]; 2] = [&["--analyze-in-stages", "--missing-stats-only"], &["--analyze-only"]];
+/// An earlier `pg_upgrade` keeps no statistics, and the last stage is a full pass.
+const PASSES_BEFORE_18: [&[&str]; 1] = [&["--analyze-in-stages"]];
 
 /// Marks the old data. `pg_upgrade` copies the comment.
 pub(super) async fn mark_due(session: &Connection, major: u32) -> Result<(), SqlError> {
@@ -38,10 +41,12 @@ pub(crate) async fn gather_if_due(launch: &Launch) -> Result<(), TaskError> {
     let vacuumdb = binaries.path("vacuumdb");
     let path = launch.access.socket();
     let socket = SocketPath::inherited(&path).map_err(failed("open", &path))?;
-    for pass in PASSES {
+    let passes = if binaries.major >= 18 { &PASSES[..] } else { &PASSES_BEFORE_18[..] };
+    for &pass in passes {
         let mut command = binaries.command("vacuumdb");
         command.env("PGHOST", socket.directory()).env("PGPORT", PORT.to_string()).env("PGUSER", SUPERVISOR);
-        command.env("PGOPTIONS", SESSION_OPTIONS).args(["--all", "--quiet"]).args(pass);
+        command.env("PGOPTIONS", dialect::tool_options(binaries.major, SESSION_OPTIONS));
+        command.args(["--all", "--quiet"]).args(pass);
         printed(&vacuumdb, &command.output().await.map_err(failed("run", &vacuumdb))?)?;
     }
     launch.access.supervisor().await?.execute(&format!("COMMENT ON ROLE {SUPERVISOR} IS NULL")).await?;

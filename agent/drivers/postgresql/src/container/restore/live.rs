@@ -7,6 +7,7 @@ use crate::backup::upstream;
 use crate::container::TaskError;
 use crate::container::binaries::Binaries;
 use crate::container::config::Config;
+use crate::dialect;
 use crate::launch::Launch;
 use crate::sql::{Connection, Endpoint, Login, UNLIMITED};
 use bootstrap::database::postgresql::PORT;
@@ -45,7 +46,8 @@ impl<'a> Primary<'a> {
         let address = SocketAddr::new(self.address, PORT);
         let endpoint = Endpoint::Tcp { address, tls: self.launch.access.peer_tls() };
         let password = Some(self.superuser.password.as_str());
-        let login = Login { user: &self.superuser.username, password, database, is_superuser: true };
+        let major = dialect::noted_major(&self.launch.access.socket());
+        let login = Login { user: &self.superuser.username, password, database, is_superuser: true, major };
         let mut session = Connection::open(endpoint, login).await?;
         session.set_deadline(UNLIMITED);
         Ok(session)

@@ -27,6 +27,7 @@ enum Problem {
     Invalidated,
     Unsynchronized,
     NoFailover,
+    NoFailoverInVersion,
 }
 
 impl Problem {
@@ -59,7 +60,7 @@ impl Problem {
             problems.push(Self::Stranded);
         }
         if slot.is_logical && !slot.is_failover && !survey.is_standby && has_peers && !copies_table(&slot.name) {
-            problems.push(Self::NoFailover);
+            problems.push(if survey.lacks_failover_slots { Self::NoFailoverInVersion } else { Self::NoFailover });
         }
         problems
     }
@@ -68,9 +69,12 @@ impl Problem {
         match self {
             Self::Invalidated => Duration::ZERO,
             Self::Unsynchronized => SYNCHRONIZED_WITHIN,
-            Self::ArchiveBehind | Self::PeerBehind | Self::ConsumerBehind | Self::Stranded | Self::NoFailover => {
-                RAISE_AFTER
-            }
+            Self::ArchiveBehind
+            | Self::PeerBehind
+            | Self::ConsumerBehind
+            | Self::Stranded
+            | Self::NoFailover
+            | Self::NoFailoverInVersion => RAISE_AFTER,
         }
     }
 
@@ -79,7 +83,7 @@ impl Problem {
             Self::ArchiveBehind => ARCHIVE_FALLING_BEHIND,
             Self::PeerBehind | Self::ConsumerBehind | Self::Stranded => SLOT_RETAINS_WAL,
             Self::Invalidated => SLOT_INVALIDATED,
-            Self::Unsynchronized | Self::NoFailover => LOGICAL_SLOT_UNPROTECTED,
+            Self::Unsynchronized | Self::NoFailover | Self::NoFailoverInVersion => LOGICAL_SLOT_UNPROTECTED,
         }
     }
 
@@ -109,6 +113,10 @@ impl Problem {
             Self::Unsynchronized => format!(
                 "a failover to {member} would lose logical {slots}: it is synchronized only once the consumer makes \
                  progress, so check that the consumer runs"
+            ),
+            Self::NoFailoverInVersion => format!(
+                "a failover, switchover or rolling restart would lose logical {slots}: upgrade to PostgreSQL 17 or \
+                 later, which has failover slots, or initialize the consumer again each time"
             ),
             Self::NoFailover => format!(
                 "a failover or switchover would lose logical {slots}: set `failover = true` in the subscription, or in \

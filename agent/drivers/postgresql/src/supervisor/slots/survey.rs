@@ -8,11 +8,13 @@ use steps::database::postgresql::slots::Slot;
 const SERVER: &str = "SELECT pg_is_in_recovery(), \
     CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_flush_lsn() END, \
     pg_size_bytes(current_setting('max_slot_wal_keep_size')), \
-    EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')";
+    EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'), \
+    current_setting('server_version_num')::int / 10000";
+/// The columns that exist from 17 on are read as JSON.
 const SLOTS: &str = "SELECT slot_name, slot_type = 'logical', active, temporary, restart_lsn, \
-    wal_status = 'lost' OR invalidation_reason IS NOT NULL, failover, synced, \
+    wal_status = 'lost' OR j->>'invalidation_reason' IS NOT NULL, (j->>'failover')::bool, (j->>'synced')::bool, \
     xmin IS NOT NULL OR catalog_xmin IS NOT NULL, wal_status IN ('unreserved', 'lost') \
-    FROM pg_replication_slots ORDER BY slot_name";
+    FROM pg_replication_slots s, to_jsonb(s) AS j ORDER BY slot_name";
 
 /// A row of `pg_replication_slots`.
 #[derive(Debug, Clone, Default)]
@@ -76,6 +78,10 @@ pub(crate) struct Survey {
     /// `max_slot_wal_keep_size` in bytes, unless it is unlimited.
     pub(super) cap: Option<u64>,
     pub(super) is_streaming: bool,
+    /// True before 17.
+    pub(super) lacks_failover_slots: bool,
+    /// True before 16.
+    pub(super) lacks_standby_decoding: bool,
     pub(super) slots: Vec<Listed>,
     /// On a standby, where its primary's timeline begins.
     pub(super) fork: Option<Lsn>,
@@ -85,11 +91,14 @@ impl Survey {
     pub(super) async fn read(connection: &Connection, me: VoterId, peers: &[VoterId]) -> Result<Self, SqlError> {
         let slots = Listed::read(connection, me, peers).await?;
         let server = connection.row(SERVER).await?;
+        let major: Option<u32> = server.number(4);
         Ok(Self {
             is_standby: server.flag(0),
             reached: server.lsn(1),
             cap: server.number(2),
             is_streaming: server.flag(3),
+            lacks_failover_slots: major.is_some_and(|major| major < 17),
+            lacks_standby_decoding: major.is_some_and(|major| major < 16),
             slots,
             fork: None,
         })
@@ -106,12 +115,19 @@ impl Survey {
     /// The server synchronizes no slot while it has an unsynchronized one with the name of a failover slot. And a peer's slot
     /// keeps its last `xmin`, which the standby's feedback would impose on the new primary for good.
     ///
+    /// A standby of 15 cannot read a logical slot, and does not invalidate it when replay removes catalog rows that it needs.
+    /// After another promotion, it could decode wrongly.
+    ///
     /// Every server starts as a standby, so only one that streams in an opened term is known not to need them again.
     pub(super) fn leftovers(&self, is_admitted: bool) -> Vec<&str> {
         if !self.is_standby || !self.is_streaming || !is_admitted {
             return Vec::new();
         }
-        let is_harmful = |slot: &Listed| (slot.is_failover && !slot.is_synced) || (slot.is_for_peer && slot.holds_rows);
+        let is_harmful = |slot: &Listed| {
+            (slot.is_failover && !slot.is_synced)
+                || (slot.is_for_peer && slot.holds_rows)
+                || (slot.is_logical && self.lacks_standby_decoding)
+        };
         self.slots.iter().filter(|slot| !slot.is_active && is_harmful(slot)).map(|slot| slot.name.as_str()).collect()
     }
 }
