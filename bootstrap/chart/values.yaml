@@ -160,6 +160,9 @@ resources: {}
 # users: [{ name: shop, database: shop, access: owner }]
 # readService: { type: LoadBalancer }
 
+# For the same three: import databases from another server (docs/tasks/import.md).
+# follow: { server: { secret: old-orders, databases: [shop] } }
+
 # PostgreSQL only. PgBouncer for those users (docs/databases/postgresql/configure.md).
 # pooler: { image: registry.example/pgbouncer:1.24 }
 

@@ -3,6 +3,7 @@
 //! Each has its own ServiceAccount: the pilots' cannot create Secrets.
 
 use crate::access::AccessSpec;
+use crate::access::follow::follow_state_name;
 use crate::labels::Labels;
 use crate::manifest::digest::digest;
 use crate::manifest::tree::{Map, Value, list, map};
@@ -61,7 +62,12 @@ impl<'a> Setup<'a> {
         let mut objects = Vec::new();
         if !rules.is_empty() {
             let account = ["serviceAccountName", "serviceAccount"].iter().find_map(|field| self.pod.text_at(&[field]));
-            objects.extend(self.role(&format!("{}-secrets", self.name), rules.clone(), account.unwrap_or_default()));
+            let mut own = rules.clone();
+            if access.follow.is_some() {
+                let state = vec![follow_state_name(&access.cluster)];
+                own.push(rule("configmaps", list!["get", "update"]).with("resourceNames", Some(state)));
+            }
+            objects.extend(self.role(&format!("{}-secrets", self.name), own, account.unwrap_or_default()));
         }
         rules.extend(on_secrets(access.generated.iter().chain(&access.client_tls).cloned().collect(), list!["get"]));
         rules.push(rule("secrets", list!["create"]));

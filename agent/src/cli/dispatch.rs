@@ -5,8 +5,8 @@ use super::old_data::{self, OldDataCommand};
 use super::switchover::SwitchoverArgs;
 use super::{
     Cli, Command, Done, FAILED, adopt, agent, approve, backup, blocking, certificate, completions, connect, container,
-    create_secrets, datacenter, deploy, doctor, expand, fail, first_size, image, install, job, launch, list, pause,
-    plan, pod_logs, policy, push, replace, setup, status, switchover, version, why,
+    create_secrets, datacenter, deploy, doctor, expand, fail, first_size, follow, image, install, job, launch, list,
+    pause, plan, pod_logs, policy, push, replace, setup, status, switchover, version, why,
 };
 use crate::driver::registry;
 use clap::{ArgMatches, FromArgMatches, Subcommand};
@@ -20,6 +20,11 @@ pub(super) enum Added {
     Adopt(Box<adopt::AdoptArgs>),
     /// Open the database's own shell on the primary or a replica, or run one statement.
     Connect(connect::ConnectArgs),
+    /// Show, cancel or retry the import that `follow.server` describes.
+    #[command(subcommand)]
+    Follow(follow::FollowCommand),
+    /// Cut over: stop the source's writes, prove the imported data equal, and open it.
+    Promote(follow::PromoteArgs),
     /// List clusters with their health, primary and last backup.
     List(list::ListArgs),
     /// Print the logs of all members, merged by time.
@@ -105,6 +110,8 @@ impl Invocation {
             Self::Listed(Command::Version(args)) => version(args.output),
             Self::Added(Added::Adopt(args)) => with_causes(adopt::run(*args)),
             Self::Added(Added::Connect(args)) => with_causes(connect::run(args)),
+            Self::Added(Added::Follow(command)) => blocking(follow::run(command)),
+            Self::Added(Added::Promote(args)) => blocking(follow::promote(args)),
             Self::Added(Added::List(args)) => blocking(list::run(args)),
             Self::Added(Added::Logs(args)) => blocking(pod_logs::run(args)),
             Self::Added(Added::Certificate(command)) => with_causes(certificate::run(command)),

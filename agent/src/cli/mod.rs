@@ -22,6 +22,7 @@ mod doctor;
 mod expand;
 mod fetch;
 pub mod first_size;
+mod follow;
 mod image;
 mod install;
 mod job;

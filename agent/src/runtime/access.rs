@@ -1,5 +1,8 @@
-//! The background tasks that renew a generated certificate, and apply declared users and the administrator's password.
+//! The background tasks that renew a generated certificate, apply declared users and the administrator's password, and run an import.
 
+mod import;
+
+use super::member::ThroughLauncher;
 use super::settings::AgentSettings;
 use crate::access::admin_password::AdminPassword;
 use crate::access::authority::Parsed;
@@ -8,10 +11,10 @@ use crate::access::secrets::{IfMissing, Secrets};
 use crate::access::{users, within};
 use crate::driver::Driver;
 use crate::keyring::SharedKeyRing;
-use bootstrap::internal::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Generated, tls_directories};
+use bootstrap::internal::{ACCESS_FILE, ACCESS_VARIABLE, AccessSpec, Generated, SourceServer, tls_directories};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Patch, PatchParams};
-use policies::internal::{CERTIFICATE_NOT_RENEWED, PASSWORD_NOT_APPLIED, USERS_NOT_APPLIED};
+use policies::internal::{CERTIFICATE_NOT_RENEWED, IMPORTED, IMPORTING, PASSWORD_NOT_APPLIED, USERS_NOT_APPLIED};
 use protocol::admin::{AdminReport, MemberRole};
 use protocol::database::DatabasePhase;
 use serde_json::json;
@@ -57,10 +60,20 @@ struct Shared {
     spec_file: Option<PathBuf>,
     member: watch::Sender<Member>,
     conditions: watch::Sender<BTreeMap<String, String>>,
+    /// For each database of an import, whether it is open.
+    imported: watch::Sender<BTreeMap<String, bool>>,
+    /// Two passes at once would conflict.
+    users_turn: tokio::sync::Mutex<()>,
 }
 
 impl AccessTasks {
-    pub(super) fn start(settings: &AgentSettings, client: kube::Client, keys: SharedKeyRing, runtime: &Handle) -> Self {
+    pub(super) fn start(
+        settings: &AgentSettings,
+        client: kube::Client,
+        keys: SharedKeyRing,
+        tools: ThroughLauncher,
+        runtime: &Handle,
+    ) -> Self {
         let shared = Arc::new(Shared {
             client,
             driver: settings.driver.clone(),
@@ -70,9 +83,12 @@ impl AccessTasks {
             spec_file: settings.policy.as_ref().map(|policy| policy.with_file_name(ACCESS_FILE)),
             member: watch::Sender::default(),
             conditions: watch::Sender::default(),
+            imported: watch::Sender::default(),
+            users_turn: tokio::sync::Mutex::default(),
         });
         let mut tasks = JoinSet::new();
         tasks.spawn_on(keep_certificate(shared.clone()), runtime);
+        tasks.spawn_on(import::keep_import(shared.clone(), tools), runtime);
         tasks.spawn_on(keep_users(shared.clone()), runtime);
         tasks.spawn_on(keep_password(shared.clone(), AdminPassword::new(&settings.state_dir), keys), runtime);
         Self { shared, _tasks: tasks }
@@ -94,15 +110,52 @@ impl AccessTasks {
 impl Shared {
     /// `None` if the cluster generates and declares nothing. An unreadable spec raises this condition.
     fn secrets(&self, condition: &str) -> Option<Secrets> {
+        match self.read_spec() {
+            Ok(Some(secrets)) => return Some(secrets),
+            Ok(None) => self.report(condition, None),
+            Err(error) => self.report(condition, Some(format!("cannot use {ACCESS_FILE}: {error}"))),
+        }
+        None
+    }
+
+    fn read_spec(&self) -> anyhow::Result<Option<Secrets>> {
         let file = self.spec_file.as_ref().and_then(|path| fs::read_to_string(path).ok());
-        let Some(text) = file.or_else(|| env::var(ACCESS_VARIABLE).ok()) else {
-            self.report(condition, None);
-            return None;
+        let Some(text) = file.or_else(|| env::var(ACCESS_VARIABLE).ok()) else { return Ok(None) };
+        let spec: AccessSpec = serde_json::from_str(&text)?;
+        Ok(Some(Secrets::new(&self.client, &self.namespace, spec, IfMissing::Fail)?))
+    }
+
+    fn note_import(&self, source: &SourceServer, is_open: bool) {
+        self.imported.send_replace(source.target_names().map(|name| (name.to_owned(), is_open)).collect());
+    }
+
+    /// Leaves out the entries for the databases that an import has yet to open.
+    fn withhold_imported(&self, spec: &mut AccessSpec) {
+        let Some(follow) = &spec.follow else { return };
+        let imported = self.imported.borrow();
+        let is_open = |name: &str| match imported.get(name) {
+            Some(is_open) => *is_open,
+            None => follow.server.target_names().all(|listed| listed != name),
         };
-        let unreadable =
-            |error: &dyn std::error::Error| self.report(condition, Some(format!("cannot use {ACCESS_FILE}: {error}")));
-        let spec: AccessSpec = serde_json::from_str(&text).inspect_err(|error| unreadable(error)).ok()?;
-        Secrets::new(&self.client, &self.namespace, spec, IfMissing::Fail).inspect_err(|error| unreadable(error)).ok()
+        spec.databases.retain(|database| is_open(&database.name));
+        spec.users.retain(|user| is_open(&user.database));
+    }
+
+    /// Makes one pass over the declared entries, and describes those that have failed.
+    async fn apply_users(&self) -> Option<Vec<String>> {
+        let _turn = self.users_turn.lock().await;
+        let driver = self.driver.users()?;
+        let mut secrets = self.secrets(USERS_NOT_APPLIED)?;
+        self.withhold_imported(&mut secrets.spec);
+        let [directory, _] = tls_directories(secrets.profile);
+        let ca = match secrets.spec.client_tls {
+            Some(_) => fs::read_to_string(format!("{directory}/ca.crt")),
+            None => Ok(String::new()),
+        };
+        Some(match ca {
+            Ok(ca) => users::apply_all(&secrets, driver, self.address, &ca).await,
+            Err(error) => vec![format!("all users: cannot read {directory}/ca.crt: {error}")],
+        })
     }
 
     fn report(&self, condition: &str, problem: Option<String>) {
@@ -110,7 +163,7 @@ impl Shared {
             let before = conditions.remove(condition);
             let Some(problem) = problem else { return };
             let message: String = problem.chars().take(LONGEST_MESSAGE).collect();
-            if before.as_ref() != Some(&message) {
+            if before.as_ref() != Some(&message) && ![IMPORTING, IMPORTED].contains(&condition) {
                 tracing::warn!("{problem}");
             }
             conditions.insert(condition.to_owned(), message);
@@ -163,21 +216,10 @@ async fn keep_certificate(shared: Arc<Shared>) {
 }
 
 async fn keep_users(shared: Arc<Shared>) {
-    let Some(driver) = shared.driver.users() else { return };
     let mut member = shared.member.subscribe();
     let mut failures_in_a_row = 0;
     while member.wait_for(|member| member.is_primary).await.is_ok() {
-        if let Some(secrets) = shared.secrets(USERS_NOT_APPLIED) {
-            let [directory, _] = tls_directories(secrets.profile);
-            let ca = if secrets.spec.client_tls.is_some() {
-                fs::read_to_string(format!("{directory}/ca.crt"))
-            } else {
-                Ok(String::new())
-            };
-            let failures = match ca {
-                Ok(ca) => users::apply_all(&secrets, driver, shared.address, &ca).await,
-                Err(error) => vec![format!("all users: cannot read {directory}/ca.crt: {error}")],
-            };
+        if let Some(failures) = shared.apply_users().await {
             failures_in_a_row = if failures.is_empty() { 0 } else { failures_in_a_row + 1 };
             // One pass may meet a hand-over, or a Secret that the Job has not created yet.
             shared.report(

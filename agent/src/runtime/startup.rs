@@ -121,7 +121,8 @@ pub(super) async fn start<M: Machine>(
     };
     let transfers_data =
         super::consolidation::protect(account.client.clone(), &settings.namespace, settings.pod.to_string());
-    let access = AccessTasks::start(settings, account.client.clone(), keys.ring(), &executor.driver_runtime);
+    let tools = member::ThroughLauncher(executor.launcher.clone());
+    let access = AccessTasks::start(settings, account.client.clone(), keys.ring(), tools, &executor.driver_runtime);
     spawn_permission_check(account, executor.events.clone());
     let probe_target = spawn_probes(&executor, pilot.durable());
     let mut vitals = Vitals::new(clock.clone());

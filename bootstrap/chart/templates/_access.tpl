@@ -21,7 +21,7 @@
 {{/* What the setup Job and the pilots know about generated Secrets and declared users, as JSON. Empty if there are none. */}}
 {{- define "pilotmesh.access" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
-{{- if or .Values.secure .Values.users .Values.databases -}}
+{{- if or .Values.secure .Values.users .Values.databases .Values.follow -}}
 {{- $name := include "pilotmesh.name" . -}}
 {{- $logins := .Values.authentication | default dict -}}
 {{- $tls := .Values.tls | default dict -}}
@@ -42,6 +42,7 @@
 {{- $_ := set $access "certificates" (.Values.certificates | default dict) -}}
 {{- $_ := set $access "databases" (.Values.databases | default list) -}}
 {{- $_ := set $access "users" (.Values.users | default list) -}}
+{{- with .Values.follow }}{{ $_ := set $access "follow" . }}{{ end -}}
 {{- toRawJson $access -}}
 {{- end -}}
 {{- end -}}
@@ -57,6 +58,13 @@
   {{- fail "certificates must come with `secure: true`: set that, or remove this field" -}}
 {{- end -}}
 {{- if and .Values.users (not .Values.authentication) }}{{ fail "users need passwords: set `secure: true`" }}{{ end -}}
+{{- if and .Values.follow (not .Values.authentication) }}{{ fail "an import needs passwords: set `secure: true`" }}{{ end -}}
+{{- if and .Release.IsUpgrade (not .Values.follow) -}}
+  {{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print (include "pilotmesh.name" .) "-follow") -}}
+  {{- if eq (toString ($state.data).active) "true" -}}
+    {{- fail "follow cannot be removed during the import, because the source would not be cleaned up: run `pilot follow cancel` first" -}}
+  {{- end -}}
+{{- end -}}
 {{- range $field, $entries := pick .Values "users" "databases" -}}
   {{- $names := list -}}
   {{- range $number, $entry := $entries -}}

@@ -8,7 +8,7 @@ existing cluster the Job is a hook, so that a refusal stops the upgrade before a
 {{- $name := include "pilotmesh.name" . -}}
 {{- $maintained := has (print $name "-certificate") $access.generated | ternary (list (print $name "-authority") (print $name "-certificate")) list -}}
 {{- if .Values.pooler }}{{ $maintained = append $maintained (print $name "-pooler") }}{{ end -}}
-{{- $passwords := list -}}
+{{- $passwords := list ((.Values.follow).server).secret -}}
 {{- range $access.users -}}
   {{- $maintained = append $maintained (include "pilotmesh.userSecret" (list $ .)) -}}
   {{- $passwords = append $passwords .passwordSecret -}}
@@ -18,6 +18,10 @@ existing cluster the Job is a hook, so that a refusal stops the upgrade before a
 {{- with $maintained }}{{ $rules = append $rules (merge (dict "resourceNames" (sortAlpha .) "verbs" (list "get" "update")) $secrets) }}{{ end -}}
 {{- with compact $passwords | uniq }}{{ $rules = append $rules (merge (dict "resourceNames" (sortAlpha .) "verbs" (list "get")) $secrets) }}{{ end -}}
 {{- $jobRules := $rules -}}
+{{- if .Values.follow -}}
+  {{- $state := dict "apiGroups" (list "") "resources" (list "configmaps") "resourceNames" (list (print $name "-follow")) -}}
+  {{- $rules = append $rules (set $state "verbs" (list "get" "update")) -}}
+{{- end -}}
 {{- with append $access.generated $access.clientTls | compact | uniq -}}
   {{- $jobRules = append $jobRules (merge (dict "resourceNames" (sortAlpha .) "verbs" (list "get")) $secrets) -}}
 {{- end -}}

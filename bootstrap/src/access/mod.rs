@@ -2,6 +2,7 @@
 
 pub(crate) mod client;
 pub(crate) mod declared;
+pub(crate) mod follow;
 pub(crate) mod tls_mode;
 
 use declared::{DeclaredDatabase, DeclaredUser};
@@ -123,6 +124,9 @@ pub struct AccessSpec {
     pub databases: Vec<DeclaredDatabase>,
     /// The declared users.
     pub users: Vec<DeclaredUser>,
+    /// The source of an import.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub follow: Option<follow::Follow>,
 }
 
 impl AccessSpec {
@@ -164,9 +168,10 @@ impl AccessSpec {
         names
     }
 
-    /// The user's own Secrets with the passwords of declared users.
+    /// The user's own Secrets with the passwords of declared users, and of an import's source.
     pub(crate) fn password_secrets(&self) -> BTreeSet<String> {
-        self.users.iter().filter_map(|user| user.password_secret.clone()).collect()
+        let source = self.follow.iter().map(|follow| follow.server.secret.clone());
+        self.users.iter().filter_map(|user| user.password_secret.clone()).chain(source).collect()
     }
 
     /// The JSON, with sorted keys.

@@ -4,6 +4,7 @@ use super::Cluster;
 use super::features::Service;
 use super::reader::{Found, Reader, Section};
 use crate::access::declared::{AccessLevel, DeclaredDatabase, DeclaredUser, MOST_ENTRIES, NAME};
+use crate::access::follow::{Follow, SourceServer};
 use crate::access::tls_mode::TlsMode;
 use crate::access::{AccessSpec, Certificates, Generated, HOST, LIFETIME, pooler_name};
 use crate::manifest::node::NodeExt;
@@ -15,7 +16,7 @@ use schemars::JsonSchema;
 use std::collections::BTreeSet;
 
 /// The names of the fields of [`ClientFields`].
-pub(super) const CLIENT_FIELDS: &[&str] = &["databases", "users", "readService"];
+pub(super) const CLIENT_FIELDS: &[&str] = &["databases", "users", "readService", "follow"];
 
 /// The fields of a database that has a primary.
 #[derive(Debug, Clone, Default, PartialEq, JsonSchema)]
@@ -30,6 +31,8 @@ pub(crate) struct ClientFields {
     pub(crate) users: Option<Vec<DeclaredUser>>,
     /// The Service `NAME-read`.
     pub(crate) read_service: Option<Service>,
+    /// Import databases from another server (docs/tasks/import.md).
+    pub(crate) follow: Option<Follow>,
 }
 
 impl Reader {
@@ -58,7 +61,29 @@ impl Reader {
             databases: spec.get("databases").map(|found| self.named_entries(&found, Self::declared_database)),
             users: spec.get("users").map(|found| self.named_entries(&found, Self::declared_user)),
             read_service: spec.get("readService").and_then(|found| self.service(&found)),
+            follow: self.follow(spec),
         }
+    }
+
+    fn follow(&mut self, spec: &Section<'_>) -> Option<Follow> {
+        let follow = self.section(&spec.get("follow")?, &["server"])?;
+        self.needed(spec, "authentication", "an import needs passwords: set `secure: true`");
+        let server = self.needed(&follow, "server", "name the source's `secret` and `databases` in it")?;
+        let section = self.section(&server, &["secret", "databases", "offline", "rename"])?;
+        let secret = self.secret_of(&section);
+        let listed = self.needed(&section, "databases", "list those to import")?;
+        let databases =
+            self.texts_like(&listed, |text| matches(NAME, text), "have at most 64 characters", "correct it")?;
+        if !(1..=MOST_ENTRIES).contains(&databases.len()) {
+            self.beyond(&listed, &format!("have 1 to {MOST_ENTRIES} entries"), "import further databases afterwards");
+        }
+        let names: Vec<&str> = databases.iter().map(String::as_str).collect();
+        let rename = section.get("rename").and_then(|found| self.section(&found, &names)).map(|renamed| {
+            let entry = |name: &String| Some((name.clone(), self.text(&renamed.get(name)?)?));
+            databases.iter().filter_map(entry).collect()
+        });
+        let offline = section.get("offline").and_then(|found| self.flag(&found));
+        Some(Follow { server: SourceServer { secret: secret?, databases, offline, rename } })
     }
 
     fn named_entries<T>(&mut self, list: &Found<'_>, read: fn(&mut Self, &Found<'_>) -> Option<T>) -> Vec<T> {
@@ -124,7 +149,8 @@ pub(super) fn spec_of(cluster: &Cluster, parts: &PilotParts) -> Option<AccessSpe
     let is_secure = features.secure == Some(true);
     let databases = features.clients.databases.clone().unwrap_or_default();
     let users = features.clients.users.clone().unwrap_or_default();
-    if !is_secure && databases.is_empty() && users.is_empty() {
+    let follow = features.clients.follow.clone();
+    if !is_secure && databases.is_empty() && users.is_empty() && follow.is_none() {
         return None;
     }
     let mut mounted = parts.mounted_secrets();
@@ -145,5 +171,6 @@ pub(super) fn spec_of(cluster: &Cluster, parts: &PilotParts) -> Option<AccessSpe
         certificates: features.certificates.clone().unwrap_or_default(),
         databases,
         users,
+        follow,
     })
 }

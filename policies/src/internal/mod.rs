@@ -8,4 +8,7 @@ pub use crate::assess::regroup::LOGIN_REFUSED;
 pub use crate::job::backup::automatic::{is_automatic as is_automatic_backup, protection_report};
 pub use crate::policy::json_settings::{changed_json_settings, json_settings};
 pub use crate::policy::protection::{drill_queries, drill_schedule};
-pub use crate::reconcile::conditions::{CERTIFICATE_NOT_RENEWED, PASSWORD_NOT_APPLIED, USERS_NOT_APPLIED};
+pub use crate::reconcile::conditions::{
+    CERTIFICATE_NOT_RENEWED, IMPORT_BLOCKED, IMPORT_CONDITIONS, IMPORTED, IMPORTING, PASSWORD_NOT_APPLIED,
+    SOURCE_WRITTEN, USERS_NOT_APPLIED,
+};

@@ -3,7 +3,8 @@
 use crate::plan::{Decision, Plan, Rule};
 use crate::world::Context;
 use crate::world::rules::ConditionCheck;
-use protocol::record::Condition;
+use protocol::internal::protection::{BackupCause, DueBackup, Protection};
+use protocol::record::{ClusterRecord, Condition};
 
 /// The condition of a cluster whose generated certificate cannot be renewed.
 pub const CERTIFICATE_NOT_RENEWED: &str = "CertificateNotRenewed";
@@ -11,6 +12,16 @@ pub const CERTIFICATE_NOT_RENEWED: &str = "CertificateNotRenewed";
 pub const USERS_NOT_APPLIED: &str = "UsersNotApplied";
 /// The condition of a cluster that refuses the changed password in its administrator's Secret.
 pub const PASSWORD_NOT_APPLIED: &str = "PasswordNotApplied";
+/// The condition of a cluster whose import is under way, or waits for its promotion.
+pub const IMPORTING: &str = "Importing";
+/// The condition of a cluster whose import needs the user.
+pub const IMPORT_BLOCKED: &str = "ImportBlocked";
+/// The condition of a cluster that still watches the source of a complete import.
+pub const IMPORTED: &str = "Imported";
+/// The condition of a cluster whose source has changed after the cut-over.
+pub const SOURCE_WRITTEN: &str = "SourceWritten";
+/// An import raises one of these.
+pub const IMPORT_CONDITIONS: [&str; 4] = [IMPORTING, IMPORT_BLOCKED, IMPORTED, SOURCE_WRITTEN];
 /// Any pilot raises these, whatever its database.
 const OF_PILOTS: [&str; 3] = [CERTIFICATE_NOT_RENEWED, USERS_NOT_APPLIED, PASSWORD_NOT_APPLIED];
 
@@ -26,7 +37,8 @@ pub(crate) fn report<L>(cx: &Context<'_, L>, plan: Plan) -> Decision {
         rules.conditions().iter().map(|&ConditionCheck { kind, rule, check }| (kind, rule, check(world, record)));
     let shared = super::health::conditions(cx).map(|(kind, message)| (kind, Rule::ClusterHealth, message));
     let of_pilots = OF_PILOTS.map(|kind| (kind, Rule::ClusterHealth, first_message(cx, kind)));
-    for (kind, rule, message) in reported.chain(checked).chain(shared).chain(of_pilots) {
+    let of_import = IMPORT_CONDITIONS.map(|kind| (kind, Rule::ClusterHealth, raised(cx, kind)));
+    for (kind, rule, message) in reported.chain(checked).chain(shared).chain(of_pilots).chain(of_import) {
         if message.as_ref() == record.condition(kind).map(|condition| &condition.message) {
             continue;
         }
@@ -36,9 +48,23 @@ pub(crate) fn report<L>(cx: &Context<'_, L>, plan: Plan) -> Decision {
         let reason = rule.word().to_owned();
         let condition =
             Condition { kind: kind.to_owned(), status: true, reason, message: message.clone(), approval: None };
-        return Ok(cx.write(plan, |record| record.say(condition), rule, message)?.into_warning());
+        let raise = |record: &mut ClusterRecord| {
+            record.say(condition);
+            if kind == IMPORTED {
+                request_backup(record, world.clock);
+            }
+        };
+        let plan = cx.write(plan, raise, rule, message)?;
+        return Ok(if [IMPORTING, IMPORTED].contains(&kind) { plan } else { plan.into_warning() });
     }
     Ok(plan)
+}
+
+fn request_backup(record: &mut ClusterRecord, now: Option<u64>) {
+    if let (Some(_), Some(since)) = (&record.jobs.backups, now) {
+        let due = Some(DueBackup { cause: BackupCause::Restore, since });
+        Protection { due, ..Protection::of(&record.jobs) }.store(&mut record.jobs);
+    }
 }
 
 /// The message with which a member raises this condition. A condition stays as it is while no member can tell.

@@ -185,6 +185,12 @@ pub trait Driver: Send + Sync {
         None
     }
 
+    /// Imports from another server. Unstable, like all of [`crate::internal`].
+    #[doc(hidden)]
+    fn imports(&self) -> Option<&dyn crate::internal::import::agent::ImportDriver> {
+        None
+    }
+
     /// Declared users and databases. Unstable, like all of [`crate::internal`].
     #[doc(hidden)]
     fn users(&self) -> Option<&dyn crate::internal::accounts::UsersDriver> {

@@ -15,6 +15,7 @@ mod details;
 mod election;
 mod entry;
 mod former;
+mod import;
 mod launch;
 mod own_entry;
 mod prepare;
@@ -38,6 +39,7 @@ use access::Access;
 use bootstrap::database::mongodb::PORT;
 use driver_core::internal::HealthDriver;
 use driver_core::internal::accounts::{PasswordDriver, UsersDriver};
+use driver_core::internal::import::agent::ImportDriver;
 use driver_core::internal::transition::mounted_certificate;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
@@ -223,6 +225,10 @@ impl Driver for Mongo {
 
     fn figures(&self) -> Vec<Figure> {
         self.shared().figures.clone()
+    }
+
+    fn imports(&self) -> Option<&dyn ImportDriver> {
+        Some(self)
     }
 
     fn users(&self) -> Option<&dyn UsersDriver> {

@@ -1,8 +1,9 @@
 //! The subcommands of `pilot mysql`, and their dispatch.
 
-use crate::container::{TaskError, clone, restore, start};
+use crate::container::{TaskError, clone, failed, restore, start};
 use crate::launch::{Launch, VARIABLE};
 use crate::leave;
+use driver_core::internal::import::container::serve;
 use driver_core::task;
 
 /// A task of `pilot mysql`.
@@ -14,6 +15,8 @@ pub(crate) enum Task {
     Leave,
     /// Clone the running member into the staging directory of this kind.
     Copy { kind: String },
+    /// Make one call of an import.
+    Import,
     #[command(flatten)]
     Backup(restore::BackupTask),
 }
@@ -26,6 +29,9 @@ impl Task {
             Self::Start => start::run(&launch).await,
             Self::Copy { kind } => clone::copy_own(&launch, &kind).await,
             Self::Leave => leave::run(&launch).await,
+            Self::Import => serve(&launch.access.config, &launch.files.root, &launch)
+                .await
+                .map_err(failed("import in", &launch.access.config)),
             Self::Backup(task) => task.run(&launch).await,
         }
     }

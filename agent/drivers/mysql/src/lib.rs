@@ -10,6 +10,7 @@ mod backup;
 mod command;
 mod container;
 mod entry;
+mod import;
 mod launch;
 mod leave;
 mod live;
@@ -29,6 +30,7 @@ pub use settings::{Settings, Tls};
 use access::Access;
 use driver_core::internal::HealthDriver;
 use driver_core::internal::accounts::UsersDriver;
+use driver_core::internal::import::agent::ImportDriver;
 use driver_core::internal::transition::mounted_certificate;
 use driver_core::{
     AdminDriver, BackupDriver, BoxFuture, Driver, DriverArgs, Figure, Look, MovedAside, RenderError, StartContext,
@@ -181,6 +183,10 @@ impl Driver for Mysql {
     }
 
     fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
+    fn imports(&self) -> Option<&dyn ImportDriver> {
         Some(self)
     }
 

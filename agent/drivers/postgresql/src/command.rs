@@ -1,8 +1,9 @@
 //! `pilot postgresql`: the commands that the launcher runs in the database's container.
 
-use crate::container::{TaskError, exec, provide, restore};
+use crate::container::{TaskError, exec, failed, provide, restore};
 use crate::launch::{Launch, VARIABLE};
 use crate::{leave, pooler, supervisor};
+use driver_core::internal::import::container::serve;
 use driver_core::task;
 
 /// A task of `pilot postgresql`.
@@ -16,6 +17,8 @@ pub(crate) enum Task {
     Leave,
     /// Run the connection pooler, in a pod of its own.
     Pooler(pooler::Pooler),
+    /// Make one call of an import.
+    Import,
     #[command(flatten)]
     Backup(restore::BackupTask),
 }
@@ -33,6 +36,10 @@ impl Task {
             Self::Exec(exec) => exec.run(),
             Self::Pooler(pooler) => pooler.run().await,
             Self::Leave => leave::run(&launch()?).await,
+            Self::Import => {
+                let launch = launch()?;
+                serve(&launch.config, &launch.files.root, &launch).await.map_err(failed("import in", &launch.config))
+            }
             Self::Backup(task) => task.run(&launch()?).await,
         }
     }

@@ -12,6 +12,7 @@ mod dialect;
 mod entry;
 #[doc(hidden)]
 pub mod harness;
+mod import;
 mod launch;
 mod leave;
 mod link;
@@ -32,6 +33,7 @@ pub use settings::{Settings, Tls};
 use access::Access;
 use driver_core::internal::HealthDriver;
 use driver_core::internal::accounts::UsersDriver;
+use driver_core::internal::import::agent::ImportDriver;
 use driver_core::internal::transition::mounted_certificate;
 use driver_core::mesh::MeshDriver;
 use driver_core::{
@@ -182,6 +184,10 @@ impl Driver for Postgresql {
     }
 
     fn admin(&self) -> Option<&dyn AdminDriver> {
+        Some(self)
+    }
+
+    fn imports(&self) -> Option<&dyn ImportDriver> {
         Some(self)
     }
 

@@ -78,7 +78,7 @@ pub(super) async fn run(args: ReplaceArgs) -> Done {
         ));
     }
     if !args.yes {
-        confirm(&member).await?;
+        confirm(member.as_str()).await?;
         if plan::plan(&observe(&cluster, &member, args.node_is_down).await?)?.as_ref() != Some(&plan) {
             return Err("the cluster has changed meanwhile, so nothing was deleted: run the command again".to_owned());
         }
@@ -136,11 +136,11 @@ fn claim_names(cluster: &Cluster, member: &PilotName) -> Vec<String> {
     templates.map(|template| format!("{}-{member}", name_of(template))).collect()
 }
 
-async fn confirm(member: &PilotName) -> Result<(), String> {
-    say(&format!("Type {member} to continue: "))?;
+pub(super) async fn confirm(name: &str) -> Result<(), String> {
+    say(&format!("Type {name} to continue: "))?;
     let read = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await;
     match read {
-        Ok(Some(Ok(answer))) if answer.trim() == member.as_str() => Ok(()),
+        Ok(Some(Ok(answer))) if answer.trim() == name => Ok(()),
         Ok(_) | Err(_) => Err("not confirmed, so nothing was changed. In a script, pass --yes".to_owned()),
     }
 }

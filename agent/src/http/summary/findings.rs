@@ -171,7 +171,7 @@ fn of_notice(state: &StateDocument, notice: &Notice, terms: &Terms, namespace: &
         // This rule also refuses for the few seconds that a new pod needs to report. If it lasts, `Stalled` is set.
         _ if notice.refused && notice.rule != "UnknownHolds" => Level::Attention,
         // `SizeRefused` stays after the replica count was put back.
-        Some("SizeRefused" | "RepairDelegated" | "EvenSize") => Level::Healthy,
+        Some("SizeRefused" | "RepairDelegated" | "EvenSize" | "Imported") => Level::Healthy,
         Some("UpgradeUnfinished") if notice.approval.is_none() => Level::Working,
         Some("RebuildNeeded") if is_rebuilding(state) => Level::Working,
         // Their repair starts by itself. If it is cancelled, the next step is the user's.
@@ -179,7 +179,7 @@ fn of_notice(state: &StateDocument, notice: &Notice, terms: &Terms, namespace: &
             Level::Working
         }
         Some("MemberDown" | "MemberRetired") if heals_itself(notice) => Level::Working,
-        Some("Paused" | "VolumesExpanding" | "TopologyChangeBlocked") | None => Level::Working,
+        Some("Paused" | "VolumesExpanding" | "TopologyChangeBlocked" | "Importing") | None => Level::Working,
         Some(_) => Level::Attention,
     };
     let (message, action) = match &notice.approval {

@@ -66,6 +66,19 @@ fn users_change_no_pod_and_open_only_their_secrets() {
 }
 
 #[test]
+fn follow_changes_no_pod_and_opens_its_secret_and_state() {
+    let follow = "follow: {server: {secret: old, databases: [postgres], offline: true, rename: {postgres: shop}}}";
+    assert_eq!(pod_template(&POSTGRESQL, follow), pod_template(&POSTGRESQL, ""));
+    let objects = accepted(&POSTGRESQL, follow);
+    let rules = find(&objects, "Role", "orders-secrets")["rules"].as_array().unwrap().iter();
+    let rules: Value = rules.map(|rule| json!([rule["resourceNames"], rule["verbs"]])).collect();
+    assert_eq!(rules, json!([[["old"], ["get"]], [["orders-follow"], ["get", "update"]]]));
+    assert_eq!(access(&objects)["follow"]["server"]["rename"], json!({ "postgres": "shop" }));
+    refused(&POSTGRESQL, "follow: {server: {secret: old, databases: []}}", "databases");
+    refused(&MONGODB, "follow: {server: {secret: old, databases: [a]}}", "an import needs passwords");
+}
+
+#[test]
 fn ambiguous_or_unusable_entries_are_refused() {
     refused(&POSTGRESQL, "databases: [{name: a}, {name: a}]", "listed only once");
     refused(&POSTGRESQL, "users: [{name: a b, database: a, access: owner}]", "Secret of its own");

@@ -5,6 +5,7 @@ pub mod backup;
 pub mod drill;
 mod headroom;
 mod health;
+pub mod import;
 pub mod old_data;
 mod reading;
 pub mod restore_source;

@@ -72,7 +72,7 @@ pub(crate) async fn user_items(client: &mut Client) -> Result<Vec<Item>, WireErr
     Ok(items)
 }
 
-fn is_made_by_users(name: &str) -> bool {
+pub(crate) fn is_made_by_users(name: &str) -> bool {
     name == "system.js" || !(name.starts_with("system.") || name.starts_with(STAGED))
 }
 

@@ -8,13 +8,14 @@ mod private;
 mod program;
 mod reload;
 mod seeds;
-mod stage;
+pub(crate) mod stage;
 mod start;
 
 pub(crate) use program::{parse_version, program_path};
 
 use crate::launch::{Launch, VARIABLE};
-use error::TaskError;
+use driver_core::internal::import::container::serve;
+use error::{TaskError, failed};
 
 /// A task of `pilot mongodb`.
 #[derive(Debug, Clone, clap::Subcommand)]
@@ -27,6 +28,8 @@ pub(crate) enum Task {
     ReloadCertificate,
     /// Stage a new replica set from a copy of this member's data.
     StageRecovery,
+    /// Make one call of an import.
+    Import,
     #[command(flatten)]
     Backup(stage::BackupTask),
 }
@@ -40,6 +43,9 @@ impl Task {
             Self::Leave => leave::run(&launch).await,
             Self::ReloadCertificate => reload::run(&launch).await,
             Self::StageRecovery => stage::recovery(&launch).await,
+            Self::Import => {
+                serve(&launch.config, &launch.files.root, &launch).await.map_err(failed("import in", &launch.config))
+            }
             Self::Backup(task) => task.run(&launch).await,
         }
     }

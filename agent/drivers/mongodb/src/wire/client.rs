@@ -48,6 +48,11 @@ impl Client {
         Ok(Self { stream, requests: 0, is_waiting: false })
     }
 
+    /// A client on an open connection.
+    pub(crate) fn over(stream: impl AsyncRead + AsyncWrite + Unpin + Send + Sync + 'static) -> Self {
+        Self { stream: Box::new(stream), requests: 0, is_waiting: false }
+    }
+
     /// Logs in as a user of this database, which is usually `admin`.
     pub async fn log_in(&mut self, database: &str, user: &Credentials) -> Result<(), WireError> {
         match self.prove(database, user).await {

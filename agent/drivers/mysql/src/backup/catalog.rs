@@ -185,7 +185,7 @@ async fn user_rows(client: &mut Connection, query: &str) -> Result<Vec<Row>, Sql
 
 impl Catalog {
     pub(crate) async fn read(client: &mut Connection) -> Result<Self, SqlError> {
-        client.execute("SET SESSION show_gipk_in_create_table_and_information_schema = ON").await?;
+        client.execute("/*!80030 SET SESSION show_gipk_in_create_table_and_information_schema = ON */").await?;
         let folds_case = client.value("SELECT @@lower_case_table_names").await?.as_deref() == Some("1");
         let mut catalog = Self { folds_case, ..Self::default() };
         for row in user_rows(client, DATABASES).await? {

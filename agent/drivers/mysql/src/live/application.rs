@@ -100,7 +100,7 @@ fn record(user: &Credentials, granted: &BTreeSet<String>) -> String {
 }
 
 /// `GRANT` reads a database's name as a pattern, unless `partial_revokes` is on.
-pub(super) fn without_wildcards(database: &str) -> String {
+pub(crate) fn without_wildcards(database: &str) -> String {
     database.replace('\\', "\\\\").replace('_', "\\_").replace('%', "\\%")
 }
 

@@ -11,6 +11,8 @@ use std::path::Path;
 
 /// A file in the configuration directory with the channels that a hand-over has yet to restart. It outlives the pilot.
 const STOPPED: &str = "stopped-channels";
+/// The channel of an import, which the import itself starts on each new primary.
+pub(crate) const IMPORT: &str = "pilotmesh_import";
 const CHANNELS: &str = "SELECT CHANNEL_NAME, r.SERVICE_STATE <> 'OFF', a.SERVICE_STATE <> 'OFF', c.AUTO_POSITION \
     FROM performance_schema.replication_connection_configuration c \
     JOIN performance_schema.replication_connection_status r USING (CHANNEL_NAME) \
@@ -54,6 +56,11 @@ fn read_stopped(config: &Path) -> io::Result<Vec<Channel>> {
     Ok(serde_json::from_slice(&json)?)
 }
 
+/// Whether a hand-over has stopped the import's channel, and has not ended.
+pub(crate) fn is_handing_over(config: &Path) -> bool {
+    read_stopped(config).is_ok_and(|stopped| stopped.iter().any(|channel| channel.name == IMPORT))
+}
+
 fn note_stopped(config: &Path, channels: &[Channel]) -> io::Result<()> {
     Volume::new(config).replace(&config.join(STOPPED), &serde_json::to_vec(channels)?, ORDINARY)
 }
@@ -78,7 +85,9 @@ pub(super) async fn require_on(access: &Access, successor: &Endpoint, channels: 
         return Ok(());
     }
     let defined = read_at(access, successor).await?;
-    let Some(missing) = channels.iter().find(|channel| !channel.can_move_to(&defined)) else { return Ok(()) };
+    let Some(missing) = channels.iter().find(|channel| channel.name != IMPORT && !channel.can_move_to(&defined)) else {
+        return Ok(());
+    };
     Err(LiveError::Refused(format!(
         "it cannot continue the replication channel {:?}: define it there with SOURCE_AUTO_POSITION = 1, or stop it",
         missing.name
@@ -109,7 +118,7 @@ pub(super) async fn resume_on_primary(access: &Access) -> Result<(), LiveError> 
     let defined = read(&mut primary).await?;
     let mut failed = Vec::new();
     let mut result = Ok(());
-    for channel in channels {
+    for channel in channels.into_iter().filter(|channel| channel.name != IMPORT) {
         let is_own = is_local && defined.iter().any(|other| other.name == channel.name);
         if (is_own || channel.can_move_to(&defined))
             && let Err(error) = start(&mut primary, &channel).await
@@ -134,7 +143,8 @@ async fn start(primary: &mut Connection, channel: &Channel) -> Result<(), SqlErr
 
 /// A warning if this member has a channel that does not run on the primary.
 pub(super) async fn check(access: &Access, connection: &mut Connection) -> Result<Option<String>, SqlError> {
-    let own = read(connection).await?;
+    let mut own = read(connection).await?;
+    own.retain(|channel| channel.name != IMPORT);
     if own.is_empty() {
         return Ok(None);
     }

@@ -41,7 +41,7 @@ pub(super) fn credentials(config: &Path) -> Result<Credentials, SqlError> {
     Ok(Credentials { username: LOCAL_USER.to_owned(), password: String::from_utf8_lossy(&bytes).into_owned() })
 }
 
-pub(super) async fn connect(config: &Path) -> Result<Connection, SqlError> {
+pub(crate) async fn connect(config: &Path) -> Result<Connection, SqlError> {
     log_in(config, &credentials(config)?).await
 }
 

@@ -4,10 +4,10 @@
 
 mod accounts;
 mod admin;
-mod application;
+pub(crate) mod application;
 mod attempts;
 mod certificate;
-mod channels;
+pub(crate) mod channels;
 mod chores;
 mod clients;
 mod commits;

@@ -50,6 +50,14 @@ impl Connection {
         Ok(Self { id: session.id(), session: Some(session), deadline: ANSWER_WITHIN })
     }
 
+    /// Connects to the source of an import. Its statements have no deadline.
+    pub(crate) async fn to_source(options: OptsBuilder) -> Result<Self, SqlError> {
+        let options =
+            options.tcp_keepalive(Some(KEEPALIVE)).max_allowed_packet(Some(LARGEST_PACKET)).wait_timeout(Some(0));
+        let session = within(ANSWER_WITHIN, async { Ok(Conn::new(options).await?) }).await?;
+        Ok(Self { id: session.id(), session: Some(session), deadline: UNLIMITED })
+    }
+
     /// Whether the account has this password, even if it may not log in now. No statement is sent.
     pub(crate) async fn has_password(endpoint: &Endpoint, user: &Credentials) -> Result<bool, SqlError> {
         let (options, _socket) = login(endpoint, user, &Security::Plain)?;

@@ -16,7 +16,7 @@ mod recovery;
 mod statistics;
 mod subscriptions;
 mod unlogged;
-mod users;
+pub(crate) mod users;
 mod voting;
 
 pub(crate) use claim::ClaimError;

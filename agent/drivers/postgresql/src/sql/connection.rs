@@ -1,9 +1,11 @@
 //! One session.
 
 use super::{Row, SqlError, within};
+use driver_core::internal::import;
 use driver_core::socket::SocketPath;
 use driver_core::tls::connect;
 use driver_core::tls::mounted::Mounted;
+use futures_util::StreamExt;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
@@ -20,6 +22,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 /// The deadline of work that takes as long as the data is large.
 pub(crate) const UNLIMITED: Duration = Duration::from_secs(365 * 24 * 3600);
+const SOURCE_DEADLINE: Duration = Duration::from_secs(15);
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(5);
 /// So many warnings are kept until they are taken.
 const MOST_WARNINGS: usize = 16;
@@ -116,6 +119,32 @@ impl Connection {
             Endpoint::Unix(path) => within(DEFAULT_DEADLINE, Self::over_socket(config, path)).await,
             Endpoint::Tcp { address, tls } => within(DEFAULT_DEADLINE, Self::over_tcp(config, address, tls)).await,
         }
+    }
+
+    /// Connects to the source of an import. Its statements have no deadline.
+    pub(crate) async fn to_source(source: &import::Source, database: &str, application: &str) -> import::Outcome<Self> {
+        let mut config = Config::new();
+        config.host(&source.host).port(source.port).user(&source.username).password(&source.password).dbname(database);
+        config
+            .application_name(application)
+            .options(crate::dialect::login_options(crate::dialect::OLDEST, &session_options(false)));
+        config.ssl_mode(if source.ssl_mode == import::SslMode::Disable { SslMode::Disable } else { SslMode::Require });
+        config
+            .keepalives_idle(SOURCE_DEADLINE)
+            .keepalives_interval(SOURCE_DEADLINE)
+            .tcp_user_timeout(4 * SOURCE_DEADLINE);
+        let tls = MakeRustlsConnect::new(source.tls_config()?);
+        let opening = within(SOURCE_DEADLINE, async { Ok(config.connect(tls).await?) });
+        let (client, transport) = opening.await.map_err(|error| source.unreachable(error))?;
+        let mut session = Self::new(client, transport);
+        session.set_deadline(UNLIMITED);
+        Ok(session)
+    }
+
+    /// Streams the output of a `COPY` here into one in another session.
+    pub(crate) async fn copy_to(&self, read: &str, other: &Self, write: &str) -> Result<(), SqlError> {
+        let rows = self.client.copy_out(read).await?;
+        Ok(rows.forward(other.client.copy_in(write).await?).await?)
     }
 
     async fn over_socket(config: Config, path: &Path) -> Result<Self, SqlError> {

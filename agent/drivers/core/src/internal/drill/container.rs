@@ -51,7 +51,7 @@ pub async fn supervise<E: Display>(
     Ok(())
 }
 
-async fn released(lock: &File) {
+pub(crate) async fn released(lock: &File) {
     while matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)) {
         tokio::time::sleep(POLL_EVERY).await;
     }

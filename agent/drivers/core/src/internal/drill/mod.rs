@@ -9,6 +9,7 @@ mod query;
 mod space;
 
 pub use agent::{Drills, discard, run};
+pub(crate) use container::released;
 pub use container::{require_memory, supervise};
 pub use query::{Query, QueryError, Verdict};
 pub use space::{require_space, while_space_lasts};

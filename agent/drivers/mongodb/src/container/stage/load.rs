@@ -74,11 +74,11 @@ async fn require(client: &mut Client, at: &Namespace) -> Result<RawDocumentBuf, 
     listed.ok_or_else(|| TaskError::Refused(format!("{at} was dropped during the restore: start it again")))
 }
 
-fn options(listed: &RawDocument) -> Result<&RawDocument, WireError> {
+pub(crate) fn options(listed: &RawDocument) -> Result<&RawDocument, WireError> {
     Ok(listed.get_document("options")?)
 }
 
-fn has(document: &RawDocument, field: &str) -> bool {
+pub(crate) fn has(document: &RawDocument, field: &str) -> bool {
     matches!(document.get(field), Ok(Some(_)))
 }
 
@@ -100,7 +100,7 @@ async fn copy(
     let create = join(&create, options)?;
     live.run_verbatim(&to.database, &create, durable(Document::new())).await?;
 
-    let sent = copy_documents(saved, from, live, to).await?;
+    let sent = copy_documents(saved, from, live, to, drop).await?;
     let found = integer(&live.run(&to.database, doc! { "count": to.name.as_str() }).await?, "n").unwrap_or(0);
     let deletes_by_itself = has(options, "capped") || has(options, "expireAfterSeconds");
     if found != sent && !deletes_by_itself {
@@ -117,12 +117,13 @@ async fn copy(
     Ok(())
 }
 
-/// Copies every document unchanged and in its order, and returns their number.
-async fn copy_documents(
+/// Copies every document unchanged and in its order, and returns their number. `progress` gets the bytes of each batch.
+pub(crate) async fn copy_documents(
     saved: &mut Client,
     from: &Namespace,
     live: &mut Client,
     to: &Namespace,
+    mut progress: impl FnMut(u64),
 ) -> Result<i64, WireError> {
     let name = from.name.as_str();
     let find = doc! { "find": name, "hint": { "$natural": 1 }, "batchSize": BATCH, "noCursorTimeout": true };
@@ -144,12 +145,13 @@ async fn copy_documents(
             result => result?,
         };
         sent += documents.len() as i64;
+        progress(documents.iter().map(|document| document.as_bytes().len() as u64).sum());
     }
     Ok(sent)
 }
 
 /// What `createIndexes` needs for the indexes that `create` has not made.
-fn secondary_indexes(
+pub(crate) fn secondary_indexes(
     mut indexes: Vec<RawDocumentBuf>,
     options: &RawDocument,
 ) -> Result<Vec<RawDocumentBuf>, WireError> {

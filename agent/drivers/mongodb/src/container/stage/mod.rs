@@ -2,9 +2,9 @@
 
 mod copy;
 mod drill;
-mod load;
+pub(crate) mod load;
 mod replay;
-mod switch;
+pub(crate) mod switch;
 
 use super::error::{TaskError, failed};
 use super::oplog;

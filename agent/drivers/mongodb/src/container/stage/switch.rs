@@ -47,7 +47,7 @@ pub(super) fn refused(error: SelectionError) -> TaskError {
 }
 
 /// The command with a write concern that no failover undoes.
-pub(super) fn durable(mut command: Document) -> Document {
+pub(crate) fn durable(mut command: Document) -> Document {
     command.insert("writeConcern", doc! { "w": "majority", "wtimeout": MAJORITY_WITHIN_MILLISECONDS });
     command
 }

@@ -231,11 +231,11 @@ async fn rename_in_backup(saved: &mut Connection, switch: &Switch) -> Result<(),
 }
 
 /// The definition travels as bytes. Its expressions have literals in their own character sets, which a conversion garbles.
-async fn create_table(saved: &mut Connection, live: &mut Connection, at: &Name) -> Result<(), SqlError> {
+pub(crate) async fn create_table(saved: &mut Connection, live: &mut Connection, at: &Name) -> Result<(), SqlError> {
     saved.execute("SET SESSION character_set_results = 'binary'").await?;
     let show = format!("SHOW CREATE TABLE {}", at.quoted());
     let shown: Option<(Vec<u8>, Vec<u8>)> = saved.session()?.query_first(show).await?;
-    saved.execute(SESSION).await?;
+    saved.execute("SET NAMES utf8mb4").await?;
     let (_, definition) = shown.ok_or_else(|| SqlError::Unexpected(format!("{at} has no definition")))?;
     live.execute(&format!("USE {}", identifier(&at.database))).await?;
     Ok(live.session()?.query_drop(definition).await?)

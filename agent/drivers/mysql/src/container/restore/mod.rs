@@ -3,10 +3,10 @@
 mod drill;
 mod events;
 mod keys;
-mod load;
-mod programs;
+pub(crate) mod load;
+pub(crate) mod programs;
 mod read_only;
-mod rows;
+pub(crate) mod rows;
 mod switch;
 mod views;
 
@@ -27,7 +27,7 @@ use protocol::reseed::Reseed;
 
 /// The server's codes for a shutdown, too many connections, a held lock, a deadlock, a read-only or offline member, an
 /// interrupted statement, and a commit that the group did not take.
-const PASSING: [u16; 12] = [1053, 1040, 1205, 1213, 1290, 1836, 3032, 1317, 3169, 3100, 3101, 3796];
+pub(crate) const PASSING: [u16; 12] = [1053, 1040, 1205, 1213, 1290, 1836, 3032, 1317, 3169, 3100, 3101, 3796];
 /// The servers outside the group that the data has replicated from.
 const SOURCES: &str = "SELECT Host FROM mysql.slave_master_info \
                        WHERE Host NOT IN ('', '<NULL>') AND Channel_name NOT LIKE 'group_replication%'";

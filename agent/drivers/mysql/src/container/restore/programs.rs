@@ -13,16 +13,16 @@ const KEPT: [&str; 3] = ["collation_connection", "time_zone", "sql_mode"];
 
 /// What creates a view or stored program again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Definition {
-    pub(super) item: Item,
-    pub(super) statement: String,
+pub(crate) struct Definition {
+    pub(crate) item: Item,
+    pub(crate) statement: String,
     /// Assignments for `SET SESSION`.
     settings: Vec<String>,
 }
 
 impl Definition {
     /// The object's definition on this server, if it exists there. Its database must exist.
-    pub(super) async fn read(client: &mut Connection, item: &Item) -> Result<Option<Self>, SqlError> {
+    pub(crate) async fn read(client: &mut Connection, item: &Item) -> Result<Option<Self>, SqlError> {
         client.execute(&format!("USE {}", identifier(&item.at.database))).await?;
         Self::show(client, item).await
     }
@@ -66,7 +66,7 @@ impl Definition {
 }
 
 /// Installs the objects of one kind, in their order. A view that reads another is tried again after that one.
-pub(super) async fn install(
+pub(crate) async fn install(
     live: &mut Connection,
     definitions: &[Definition],
     kind: Kind,

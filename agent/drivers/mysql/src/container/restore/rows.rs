@@ -11,20 +11,20 @@ use mysql_async::Value;
 use mysql_async::prelude::Queryable;
 
 /// Makes a session read and write exactly what is stored, whatever the server's defaults are.
-pub(super) const SESSION: &str = "SET NAMES utf8mb4, SESSION time_zone = '+00:00', foreign_key_checks = 0, \
+pub(crate) const SESSION: &str = "SET NAMES utf8mb4, SESSION time_zone = '+00:00', foreign_key_checks = 0, \
     sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION', \
     sql_generate_invisible_primary_key = OFF, show_gipk_in_create_table_and_information_schema = ON, \
     explicit_defaults_for_timestamp = ON, sql_quote_show_create = ON, sql_safe_updates = OFF, \
     sql_select_limit = 18446744073709551615, max_execution_time = 0, net_write_timeout = 86400, wait_timeout = 86400, \
     lock_wait_timeout = 10, restrict_fk_on_non_standard_key = OFF";
-pub(super) const UTC: &str = "+00:00";
+pub(crate) const UTC: &str = "+00:00";
 const DEFAULT_ZONE: &str =
     "SELECT IF(@@GLOBAL.time_zone = 'SYSTEM' AND @@system_time_zone = 'UTC', '+00:00', @@GLOBAL.time_zone)";
 /// The size of one `INSERT`, which is one transaction of the group.
 const BATCH: usize = 1 << 20;
 
 /// The queries for one table, which has the same name on both servers.
-pub(super) struct Rows {
+pub(crate) struct Rows {
     table: String,
     columns: String,
     /// The expression for a row's literal.
@@ -83,8 +83,8 @@ fn digest(expression: &str) -> String {
 
 /// What is compared of a table.
 #[derive(Debug, PartialEq, Eq)]
-struct Measure {
-    count: Option<u64>,
+pub(crate) struct Measure {
+    pub(crate) count: Option<u64>,
     digest: Option<u64>,
     /// The length of the longest literal.
     longest: Option<u64>,
@@ -93,6 +93,11 @@ struct Measure {
 }
 
 impl Measure {
+    /// Whether a row exceeds `max_allowed_packet`, and so is missing from the digest.
+    pub(crate) fn has_unread_row(&self) -> bool {
+        self.longest == Some(1 << 31)
+    }
+
     fn require(self, expected: &Self, shown: &Name) -> Result<(), TaskError> {
         if self == *expected {
             return Ok(());
@@ -110,12 +115,12 @@ impl Measure {
 }
 
 /// The server's default time zone, unless that is UTC.
-pub(super) async fn default_zone(live: &mut Connection) -> Result<Option<String>, SqlError> {
+pub(crate) async fn default_zone(live: &mut Connection) -> Result<Option<String>, SqlError> {
     Ok(live.value(DEFAULT_ZONE).await?.filter(|zone| zone != UTC))
 }
 
 impl Rows {
-    pub(super) async fn of(saved: &mut Connection, table: &Name) -> Result<Self, SqlError> {
+    pub(crate) async fn of(saved: &mut Connection, table: &Name) -> Result<Self, SqlError> {
         let query = format!(
             "SELECT COLUMN_NAME, DATA_TYPE, GENERATION_EXPRESSION <> '' FROM information_schema.COLUMNS \
              WHERE TABLE_SCHEMA = {} AND TABLE_NAME = {} AND EXTRA NOT LIKE '%VIRTUAL GENERATED%' ORDER BY ORDINAL_POSITION",
@@ -160,7 +165,7 @@ impl Rows {
         Ok(saved.row(&query).await?.is_some())
     }
 
-    async fn measure(&self, client: &mut Connection) -> Result<Measure, SqlError> {
+    pub(crate) async fn measure(&self, client: &mut Connection) -> Result<Measure, SqlError> {
         let Self { table, compared, generated, .. } = self;
         // A literal that exceeds `max_allowed_packet` is NULL.
         let query = format!(
@@ -182,10 +187,7 @@ impl Rows {
         zone: &str,
         mut progress: impl FnMut(u64, u64) -> Result<(), TaskError>,
     ) -> Result<(), TaskError> {
-        let start = format!("INSERT INTO {} ({}) VALUES ", self.table, self.columns);
-        let limits =
-            require_row(live, "SELECT @@max_allowed_packet, @@group_replication_transaction_size_limit").await?;
-        let room = longest_literal(limits.number(0).unwrap_or(0), limits.number(1).unwrap_or(0), start.len());
+        let room = self.room(live).await?;
         let expected = self.measure(saved).await?;
         if expected.longest.is_none_or(|longest| longest > room) {
             return Err(refused(format!(
@@ -195,8 +197,32 @@ impl Rows {
                 room / 2000
             )));
         }
+        self.send(saved, live, zone, |copied| progress(copied, expected.count.unwrap_or(copied))).await?;
+        live.execute(SESSION).await?;
+        self.measure(live).await?.require(&expected, shown)
+    }
+
+    fn insert(&self) -> String {
+        format!("INSERT INTO {} ({}) VALUES ", self.table, self.columns)
+    }
+
+    async fn room(&self, live: &mut Connection) -> Result<u64, SqlError> {
+        let limits =
+            require_row(live, "SELECT @@max_allowed_packet, @@group_replication_transaction_size_limit").await?;
+        Ok(longest_literal(limits.number(0).unwrap_or(0), limits.number(1).unwrap_or(0), self.insert().len()))
+    }
+
+    /// Inserts the rows without a proof. The live session keeps `zone`.
+    pub(crate) async fn send(
+        &self,
+        saved: &mut Connection,
+        live: &mut Connection,
+        zone: &str,
+        mut progress: impl FnMut(u64) -> Result<(), TaskError>,
+    ) -> Result<(), TaskError> {
+        let start = self.insert();
         // In the binary log, a short number takes several times the bytes of its literal.
-        let batch = usize::try_from(room / 16).unwrap_or(BATCH).min(BATCH);
+        let batch = usize::try_from(self.room(live).await? / 16).unwrap_or(BATCH).min(BATCH);
         live.execute(&format!("SET SESSION time_zone = {}", literal(zone))).await?;
         let query = format!("SELECT {} FROM {}", self.literal, self.table);
         let mut result = saved.session()?.query_iter(query).await.map_err(SqlError::from)?;
@@ -204,11 +230,15 @@ impl Rows {
         let mut copied = 0;
         while let Some(row) = result.next().await.map_err(SqlError::from)? {
             let Some(Value::Bytes(bytes)) = row.as_ref(0) else {
-                return Err(SqlError::Unexpected(format!("a row of {shown} has no text")).into());
+                return Err(SqlError::Unexpected(format!(
+                    "a row of {} exceeds half of `max_allowed_packet`",
+                    self.table
+                ))
+                .into());
             };
             if !values.is_empty() && values.len() + bytes.len() >= batch {
                 live.execute(&format!("{start}{values}")).await?;
-                progress(copied, expected.count.unwrap_or(copied))?;
+                progress(copied)?;
                 values.clear();
             }
             if !values.is_empty() {
@@ -220,8 +250,7 @@ impl Rows {
         if !values.is_empty() {
             live.execute(&format!("{start}{values}")).await?;
         }
-        live.execute(SESSION).await?;
-        self.measure(live).await?.require(&expected, shown)
+        Ok(())
     }
 }
 

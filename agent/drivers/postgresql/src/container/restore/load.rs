@@ -17,6 +17,7 @@ use driver_core::backup::staging::Staging;
 use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Instant;
+use tokio::process::Command;
 
 const DATABASES: &str = "SELECT datname FROM pg_database WHERE datname <> 'template0' ORDER BY 1";
 /// The relations whose rows a load does not bring back, and whether each is a materialized view.
@@ -135,7 +136,6 @@ async fn rename(saved: &Connection, from: &str, to: &str) -> Result<(), SqlError
 
 /// Runs `pg_dump | pg_restore`, and returns the error of the one that has failed first.
 async fn pipe(server: &PrivateServer, primary: &Primary<'_>, database: &str) -> Result<Option<String>, TaskError> {
-    let cannot_run = |name: &str| failed("run", Path::new(name));
     let options = dialect::tool_options(server.binaries.major, &session_options(true));
     let query = format!("SELECT pg_encoding_to_char(encoding) FROM pg_database WHERE datname = {}", literal(database));
     let encoding = server.client.row(&query).await?;
@@ -144,13 +144,19 @@ async fn pipe(server: &PrivateServer, primary: &Primary<'_>, database: &str) -> 
     dump.arg(format!("--encoding={}", encoding.text(0)));
     dump.env("PGOPTIONS", &options);
     dump.args(["--format=custom", "--compress=0", "--create", "--no-subscriptions", "--dbname", database]);
+    let mut command = primary.restore_command(&server.binaries)?;
+    command.env("PGOPTIONS", &options);
+    run_pipe(dump, command).await
+}
+
+/// The same for given commands.
+pub(crate) async fn run_pipe(mut dump: Command, mut command: Command) -> Result<Option<String>, TaskError> {
+    let cannot_run = |name: &str| failed("run", Path::new(name));
     let mut dump = dump.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(cannot_run("pg_dump"))?;
     let archive: Stdio = match dump.stdout.take() {
         Some(output) => output.try_into().map_err(cannot_run("pg_dump"))?,
         None => return Err(refused("pg_dump has no output")),
     };
-    let mut command = primary.restore_command(&server.binaries)?;
-    command.env("PGOPTIONS", &options);
     let restore = command.stdin(archive).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
     // It holds the pipe open, so pg_dump would wait forever after a failure of pg_restore.
     drop(command);
@@ -169,8 +175,11 @@ async fn pipe(server: &PrivateServer, primary: &Primary<'_>, database: &str) -> 
 }
 
 /// Later lines may quote a row.
-fn first_error(output: &Output) -> String {
-    match String::from_utf8_lossy(&output.stderr).lines().find(|line| line.contains(": error: ")) {
+pub(crate) fn first_error(output: &Output) -> String {
+    match String::from_utf8_lossy(&output.stderr)
+        .lines()
+        .find(|line| line.contains(": error: ") || line.contains("ERROR: "))
+    {
         Some(line) => line[..line.floor_char_boundary(LONGEST_ERROR)].to_owned(),
         None => output.status.to_string(),
     }

@@ -3,7 +3,7 @@
 mod drill;
 mod integrity;
 mod live;
-mod load;
+pub(crate) mod load;
 mod replay;
 mod search_path;
 mod survivor;

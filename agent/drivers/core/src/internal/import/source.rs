@@ -1,0 +1,161 @@
+//! The address of an import's source, the login, and the protection of the connection.
+
+use super::{Failure, Outcome};
+use crate::tls::mounted::provider;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::sync::Arc;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+
+/// How far the source is verified.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SslMode {
+    /// Its CA and its name.
+    #[default]
+    VerifyFull,
+    /// Its CA.
+    VerifyCa,
+    /// Not at all, but the connection is encrypted.
+    Require,
+    /// No TLS.
+    Disable,
+}
+
+impl SslMode {
+    /// Reads the Secret's entry.
+    pub fn parse(text: &str) -> Option<Self> {
+        [Self::VerifyFull, Self::VerifyCa, Self::Require, Self::Disable].into_iter().find(|mode| mode.word() == text)
+    }
+
+    /// Its spelling there.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::VerifyFull => "verify-full",
+            Self::VerifyCa => "verify-ca",
+            Self::Require => "require",
+            Self::Disable => "disable",
+        }
+    }
+
+    /// Whether it needs a CA.
+    pub fn verifies(self) -> bool {
+        matches!(self, Self::VerifyFull | Self::VerifyCa)
+    }
+}
+
+/// The content of the source's Secret. It has no `Debug`, so that it cannot be logged.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Source {
+    /// A DNS name or an IP address.
+    pub host: String,
+    /// The port.
+    pub port: u16,
+    /// The account.
+    pub username: String,
+    /// Its password.
+    pub password: String,
+    /// The protection.
+    pub ssl_mode: SslMode,
+    /// The trusted certificates, as PEM.
+    pub ca: String,
+}
+
+impl Source {
+    /// The settings for a protocol that negotiates TLS by itself.
+    pub fn tls_config(&self) -> Outcome<ClientConfig> {
+        let mut roots = RootCertStore::empty();
+        let trusted: Vec<_> = CertificateDer::pem_slice_iter(self.ca.as_bytes()).flatten().collect();
+        roots.add_parsable_certificates(trusted.clone());
+        if roots.is_empty() && self.ssl_mode.verifies() {
+            let message = "the source's Secret has no certificate in `ca.crt`: add the source's CA, or set `sslmode`";
+            return Err(Failure::Refused(message.to_owned()));
+        }
+        let provider = provider();
+        let algorithms = provider.signature_verification_algorithms;
+        let verifier = Arc::new(Verifier { mode: self.ssl_mode, trusted, roots, algorithms });
+        let builder = ClientConfig::builder_with_provider(Arc::new(provider)).with_safe_default_protocol_versions();
+        Ok(builder
+            .map_err(super::transient)?
+            .dangerous()
+            .with_custom_certificate_verifier(verifier)
+            .with_no_client_auth())
+    }
+
+    /// Starts TLS on a connection to the source.
+    pub async fn encrypt(&self, stream: TcpStream) -> Outcome<crate::tls::connect::TlsStream> {
+        let connector = TlsConnector::from(Arc::new(self.tls_config()?));
+        let name = ServerName::try_from(self.host.clone()).map_err(|error| self.unreachable(error))?;
+        connector.connect(name, stream).await.map_err(|error: io::Error| self.unreachable(error))
+    }
+
+    /// The failure of a connection or a login.
+    pub fn unreachable(&self, error: impl std::fmt::Display) -> Failure {
+        let Self { host, port, .. } = self;
+        Failure::Transient(format!("cannot connect to the source {host}:{port} ({error}): check it, and its Secret"))
+    }
+}
+
+#[derive(Debug)]
+struct Verifier {
+    mode: SslMode,
+    trusted: Vec<CertificateDer<'static>>,
+    roots: RootCertStore,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let certificate = ParsedCertificate::try_from(end_entity)?;
+        // A self-signed certificate is its own CA.
+        if self.mode.verifies() && !self.trusted.iter().any(|trusted| trusted == end_entity) {
+            verify_server_cert_signed_by_trust_anchor(
+                &certificate,
+                &self.roots,
+                intermediates,
+                now,
+                self.algorithms.all,
+            )?;
+        }
+        if self.mode == SslMode::VerifyFull {
+            verify_server_name(&certificate, name)?;
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}

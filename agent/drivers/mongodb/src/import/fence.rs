@@ -1,0 +1,73 @@
+//! Blocks the users' writes in the source's whole replica set.
+
+use super::{check, sides};
+use crate::launch::Launch;
+use crate::wire::{Client, WireError, documents, integer};
+use bson::{Document, doc};
+use driver_core::internal::import::container::Call;
+use driver_core::internal::import::{Failure, Outcome};
+
+const BY_HAND: &str = "stop all clients and pass --writers-stopped";
+/// The value of `userWriteBlockMode` while writes are blocked.
+const BLOCKED: i64 = 2;
+
+async fn mode(source: &mut Client) -> Result<Option<i64>, WireError> {
+    let status = source.admin(doc! { "serverStatus": 1 }).await?;
+    Ok(status.get_document("repl").ok().and_then(|replication| integer(replication, "userWriteBlockMode")))
+}
+
+pub(super) async fn is_set(source: &mut Client) -> Result<bool, WireError> {
+    Ok(mode(source).await? == Some(BLOCKED))
+}
+
+/// Why the fence would not hold.
+pub(super) async fn obstacle(call: &Call, source: &mut Client) -> Result<Option<String>, WireError> {
+    if mode(source).await?.is_none() {
+        return Ok(Some(format!("only a replica set of 6.0 or later can be fenced: {BY_HAND}")));
+    }
+    if !check::own_actions(source).await?.contains("setUserWriteBlockMode") {
+        return Ok(Some(format!("the account lacks the action setUserWriteBlockMode: grant it, or {BY_HAND}")));
+    }
+
+    let pipeline = [
+        doc! { "$currentOp": { "allUsers": true, "idleConnections": true } },
+        // The pilots' connections name no driver.
+        doc! { "$match": { "clientMetadata": { "$exists": true } } },
+        doc! { "$unwind": "$effectiveUsers" },
+        doc! { "$group": { "_id": "$effectiveUsers" } },
+        doc! { "$match": { "_id.db": { "$ne": "local" } } },
+    ];
+    for connected in source.all("admin", doc! { "aggregate": 1, "pipeline": pipeline.to_vec(), "cursor": {} }).await? {
+        let user = connected.get_document("_id")?;
+        let reply = source.admin(doc! { "usersInfo": user, "showPrivileges": true }).await?;
+        let passes =
+            |found: &Document| check::actions(found, "inheritedPrivileges").contains("bypassWriteBlockingMode");
+        if documents(&reply, "users").any(passes) {
+            let host = &call.source.host;
+            let name = user.get_str("user")?;
+            return Ok(Some(format!(
+                "a client of {host} is connected as {name:?}, which can pass the fence: stop it, or give it an ordinary user"
+            )));
+        }
+    }
+    Ok(None)
+}
+
+/// Returns the command that lifts the fence, as a user would type it. There is none if the pilots do not set the fence.
+pub(super) async fn prepare(call: &Call, source: &mut Client) -> Outcome<Vec<String>> {
+    if !call.import.fences() {
+        return Ok(Vec::new());
+    }
+    if let Some(why) = obstacle(call, source).await? {
+        return Err(Failure::Refused(why));
+    }
+    let lift = "db.adminCommand({setUserWriteBlockMode: 1, global: false})".to_owned();
+    Ok(if is_set(source).await? { Vec::new() } else { vec![lift] })
+}
+
+pub(super) async fn set(launch: &Launch, call: &Call, is_blocked: bool) -> Outcome {
+    let mut source = sides::source(call).await?;
+    sides::await_majority(launch).await?;
+    source.admin(doc! { "setUserWriteBlockMode": 1, "global": is_blocked }).await?;
+    Ok(())
+}

@@ -1,0 +1,120 @@
+//! Imports databases from another server, while that takes no writes.
+
+mod check;
+mod copy;
+mod fence;
+mod sides;
+
+use crate::Mongo;
+use crate::launch::Launch;
+use crate::wire::WireError;
+use driver_core::RenderError;
+use driver_core::internal::import::agent::ImportDriver;
+use driver_core::internal::import::container::{Call, Importer};
+use driver_core::internal::import::{Failure, Outcome, Survey};
+use protocol::launcher::Program;
+use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+
+/// The codes of a shutdown, a change of the primary, a lost cursor and an unmet write concern.
+const PASSING: [i32; 13] = [43, 64, 91, 100, 175, 189, 262, 10107, 11600, 11601, 11602, 13435, 13436];
+
+impl ImportDriver for Mongo {
+    fn shared_directory(&self) -> &Path {
+        &self.settings.config
+    }
+
+    fn import_program(&self, address: IpAddr) -> Result<Program, RenderError> {
+        self.command(&["import"], &self.launch(address)?)
+    }
+}
+
+impl From<WireError> for Failure {
+    fn from(error: WireError) -> Self {
+        if matches!(error, WireError::Server { code, .. } if !PASSING.contains(&code)) {
+            Self::Refused(error.to_string())
+        } else {
+            Self::Transient(error.to_string())
+        }
+    }
+}
+
+/// What is kept between calls.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Saved {
+    /// The digest of the source's collections and indexes, from before the copy.
+    schema: String,
+    /// They are set at the opening, so that the copy deletes nothing before it is compared.
+    expiries: Vec<copy::Expiry>,
+    /// The number and the size of the source's documents, under the fence.
+    size: [i64; 2],
+}
+
+impl Importer for Launch {
+    type Saved = Saved;
+
+    async fn check(&self, call: &Call) -> Outcome<Survey> {
+        check::run(call, &mut sides::source(call).await?, &mut sides::target(self).await?).await
+    }
+
+    async fn copy(&self, call: &Call, saved: &mut Saved) -> Outcome {
+        let source = &mut sides::source(call).await?;
+        saved.schema = copy::schema_digest(call, source).await?;
+        saved.expiries = copy::load(call, source, &mut sides::target(self).await?).await?;
+        Ok(())
+    }
+
+    /// No proof is older than the fence.
+    async fn incarnation(&self, _call: &Call) -> Outcome<String> {
+        Ok(String::new())
+    }
+
+    async fn catch_up(&self, _call: &Call, _saved: &mut Saved) -> Outcome<Duration> {
+        Err(Failure::Refused("MongoDB is imported only offline".to_owned()))
+    }
+
+    async fn compare(&self, call: &Call, saved: &Saved) -> Outcome {
+        copy::compare(call, &mut sides::source(call).await?, &mut sides::target(self).await?, &saved.schema).await
+    }
+
+    async fn prepare(&self, call: &Call, _saved: &mut Saved) -> Outcome<Vec<String>> {
+        fence::prepare(call, &mut sides::source(call).await?).await
+    }
+
+    async fn fence(&self, call: &Call, _saved: &Saved) -> Outcome {
+        fence::set(self, call, true).await
+    }
+
+    async fn require_fence(&self, call: &Call) -> Outcome {
+        if call.import.fences() && !fence::is_set(&mut sides::source(call).await?).await? {
+            return Err(Failure::Refused("the source's fence was lifted by hand".to_owned()));
+        }
+        Ok(())
+    }
+
+    async fn finish(&self, call: &Call, saved: &mut Saved) -> Outcome {
+        saved.size = check::size(call, &mut sides::source(call).await?).await?;
+        sides::await_majority(self).await
+    }
+
+    async fn open(&self, call: &Call, saved: &Saved) -> Outcome {
+        copy::open(call, &mut sides::target(self).await?, &saved.expiries).await
+    }
+
+    async fn is_written(&self, call: &Call, saved: &Saved) -> Outcome<bool> {
+        let size = check::size(call, &mut sides::source(call).await?).await?;
+        // Without the fence, documents go on expiring.
+        Ok(if call.import.fences() { size != saved.size } else { size > saved.size })
+    }
+
+    async fn unfence(&self, call: &Call) -> Outcome {
+        fence::set(self, call, false).await
+    }
+
+    async fn discard(&self, call: &Call) -> Outcome {
+        copy::drop_marked(call, &mut sides::target(self).await?).await
+    }
+}

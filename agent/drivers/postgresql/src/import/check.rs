@@ -1,0 +1,222 @@
+//! Finds all that would not arrive, and changes nothing.
+
+use super::catalog::{self, IS_USERS, names, relations};
+use super::sides::{self, Database, IDENTITY, PREFIX, major};
+use super::{dump, fence, finish, roles};
+use crate::access::DATABASE;
+use crate::container::accounts::check_name;
+use crate::launch::Launch;
+use crate::sql::{Connection, literal};
+use driver_core::internal::import::container::Call;
+use driver_core::internal::import::{Failure, Outcome, Survey, name_is_taken};
+
+const OLDEST: u32 = 14;
+const OR_OFFLINE: &str = "or set `offline: true`";
+const THIS_DATABASE: &str = "(SELECT oid FROM pg_database WHERE datname = current_database())";
+
+/// A query for objects, and what is wrong with each.
+type Rule = (String, &'static str);
+
+pub(super) async fn run(launch: &Launch, call: &Call) -> Outcome<Survey> {
+    let target = sides::target(launch, DATABASE).await?;
+    let mut survey = Survey { online: call.import.source.offline != Some(true), ..Survey::default() };
+    for database in Database::all(launch, call) {
+        let name = database.target_name;
+        if name == DATABASE || check_name(name, "database").is_err() {
+            survey.blockers.push(format!("no imported database can be named {name:?}: set `follow.server.rename`"));
+        } else if database.connection_limit().await?.is_some() {
+            survey.blockers.push(name_is_taken(name));
+            continue;
+        }
+        let source = database.source().await?;
+        if survey.identity.is_empty() {
+            server(call, &source, &target, &mut survey).await?;
+        }
+        objects(&database, &source, &target, &mut survey).await?;
+    }
+    Ok(survey)
+}
+
+async fn server(call: &Call, source: &Connection, target: &Connection, survey: &mut Survey) -> Outcome {
+    let row =
+        source.row(&format!("SELECT ({IDENTITY}), current_setting('server_version'), pg_is_in_recovery()")).await?;
+    row.text(0).clone_into(&mut survey.identity);
+    row.text(1).clone_into(&mut survey.version);
+    let newest = major(target).await?;
+    if !(OLDEST..=newest).contains(&major(source).await?) {
+        let found = &survey.version;
+        return Err(Failure::Refused(format!(
+            "the source has version {found}, but this cluster imports {OLDEST} to {newest}: upgrade the older of the two"
+        )));
+    }
+    if row.flag(2) {
+        survey.blockers.push("the source is a standby: name its primary in the Secret".to_owned());
+    }
+    survey.warnings.extend(roles::warnings(source, target).await?);
+    if !survey.online {
+        return Ok(());
+    }
+    let count = call.import.source.databases.len();
+    let lacks = |setting: &str, view: &str| {
+        format!("current_setting('{setting}')::int < {count} + (SELECT count(*) FROM {view})")
+    };
+    let may_replicate = "SELECT FROM pg_roles WHERE rolname = current_user AND (rolsuper OR rolreplication) \
+        OR rolname = 'rds_replication' AND pg_has_role(oid, 'MEMBER')";
+    for (session, condition, finding) in [
+        (
+            source,
+            "current_setting('wal_level') <> 'logical'".to_owned(),
+            "the source's `wal_level` is not `logical`: set that and restart it",
+        ),
+        (
+            source,
+            "current_setting('max_slot_wal_keep_size') = '-1'".to_owned(),
+            "a slot could fill the source's disk: set its `max_slot_wal_keep_size` to the space that it can spare",
+        ),
+        (
+            source,
+            format!("NOT EXISTS ({may_replicate})"),
+            "the account cannot replicate: give it REPLICATION, which is `rds_replication` on RDS",
+        ),
+        (
+            source,
+            lacks("max_replication_slots", "pg_replication_slots"),
+            "each database needs a slot: raise the source's `max_replication_slots`",
+        ),
+        (
+            source,
+            lacks("max_wal_senders", "pg_stat_replication"),
+            "each database needs a WAL sender: raise the source's `max_wal_senders`",
+        ),
+        (
+            target,
+            lacks("max_logical_replication_workers", "pg_subscription"),
+            "each database needs a worker: raise this cluster's `max_logical_replication_workers` and `max_worker_processes`",
+        ),
+    ] {
+        if session.row(&format!("SELECT {condition}")).await?.flag(0) {
+            survey.blockers.push(format!("{finding}, {OR_OFFLINE}"));
+        }
+    }
+    Ok(())
+}
+
+async fn objects(database: &Database<'_>, source: &Connection, target: &Connection, survey: &mut Survey) -> Outcome {
+    let mut blockers = findings(source, blocking_rules(target).await?).await?;
+    let mut warnings = findings(source, warning_rules()).await?;
+    blockers.extend(dump::missing_locale(source, target).await?);
+    warnings.extend(
+        fence::obstacles(source).await?.iter().map(|why| format!("`pilot promote` would refuse, because {why}")),
+    );
+    if survey.online {
+        let tables = catalog::tables(source).await?;
+        let mut online = findings(source, online_rules()).await?;
+        online.extend(finish::too_large(&tables));
+        blockers.extend(online.iter().map(|finding| format!("{finding}, {OR_OFFLINE}")));
+        let views = format!("SELECT oid::regclass {} AND relkind = 'm'", relations());
+        let stale = "is computed just before the cut-over: refresh it again if it must have the last changes";
+        warnings.extend(findings(source, vec![(views, stale)]).await?);
+    }
+    survey.bytes += source.row("SELECT pg_database_size(current_database())").await?.number(0).unwrap_or(0);
+    survey.blockers.extend(blockers.iter().map(|finding| format!("{}: {finding}", database.name)));
+    survey.warnings.extend(warnings.iter().map(|finding| format!("{}: {finding}", database.name)));
+    Ok(())
+}
+
+async fn findings(source: &Connection, rules: Vec<Rule>) -> Outcome<Vec<String>> {
+    let mut all = Vec::new();
+    for (query, finding) in rules {
+        all.extend(names(source, &format!("{query} ORDER BY 1")).await?.iter().map(|name| format!("{name} {finding}")));
+    }
+    Ok(all)
+}
+
+async fn blocking_rules(target: &Connection) -> Outcome<Vec<Rule>> {
+    let relations = relations();
+    let available = target.row("SELECT array_agg(name) FROM pg_available_extensions").await?;
+    let available = literal(available.text(0));
+    Ok(vec![
+        (
+            format!("SELECT 'the extension ' || extname FROM pg_extension WHERE extname <> ALL ({available}::name[])"),
+            "is not in this cluster's image: use an image that has it, or drop it",
+        ),
+        (
+            "SELECT 'the extension ' || extname FROM pg_extension WHERE extname IN ('timescaledb', 'citus', 'pg_cron', 'pglogical')".to_owned(),
+            "writes by itself, which no fence stops: drop it, or move this database with the extension's own tools",
+        ),
+        (
+            format!(
+                "SELECT oid::regclass {relations} AND relkind IN ('r', 'p', 'S') \
+                 AND ({IS_USERS} OR oid IN (SELECT unnest(extconfig) FROM pg_extension)) \
+                 AND NOT (has_table_privilege(oid, 'SELECT') AND has_schema_privilege(relnamespace, 'USAGE'))"
+            ),
+            "cannot be read: make the account a member of its owner, or of pg_read_all_data",
+        ),
+        (
+            format!("SELECT oid::regclass {relations} AND relrowsecurity AND row_security_active(oid)"),
+            "hides rows by a policy: give the account BYPASSRLS",
+        ),
+        (
+            "SELECT DISTINCT 'the role ' || lomowner::regrole FROM pg_largeobject_metadata WHERE NOT pg_has_role(lomowner, 'USAGE')".to_owned(),
+            "owns large objects: make the account a member of it",
+        ),
+        (
+            format!("SELECT 'the subscription ' || subname FROM pg_subscription WHERE subdbid = {THIS_DATABASE} AND subenabled"),
+            "would write past the fence: disable it",
+        ),
+        (
+            format!("SELECT 'the database' WHERE {}", fence::IS_READ_ONLY),
+            "has `default_transaction_read_only`, as after an earlier import: undo that fence, or reset the setting",
+        ),
+        (
+            format!("SELECT 'the database' FROM pg_database WHERE oid = {THIS_DATABASE} AND datconnlimit = 0"),
+            "has the connection limit 0: raise it",
+        ),
+    ])
+}
+
+fn online_rules() -> Vec<Rule> {
+    let tables = format!("SELECT oid::regclass {} AND relkind = 'r' AND {IS_USERS}", relations());
+    vec![
+        (
+            format!("{tables} AND NOT pg_has_role(relowner, 'USAGE')"),
+            "cannot be published: make the account a member of its owner",
+        ),
+        (
+            format!("{tables} AND oid IN (SELECT tgrelid FROM pg_trigger WHERE tgenabled IN ('A', 'R'))"),
+            "has a trigger that would fire again in the copy: use a plain ENABLE TRIGGER until the cut-over",
+        ),
+        (
+            "SELECT 'the account' WHERE NOT has_database_privilege(current_database(), 'CREATE')".to_owned(),
+            "cannot create a publication: grant it CREATE on the database",
+        ),
+        (
+            "SELECT 'the database' WHERE EXISTS (SELECT FROM pg_largeobject_metadata)".to_owned(),
+            "has large objects, which do not replicate: move them into `bytea` columns",
+        ),
+        (
+            "SELECT 'the publication ' || pubname FROM pg_publication WHERE puballtables".to_owned(),
+            "would send the import's marker table to its subscribers, and stop them: make it list its tables",
+        ),
+    ]
+}
+
+fn warning_rules() -> Vec<Rule> {
+    let relations = relations();
+    let again = "is not copied: create it again after the cut-over";
+    vec![
+        (format!("SELECT 'the publication ' || pubname FROM pg_publication WHERE pubname !~ '^{PREFIX}'"), again),
+        (format!("SELECT 'the subscription ' || subname FROM pg_subscription WHERE subdbid = {THIS_DATABASE}"), again),
+        (format!("SELECT 'the slot ' || slot_name FROM pg_replication_slots WHERE datoid = {THIS_DATABASE}"), again),
+        ("SELECT 'the invalid index ' || indexrelid::regclass FROM pg_index WHERE NOT indisvalid".to_owned(), again),
+        (
+            "SELECT 'the user mapping of ' || usename || ' for ' || srvname FROM pg_user_mappings WHERE umoptions IS NULL".to_owned(),
+            "may have options that the account cannot read: set them after the cut-over",
+        ),
+        (format!("SELECT oid::regclass {relations} AND reltablespace <> 0"), "moves to the default tablespace"),
+        (
+            format!("SELECT oid::regclass {relations} AND relkind = 'r' AND relpersistence = 'u'"),
+            "is unlogged, so this cluster's next failover empties it: use ALTER TABLE SET LOGGED if its rows matter",
+        ),
+    ]
+}

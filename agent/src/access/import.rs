@@ -1,0 +1,111 @@
+//! The ConfigMap with the state of an import, and the Secret of its source.
+
+use super::AccessError;
+use super::secrets::Secrets;
+use bootstrap::internal::follow_state_name;
+use driver_core::internal::import::{Import, Source, SslMode};
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::api::PostParams;
+use protocol::record::ClusterRecord;
+use std::time::Duration;
+
+const STATE: &str = "state.json";
+/// The chart refuses to remove `follow` while this entry is `true`.
+const ACTIVE: &str = "active";
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StateError {
+    #[error("cannot use the import's ConfigMap: {0}")]
+    Api(#[from] Box<kube::Error>),
+    #[error("the Kubernetes API did not answer in time")]
+    TimedOut,
+    #[error("cannot read ConfigMap {0} ({1}): use the version of `pilot` that has written it")]
+    Unreadable(String, serde_json::Error),
+}
+
+/// Reads and changes the state.
+pub(crate) struct ImportStore {
+    api: kube::Api<ConfigMap>,
+    cluster: String,
+    name: String,
+}
+
+async fn answer<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, StateError> {
+    Ok(tokio::time::timeout(ANSWER_WITHIN, call).await.map_err(|_| StateError::TimedOut)?.map_err(Box::new)?)
+}
+
+fn parse<T: serde::de::DeserializeOwned>(map: &ConfigMap, entry: &str) -> Result<T, StateError> {
+    let text = map.data.as_ref().and_then(|data| data.get(entry)).map_or("", String::as_str);
+    serde_json::from_str(text)
+        .map_err(|error| StateError::Unreadable(map.metadata.name.clone().unwrap_or_default(), error))
+}
+
+impl ImportStore {
+    pub(crate) fn new(client: &kube::Client, namespace: &str, cluster: &str) -> Self {
+        let api = kube::Api::namespaced(client.clone(), namespace);
+        Self { api, cluster: cluster.to_owned(), name: follow_state_name(cluster) }
+    }
+
+    pub(crate) async fn cluster_id(&self) -> Result<String, StateError> {
+        let map = answer(self.api.get(&bootstrap::names::record(&self.cluster))).await?;
+        Ok(parse::<ClusterRecord>(&map, "record")?.cluster.to_string())
+    }
+
+    pub(crate) async fn read(&self) -> Result<Option<Import>, StateError> {
+        answer(self.api.get_opt(&self.name)).await?.map(|map| parse(&map, STATE)).transpose()
+    }
+
+    /// Applies `change` to the current state, again after each conflict. Returns the stored result.
+    pub(crate) async fn update(&self, mut change: impl FnMut(&mut Import)) -> Result<Import, StateError> {
+        loop {
+            let found = answer(self.api.get_opt(&self.name)).await?;
+            let before: Import = found.as_ref().map(|map| parse(map, STATE)).transpose()?.unwrap_or_default();
+            let mut import = before.clone();
+            change(&mut import);
+            if import == before {
+                return Ok(import);
+            }
+            let mut map = found.unwrap_or_default();
+            map.metadata.name = Some(self.name.clone());
+            let data = map.data.get_or_insert_default();
+            data.insert(STATE.to_owned(), serde_json::json!(import).to_string());
+            data.insert(ACTIVE.to_owned(), (!import.is_at_rest()).to_string());
+            let options = PostParams::default();
+            let written = match map.metadata.resource_version {
+                Some(_) => answer(self.api.replace(&self.name, &options, &map)).await,
+                None => answer(self.api.create(&options, &map)).await,
+            };
+            match written {
+                Err(StateError::Api(error)) if matches!(&*error, kube::Error::Api(status) if status.code == 409) => {}
+                written => return written.map(|_| import),
+            }
+        }
+    }
+}
+
+/// Reads the Secret of this name.
+pub(crate) async fn source(secrets: &Secrets, name: &str) -> Result<Source, AccessError> {
+    let secret = secrets.read_provided(name).await?;
+    let host = secret.line("host")?;
+    let is_name = host.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'));
+    if !is_name && host.parse::<std::net::IpAddr>().is_err() {
+        return Err(secret.invalid("host"));
+    }
+    let port = match secret.text("port").trim() {
+        "" => secrets.profile.client_port.number,
+        text => text.parse().map_err(|_| secret.invalid("port"))?,
+    };
+    let ssl_mode = match secret.text("sslmode").trim() {
+        "" => SslMode::default(),
+        text => SslMode::parse(text).ok_or_else(|| secret.invalid("sslmode"))?,
+    };
+    Ok(Source {
+        host: host.to_owned(),
+        port,
+        username: secret.line("username")?.to_owned(),
+        password: secret.line("password")?.to_owned(),
+        ssl_mode,
+        ca: secret.text("ca.crt").to_owned(),
+    })
+}

@@ -1,0 +1,236 @@
+//! `pilot follow` and `pilot promote`.
+
+use super::cluster::{Cluster, KubeArgs};
+use super::text::{bytes, duration, quiet};
+use super::{Done, Output, document, say};
+use crate::access::import::ImportStore;
+use clap::{Args, Subcommand};
+use std::time::{Duration, Instant};
+use steps::internal::import::{Approval, Import, Step, WrongStep};
+
+const POLL_EVERY: Duration = Duration::from_millis(200);
+/// A step that shows no change is repeated on the terminal this often.
+const REMIND_EVERY: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Args)]
+pub(super) struct Target {
+    /// The cluster's name. Optional if the namespace has only one.
+    cluster: Option<String>,
+    #[command(flatten)]
+    kube: KubeArgs,
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum FollowCommand {
+    /// Show the check's findings, the progress and the lag.
+    Status {
+        #[command(flatten)]
+        target: Target,
+        /// Output format.
+        #[arg(short, long, value_enum, default_value = "text")]
+        output: Output,
+    },
+    /// Let the source take writes again, remove what the import has put there, and drop the copy.
+    Cancel(Target),
+    /// Start a cancelled import again.
+    Retry(Target),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct PromoteArgs {
+    #[command(flatten)]
+    target: Target,
+    /// Compare all rows again while writes are stopped. This also finds late changes that bypassed the replication.
+    #[arg(long)]
+    compare_fenced: bool,
+    /// Do not fence the source, because you have stopped all that writes to it. Implies --compare-fenced.
+    #[arg(long)]
+    writers_stopped: bool,
+    /// Call off a cut-over that is under way, so that the source takes writes again.
+    #[arg(long, conflicts_with_all = ["compare_fenced", "writers_stopped"])]
+    abort: bool,
+    /// Do not ask for confirmation.
+    #[arg(short, long)]
+    yes: bool,
+}
+
+struct Follower {
+    name: String,
+    store: ImportStore,
+    import: Import,
+}
+
+impl Follower {
+    async fn find(target: &Target) -> Result<Self, String> {
+        let Cluster { client, namespace, name, .. } = Cluster::connect(&target.kube, target.cluster.as_deref()).await?;
+        let store = ImportStore::new(&client, &namespace, &name);
+        let missing = || format!("{name} has no import: set `follow.server`, and wait until the cluster has a primary");
+        let import = store.read().await.map_err(|error| error.to_string())?.ok_or_else(missing)?;
+        if import.is_at_rest() && store.cluster_id().await.is_ok_and(|id| id != import.cluster) {
+            return Err(missing());
+        }
+        Ok(Self { name, store, import })
+    }
+
+    async fn request(
+        &mut self,
+        verb: &str,
+        change: impl Fn(&mut Import) -> Result<(), WrongStep>,
+    ) -> Result<(), String> {
+        let mut result = Ok(());
+        self.import = self.store.update(|import| result = change(import)).await.map_err(|error| error.to_string())?;
+        result.map_err(|WrongStep(step)| {
+            format!(
+                "cannot {verb} the import of {}, which is {}: see `pilot follow status`",
+                self.name,
+                step.describe()
+            )
+        })
+    }
+
+    /// Shows each step until the import is in this state. The pilots go on if this is interrupted.
+    async fn wait(&mut self, until: impl Fn(&Import) -> bool) -> Result<(), String> {
+        let mut shown = String::new();
+        let mut shown_at = Instant::now();
+        while !until(&self.import) {
+            let mut line = activity(&self.import);
+            tokio::time::sleep(POLL_EVERY).await;
+            match self.store.read().await {
+                Ok(import) => self.import = import.ok_or("the import's ConfigMap was deleted")?,
+                Err(error) => line = error.to_string(),
+            }
+            if line != shown || shown_at.elapsed() > REMIND_EVERY {
+                let hint = if line == shown { " (this needs a primary: see `pilot status`)" } else { "" };
+                eprintln!("{}{hint}", quiet(&line));
+                shown = line;
+                shown_at = Instant::now();
+            }
+        }
+        Ok(())
+    }
+}
+
+fn remaining_seconds(import: &Import) -> Option<u64> {
+    let progress = import.progress?;
+    import.survey.bytes.checked_sub(progress.bytes)?.saturating_mul(progress.seconds).checked_div(progress.bytes)
+}
+
+fn activity(import: &Import) -> String {
+    let mut line = import.step.describe().to_owned();
+    if let Some(progress) = import.progress {
+        line += &format!(": {} of about {}", bytes(progress.bytes), bytes(import.survey.bytes));
+    }
+    line.extend(remaining_seconds(import).map(|seconds| format!(", about {} left", duration(seconds.max(1)))));
+    line.extend(import.lag_millis.map(|lag| format!(", {lag} ms behind the source")));
+    line.extend(import.problem.as_ref().map(|problem| format!(". Trying again after: {problem}")));
+    line
+}
+
+fn report(import: &Import) -> String {
+    let survey = &import.survey;
+    let mut lines = vec![format!("Databases: {}", import.source.databases.join(", "))];
+    if !survey.identity.is_empty() {
+        let mode = if survey.online { "online" } else { "offline" };
+        lines.push(format!("Source:    version {}, {}, imported {mode}", survey.version, bytes(survey.bytes)));
+    }
+    lines.push(format!("State:     {}", activity(import)));
+    lines.extend(import.setback.as_ref().map(|why| format!("Earlier:   {why}")));
+    lines.extend(import.source_written.then(|| format!("Warning:   {}", import.condition().1)));
+    for (heading, entries) in [
+        ("These prevent the import:", &survey.blockers),
+        ("Warnings:", &survey.warnings),
+        ("The source is fenced. These statements would undo that:", &import.unfence),
+    ] {
+        if !entries.is_empty() {
+            lines.extend([String::new(), heading.to_owned()]);
+            lines.extend(entries.iter().map(|entry| format!("  {entry}")));
+        }
+    }
+    lines.iter().map(|line| quiet(line) + "\n").collect()
+}
+
+fn report_json(import: &Import) -> serde_json::Value {
+    serde_json::json!({
+        "step": import.step,
+        "databases": import.source.databases,
+        "online": import.survey.online,
+        "totalBytes": import.survey.bytes,
+        "doneBytes": import.progress.map(|progress| progress.bytes),
+        "remainingSeconds": remaining_seconds(import),
+        "lagMillis": import.lag_millis,
+        "blockers": import.survey.blockers,
+        "warnings": import.survey.warnings,
+        "problem": import.problem,
+        "setback": import.setback,
+        "unfence": import.unfence,
+        "sourceWritten": import.source_written,
+    })
+}
+
+pub(super) async fn run(command: FollowCommand) -> Done {
+    match command {
+        FollowCommand::Status { target, output } => {
+            let import = Follower::find(&target).await?.import;
+            match output {
+                Output::Json | Output::Yaml => say(&document(&report_json(&import), output)?),
+                Output::Text | Output::Wide => say(&report(&import)),
+            }
+        }
+        FollowCommand::Cancel(target) => {
+            let mut follower = Follower::find(&target).await?;
+            follower.request("cancel", Import::cancel).await?;
+            follower.wait(|import| import.step == Step::Cancelled || !import.cancelling).await?;
+            say("the import is cancelled, and the source is as it was: remove `follow`, or run `pilot follow retry`\n")
+        }
+        FollowCommand::Retry(target) => {
+            Follower::find(&target).await?.request("retry", Import::retry).await?;
+            say("the import starts again: see `pilot follow status`\n")
+        }
+    }
+}
+
+pub(super) async fn promote(args: PromoteArgs) -> Done {
+    let mut follower = Follower::find(&args.target).await?;
+    let is_called_off = |import: &Import| import.approval.is_none() && import.unfence.is_empty();
+    if args.abort {
+        follower.request("abort", Import::abort).await?;
+        follower.wait(is_called_off).await?;
+        return say("no cut-over is under way, and the source is not fenced\n");
+    }
+    if follower.import.approval.is_none() {
+        let approval = Approval { compare_fenced: args.compare_fenced, writers_stopped: args.writers_stopped };
+        say(&report(&follower.import))?;
+        if follower.import.step == Step::Ready && !args.yes {
+            confirm(&follower, approval).await?;
+        }
+        let shown = follower.import.source.clone();
+        let approve = |import: &mut Import| {
+            if import.source == shown { import.promote(approval) } else { Err(WrongStep(Step::Check)) }
+        };
+        follower.request("promote", approve).await?;
+    }
+    eprintln!("the pilots go on if you interrupt this command. To stop them, run `pilot promote --abort`");
+    follower.wait(|import| import.step.is_open() || is_called_off(import)).await?;
+    if follower.import.step.is_open() {
+        return say(&format!(
+            "the data is proven equal, and {} is open: point your applications to it\n",
+            follower.name
+        ));
+    }
+    let why = follower.import.setback.as_deref().unwrap_or("the import was cancelled");
+    Err(quiet(&format!("the cut-over is called off, and the source is not fenced: {why}")))
+}
+
+async fn confirm(follower: &Follower, approval: Approval) -> Result<(), String> {
+    let effect = match approval.writers_stopped {
+        true => "The source is not fenced: anything that is written to it from now on may be lost.",
+        false => "The source will stop taking writes, for good.",
+    };
+    let wait = match follower.import.survey.online {
+        true if approval == Approval::default() => "the last changes have arrived",
+        true => "all rows are compared again",
+        false => "all data is copied and compared",
+    };
+    say(&format!("\n{effect} This cluster opens once {wait}.\n"))?;
+    super::replace::confirm(&follower.name).await
+}

@@ -1,0 +1,162 @@
+//! The background task of an import. The primary's pilot makes the calls, and every pilot reports the condition.
+
+use super::{READ_FILES_EVERY, Shared};
+use crate::access::import::{ImportStore, StateError, source};
+use crate::access::secrets::Secrets;
+use crate::runtime::member::ThroughLauncher;
+use bootstrap::internal::SourceServer;
+use driver_core::internal::import::agent::{self, ImportDriver};
+use driver_core::internal::import::{Failure, Import, Outcome, Progress, Reply, Source, Step};
+use policies::internal::{IMPORT_BLOCKED, IMPORT_CONDITIONS};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const POLL_EVERY: Duration = Duration::from_secs(1);
+/// An administrator may lift the fence by hand while the API is down, so an older proof does not open the copy.
+const PROOF_LASTS: Duration = Duration::from_secs(10);
+const REMOVED: &str = "`follow` was removed during the import, so the source may still be fenced or keep its log for this \
+    cluster: put it back, and run `pilot follow cancel`";
+
+pub(super) async fn keep_import(shared: Arc<Shared>, tools: ThroughLauncher) {
+    let Some(driver) = shared.driver.imports() else { return };
+    let mut task = Task { shared: &shared, driver, tools, cluster: None, is_active: false };
+    let mut failures_in_a_row = 0;
+    loop {
+        match task.pass().await {
+            Ok(()) => failures_in_a_row = 0,
+            Err(error) => {
+                failures_in_a_row += 1;
+                if failures_in_a_row > 5 {
+                    task.raise(Some((IMPORT_BLOCKED, error.to_string())));
+                }
+                sleep(POLL_EVERY).await;
+            }
+        }
+    }
+}
+
+struct Task<'a> {
+    shared: &'a Shared,
+    driver: &'a dyn ImportDriver,
+    tools: ThroughLauncher,
+    /// The cluster's ID, once it has been read.
+    cluster: Option<String>,
+    is_active: bool,
+}
+
+impl Task<'_> {
+    fn raise(&self, condition: Option<(&str, String)>) {
+        for kind in IMPORT_CONDITIONS {
+            let raised = condition.as_ref().filter(|(raised, _)| *raised == kind);
+            self.shared.report(kind, raised.map(|(_, message)| message.clone()));
+        }
+    }
+
+    fn publish(&mut self, import: &Import) {
+        if self.cluster.as_ref() == Some(&import.cluster) {
+            self.is_active = !import.is_at_rest();
+            self.shared.note_import(&import.source, import.step.is_open());
+            self.raise(Some(import.condition()));
+        }
+    }
+
+    async fn pass(&mut self) -> Result<(), StateError> {
+        let mut member = self.shared.member.subscribe();
+        let secrets = self.shared.read_spec().ok().flatten();
+        let wanted = secrets.as_ref().and_then(|secrets| secrets.spec.follow.as_ref());
+        let (Some(secrets), Some(wanted)) = (&secrets, wanted) else {
+            let is_abandoned = self.is_active && member.borrow().is_primary;
+            self.is_active = is_abandoned;
+            self.raise(is_abandoned.then(|| (IMPORT_BLOCKED, REMOVED.to_owned())));
+            sleep(READ_FILES_EVERY).await;
+            return Ok(());
+        };
+        let store = ImportStore::new(&self.shared.client, &secrets.namespace, &secrets.spec.cluster);
+        let now = *member.borrow_and_update();
+        if now.serves && self.cluster.is_none() {
+            self.cluster = Some(store.cluster_id().await?);
+        }
+        if now.is_primary {
+            return self.work(&store, secrets, &wanted.server).await;
+        }
+        if let Some(import) = store.read().await? {
+            self.publish(&import);
+        }
+        // Either way, the next pass looks again.
+        let _ = tokio::time::timeout(READ_FILES_EVERY, member.changed()).await;
+        Ok(())
+    }
+
+    async fn work(&mut self, store: &ImportStore, secrets: &Secrets, wanted: &SourceServer) -> Result<(), StateError> {
+        let cluster = self.cluster.as_deref().unwrap_or_default();
+        let import = store.update(|import| import.claim(&self.shared.pod, cluster, wanted)).await?;
+        self.publish(&import);
+        // A server that misses a probe under the load of a copy is still the primary. A successor claims the import.
+        let result = tokio::select! {
+            result = self.call(secrets, &import) => result,
+            () = superseded(store, &import, || agent::progress(self.driver)) => return Ok(()),
+        };
+        let next = record(store, &import, &result).await;
+        self.publish(&next);
+        if next.sequence == import.sequence {
+            let _ = tokio::time::timeout(next.pause(), superseded(store, &next, || None)).await;
+        } else {
+            tracing::info!(setback = next.setback, "the import is {}", next.step.describe());
+        }
+        Ok(())
+    }
+
+    async fn call(&self, secrets: &Secrets, import: &Import) -> Outcome<Reply> {
+        let source = if matches!(import.step, Step::Open | Step::Cancelled) {
+            Source::default()
+        } else {
+            source(secrets, &import.source.secret).await.map_err(|error| Failure::Transient(error.to_string()))?
+        };
+        let reply = agent::call(self.driver, &self.tools, self.shared.address, import.clone(), source).await?;
+        if import.step == Step::Open {
+            // The applications need their users at once. The regular pass reports any that fail.
+            self.shared.note_import(&import.source, true);
+            self.shared.apply_users().await;
+        }
+        Ok(reply)
+    }
+}
+
+/// Returns once a user or another pilot has moved the import on. Until then, it records the progress.
+async fn superseded(store: &ImportStore, import: &Import, progress: impl Fn() -> Option<Progress>) {
+    loop {
+        sleep(if import.step == Step::Done { import.pause() } else { POLL_EVERY }).await;
+        let stored = store.update(|stored| {
+            let shown = stored.progress.map_or(0, |shown| shown.seconds);
+            let newer = progress().filter(|now| now.seconds.abs_diff(shown) >= 3);
+            if stored.sequence == import.sequence && newer.is_some() {
+                stored.progress = newer;
+                stored.problem = None;
+            }
+        });
+        if stored.await.is_ok_and(|stored| stored.sequence != import.sequence) {
+            return;
+        }
+    }
+}
+
+/// Outlasts an outage of the API, because a copy may have taken hours.
+async fn record(store: &ImportStore, called: &Import, result: &Outcome<Reply>) -> Import {
+    let ended = Instant::now();
+    loop {
+        let stored = store.update(|stored| {
+            if called.step != Step::Finish || ended.elapsed() < PROOF_LASTS {
+                stored.record(called.sequence, result.clone());
+            }
+        });
+        match stored.await {
+            Ok(stored) => return stored,
+            Err(error) => tracing::warn!(%error, "cannot record the import's step yet"),
+        }
+        if called.step != Step::Copy && ended.elapsed() > PROOF_LASTS {
+            return called.clone();
+        }
+        sleep(POLL_EVERY).await;
+    }
+}
