@@ -26,7 +26,7 @@ class Server:
     container: Object = field(default_factory=dict)
 
 
-WRITE_ROW = "CREATE TABLE IF NOT EXISTS t (k varchar(60) PRIMARY KEY); INSERT INTO t VALUES ('KEY')"
+WRITE_ROW = "CREATE TABLE IF NOT EXISTS t (k varchar(60) primary key); INSERT INTO t VALUES ('KEY')"
 POSTGRESQL = Server(
     "PILOT_E2E_POSTGRESQL_17_IMAGE",
     5432,
