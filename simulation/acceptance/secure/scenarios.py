@@ -303,12 +303,37 @@ def lost_login_is_replaced_or_refused(cluster: Cluster) -> None:
         assert "NotFound" in refusal(lambda: cluster.secret("orders-admin-login", "password"))
 
 
+def import_reads_a_pilotmesh_source(cluster: Cluster) -> None:
+    """The cluster is its own source, which saves a second one."""
+    account = "CREATE USER mover REPLICATION PASSWORD 'secret' IN ROLE app, pg_signal_backend"
+    cluster.connect(f'-c "{account}"', "")
+    cluster.connect('-c "CREATE DATABASE old OWNER app"', "")
+    cluster.connect('-d old -c "SET ROLE app; CREATE TABLE moved (id int PRIMARY KEY)"', "")
+    ca = cluster.secret("orders-certificate", "ca.crt")
+    entries = [f"host={cluster.host}", "username=mover", "password=secret", f"ca.crt={ca}"]
+    cluster.run("kubectl create secret generic old " + shlex.join(f"--from-literal={entry}" for entry in entries))
+    pods = cluster.pod_ids()
+    cluster.helm(follow={"server": {"secret": "old", "databases": ["old"], "rename": {"old": "new"}}})
+    eventually("the copy", lambda: "ready for" in cluster.run("pilot follow status -n shop orders"))
+    del cluster.values["follow"]
+    assert "pilot follow cancel" in refusal(cluster.helm)
+    assert "too many connections" in refusal(lambda: cluster.connect('-d new -c "TABLE moved"'))
+    cluster.connect('-d old -c "INSERT INTO moved VALUES (4711)"')
+    cluster.run("pilot promote -n shop orders --yes")
+    assert "4711" in cluster.connect('-d new -c "TABLE moved"')
+    assert "CONNECT privilege" in refusal(lambda: cluster.connect('-d old -c "TABLE moved"'))
+    cluster.await_healthy()
+    cluster.helm()
+    assert cluster.pod_ids() == pods
+
+
 AFTER_INSTALL = [
     clients_need_tls_and_a_password,
     users_get_their_access,
     revocation_survives_a_replaced_database,
     lost_terminal_releases_its_locks,
     restricted_account_keeps_its_password,
+    import_reads_a_pilotmesh_source,
     password_follows_its_secret,
     pooler_hides_a_rolling_restart,
     ca_rotates_under_writes,
@@ -319,6 +344,7 @@ AFTER_INSTALL = [
     lost_login_is_replaced_or_refused,
 ]
 ONLY_FOR = {
+    import_reads_a_pilotmesh_source: ["postgresql"],
     restore_works_with_new_secrets: ["postgresql", "mysql", "mongodb", "etcd"],
     users_get_their_access: ["postgresql", "mysql", "mongodb"],
     revocation_survives_a_replaced_database: ["postgresql"],

@@ -131,7 +131,7 @@ impl Running {
             replicas,
             database: Database::of(database.as_ref()),
             policy,
-            pilot: None,
+            pilot: std::env::var_os("PILOT_STORIES_BINARY").map(Into::into),
             stock_timing: false,
             grace,
             octet: home.made.octet,

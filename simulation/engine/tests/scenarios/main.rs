@@ -11,6 +11,7 @@ mod elasticsearch;
 mod etcd;
 mod fronts;
 mod gate;
+mod imports;
 mod jobs;
 mod join_retries;
 mod large;

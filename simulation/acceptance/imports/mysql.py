@@ -1,0 +1,83 @@
+"""MySQL 8.0 as the source."""
+
+import getpass
+import os
+from pathlib import Path
+
+from servers import PASSWORD, Login, Server, eventually, run
+
+PRIVILEGES = """SELECT, SHOW VIEW, TRIGGER, EVENT, XA_RECOVER_ADMIN, SYSTEM_VARIABLES_ADMIN,
+    REPLICATION SLAVE, REPLICATION CLIENT, RELOAD, PROCESS"""
+DUMP = ["--single-transaction", "--set-gtid-purged=OFF", "--hex-blob", "--routines", "--events"]
+
+
+def address(login: Login) -> list[str]:
+    return ["--no-defaults", f"-h{login.host}", f"-P{login.port}", f"-u{login.user}", "--default-character-set=utf8mb4"]
+
+
+class Mysql(Server):
+    administrator = "root"
+
+    def sql(self, login: Login, database: str, text: str) -> str:
+        return run(self.tools / "mysql", *address(login), "-N", database, stdin=text, MYSQL_PWD=login.password)
+
+    def initialize(self) -> None:
+        self.tools = Path(run(".ci/mysql"))
+        program = Path(run(".ci/mysql", os.environ.get("PILOT_E2E_SOURCE", "8.0"))) / "mysqld"
+        self.mysqld = [program, "--defaults-file=/dev/null", f"--user={getpass.getuser()}", f"--datadir={self.data}"]
+        identified = 'IDENTIFIED BY "' + PASSWORD.replace("\\", "\\\\") + '"'
+        (self.directory / "init.sql").write_text(f"ALTER USER root@localhost {identified};")
+        run(*self.mysqld, "--initialize-insecure", f"--init-file={self.directory}/init.sql")
+        self.start()
+        accounts = f"CREATE USER clerk {identified}, mover {identified} REQUIRE SSL; GRANT {PRIVILEGES} ON *.* TO mover"
+        self.sql(self.admin, "mysql", accounts)
+
+    def start(self) -> None:
+        tls = [f"--ssl-cert={self.directory}/localhost.crt", f"--ssl-key={self.directory}/localhost.key"]
+        network = ["--bind-address=127.0.0.1", f"--port={self.port}", "--socket=socket", "--mysqlx=OFF"]
+        log = ["--gtid-mode=ON", "--enforce-gtid-consistency", "--default-time-zone=+09:00"]
+        self.spawn(*self.mysqld, *tls, *network, *log)
+        eventually("the source", lambda: self.sql(self.admin, "mysql", "SELECT 1"))
+
+    def create(self, database: str) -> None:
+        create = f"CREATE DATABASE {database}; GRANT ALL ON {database}.* TO clerk"
+        self.sql(self.admin, "mysql", f"RESET PERSIST; SET GLOBAL read_only = OFF; {create}")
+        self.sql(self.admin, database, Path(__file__).with_suffix(".sql").read_text())
+
+    def write(self, login: Login, database: str, key: str) -> None:
+        kept = f"BEGIN; CALL touch(); INSERT INTO orders (label) VALUES ('{key}'); COMMIT"
+        self.sql(login, database, f"BEGIN; INSERT INTO events VALUES (); ROLLBACK; {kept}")
+
+    def dump(self, login: Login, database: str) -> list[str]:
+        dump = [self.tools / "mysqldump", *address(login), *DUMP, "--skip-comments", "--skip-extended-insert", database]
+        # A collation that was once stated is shown from then on.
+        text = run(*dump, MYSQL_PWD=login.password).replace(" COLLATE latin1_swedish_ci", "")
+        return sorted(text.splitlines())
+
+    def footprint(self, database: str) -> str:
+        return self.sql(self.admin, database, "SELECT @@read_only; TABLE performance_schema.persisted_variables")
+
+    def spoil(self, database: str) -> list[str]:
+        objects = """CREATE TABLE keyless (id int); CREATE TABLE legacy (id int PRIMARY KEY) ENGINE = MyISAM;
+            CREATE VIEW orphan AS SELECT id FROM events; DROP TABLE events"""
+        self.sql(self.admin, database, objects)
+        return ["keyless", "legacy", "orphan"]
+
+    def plant(self, login: Login, database: str) -> None:
+        lift = "SET GLOBAL super_read_only = OFF" if login == self.admin else f"ALTER DATABASE {database} READ ONLY = 0"
+        self.sql(login, database, f"DO SLEEP(1); {lift}; UPDATE orders SET amount = amount + 1 WHERE id = 7")
+
+    def alter(self, database: str) -> None:
+        self.sql(self.admin, database, "ALTER TABLE totals ADD added int DEFAULT 3")
+
+    def fill(self, database: str, megabytes: int) -> None:
+        insert = "INSERT INTO bulk (body) SELECT hex(random_bytes(450)) FROM orders LIMIT 1000;"
+        self.sql(
+            self.admin, database, f"CREATE TABLE bulk (id int AUTO_INCREMENT KEY, body text); {insert * megabytes}"
+        )
+
+    def dump_and_load(self, database: str, target: Login) -> None:
+        self.sql(target, "mysql", "CREATE DATABASE baseline")
+        dump = " ".join([f"MYSQL_PWD=$SOURCE {self.tools}/mysqldump", *address(self.admin), *DUMP, database])
+        load = " ".join([f"{self.tools}/mysql", *address(target), "baseline"])
+        run("bash", "-o", "pipefail", "-c", f"{dump} | {load}", SOURCE=PASSWORD, MYSQL_PWD=target.password)

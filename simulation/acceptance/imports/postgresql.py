@@ -1,0 +1,87 @@
+"""PostgreSQL 14 as the source."""
+
+import os
+import signal
+from pathlib import Path
+
+from servers import PASSWORD, Login, Server, eventually, run
+
+AS_USER = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.getuid() == 0 else []
+
+
+def address(login: Login, database: str) -> str:
+    return f"host={login.host} port={login.port} user={login.user} dbname={database} connect_timeout=5"
+
+
+class Postgresql(Server):
+    administrator = "postgres"
+    stop_signal = signal.SIGINT
+
+    def sql(self, login: Login, database: str, text: str) -> str:
+        psql = [self.tools / "psql", "-XAtq", "-vON_ERROR_STOP=1", address(login, database)]
+        return run(*psql, stdin=text, PGPASSWORD=login.password)
+
+    def initialize(self) -> None:
+        self.programs = Path(run(".ci/postgresql", os.environ.get("PILOT_E2E_SOURCE", "14")))
+        self.tools = Path(run(".ci/postgresql", "18"))
+        (self.directory / "password").write_text(PASSWORD)
+        if AS_USER:
+            run("chown", "-R", "65534", self.directory)
+        options = ["-Upostgres", "-Ascram-sha-256", f"--pwfile={self.directory}/password", "--locale=C.UTF-8", "-N"]
+        run(*AS_USER, self.programs / "initdb", *options, self.data)
+        self.start()
+        roles = f"""CREATE ROLE readers; CREATE USER clerk PASSWORD $${PASSWORD}$$ IN ROLE readers;
+            CREATE USER mover REPLICATION PASSWORD $${PASSWORD}$$ IN ROLE clerk, pg_signal_backend"""
+        self.sql(self.admin, "postgres", roles)
+
+    def start(self) -> None:
+        tls = ["--ssl=on", "--ssl_cert_file=../localhost.crt", "--ssl_key_file=../localhost.key"]
+        logical = ["--wal_level=logical", "--max_slot_wal_keep_size=2GB", "--timezone=Asia/Tokyo"]
+        self.spawn(*AS_USER, self.programs / "postgres", "-D", self.data, "-p", self.port, "-k", "", *tls, *logical)
+        eventually("the source", lambda: self.sql(self.admin, "postgres", "SELECT 1"))
+
+    def create(self, database: str) -> None:
+        create = f"CREATE DATABASE {database} OWNER clerk; ALTER DATABASE {database} SET DateStyle = German, DMY"
+        self.sql(self.admin, "postgres", create)
+        self.sql(self.admin, database, Path(__file__).with_suffix(".sql").read_text())
+
+    def write(self, login: Login, database: str, key: str) -> None:
+        updates = "".join(f"UPDATE {table} SET count = count + 1;" for table in ["totals", "documents", "deferred"])
+        inserts = f"INSERT INTO orders (key) VALUES ('{key}'); INSERT INTO events DEFAULT VALUES"
+        self.sql(login, database, f"CREATE TEMP TABLE scratch (id serial); BEGIN; {updates} {inserts}; COMMIT")
+
+    def dump(self, login: Login, database: str) -> list[str]:
+        dump = [self.tools / "pg_dump", "--quote-all-identifiers", address(login, database)]
+        lines = run(*dump, PGPASSWORD=login.password, PGTZ="UTC").replace('"json"', "json").splitlines()
+        lines.append(
+            self.sql(login, database, "SELECT current_setting('DateStyle'), pg_has_role('clerk', 'readers', 'USAGE')")
+        )
+        return sorted(line for line in lines if line and not line.startswith(("--", "\\")))
+
+    def footprint(self, database: str) -> str:
+        queries = """SELECT slot_name FROM pg_replication_slots; TABLE pg_publication; TABLE pg_db_role_setting;
+            SELECT nspname FROM pg_namespace WHERE nspname !~ '^pg_';
+            SELECT unnest(coalesce(datacl, acldefault('d', datdba)))::text FROM pg_database ORDER BY 1"""
+        return self.sql(self.admin, database, queries)
+
+    def spoil(self, database: str) -> list[str]:
+        objects = """CREATE TABLE private (id int PRIMARY KEY); ALTER TABLE totals FORCE ROW LEVEL SECURITY;
+            SELECT lo_create(0); CREATE PUBLICATION everything FOR ALL TABLES"""
+        self.sql(self.admin, database, objects)
+        return ["private", "totals", "large objects", "everything"]
+
+    def plant(self, login: Login, database: str) -> None:
+        self.sql(login, database, "BEGIN READ WRITE; UPDATE orders SET amount = amount + 1 WHERE id = 7; COMMIT")
+
+    def alter(self, database: str) -> None:
+        self.sql(self.admin, database, "ALTER TABLE totals ALTER large TYPE text USING large || 'x'")
+
+    def fill(self, database: str, megabytes: int) -> None:
+        pgbench = [self.tools / "pgbench", "-iq", "-IdtGvp", f"-s{megabytes // 15}"]
+        run(*pgbench, address(self.clerk, database), PGPASSWORD=PASSWORD)
+
+    def dump_and_load(self, database: str, target: Login) -> None:
+        self.sql(target, "postgres", "CREATE DATABASE baseline")
+        dump = f"PGPASSWORD=$SOURCE {self.tools}/pg_dump -Ox '{address(self.admin, database)}'"
+        load = f"{self.tools}/psql -Xq -vON_ERROR_STOP=1 '{address(target, 'baseline')}' -f - -c ANALYZE"
+        run("bash", "-o", "pipefail", "-c", f"{dump} | {load}", SOURCE=PASSWORD, PGPASSWORD=target.password)

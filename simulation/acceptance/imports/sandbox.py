@@ -1,0 +1,91 @@
+"""The sandbox that imports."""
+
+import json
+import os
+import subprocess
+import time
+import urllib.request
+from pathlib import Path
+from typing import Any
+
+from servers import PASSWORD, Login, Server, eventually, run
+
+
+class Target:
+    def __init__(self, name: str, directory: Path, members: int, source: Server) -> None:
+        self.name = name
+        self.directory = directory
+        self.source = source
+        self.database = ""
+        self.count = 0
+        up = ["sandbox", "up", "--database", name, "--replicas", str(members), "--dir", str(directory), "--json"]
+        self.events = directory.with_suffix(".events")
+        with open(self.events, "wb") as events:
+            self.process = subprocess.Popen(up, stdout=events)
+        os.environ["KUBECONFIG"] = str(directory / "kubeconfig-admin")
+
+    def await_ready(self) -> None:
+        eventually("the sandbox", lambda: '"ready"' in self.events.read_text(), 600)
+        self.secret("clerk", username="clerk", password=PASSWORD)
+        run("kubectl", "annotate", "secret", "clerk", f"pilotmesh.io/user-of={self.name}")
+        self.point_at_source()
+
+    def stop(self) -> None:
+        self.process.terminate()
+        self.process.wait()
+
+    def sandbox(self, *arguments: str) -> str:
+        return run("sandbox", "--dir", self.directory, *arguments)
+
+    def secret(self, name: str, **entries: object) -> None:
+        run("kubectl", "delete", "secret", name, "--ignore-not-found")
+        literals = [f"--from-literal={key}={value}" for key, value in entries.items()]
+        manifest = run("kubectl", "create", "secret", "generic", name, *literals, "--dry-run=client", "-ojson")
+        run("kubectl", "create", "--validate=false", "-f-", stdin=manifest)
+
+    def point_at_source(self, changes: dict[str, str] | None = None) -> None:
+        entries = {"host": "localhost", "port": self.source.port, "username": "mover", "password": PASSWORD}
+        self.secret("old", **{**entries, "ca.crt": self.source.ca.read_text(), **(changes or {})})
+
+    def new_database(self) -> str:
+        self.count += 1
+        self.database = f"store_{self.count}"
+        self.source.create(self.database)
+        return self.database
+
+    def follow(self, offline: bool = False, with_user: bool = False) -> None:
+        """Writes what the chart would."""
+        server = {"secret": "old", "databases": [self.database], "offline": offline}
+        users = [{"name": "clerk", "database": self.database, "access": "owner", "secret": "clerk"}] * with_user
+        spec = {"database": self.name, "cluster": self.name, "follow": {"server": server}, "users": users}
+        (self.directory / "access.json").write_text(json.dumps(spec))
+        eventually("the new import", lambda: self.status()["databases"] == [self.database])
+
+    def status(self) -> Any:
+        return json.loads(run("pilot", "follow", "status", "-o", "json"))
+
+    def await_step(self, step: str, seconds: int = 180) -> None:
+        eventually(f"the step {step}", lambda: self.status()["step"] == step, seconds)
+
+    def steps(self) -> "subprocess.Popen[str]":
+        """Prints the stored state at each change."""
+        watch = ["kubectl", "get", "configmap", f"{self.name}-follow", "-w", r'-ojsonpath={.data.state\.json}{"\n"}']
+        return subprocess.Popen(watch, stdout=subprocess.PIPE, text=True)
+
+    def primary(self) -> Any:
+        for _ in range(120):
+            for pilot in json.loads(self.sandbox("status", "--json"))["pilots"]:
+                try:
+                    state = json.load(urllib.request.urlopen(pilot["stateUrl"], timeout=5))
+                except OSError:
+                    continue
+                if state.get("admin", {}).get(pilot["name"], {}).get("role") == "primary":
+                    return pilot
+            time.sleep(1)
+        raise AssertionError("there is no primary")
+
+    def admin(self) -> Login:
+        primary = self.primary()
+        secret = self.directory / "secrets" / self.source.administrator / "password"
+        password = secret.read_text() if secret.exists() else ""
+        return Login(primary["address"], primary["clientPort"], self.source.administrator, password)

@@ -1,0 +1,132 @@
+"""What the scenarios need from each database: a plain source server, and clients for both sides."""
+
+import os
+import signal
+import socket
+import subprocess
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+PASSWORD = "Mo:ver' \\1"
+
+
+class Failed(Exception):
+    pass
+
+
+def run(*arguments: object, stdin: str = "", **variables: str) -> str:
+    words = [str(argument) for argument in arguments]
+    environment = {**os.environ, **variables}
+    done = subprocess.run(words, input=stdin, env=environment, capture_output=True, errors="replace", timeout=1800)
+    if done.returncode != 0:
+        raise Failed(done.stdout + done.stderr)
+    return done.stdout.strip()
+
+
+def refusal(attempt: Callable[[], object]) -> str:
+    """The error of an attempt. Empty if it succeeds."""
+    try:
+        attempt()
+    except Failed as error:
+        return str(error)
+    return ""
+
+
+def eventually(what: str, check: Callable[[], object], seconds: int = 180) -> None:
+    deadline = time.monotonic() + seconds
+    last = ""
+    while time.monotonic() < deadline:
+        try:
+            if check():
+                return
+        except Failed as error:
+            last = str(error)
+        time.sleep(1)
+    raise AssertionError(f"timed out waiting for {what}. {last}")
+
+
+@dataclass(frozen=True)
+class Login:
+    host: str
+    port: int
+    user: str
+    password: str
+
+
+class Server(ABC):
+    """A source with TLS, the account `mover` for the import, and the account `clerk` for the application."""
+
+    administrator: str
+    has_replication = True
+    stop_signal = signal.SIGTERM
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.data = directory / "data"
+        self.data.mkdir(parents=True)
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.port: int = free.getsockname()[1]
+        self.admin = Login("127.0.0.1", self.port, self.administrator, PASSWORD)
+        self.clerk = Login("127.0.0.1", self.port, "clerk", PASSWORD)
+        self.process: subprocess.Popen[bytes] | None = None
+        self.ca = self.certificate("ca")
+        signed = ["-CA", self.ca, "-CAkey", directory / "ca.key", "-addext", "basicConstraints=CA:false"]
+        self.certificate("localhost", *signed, "-addext", "subjectAltName=DNS:localhost")
+
+    def certificate(self, name: str, *options: object) -> Path:
+        path = self.directory / f"{name}.crt"
+        files = ["-keyout", self.directory / f"{name}.key", "-out", path]
+        run("openssl", "req", "-x509", "-nodes", "-newkey", "rsa:2048", "-subj", f"/CN={name}", *files, *options)
+        return path
+
+    def spawn(self, *arguments: object) -> None:
+        with open(self.directory / "log", "ab") as log:
+            self.process = subprocess.Popen([str(argument) for argument in arguments], stdout=log, stderr=log)
+
+    def stop(self) -> None:
+        if self.process:
+            self.process.send_signal(self.stop_signal)
+            self.process.wait()
+
+    @abstractmethod
+    def initialize(self) -> None:
+        """Starts the server for the first time."""
+
+    @abstractmethod
+    def start(self) -> None: ...
+
+    @abstractmethod
+    def create(self, database: str) -> None:
+        """Creates a database with many kinds of objects and values, after lifting any fence on the whole server."""
+
+    @abstractmethod
+    def write(self, login: Login, database: str, key: str) -> None: ...
+
+    @abstractmethod
+    def dump(self, login: Login, database: str) -> list[str]:
+        """The schema, rows and counters, read without the pilot's code."""
+
+    @abstractmethod
+    def footprint(self, database: str) -> str:
+        """All that an import may change on the source."""
+
+    @abstractmethod
+    def spoil(self, database: str) -> list[str]:
+        """Adds objects that cannot be imported, and returns their names."""
+
+    @abstractmethod
+    def plant(self, login: Login, database: str) -> None:
+        """Changes one value in `orders`, past any fence or hold."""
+
+    @abstractmethod
+    def alter(self, database: str) -> None: ...
+
+    @abstractmethod
+    def fill(self, database: str, megabytes: int) -> None: ...
+
+    @abstractmethod
+    def dump_and_load(self, database: str, target: Login) -> None:
+        """Copies it into the database `baseline` with the server's own tools."""
