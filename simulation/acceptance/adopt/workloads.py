@@ -74,6 +74,7 @@ ETCD = Server(
         "ETCD_INITIAL_CLUSTER": ",".join(f"orders-{n}=http://orders-{n}.orders:2380" for n in range(3)),
     },
     container={
+        "securityContext": {"runAsUser": 0},
         "command": ["etcd", "--name=$(POD)"],
         "args": [
             "--advertise-client-urls=http://$(POD).orders:2379",

@@ -34,7 +34,10 @@ const READ_ONLY: &[&str] =
 
 /// Which file types the command that begins so. The beginning stands in that file, as it is here or word by word.
 const TYPED: &[(&str, &[&str])] = &[
-    ("simulation/acceptance/adopt/namespace.py", &["pilot adopt -n shop orders "]),
+    (
+        "simulation/acceptance/adopt/namespace.py",
+        &["pilot adopt -n shop orders --image ", "pilot adopt -n shop orders --undo"],
+    ),
     ("simulation/acceptance/secure/cluster.py", &["pilot list -n shop"]),
     (
         "simulation/acceptance/secure/scenarios.py",
