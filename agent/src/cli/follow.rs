@@ -197,7 +197,8 @@ pub(super) async fn promote(args: PromoteArgs) -> Done {
         follower.wait(is_called_off).await?;
         return say("no cut-over is under way, and the source is not fenced\n");
     }
-    if follower.import.approval.is_none() {
+    // A complete import may be the predecessor of the one that the user means.
+    if follower.import.approval.is_none() || follower.import.step == Step::Done {
         let approval = Approval { compare_fenced: args.compare_fenced, writers_stopped: args.writers_stopped };
         say(&report(&follower.import))?;
         if follower.import.step == Step::Ready && !args.yes {
