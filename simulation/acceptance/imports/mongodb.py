@@ -108,6 +108,12 @@ class Mongodb(Server):
         with self.open(login, database) as shop:
             shop.orders.update_one({"_id": 7}, {"$push": {"planted": 1}})
 
+    @contextmanager
+    def bypassing(self, database: str) -> Iterator[str]:
+        with self.open(self.admin, database) as shop:
+            shop.orders.find_one()
+            yield 'connected as "admin"'
+
     def alter(self, database: str) -> None:
         with self.open(self.admin, database) as shop:
             shop.orders.create_index("amount")

@@ -2,6 +2,8 @@
 
 import getpass
 import os
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from servers import PASSWORD, Login, Server, eventually, run
@@ -66,6 +68,12 @@ class Mysql(Server):
     def plant(self, login: Login, database: str) -> None:
         lift = "SET GLOBAL super_read_only = OFF" if login == self.admin else f"ALTER DATABASE {database} READ ONLY = 0"
         self.sql(login, database, f"DO SLEEP(1); {lift}; UPDATE orders SET amount = amount + 1 WHERE id = 7")
+
+    @contextmanager
+    def bypassing(self, database: str) -> Iterator[str]:
+        self.sql(self.admin, database, "XA START 'a'; INSERT INTO events VALUES (); XA END 'a'; XA PREPARE 'a'")
+        yield "prepared XA"
+        self.sql(self.admin, database, "XA COMMIT 'a'")
 
     def alter(self, database: str) -> None:
         self.sql(self.admin, database, "ALTER TABLE totals ADD added int DEFAULT 3")

@@ -2,10 +2,14 @@
 
 import os
 import signal
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from servers import PASSWORD, Login, Server, eventually, run
 
+SESSIONS = "SELECT datname FROM pg_stat_activity WHERE usename = 'postgres'"
 AS_USER = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.getuid() == 0 else []
 
 
@@ -72,6 +76,13 @@ class Postgresql(Server):
 
     def plant(self, login: Login, database: str) -> None:
         self.sql(login, database, "BEGIN READ WRITE; UPDATE orders SET amount = amount + 1 WHERE id = 7; COMMIT")
+
+    @contextmanager
+    def bypassing(self, database: str) -> Iterator[str]:
+        psql = [str(self.tools / "psql"), "-X", address(self.admin, database)]
+        with subprocess.Popen(psql, stdin=subprocess.PIPE, env={"PGPASSWORD": PASSWORD}):
+            eventually("the session", lambda: self.sql(self.admin, "postgres", SESSIONS).count(database))
+            yield "connected as postgres"
 
     def alter(self, database: str) -> None:
         self.sql(self.admin, database, "ALTER TABLE totals ALTER large TYPE text USING large || 'x'")

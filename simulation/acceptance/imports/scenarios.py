@@ -109,12 +109,27 @@ def offline_import_opens_for_the_declared_user(source: Server, target: Target) -
         promote()
     check_moved(source, target, writer)
     source.write(replace(target.admin(), user="clerk", password=PASSWORD), target.database, "after")
+    assert "cannot promote" in refusal(promote)
     assert "cannot cancel" in refusal(lambda: run("pilot", "follow", "cancel"))
     source.stop()
     source.start()
     assert refusal(writer.write), "a restart has lifted the fence"
     source.plant(source.admin, target.database)
     eventually("the late write", lambda: "SourceWritten" in run("kubectl", "get", "configmaps", "-ojson"))
+
+
+def writer_past_the_fence_refuses_the_promotion(source: Server, target: Target) -> None:
+    writer = Writer(source, target.new_database())
+    target.follow(offline=True)
+    target.await_step("ready")
+    with source.bypassing(target.database) as words:
+        error = refusal(promote)
+    assert "called off" in error and words in error.splitlines()[-1], error
+    writer.write()
+    before = source.footprint(target.database)
+    promote("--writers-stopped")
+    assert source.dump(source.admin, target.database) == source.dump(target.admin(), target.database)
+    assert source.footprint(target.database) == before
 
 
 def online_import_survives_faults(source: Server, target: Target) -> None:
@@ -208,6 +223,7 @@ def killed_pilot_at_each_step_loses_nothing(source: Server, target: Target) -> N
 ALL = [
     check_names_every_obstacle,
     offline_import_opens_for_the_declared_user,
+    writer_past_the_fence_refuses_the_promotion,
     online_import_survives_faults,
     planted_difference_refuses_the_promotion,
     cancel_at_each_step_restores_the_source,

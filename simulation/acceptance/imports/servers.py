@@ -7,6 +7,7 @@ import subprocess
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -120,6 +121,10 @@ class Server(ABC):
     @abstractmethod
     def plant(self, login: Login, database: str) -> None:
         """Changes one value in `orders`, past any fence or hold."""
+
+    @abstractmethod
+    def bypassing(self, database: str) -> AbstractContextManager[str]:
+        """Keeps something open that could write past the fence, and yields the words that name it."""
 
     @abstractmethod
     def alter(self, database: str) -> None: ...
