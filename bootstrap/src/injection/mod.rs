@@ -191,7 +191,8 @@ pub(crate) fn inject_with(
         ring_settings = judge.ring_settings(facts, options);
         notes.extend(injection.review_configuration(&mut judge, &facts.container, options));
     }
-    let Some(facts) = facts.filter(|_| judge.faults.is_empty()) else {
+    let usable = if judge.faults.is_empty() { facts } else { None };
+    let Some(facts) = usable else {
         return Err(database::without_restarts(judge.faults));
     };
     let Value::Map(object) = root.clone() else { return Err(Vec::new()) };
