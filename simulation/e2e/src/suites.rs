@@ -439,7 +439,9 @@ pub(crate) const SUITES: &[Suite] = &[
         about: "real PostgreSQL 18 and 17: the orders of events that lose commits under simpler protocols",
         inputs: REAL,
         command: "export PILOT_STORIES=postgresql-schedules && PILOT_POSTGRESQL=18 cargo test --workspace --test stories && \
-                  PILOT_POSTGRESQL=17 cargo test --workspace --test stories",
+                  PILOT_POSTGRESQL=17 cargo test --workspace --test stories && early=$(.ci/postgresql 17.4) && \
+                  PILOT_POSTGRESQL=17 PILOT_E2E_POSTGRESQL_17=$early PILOT_STORIES=postgresql-schedules::checkpointer \
+                  cargo test --workspace --test stories",
     },
     Suite {
         name: "postgresql-all-on-17",

@@ -18,6 +18,8 @@ use std::time::Duration;
 /// Before these releases, a server that has just started may commit without its synchronous standbys. They also have the fixes
 /// of `pg_rewind`, which deleted WAL that it needed, and of a standby that looped at a record across pages.
 const LEAST_RELEASES: [&str; 2] = ["15.13", "16.9"];
+/// The same release of 17. Clusters run earlier ones, so a promotion makes up for the first fix.
+const FIXED_17: &str = "17.5";
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
 /// The supervisor's note in the configuration directory, for a pilot that starts beside a running server.
 pub(crate) const IMAGE_VERSION: &str = "image-version";
@@ -105,6 +107,11 @@ fn versions(files: &Files) -> Versions {
     let noted = notes::version(&files.root, VERSION);
     let last = noted.filter(|text| Version::parse(text).is_some_and(|version| major_of(&version) == major));
     Versions { program: None, last: last.or_else(|| Some(major.to_string())), readable_from: Some(major.to_string()) }
+}
+
+/// Whether this release, which pilots run, waits for no standby until its checkpointer has started.
+pub(crate) fn commits_alone_at_start(version: &Version) -> bool {
+    Version::parse(FIXED_17).is_some_and(|fixed| major_of(version) == major_of(&fixed) && *version < fixed)
 }
 
 /// Refuses a minor release that lacks a fix on which the election relies.

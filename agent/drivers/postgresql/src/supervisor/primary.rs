@@ -10,6 +10,7 @@ use super::waiting::{Pace, Unchanged, showing_progress};
 use super::{accounts, database, early_start, refused, slots, tablespaces, timelines};
 use crate::access::PRIVATE;
 use crate::container::{TaskError, failed};
+use crate::upgrade::commits_alone_at_start;
 use crate::volume::Files;
 use election::gate::Outcome;
 use election::{Term, VoterId, Voters};
@@ -32,6 +33,9 @@ const WRITTEN_SEGMENT: &str = "SELECT CASE WHEN NOT pg_is_in_recovery() THEN pg_
 const STANDBY_SENDERS: &str = "SELECT pid FROM pg_stat_replication WHERE application_name ~* '^v[0-9a-f]{16}_t[0-9]+$'";
 const COMMIT_WAITS: &str =
     "SELECT EXISTS (SELECT FROM pg_stat_activity WHERE wait_event_type = 'IPC' AND wait_event = 'SyncRep')";
+/// It has these events only in its main loop, which follows `SyncRepUpdateSyncStandbysDefined`.
+const CHECKPOINTER_RUNS: &str = "SELECT EXISTS (SELECT FROM pg_stat_activity \
+    WHERE backend_type = 'checkpointer' AND (wait_event_type IN ('Activity', 'IO') OR wait_event = 'CheckpointWriteDelay'))";
 /// A shutdown would wait until each consumer has confirmed all changes.
 const END_LOGICAL_SENDERS: &str =
     "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_type = 'logical' AND active";
@@ -71,7 +75,24 @@ pub(super) async fn promote(server: &Server, term: Term, voters: &Voters) -> Res
         create_slots(server, &mut session, &standbys).await;
         confirm(server, STANDBY_NAMES, &names).await?;
     }
+    if commits_alone_at_start(&postmaster.binaries.version) {
+        await_checkpointer(&postmaster, &mut session).await?;
+    }
     Ok(Outcome::Promoted(server.on_volume(move |files| timelines::history(files, term)).await?))
+}
+
+/// Returns once commits wait for the named standbys. No probe runs and no client is admitted before that.
+async fn await_checkpointer(postmaster: &Postmaster, session: &mut Session<'_>) -> Result<(), TaskError> {
+    let pace = Pace::new();
+    while pace.elapsed() < BUSY_FOR {
+        postmaster.check()?;
+        match session.row(CHECKPOINTER_RUNS).await {
+            Ok(row) if row.flag(0) => return Ok(()),
+            Err(error) if !is_temporary(&error) => return Err(error.into()),
+            Ok(_) | Err(_) => pace.pause().await,
+        }
+    }
+    Err(refused("the checkpointer has not started, so commits would wait for no standby: see the server's log"))
 }
 
 /// See [`election::gate::Action::Reconfigure`].

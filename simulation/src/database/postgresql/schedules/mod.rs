@@ -54,6 +54,7 @@ pub const SCHEDULES: &[Scenario<Stage, Result<(), ScenarioError>>] = schedules![
     torn::reconnected_follower_skips_no_hole on 3,
     torn::hole_before_the_fork_is_repaired on 3,
     quorum::new_primary_waits_without_its_checkpointer on 2,
+    quorum::late_checkpointer_lets_no_commit_pass on 2,
     quorum::second_voter_needs_no_restart on 2,
     quorum::reconnected_standby_counts_once on 3,
     quorum::removed_fourth_voter_is_not_counted on 4,

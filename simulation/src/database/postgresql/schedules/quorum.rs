@@ -3,13 +3,16 @@
 use super::Outcome;
 use super::rig::{A, B, C, D, E, Lead, MARKS, Pilots, Rig, THREE, throughout, until};
 use crate::database::postgresql::sql::PATIENT;
-use crate::scenario::sandbox::must;
+use crate::sandbox::process_tree::Frozen;
+use crate::scenario::sandbox::{failed, must};
 use election::command::{Order, Role};
 use election::pilot::{Event, Goal};
-use election::{Term, VoterId};
+use election::{Stamp, Term, VoterId, Voters};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 const NAMES: &str = "SHOW synchronous_standby_names";
+const STARTED_CHECKPOINTERS: &str = "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'checkpointer'";
 const FOUR: &[VoterId] = &[A, B, C, D];
 const FIVE: &[VoterId] = &[A, B, C, D, E];
 
@@ -48,6 +51,45 @@ pub(super) async fn new_primary_waits_without_its_checkpointer(rig: &mut Rig) ->
     commit.acknowledged().await?;
     rig.check_marks(&lead, &[A, B], "alone x").await?;
     Ok("the checkpointer was suspended from before the promotion".to_owned())
+}
+
+/// Schedule 5 at a start. Before 17.5, no commit waits until the checkpointer has read the names for the first time.
+pub(super) async fn late_checkpointer_lets_no_commit_pass(rig: &mut Rig) -> Outcome<String> {
+    rig.found(&[A, B], &[A, B]).await?;
+    if rig[A].query("SELECT current_setting('server_version_num')::int >= 180000").await? == "t" {
+        return Ok("skipped: from 18 on, the checkpointer is not the server's first child".to_owned());
+    }
+    rig.seal(3, &[A, B]).await?;
+    let checkpointer = start_without_checkpointer(rig).await?;
+    let voters = Voters { stamp: Stamp { term: Term(3), version: 1 }, members: [A, B].into() };
+    rig[A].order(3, Order::Promote(voters))?;
+    rig[A].await_value("SELECT pg_is_in_recovery()", "f").await?;
+    throughout(async || {
+        let acknowledged = rig[A].reports()?.observation.acknowledged;
+        must(acknowledged.is_none(), "a heartbeat has committed without a standby")
+    })
+    .await?;
+    rig[A].must_return(STARTED_CHECKPOINTERS, "0").await?;
+
+    drop(checkpointer);
+    let lead = rig.promote(3, A, &[A, B]).await?;
+    rig.open(&lead, &[A, B]).await?;
+    Ok("the checkpointer was suspended before its main loop".to_owned())
+}
+
+async fn start_without_checkpointer(rig: &mut Rig) -> Outcome<Frozen> {
+    for _ in 0..50 {
+        rig.restart(A).await?;
+        rig[A].order(3, Order::Seal)?;
+        // The link sends the order meanwhile.
+        tokio::time::sleep(Duration::from_millis(5)).await;
+        let checkpointer = rig[A].freeze_first_child()?;
+        rig.seal(3, &[A]).await?;
+        if until("the start of A", async || rig[A].query(STARTED_CHECKPOINTERS).await).await? == "0" {
+            return Ok(checkpointer);
+        }
+    }
+    Err(failed("the checkpointer has always started before it was suspended"))
 }
 
 /// Schedule 5 without an election. The change of voters must not end while the checkpointer is stalled.

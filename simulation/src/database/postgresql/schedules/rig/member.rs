@@ -6,6 +6,7 @@ use crate::database::postgresql::servers::{SMALL, SUPERUSER, servers};
 use crate::sandbox::engine::{MARK, Sandbox};
 use crate::sandbox::layout::Layout;
 use crate::sandbox::process::{self, Signal};
+use crate::sandbox::process_tree::Frozen;
 use crate::sandbox::secrets::{PILOT_USER, secret};
 use crate::sandbox::{addresses, process_tree, unprivileged};
 use crate::scenario::sandbox::{failed, must};
@@ -18,6 +19,7 @@ use std::fs::{self, File};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::time::{Duration, Instant};
 use tokio::process::Child;
 
 /// The `max_connections` that every member has at first.
@@ -132,6 +134,19 @@ impl Member {
 
     pub(crate) fn has_server(&self) -> bool {
         self.postmaster().is_some_and(process::runs)
+    }
+
+    /// Suspends the first child of a server that is starting. It spins, because that child is ready within a millisecond.
+    pub(crate) fn freeze_first_child(&self) -> Outcome<Frozen> {
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while Instant::now() < deadline {
+            let Some(pid) = self.postmaster() else { continue };
+            let children = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
+            if let Some(first) = children.split_whitespace().next() {
+                return Ok(Frozen::new([first.parse().map_err(failed)?]));
+            }
+        }
+        Err(failed(format!("{self} starts no server")))
     }
 
     /// Kills every process of a running server, but not its supervisor.
