@@ -1,7 +1,9 @@
 """`pilot adopt` on a real Kubernetes. `.ci/kubernetes-adopt` sets it up."""
 
 import argparse
+import json
 import os
+import shlex
 import tempfile
 import time
 from dataclasses import replace
@@ -18,6 +20,92 @@ def adopt_and_apply(shop: Namespace) -> None:
     shop.run("kubectl apply -f -", printed)
     assert shop.get("statefulset orders")["spec"] == before
     shop.check_data()
+
+
+def old_manifests_start_nothing(shop: Namespace) -> None:
+    shop.refused("kubectl apply --server-side --force-conflicts -f -", "immutable", text=shop.manifests)
+    eventually("the old pod", lambda: "Unschedulable" in str(shop.get("pods -l pod-template-hash")))
+    for command in [ADOPT, UNDO]:
+        shop.refused(f"{command} --yes", "Deployment orders is back")
+    shop.check_data()
+    shop.run("kubectl delete deployment orders --cascade=foreground")
+
+
+def accounts_are_not_taken_over(shop: Namespace, superuser: str) -> None:
+    shop.login("right", superuser, "secret")
+    shop.login("wrong", superuser, "it's $(wrong)")
+    shop.login("new", "pilot", "another")
+    flags = "--credentials-secret right --superuser-secret wrong"
+    shop.refused(f"{ADOPT} --yes {flags}", "an account of yours", "would replace the password")
+    shop.run(f"{ADOPT} --dry-run --credentials-secret new --superuser-secret right")
+    shop.run("kubectl delete secret right wrong new")
+
+
+def settings_outside_the_manifest(shop: Namespace) -> None:
+    shop.install(POSTGRESQL, "StatefulSet", has_template=True)
+    shop.check_data()
+    accounts_are_not_taken_over(shop, "shop")
+    shop.query("DROP DATABASE postgres")
+    shop.refused(f"{ADOPT} --yes", "CREATE DATABASE postgres")
+    shop.run(shop.inside(f"cp -p {POSTGRESQL.path}/pg_hba.conf {POSTGRESQL.path}/rules"))
+    rules = f"hba_file = '{POSTGRESQL.path}/rules'"
+    for setting in ["port = 5433", "listen_addresses = localhost", "synchronous_standby_names = far", rules]:
+        shop.query(f"ALTER SYSTEM SET {setting}")
+    # It stands for a custom image's entry point, and comes first in PATH.
+    script = '#!/bin/sh\nexec /usr/local/bin/docker-entrypoint.sh "$@" -c work_mem=9MB'
+    shop.run(f"kubectl create configmap entry --from-literal=docker-entrypoint.sh={shlex.quote(script)}")
+    pod = {
+        "containers": [{"name": "server", "volumeMounts": [{"name": "entry", "mountPath": "/usr/local/sbin"}]}],
+        "volumes": [{"name": "entry", "configMap": {"name": "entry", "defaultMode": 0o755}}],
+    }
+    patch = json.dumps({"spec": {"template": {"spec": pod}}})
+    shop.run(f"kubectl patch statefulset orders -p '{patch}'")
+    shop.run("kubectl rollout status statefulset orders")
+    eventually("the restart", lambda: shop.run(shop.inside("pg_isready -p 5433")))
+    expected = ["port 5433", "listen_addresses", "synchronous_standby_names", "hba_file", "runs with work_mem"]
+    shop.refused(f"{ADOPT} --yes", *expected)
+
+
+def server_with_tls(shop: Namespace) -> None:
+    shop.install(POSTGRESQL, "Deployment")
+    shop.grant_volume()
+    shop.check_data()
+    at = shop.directory
+    signed = f"-CA {at}/own.crt -CAkey {at}/own.key -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:orders"
+    for name, flags in [("own", ""), ("signed", signed)]:
+        run(f"openssl req -new -x509 -nodes -subj /CN={name} -out {at}/{name}.crt -keyout {at}/{name}.key {flags}")
+        entries = f"tls.crt={at}/{name}.crt,tls.key={at}/{name}.key,ca.crt={at}/own.crt"
+        shop.run(f"kubectl create secret generic {name} --from-file={entries}")
+    for setting, name in [("ssl_cert_file", "own.crt"), ("ssl_key_file", "own.key")]:
+        store = f"cd $PGDATA; umask 077; cat >{name}; chown postgres {name}"
+        shop.run(f"kubectl exec -i service/orders -- sh -c '{store}'", (at / name).read_text())
+        shop.query(f"ALTER SYSTEM SET {setting} = '{name}'")
+    shop.query("ALTER SYSTEM SET ssl = on")
+    shop.query("SELECT pg_reload_conf()")
+    shop.refused(f"{ADOPT} --yes", "ssl on")
+    shop.refused(f"{ADOPT} --yes --tls-secret own", "members would refuse each other")
+
+    session = "psql -h 127.0.0.1 -U shop -d sslmode=disable -c 'SELECT pg_sleep(900)'"
+    shop.run(shop.inside(f'sh -c "{session} >/dev/null 2>&1 &"'))
+    sleepers = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+    eventually("a session without TLS", lambda: shop.query(f"SELECT pid {sleepers}"))
+    shop.run(shop.inside(f"sed -i '$a hostssl all all all cert' {POSTGRESQL.path}/pg_hba.conf"))
+    shop.refused(f"{ADOPT} --yes --tls-secret signed", "shop at 127.0.0.1", "other client certificates")
+    shop.run(shop.inside(f"sed -i '$d' {POSTGRESQL.path}/pg_hba.conf"))
+    shop.query(f"SELECT pg_cancel_backend(pid) {sleepers}")
+
+    # It leaves no room for the PVC that reserves the old name.
+    run(f"kubectl -n {shop.name} create quota one --hard=persistentvolumeclaims=1")
+    shop.original = shop.state()
+    shop.run(f"{ADOPT} --yes --tls-secret signed")
+    shop.check_data()
+    # With this variable, the original server exits at each start.
+    shop.run("""kubectl patch configmap orders -p '{"data": {"PGPORT": "none"}}'""")
+    assert shop.kill_at(UNDO, r".*stays ready")
+    shop.refused(f"{UNDO} --yes --timeout 20s", "timed out waiting for")
+    shop.run("""kubectl patch configmap orders -p '{"data": {"PGPORT": null}}'""")
+    shop.run(f"{UNDO} --yes")
+    shop.check_restored()
 
 
 def refusals_and_early_undo(shop: Namespace) -> None:
@@ -50,6 +138,7 @@ def deployment_is_interrupted_undone_and_grown(shop: Namespace) -> None:
     shop.query("ALTER SYSTEM SET work_mem = '7MB'")
     shop.interrupted(ADOPT)
     shop.check_data()
+    old_manifests_start_nothing(shop)
     shop.interrupted(UNDO)
     shop.check_restored()
     assert shop.query("SHOW work_mem") == "7MB"
@@ -76,6 +165,9 @@ def standalone_keeps_its_passwords(shop: Namespace) -> None:
     shop.grant_volume()
     create = "db.createUser({user: 'root', pwd: 'secret', roles: ['root']})"
     eventually("the first user", lambda: shop.run(shop.inside(f'{MONGOSH} admin --eval "{create}"')))
+    shop.login("root", "root", "another")
+    shop.refused(f"{ADOPT} --yes --credentials-secret root", "omit --credentials-secret")
+    shop.run("kubectl delete secret root")
     there_and_back(shop)
     adopt_and_apply(shop)
     shop.refused(shop.inside(f"{MONGOSH} shop --eval 'db.t.findOne()'"), "requires authentication")
@@ -85,6 +177,13 @@ def standalone_keeps_its_passwords(shop: Namespace) -> None:
 def set_with_a_plain_pvc(shop: Namespace) -> None:
     shop.install(MYSQL, "StatefulSet")
     shop.grant_volume()
+    shop.check_data()
+    accounts_are_not_taken_over(shop, "root")
+    # It stands for a file in a custom image.
+    options = "/etc/mysql/conf.d/own.cnf"
+    shop.run(f"kubectl exec -i service/orders -- tee {options}", "[mysqld]\nrequire_secure_transport = ON\n")
+    shop.refused(f"{ADOPT} --yes", f"{options} sets require_secure_transport")
+    shop.run(shop.inside(f"rm {options}"))
     there_and_back(shop)
     adopt_and_apply(shop)
 
@@ -106,6 +205,8 @@ def there_and_back(shop: Namespace) -> None:
 
 SCENARIOS = {
     "postgresql": [
+        settings_outside_the_manifest,
+        server_with_tls,
         refusals_and_early_undo,
         deployment_is_interrupted_undone_and_grown,
         ordered_set_needs_no_cluster_wide_permission,

@@ -45,6 +45,7 @@ def eventually(what: str, check: Callable[[], object]) -> None:
 class Namespace:
     def __init__(self, name: str, directory: Path) -> None:
         self.name = name
+        self.directory = directory
         self.written: list[str] = []
         self.environment = {**os.environ, "KUBECONFIG": str(directory / "kubeconfig")}
         run(f"kubectl create namespace {name}")
@@ -81,9 +82,9 @@ class Namespace:
     def run(self, command: str, text: str = "") -> str:
         return run(self.typed(command), text, self.environment)
 
-    def refused(self, command: str, *expected: str) -> None:
+    def refused(self, command: str, *expected: str, text: str = "") -> None:
         try:
-            self.run(command)
+            self.run(command, text)
         except CommandFailed as error:
             assert all(part in str(error) for part in expected), error
         else:
@@ -96,9 +97,14 @@ class Namespace:
         self.server = server
         self.workload = f"{kind}/orders"
         objects = {"apiVersion": "v1", "kind": "List", "items": manifests(server, kind, has_template, replicas)}
-        self.run("kubectl apply -f -", json.dumps(objects))
+        self.manifests = json.dumps(objects)
+        self.run("kubectl apply -f -", self.manifests)
         self.run(f"kubectl rollout status {self.workload} --timeout={PATIENCE}s")
         self.original = self.state()
+
+    def login(self, secret: str, user: str, password: str) -> None:
+        entries = f"--from-literal=username={user} --from-literal=password={shlex.quote(password)}"
+        self.run(f"kubectl create secret generic {secret} {entries}")
 
     def state(self) -> object:
         """What an undo restores."""

@@ -6,6 +6,8 @@ use crate::cli::objects::{self, items};
 use http::Method;
 use serde_json::{Value, json};
 
+const BAD_REQUEST: u16 = 400;
+const INVALID: u16 = 422;
 const NOT_FOUND: u16 = 404;
 const CONFLICT: u16 = 409;
 pub(super) const FORBIDDEN: u16 = 403;
@@ -17,6 +19,13 @@ pub(super) struct ApiError {
     /// Absent if the API server did not answer.
     pub(super) code: Option<u16>,
     pub(super) message: String,
+}
+
+impl ApiError {
+    /// Whether it has a code with which admission rejects an object.
+    pub(super) fn is_rejection(&self) -> bool {
+        matches!(self.code, Some(BAD_REQUEST | FORBIDDEN | INVALID))
+    }
 }
 
 pub(super) struct Api {

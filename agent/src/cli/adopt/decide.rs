@@ -5,8 +5,10 @@
 
 use super::journal::{Journal, Step};
 use super::object::{
-    CLAIM, CONFIG_MAP, Key, Objects, POD, SECRET, SET, VOLUME, has_pilots, is_terminating, mounts_claim, replicas, text,
+    CLAIM, CONFIG_MAP, Key, Objects, POD, SECRET, SET, VOLUME, has_pilots, is_own_pod, is_terminating, mounts_claim,
+    replicas, text,
 };
+use super::placeholder;
 use crate::cli::cluster::{is_ready, owns};
 use crate::cli::objects::{items, name_of};
 use bootstrap::names;
@@ -84,6 +86,7 @@ pub(super) fn decide(journal: &Journal, step: &Step, seen: &Objects) -> Outcome 
         Step::StopOriginal => stop_original(journal, seen),
         Step::StopPilots => stop_pilots(journal, seen),
         Step::Rebind { from, to } => rebind(from, to, seen),
+        Step::Reserve { claim } => reserve(claim, seen),
         Step::RestorePolicy { volume, claim, policy } => restore_policy(volume, claim, policy, seen),
         Step::Run { pod, claim, .. } => run(journal, pod, claim, seen),
         Step::Start { workload, claim } => start(journal, workload, claim, seen),
@@ -205,6 +208,9 @@ fn rebind(from: &str, to: &Value, seen: &Objects) -> Outcome {
     }
     let target = seen.find(&Key::of(to));
     if let Some(target) = target {
+        if placeholder::is_one(target) {
+            return delete(target, Dependents::Background);
+        }
         // A PVC that waits for its first consumer has no volume yet.
         if target["spec"]["volumeName"] != name {
             return Err(Interference::Recreated(Key::of(to)));
@@ -231,6 +237,14 @@ fn rebind(from: &str, to: &Value, seen: &Objects) -> Outcome {
     match target {
         Some(_) => Ok(Decision::Wait(format!("{} to be bound", Key::of(to)))),
         None => create(to),
+    }
+}
+
+fn reserve(claim: &str, seen: &Objects) -> Outcome {
+    match seen.get(CLAIM, claim) {
+        None => create(&placeholder::new(claim)),
+        Some(found) if placeholder::is_one(found) => Ok(Decision::Advance),
+        Some(found) => Err(Interference::Recreated(Key::of(found))),
     }
 }
 
@@ -358,5 +372,6 @@ fn await_original(journal: &Journal, seen: &Objects) -> Outcome {
     if available(workload) == Some(replicas(workload)) {
         return Ok(Decision::Advance);
     }
-    Ok(Decision::Wait(format!("{key} to be ready")))
+    let pod = seen.all(POD).find(|pod| is_own_pod(workload, pod) && !is_ready(pod));
+    Ok(Decision::Wait(format!("{} to be ready", pod.map_or_else(|| key.to_string(), pod_state))))
 }

@@ -9,6 +9,8 @@ use crate::cli::text::{duration, quiet};
 use std::time::{Duration, Instant};
 
 const POLL_EVERY: Duration = Duration::from_millis(500);
+/// Without a probe, a server that crashes at each start is ready in between.
+const READY_FOR: Duration = Duration::from_secs(15);
 const REPORT_EVERY: Duration = Duration::from_secs(15);
 
 #[derive(Debug, thiserror::Error)]
@@ -28,7 +30,14 @@ pub(super) enum Stopped {
 pub(super) async fn run(api: &Api, journal: &mut Journal, timeout: Duration) -> Result<(), Stopped> {
     while let Some(step) = journal.remaining().first() {
         eprintln!("[{}/{}] {step}", journal.done + 1, journal.steps.len());
-        let seen = finish(api, journal, step, timeout).await?;
+        let seen = match finish(api, journal, step, timeout).await {
+            // A quota or policy must not keep the server down.
+            Err(Stopped::Api(error)) if error.is_rejection() && matches!(step, Step::Reserve { .. }) => {
+                eprintln!("  warning: skipped, so never apply the old manifests again: {}", quiet(&error.message));
+                observe(api, journal).await?
+            }
+            result => result?,
+        };
         journal.done += 1;
         store(api, journal, &seen).await?;
     }
@@ -65,10 +74,19 @@ async fn observe(api: &Api, journal: &Journal) -> Result<Objects, Stopped> {
 async fn finish(api: &Api, journal: &Journal, step: &Step, timeout: Duration) -> Result<Objects, Stopped> {
     let mut last_write = None;
     let mut progress = Instant::now();
+    let mut unfinished = progress;
     let mut next_report = progress + POLL_EVERY * 4;
     loop {
         let seen = observe(api, journal).await?;
-        let awaited = match decide(journal, step, &seen)? {
+        let decision = decide(journal, step, &seen)?;
+        if decision != Decision::Advance {
+            unfinished = Instant::now();
+        }
+        let awaited = match decision {
+            Decision::Advance if *step == Step::AwaitOriginal && unfinished.elapsed() < READY_FOR => {
+                tokio::time::sleep(POLL_EVERY).await;
+                continue;
+            }
             Decision::Advance => {
                 report_task(step, &seen);
                 return Ok(seen);

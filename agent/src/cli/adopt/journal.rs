@@ -2,7 +2,7 @@
 //!
 //! It is stored in a Secret, because a workload's manifest may hold passwords. Later releases must keep reading it.
 
-use super::object::{CLAIM, CONFIG_MAP, Key, SECRET, SET, VOLUME, has_pilots, text};
+use super::object::{CLAIM, CONFIG_MAP, Key, SECRET, SET, VOLUME, entry, has_pilots, text};
 use crate::cli::objects::name_of;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -64,6 +64,10 @@ pub(super) enum Step {
         from: String,
         to: Value,
     },
+    /// Gives the name of a deleted PVC to a placeholder.
+    Reserve {
+        claim: String,
+    },
     RestorePolicy {
         volume: String,
         claim: String,
@@ -115,7 +119,7 @@ impl Journal {
     }
 
     pub(super) fn read(secret: &Value) -> Result<Self, Unreadable> {
-        let bytes = STANDARD.decode(text(&secret["data"][ENTRY])).unwrap_or_default();
+        let bytes = entry(secret, ENTRY);
         serde_json::from_slice(&bytes).map_err(|_| Unreadable(name_of(secret).to_owned()))
     }
 
@@ -148,7 +152,9 @@ impl Step {
                 vec![Key::new(CLAIM, from), Key::of(to), Key::new(VOLUME, text(&to["spec"]["volumeName"]))]
             }
             Self::RestorePolicy { volume, claim, .. } => vec![Key::new(CLAIM, claim), Key::new(VOLUME, volume)],
-            Self::Run { claim, .. } | Self::Start { claim, .. } => vec![Key::new(CLAIM, claim)],
+            Self::Reserve { claim } | Self::Run { claim, .. } | Self::Start { claim, .. } => {
+                vec![Key::new(CLAIM, claim)]
+            }
             Self::StopOriginal
             | Self::StopPilots
             | Self::Replace(_)
@@ -159,7 +165,7 @@ impl Step {
         }
     }
 
-    /// The objects that the step may create.
+    /// The objects that the step must be able to create.
     pub(super) fn creations(&self) -> &[Value] {
         match self {
             Self::Create(objects) => objects,
@@ -172,6 +178,7 @@ impl Step {
             | Self::Patch { .. }
             | Self::StopOriginal
             | Self::StopPilots
+            | Self::Reserve { .. }
             | Self::RestorePolicy { .. }
             | Self::Restart { .. }
             | Self::AwaitAdoption
@@ -195,6 +202,9 @@ impl fmt::Display for Step {
             Self::Rebind { from, to } => {
                 write!(f, "delete PVC {from}, and bind its retained volume to {}", Key::of(to))
             }
+            Self::Reserve { claim } => {
+                write!(f, "create PVC {claim} without a volume, so that the old manifests start no empty server")
+            }
             Self::RestorePolicy { volume, policy, .. } => {
                 write!(f, "set the reclaim policy of {VOLUME} {volume} back to {policy}")
             }
@@ -212,7 +222,7 @@ impl fmt::Display for Step {
             Self::Restart { .. } => write!(f, "RESTART THE PODS, one at a time"),
             Self::AwaitAdoption => write!(f, "wait until the pilots have adopted every member"),
             Self::AwaitPrimary => write!(f, "wait until the primary's pod has its label"),
-            Self::AwaitOriginal => write!(f, "wait until the workload is ready"),
+            Self::AwaitOriginal => write!(f, "wait until the workload stays ready"),
         }
     }
 }

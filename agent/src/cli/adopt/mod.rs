@@ -12,6 +12,7 @@ mod inventory;
 mod journal;
 mod object;
 mod obstacles;
+mod placeholder;
 mod plan;
 mod preflight;
 mod refusal;
@@ -212,12 +213,13 @@ async fn begin(api: &Api, args: &AdoptArgs) -> anyhow::Result<Journal> {
     ensure!(obstacles.is_empty(), refused(&args.name, &obstacles));
 
     let mut problems = preflight::rejections(api, &plan.journal).await?;
-    problems.extend(preflight::data_problems(api, &args.kube, &plan, &seen).await?);
+    let findings = preflight::inspect_server(api, &args.kube, &plan, &seen).await?;
+    problems.extend(findings.problems);
     if !problems.is_empty() {
         problems.extend([instead, warnings::before_editing(&plan.journal.original)]);
         return Err(refused(&args.name, &problems));
     }
-    show_notes(&plan.converted.notes);
+    show_notes(&[plan.converted.notes, findings.warnings].concat());
     Ok(plan.journal)
 }
 
@@ -234,14 +236,14 @@ async fn begin_undo(api: &Api, adoption: &Journal) -> anyhow::Result<Journal> {
 
 async fn resume(api: &Api, journal: Journal) -> anyhow::Result<Journal> {
     if journal.remaining().is_empty() && !journal.is_undo {
-        let mut seen = Objects::default();
-        api.read(&[Key::new(SET, journal.name())], &mut seen).await?;
+        let seen = inventory::of_namespace(api, journal.name()).await?;
         ensure!(
-            seen.0.iter().any(object::has_pilots),
+            seen.get(SET, journal.name()).is_some_and(object::has_pilots),
             "{} records a complete adoption, but its StatefulSet is gone or has no pilots: pass --undo, or delete the \
              Secret if you have removed that cluster",
             journal.key()
         );
+        undo::check_not_reapplied(&journal, &seen)?;
         eprintln!("These are the manifests as of the adoption: check `replicas` and the images before you apply them.");
         return Ok(journal);
     }

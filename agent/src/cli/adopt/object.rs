@@ -2,6 +2,8 @@
 
 use crate::cli::cluster::{agent, owns};
 use crate::cli::objects::{items, name_of};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::fmt;
@@ -67,6 +69,17 @@ impl Objects {
 
 pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+/// An entry of a stored Secret. It is empty if that lacks it.
+pub(super) fn entry(secret: &Value, name: &str) -> Vec<u8> {
+    STANDARD.decode(text(&secret["data"][name])).unwrap_or_default()
+}
+
+/// The Secret behind one of a workload's volumes, or null.
+pub(super) fn mounted_secret<'a>(workload: &Value, volume: &str, seen: &'a Objects) -> &'a Value {
+    let volume = named(&template(workload)["spec"]["volumes"], volume);
+    seen.get(SECRET, text(&volume["secret"]["secretName"])).unwrap_or(&Value::Null)
 }
 
 pub(super) fn replicas(workload: &Value) -> u64 {

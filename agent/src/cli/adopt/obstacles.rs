@@ -2,8 +2,8 @@
 
 use super::journal::{SingleServer, Step};
 use super::object::{
-    CLAIM, CONFIG_MAP, Key, Objects, POD, SECRET, SET, VOLUME, is_own_pod, is_terminating, mounts_claim, replicas,
-    template, text,
+    CLAIM, CONFIG_MAP, Key, Objects, POD, SECRET, SET, VOLUME, entry, is_own_pod, is_terminating, mounted_secret,
+    mounts_claim, replicas, template, text,
 };
 use super::plan::Plan;
 use super::refusal::Refusal;
@@ -11,6 +11,7 @@ use crate::cli::cluster::is_ready;
 use crate::cli::objects::{items, name_of};
 use bootstrap::names;
 use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, SUPERUSER};
+use driver_core::internal::certificate_problem;
 use serde_json::Value;
 
 /// The objects that must not exist yet.
@@ -64,10 +65,21 @@ pub(super) fn find(plan: &Plan, workload: &Value, seen: &Objects) -> Vec<Refusal
             found.push(Refusal::MissingSecret(key.name, entry.to_owned()));
         }
     }
+    found.extend(certificate(plan, seen));
     if let Some(single) = &plan.journal.single {
         found.extend(of_volume(plan, single, workload, seen));
     }
     found
+}
+
+/// A single server presents the Secret's certificate from now on, and only a second member would verify it.
+fn certificate(plan: &Plan, seen: &Objects) -> Option<Refusal> {
+    let secret = mounted_secret(&plan.converted.set, CLIENT_TLS, seen);
+    if secret.is_null() || plan.converted.tasks.is_none() {
+        return None;
+    }
+    let problem = certificate_problem(&|name| entry(secret, name))?;
+    Some(Refusal::Certificate(name_of(secret).to_owned(), problem))
 }
 
 fn owner(plan: &Plan, object: &Value) -> Option<Refusal> {

@@ -42,6 +42,12 @@ pub(super) fn plan(workload: &Value, seen: &Objects, request: &Request) -> Resul
     // Its remedy is a restart, so the injection must first have found the data on the PVC.
     check_tag(text(&container(workload, &converted.survey.container)["image"]))?;
     let journal = journal(workload, &converted, seen);
+    if workload["kind"] == DEPLOYMENT
+        && let Some(single) = &journal.single
+        && single.reclaim_policy.is_none()
+    {
+        return Err(Refusal::SameClaim(single.claim.clone(), converted.survey.claim));
+    }
     converted.notes.extend(warnings::of(&journal, &converted.set, seen));
     Ok(Plan { journal, converted })
 }
@@ -137,6 +143,7 @@ fn stop_and_start(workload: &Value, single: &SingleServer, converted: &Converted
         let metadata = json!({ "name": claim, "namespace": workload["metadata"]["namespace"], "labels": labels });
         let to = json!({ "apiVersion": "v1", "kind": CLAIM, "metadata": metadata, "spec": bound_spec(original_claim) });
         steps.extend([Step::StopOriginal, Step::Rebind { from: name_of(original_claim).to_owned(), to }]);
+        steps.push(Step::Reserve { claim: name_of(original_claim).to_owned() });
     } else {
         steps.push(Step::StopOriginal);
         steps.push(Step::Patch {

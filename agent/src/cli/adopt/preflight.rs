@@ -11,6 +11,7 @@ use anyhow::Context;
 use std::collections::BTreeSet;
 use std::process::Stdio;
 use std::time::Duration;
+use tokio::io::AsyncWriteExt;
 
 const CHECK_WITHIN: Duration = Duration::from_secs(120);
 
@@ -64,24 +65,51 @@ pub(super) async fn rejections(api: &Api, journal: &Journal) -> Result<Vec<Strin
     Ok(rejections)
 }
 
-/// Why the pilot would refuse the data on the running server's volume.
-pub(super) async fn data_problems(
+#[derive(Default)]
+pub(super) struct Findings {
+    /// Why the pilot would refuse the data, or would admit other clients than the server does now.
+    pub(super) problems: Vec<String>,
+    pub(super) warnings: Vec<String>,
+}
+
+/// Checks what only a running single server shows.
+pub(super) async fn inspect_server(
     api: &Api,
     kube: &KubeArgs,
     plan: &Plan,
     seen: &Objects,
-) -> anyhow::Result<Vec<String>> {
-    let Some(tasks) = plan.converted.tasks else { return Ok(Vec::new()) };
+) -> anyhow::Result<Findings> {
+    let Some(tasks) = plan.converted.tasks else { return Ok(Findings::default()) };
     let mut pods = seen.all(POD).filter(|pod| is_own_pod(&plan.journal.original, pod));
     let pod = name_of(pods.find(|pod| is_ready(pod)).context("the workload has no ready pod")?);
     let mut kubectl = tokio::process::Command::new("kubectl");
     kubectl.args(["exec", "--namespace", &api.namespace, pod, "--container", &plan.journal.container]);
     kubectl.args(kube.kubeconfig.as_ref().map(|path| format!("--kubeconfig={}", path.display())));
     kubectl.args(kube.context.as_ref().map(|context| format!("--context={context}")));
-    kubectl.arg("--").args(task::check(tasks, &plan.converted)).stdin(Stdio::null()).kill_on_drop(true);
+    kubectl.args(["--stdin", "--", "sh"]).kill_on_drop(true);
+    kubectl.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = kubectl.spawn().context("cannot run kubectl, which must be in PATH")?;
+    let script = task::check(tasks, &plan.journal.original, &plan.converted, seen);
+    let run = async {
+        if let Some(mut input) = child.stdin.take() {
+            // If kubectl has failed, its own message says more.
+            let _ = input.write_all(script.as_bytes()).await;
+        }
+        child.wait_with_output().await
+    };
     let failure = format!("cannot inspect the data in pod {pod}, so nothing was changed");
-    let output = tokio::time::timeout(CHECK_WITHIN, kubectl.output()).await.context(failure.clone())?;
-    let output = output.context("cannot run kubectl, which must be in PATH")?;
-    anyhow::ensure!(output.status.success(), "{failure}: {}", String::from_utf8_lossy(&output.stderr).trim());
-    Ok(String::from_utf8_lossy(&output.stdout).lines().map(|line| format!("in pod {pod}, {line}")).collect())
+    let output = tokio::time::timeout(CHECK_WITHIN, run).await.context(failure.clone())??;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let mut lines = printed.lines();
+    let is_complete = lines.next_back() == Some(task::CHECKED);
+    anyhow::ensure!(is_complete, "{failure}: {}", String::from_utf8_lossy(&output.stderr).trim());
+    let mut findings = Findings::default();
+    for line in lines {
+        if line.starts_with("warning: ") {
+            findings.warnings.push(line.to_owned());
+        } else {
+            findings.problems.push(format!("in pod {pod}, {line}"));
+        }
+    }
+    Ok(findings)
 }

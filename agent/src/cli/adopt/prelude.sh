@@ -1,38 +1,20 @@
 # shellcheck shell=sh
-# Precedes a database's script, which defines `check`, `prepare` and `release`. The last two must be safe to repeat.
+# Precedes a database's `tasks.sh`, which defines `prepare` and `release`. Both must be safe to repeat.
 #
 # VOLUME, DATA          the PVC's mount path, and the original data directory
 # OWNER                 the user ID under a pilot, unless the platform assigns it
 # HAS_TLS, HAS_RULES    whether the pilot has a certificate, and access rules that replace those in the data
 # CLUSTER, MEMBER_HOST  the names of the cluster and of its first member
 # LOGIN                 the generated account of the pilots
-# SCRATCH, OVERRIDES    an empty directory and the user's settings, except in `check`
+# SCRATCH, OVERRIDES    an empty directory and the user's settings
 set -eu
 
 warn() {
   echo "warning: $*" >>/dev/termination-log
 }
 
-# An undo deletes these entries, so none may be the user's.
-check_unused() {
-  for entry in "$@"; do
-    if [ -e "$VOLUME/$entry" ]; then
-      echo "$VOLUME/$entry exists, and the pilots need that name: delete it only if earlier pilots have left it"
-    fi
-  done
-}
-
-check_has() {
-  [ -e "$DATA/$1" ] || echo "$DATA has no $1, so the data is elsewhere and a restart may lose it"
-}
-
 require() {
   [ -e "$DATA/$1" ] || { echo "$DATA has no $1: check that this pod's node has the volume's data"; exit 1; }
-}
-
-check_volume() {
-  check_unused pilot launcher
-  check
 }
 
 # An entry point that runs as root may have created these, and some storage ignores fsGroup.

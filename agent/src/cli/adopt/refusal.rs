@@ -48,6 +48,21 @@ pub(super) enum Refusal {
     #[error("Secret {0} is missing or lacks the entry `{1}`, so the pod would not start: create it first")]
     MissingSecret(String, String),
     #[error(
+        "members would refuse each other with Secret {0}: {1}. A certificate that is itself a CA, as from `openssl req \
+         -x509`, must sign another one for the servers"
+    )]
+    Certificate(String, String),
+    #[error(
+        "the StatefulSet would use PVC {0} under the same name, so the old Deployment, if applied again, would run a \
+         second server on the data: rename the volume `{1}` in the pod template, and keep its claimName"
+    )]
+    SameClaim(String, String),
+    #[error(
+        "{0} is back without pilots, probably from the old manifests, so nothing was changed: suspend the tool that \
+         applies them, save any data that clients have written there, and delete that object"
+    )]
+    Reapplied(Key),
+    #[error(
         "the cluster has other members than it was adopted with, or an open operation: run `kubectl scale \
          statefulset {0} --replicas={1}` in its namespace, and wait until `pilot status` shows no operation"
     )]

@@ -5,12 +5,16 @@
 use super::convert::{Converted, LOGIN};
 use super::database::Tasks;
 use super::journal;
-use super::object::{POD, container, named, only, template, text};
+use super::object::{Objects, POD, container, entry, mounted_secret, named, only, template, text};
 use crate::cli::cluster::{agent, flag};
 use crate::cli::objects::{items, name_of};
+use bootstrap::pod::{CLIENT_TLS, CREDENTIALS, SUPERUSER};
 use serde_json::{Value, json};
 
 const PRELUDE: &str = include_str!("prelude.sh");
+const CHECKS: &str = include_str!("check.sh");
+/// The last line that a complete check prints.
+pub(super) const CHECKED: &str = "checked";
 const SCRATCH: &str = "pilot-scratch";
 const SCRATCH_AT: &str = "/pilot-scratch";
 /// The fields that let a pod run where the server does.
@@ -43,7 +47,7 @@ fn variables(Converted { set, survey, .. }: &Converted) -> Vec<(&'static str, St
         ("VOLUME", volume.to_owned()),
         ("DATA", format!("{volume}/{}", text(&settings["data"])).trim_end_matches('/').to_owned()),
         ("OWNER", user.map(|user| user.to_string()).unwrap_or_default()),
-        ("HAS_TLS", (!named(&template(set)["spec"]["volumes"], bootstrap::pod::CLIENT_TLS).is_null()).to_string()),
+        ("HAS_TLS", (!named(&template(set)["spec"]["volumes"], CLIENT_TLS).is_null()).to_string()),
         ("HAS_RULES", (!settings["hba"].is_null()).to_string()),
         ("CLUSTER", name_of(set).to_owned()),
         ("MEMBER_HOST", host(set)),
@@ -52,12 +56,30 @@ fn variables(Converted { set, survey, .. }: &Converted) -> Vec<(&'static str, St
     ]
 }
 
-/// The command that prints one line for each reason why the pilot would refuse the data. It changes nothing.
-pub(super) fn check(tasks: &Tasks, converted: &Converted) -> Vec<String> {
-    let mut command = vec!["env".to_owned()];
-    command.extend(variables(converted).into_iter().map(|(name, value)| format!("{name}={value}")));
-    command.extend(["sh".to_owned(), "-c".to_owned(), script(tasks, "check_volume")]);
-    command
+/// The script that compares the running server with the plan. It changes nothing, and holds passwords.
+pub(super) fn check(tasks: &Tasks, workload: &Value, converted: &Converted, seen: &Objects) -> String {
+    let server = container(workload, &converted.survey.container);
+    let words = Vec::from_iter(items(&server["command"]).chain(items(&server["args"])).map(text));
+    let mounts = Vec::from_iter(items(&server["volumeMounts"]).map(|mount| text(&mount["mountPath"])));
+    let secret = |volume: &str, name: &str| {
+        let bytes = entry(mounted_secret(&converted.set, volume, seen), name);
+        String::from_utf8_lossy(&bytes).trim_end_matches(['\r', '\n']).to_owned()
+    };
+    let mut variables = variables(converted);
+    variables.extend([
+        ("ARGUMENTS", words.join(" ")),
+        ("MOUNTS", mounts.join(" ")),
+        ("HAS_LOGIN", converted.survey.needs.login.to_string()),
+        ("PILOT_USER", secret(CREDENTIALS, "username")),
+        ("ADMIN_USER", secret(SUPERUSER, "username")),
+        ("ADMIN_PASSWORD", secret(SUPERUSER, "password")),
+        ("AUTHORITY", secret(CLIENT_TLS, "ca.crt")),
+    ]);
+    let mut lines = String::new();
+    for (name, value) in variables {
+        lines.push_str(&format!("export {name}='{}'\n", value.replace('\'', r"'\''")));
+    }
+    format!("{lines}{CHECKS}\n{}\ncheck_server </dev/null\necho {CHECKED}\n", tasks.check)
 }
 
 fn script(tasks: &Tasks, function: &str) -> String {

@@ -5,23 +5,27 @@ use super::decide::has_original_members;
 use super::journal::{self, Journal, SingleServer, Step};
 use super::object::{
     CLAIM, CONFIG_MAP, Key, Objects, POD, SECRET, SERVICE, SET, container, has_pilots, is_terminating, manifest,
-    remove, replicas, text,
+    mounts_claim, remove, replicas, text,
 };
 use super::plan::bound_spec;
 use super::refusal::Refusal;
-use super::services;
+use super::{placeholder, services};
 use crate::cli::cluster::owns;
 use crate::cli::objects::name_of;
 use bootstrap::names;
 use protocol::request::{PAUSE, PREFIX};
 use serde_json::{Value, json};
 
+/// A pod without a probe is ready at once, so its server gets this many seconds to return before the next one stops.
+const SETTLE_WITHOUT_PROBE: u64 = 120;
 /// What the pilots write on a PVC.
 const CLAIM_ANNOTATIONS: [&str; 3] = ["pilotmesh.io/cluster", "pilotmesh.io/identity", "pilotmesh.io/epoch"];
 
 /// `seen` has the namespace's workloads, pods, PVCs and Services, and the cluster state.
 pub(super) fn plan(adoption: &Journal, seen: &Objects) -> Result<Journal, Refusal> {
     check(adoption, seen)?;
+    check_not_reapplied(adoption, seen)?;
+    check_sole_user(adoption, seen)?;
     let mut created = Vec::new();
     let mut reverts = Vec::new();
     for step in &adoption.steps {
@@ -70,6 +74,42 @@ fn check(adoption: &Journal, seen: &Objects) -> Result<(), Refusal> {
     }
 }
 
+/// Whether a pod of the adoption may have run on a single server's volume.
+fn was_written(adoption: &Journal) -> bool {
+    let mut reached = adoption.steps.iter().take(adoption.done + 1);
+    reached.any(|step| matches!(step, Step::Run { .. } | Step::Start { .. }))
+}
+
+/// Fails if a single server's old objects exist again. An undo would stop the server with the data, and send clients to those.
+pub(super) fn check_not_reapplied(adoption: &Journal, seen: &Objects) -> Result<(), Refusal> {
+    let Some(single) = &adoption.single else { return Ok(()) };
+    if !was_written(adoption) {
+        return Ok(());
+    }
+    let workload = seen.find(&Key::of(&adoption.original)).filter(|workload| !has_pilots(workload));
+    let is_foreign = |claim: &&Value| name_of(claim) != single.claim && !placeholder::is_one(claim);
+    match workload.or(seen.find(&Key::of(&single.original_claim)).filter(is_foreign)) {
+        Some(object) => Err(Refusal::Reapplied(Key::of(object))),
+        None => Ok(()),
+    }
+}
+
+/// The server would stay down until such a pod is deleted.
+fn check_sole_user(adoption: &Journal, seen: &Objects) -> Result<(), Refusal> {
+    let Some(single) = &adoption.single else { return Ok(()) };
+    if !was_written(adoption) {
+        return Ok(());
+    }
+    for pod in seen.all(POD).filter(|pod| !has_pilots(pod) && name_of(pod) != journal::name_for(adoption.name())) {
+        for claim in [&single.claim, name_of(&single.original_claim)] {
+            if mounts_claim(pod, claim) && !is_terminating(pod) {
+                return Err(Refusal::OtherUser(Key::of(pod), claim.to_owned()));
+            }
+        }
+    }
+    Ok(())
+}
+
 /// The original PVC, on the volume that has the data now. A replaced member has another.
 fn restored_claim(single: &SingleServer, seen: &Objects) -> Value {
     let mut claim = single.original_claim.clone();
@@ -82,8 +122,7 @@ fn restored_claim(single: &SingleServer, seen: &Objects) -> Value {
 fn restore_server(adoption: &Journal, single: &SingleServer, seen: &Objects) -> Vec<Step> {
     let name = adoption.name();
     let claim = name_of(&single.original_claim).to_owned();
-    let mut reached = adoption.steps.iter().take(adoption.done + 1);
-    let was_written = reached.any(|step| matches!(step, Step::Run { .. } | Step::Start { .. }));
+    let was_written = was_written(adoption);
     // Until the volume has moved, a PVC with the new name may be someone else's.
     let restored = if was_written { restored_claim(single, seen) } else { restored_claim(single, &Objects::default()) };
     let volume = text(&restored["spec"]["volumeName"]).to_owned();
@@ -128,8 +167,11 @@ fn restore_members(adoption: &Journal, seen: &Objects) -> Vec<Step> {
     interim["metadata"]["annotations"][format!("{PREFIX}{PAUSE}")] = json!("the adoption is being undone");
     interim["spec"]["updateStrategy"] = json!({ "type": "OnDelete" });
     interim["spec"]["podManagementPolicy"] = json!("Parallel");
+    let server = container(original, &adoption.container);
+    let has_probe = server["readinessProbe"].is_object() || server["startupProbe"].is_object();
+    let settle = if has_probe || replicas(original) == 1 { SETTLE } else { SETTLE_WITHOUT_PROBE };
     interim["spec"]["minReadySeconds"] =
-        json!(original["spec"]["minReadySeconds"].as_u64().unwrap_or_default().max(SETTLE));
+        json!(original["spec"]["minReadySeconds"].as_u64().unwrap_or_default().max(settle));
     vec![
         Step::Replace(interim),
         Step::Restart { with_pilots: false },

@@ -1,13 +1,13 @@
 //! What the user should know before approving a plan, besides the injection's notes.
 
 use super::journal::Journal;
-use super::object::{DEPLOYMENT, Key, Objects, VOLUME, template, text};
+use super::object::{DEPLOYMENT, Key, Objects, VOLUME, container, template, text};
 use crate::cli::objects::items;
 use serde_json::Value;
 
+const HELM: &str = "meta.helm.sh/";
 /// A part of the labels or annotations with which a tool marks its objects, and the tool.
-const MANAGERS: [(&str, &str); 3] =
-    [("meta.helm.sh/", "Helm"), ("argocd.argoproj.io/", "Argo CD"), ("fluxcd.io/", "Flux")];
+const MANAGERS: [(&str, &str); 3] = [(HELM, "Helm"), ("argocd.argoproj.io/", "Argo CD"), ("fluxcd.io/", "Flux")];
 
 /// Accompanies remedies, of which many edit the pod template.
 pub(super) fn before_editing(workload: &Value) -> String {
@@ -29,7 +29,19 @@ pub(super) fn of(journal: &Journal, set: &Value, seen: &Objects) -> Vec<String> 
             "warning: {tool} manages {workload}, and would restore it: let it apply nothing until it has the new manifests"
         ));
     }
+    if metadata.contains(HELM) {
+        let flags = "--take-ownership, and with Helm 4 --force-conflicts";
+        warnings.push(format!("the first `helm upgrade` with the new manifests needs {flags}"));
+    }
     let Some(single) = &journal.single else { return warnings };
+    let image = text(&container(set, &journal.container)["image"]);
+    if !image.contains('@') && image.rsplit_once(':').is_some_and(|(_, tag)| !tag.contains('.')) {
+        warnings.push(format!(
+            "warning: the tag of {image} moves, so another node may pull a newer build that converts the data or sorts text \
+             differently: first append the @sha256 part of the running pod's `imageID` to the image. {}",
+            before_editing(&journal.original)
+        ));
+    }
     for volume in items(&template(set)["spec"]["volumes"]) {
         if let Some(claim) = volume["persistentVolumeClaim"]["claimName"].as_str() {
             warnings

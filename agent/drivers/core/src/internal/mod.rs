@@ -2,6 +2,7 @@
 
 pub mod accounts;
 pub mod backup;
+mod certificate;
 pub mod drill;
 mod headroom;
 mod health;
@@ -12,6 +13,7 @@ pub mod restore_source;
 pub mod sizes;
 pub mod transition;
 
+pub use certificate::certificate_problem;
 pub use headroom::{DiskShortage, MemoryShortage, disk_shortage, memory_shortage};
 pub use health::HealthDriver;
 pub use reading::VolumeReading;

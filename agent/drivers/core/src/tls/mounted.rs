@@ -14,6 +14,8 @@ use std::path::{Path, PathBuf};
 /// The longest file, in bytes: a long chain and many authorities are a tenth of it.
 const LONGEST: u64 = 256 << 10;
 
+type ReadEntry<'a> = dyn Fn(&Path) -> Result<Vec<u8>, TlsError> + 'a;
+
 /// Why TLS cannot be spoken. The found value, the rule, the remedy.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants")]
@@ -70,11 +72,19 @@ impl Mounted {
         let path = folder.join("ca.crt");
         let authorities = certificates(&path, &read(&path)?)?;
         let own = if folder.join("tls.crt").exists() || folder.join("tls.key").exists() {
-            Some(Own::read(folder)?)
+            Some(Own::read(folder, &read)?)
         } else {
             None
         };
         Ok(Self { folder: folder.to_owned(), authorities, own })
+    }
+
+    /// Takes all three entries from `read`.
+    pub(crate) fn from_entries(read: &ReadEntry<'_>) -> Result<Self, TlsError> {
+        let folder = PathBuf::new();
+        let path = folder.join("ca.crt");
+        let authorities = certificates(&path, &read(&path)?)?;
+        Ok(Self { own: Some(Own::read(&folder, read)?), folder, authorities })
     }
 
     /// Our own certificate; without one the Secret is of no use to a server.
@@ -116,7 +126,7 @@ impl Mounted {
 }
 
 impl Own {
-    fn read(folder: &Path) -> Result<Self, TlsError> {
+    fn read(folder: &Path, read: &ReadEntry<'_>) -> Result<Self, TlsError> {
         let path = folder.join("tls.crt");
         let chain = certificates(&path, &read(&path)?)?;
         let path = folder.join("tls.key");

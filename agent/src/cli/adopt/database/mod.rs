@@ -10,6 +10,8 @@ const ALL: [&Tasks; 3] = [&mongodb::TASKS, &mysql::TASKS, &postgresql::TASKS];
 
 pub(super) struct Tasks {
     database: &'static str,
+    /// The functions that `check.sh` calls.
+    pub(super) check: &'static str,
     /// The functions that `prelude.sh` calls.
     pub(super) script: &'static str,
     /// Present if the tasks apply only to a standalone server, which they convert.

@@ -74,10 +74,9 @@ fn replica_set() -> World {
     running(SET, mongodb(&["--replSet=rs0"]), &["data-orders-0", "data-orders-1", "data-orders-2"])
 }
 
-fn shapes() -> [World; 6] {
+fn shapes() -> [World; 5] {
     [
         deployment(),
-        running(DEPLOYMENT, postgresql(), &["data-orders-0"]),
         running(SET, postgresql(), &["data-orders-0"]),
         running(SET, server("mysql:8.4.2", "/var/lib/mysql"), &["disk"]),
         running(DEPLOYMENT, mongodb(&["--auth"]), &["disk"]),
@@ -204,6 +203,30 @@ fn recreated_or_edited_workload_stops_the_adoption() {
 }
 
 #[test]
+fn undo_is_refused_while_anything_would_keep_the_server_down() {
+    let (adopted, journal) = adoption(&deployment()).pop().unwrap();
+    let claim = json!({ "kind": CLAIM, "metadata": { "name": "disk" } });
+    let volumes = json!([{ "persistentVolumeClaim": { "claimName": "data-orders-0" } }]);
+    let pod = json!({ "kind": POD, "metadata": { "name": "dump" }, "spec": { "volumes": volumes } });
+    for (expected, object) in [
+        (Refusal::Reapplied(Key::of(&journal.original)), journal.original.clone()),
+        (Refusal::Reapplied(Key::of(&claim)), claim),
+        (Refusal::OtherUser(Key::of(&pod), "data-orders-0".into()), pod),
+    ] {
+        let mut world = adopted.clone();
+        world.objects.put(object);
+        assert_eq!(undo::plan(&journal, &world.objects), Err(expected));
+    }
+}
+
+#[test]
+fn members_without_a_probe_get_longer_to_return_in_an_undo() {
+    let (world, journal) = adoption(&replica_set()).pop().unwrap();
+    let steps = undo::plan(&journal, &world.objects).unwrap().steps;
+    assert_eq!(steps[0].creations()[0]["spec"]["minReadySeconds"], 120);
+}
+
+#[test]
 fn undo_is_refused_until_a_scale_in_has_finished() {
     let (mut world, journal) = adoption(&deployment()).pop().unwrap();
     let record = json!({ "members": { "orders-0": {}, "orders-1": {} } }).to_string();
@@ -233,6 +256,7 @@ fn unsafe_workloads_are_refused_before_any_change() {
     owned.patch(CLAIM, "disk", json!({ "metadata": { "ownerReferences": [{ "kind": "App", "name": "shop" }] } }));
     let job = json!({ "jobTemplate": { "spec": deployment().get(DEPLOYMENT, "orders")["spec"] } });
     for (world, expected) in [
+        (running(DEPLOYMENT, postgresql(), &["data-orders-0"]), "second server on the data"),
         (owned, "PVC disk belongs to App shop"),
         (with(json!({ "kind": "CronJob", "metadata": { "name": "dump" }, "spec": job })), "CronJob dump also mounts"),
         (with(json!({ "kind": CLAIM, "metadata": { "name": "data-orders-0" } })), "PVC data-orders-0 exists"),

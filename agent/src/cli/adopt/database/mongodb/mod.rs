@@ -4,6 +4,7 @@ use super::{Replication, Tasks};
 
 pub(super) const TASKS: Tasks = Tasks {
     database: "mongodb",
+    check: include_str!("check.sh"),
     script: include_str!("tasks.sh"),
     replication: Some(Replication {
         name_flag: "--replSet",

@@ -1,15 +1,6 @@
 # shellcheck shell=sh
 # The private server has no passwords. It listens only on the loopback address, to which the pod resolves MEMBER_HOST.
 
-check() {
-  check_has WiredTiger
-  check_unused staged
-  free=$(($(stat -f -c '%a * %S' "$VOLUME") / 1048576))
-  [ "$free" -ge 1500 ] || echo "the volume has $free MiB free, which the oplog could fill: expand the PVC until 1500 MiB are free"
-  command -v mongosh >/dev/null || echo "the image has no mongosh, which the conversion needs"
-  if mongod --version | grep -q '^db version v[1-6]\.'; then echo "the server is older than 7.0: upgrade it first"; fi
-}
-
 evaluate() {
   HOME=$SCRATCH mongosh --nodb --quiet --eval "
     db = connect('mongodb://127.0.0.1/admin?directConnection=true');

@@ -2,4 +2,5 @@
 
 use super::Tasks;
 
-pub(super) const TASKS: Tasks = Tasks { database: "mysql", script: include_str!("tasks.sh"), replication: None };
+pub(super) const TASKS: Tasks =
+    Tasks { database: "mysql", check: include_str!("check.sh"), script: include_str!("tasks.sh"), replication: None };

@@ -1,10 +1,5 @@
 # shellcheck shell=sh
 
-check() {
-  check_has mysql.ibd
-  if mysqld --version | grep -qE ' Ver (5\.|8\.[0-3]\.)'; then echo "the server is older than 8.4: upgrade it first"; fi
-}
-
 prepare() {
   require mysql.ibd
 }

@@ -2,4 +2,9 @@
 
 use super::Tasks;
 
-pub(super) const TASKS: Tasks = Tasks { database: "postgresql", script: include_str!("tasks.sh"), replication: None };
+pub(super) const TASKS: Tasks = Tasks {
+    database: "postgresql",
+    check: include_str!("check.sh"),
+    script: include_str!("tasks.sh"),
+    replication: None,
+};

@@ -1,44 +1,14 @@
 # shellcheck shell=sh
 
-check() {
-  check_has PG_VERSION
-  check_unused staged
-  [ -e "$DATA/PG_VERSION" ] || return 0
-  cd "$DATA" || exit
-  if [ "$DATA" = "$VOLUME" ]; then
-    check_unused pgdata
-    if grep -s '^[[:space:]]*include' postgresql.conf | grep -qF "'$DATA/"; then
-      echo "postgresql.conf includes a file in $DATA, whose files move into a subdirectory: make that path relative"
-    fi
-  fi
-  version=$(postgres --version | cut -d' ' -f3)
-  case $version in
-    9.* | 1[0-4].*) echo "the server has version $version, and pilots need 15 or later: upgrade it first" ;;
-    15.[0-9] | 15.1[0-2] | 16.[0-8]) echo "the server has version $version: update it to 15.13 or 16.9, or later, first" ;;
-  esac
-  owner=$(stat -c %u PG_VERSION)
-  [ "${OWNER:-$owner}" = "$owner" ] || echo "the data belongs to user $owner, and not to $OWNER: set runAsUser to $owner"
-  if [ -e standby.signal ] || [ -e recovery.signal ]; then echo "the server is a standby or in a recovery: adopt the primary"; fi
-  for link in pg_wal pg_tblspc/*; do
-    [ ! -L "$link" ] || echo "$DATA/$link is a link, which a clone cannot replace: move its content into the data directory"
-  done
-  if [ "$HAS_TLS" = false ] && [ "$(postgres -C ssl -D . 2>/dev/null)" = on ]; then
-    echo "the server has ssl on: pass its certificate with --tls-secret"
-  fi
-  if [ "$HAS_RULES" = false ]; then
-    grep -sE '^[[:space:]]*host[^#]*[[:space:]]trust([[:space:]#]|$)' pg_hba.conf |
-      grep -vE '[[:space:]](127\.[0-9./]+|::1(/128)?|localhost|samehost)[[:space:]]' |
-      sed 's/.*/pg_hba.conf has the rule "&": give these clients passwords, and replace trust with scram-sha-256/'
-  fi
-}
-
 prepare() {
   require PG_VERSION
 }
 
 restore_modes() {
   if [ -d "$DATA" ]; then chmod 00700 "$DATA" || warn "$DATA keeps its mode"; fi
-  if [ -f "$DATA/server.key" ]; then chmod 600 "$DATA/server.key" || warn "$DATA/server.key keeps its mode"; fi
+  # The server refuses a key that its group can read, and any setting may name one.
+  find "$VOLUME" -name base -prune -o -type f -size -128 -perm -020 -exec grep -l -e '-BEGIN.*PRIVATE KEY-' {} + 2>/dev/null |
+    while read -r key; do chmod 600 "$key" || warn "$key keeps its mode"; done
 }
 
 # The pilot has moved data at the volume's root into a subdirectory.

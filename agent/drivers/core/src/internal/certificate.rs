@@ -1,0 +1,9 @@
+//! Checks a certificate before any pod mounts it.
+
+use crate::tls::mounted::Mounted;
+
+/// Why members would refuse the Secret with these entries, if they would.
+pub fn certificate_problem(entry: &dyn Fn(&str) -> Vec<u8>) -> Option<String> {
+    let secret = Mounted::from_entries(&|path| Ok(entry(&path.to_string_lossy())));
+    secret.and_then(|secret| secret.doubt()).unwrap_or_else(|error| Some(error.to_string()))
+}
