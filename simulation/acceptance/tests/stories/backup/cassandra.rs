@@ -275,7 +275,9 @@ async fn destroyed_cluster_is_restored_at_another_size(stage: &mut Stage) -> Out
     ensure(downloaded > size / 2 && downloaded < size + size / 10, "each byte must be downloaded once")?;
     // Each row had two copies in the backup, and has two now.
     let volumes = stage.sandbox.options().layout.root().join("volumes");
-    let files = find(&volumes, &["-path", "*/data/shop/blobs-*-Data.db", "-printf", "%s\n"]);
+    // The backup that follows the restore links the same files into a snapshot.
+    let files =
+        find(&volumes, &["-path", "*/data/shop/blobs-*-Data.db", "-not", "-path", "*/snapshots/*", "-printf", "%s\n"]);
     let stored: u64 = files.iter().filter_map(|size| size.parse::<u64>().ok()).sum();
     ensure(stored < size + size / 10, format!("the tables hold {stored} bytes"))
 }

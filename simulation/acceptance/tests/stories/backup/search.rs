@@ -318,6 +318,13 @@ async fn latest_is_a_backup_of_the_pilots(stage: &mut Stage) -> Outcome {
     snapshot_by_hand(stage, "20200101-000000-1", json!({ "partial": false })).await?;
     backup(stage, "restore 20200101-000000-1 --only items --as items-then").await?;
     expect_documents(stage, "items-then", count(stage, "items").await?).await?;
+    // That snapshot may be another cluster's, so only a user may take the next one.
+    let is_refused = |seen: &Snapshot| {
+        let failed = seen.record.as_ref().and_then(|record| record.condition("BackupFailed"));
+        failed.is_some_and(|condition| condition.message.contains("two writers"))
+    };
+    stage.until("the refusal of the automatic backup", PATIENCE, is_refused).await?;
+    backup(stage, "create").await?;
     await_due_backup(stage).await?;
     ask(stage, Method::DELETE, "/_snapshot/pilotmesh/nightly,20200101-000000-1", Value::Null).await.map(drop)
 }
