@@ -124,7 +124,7 @@ def revocation_survives_a_replaced_database(cluster: Cluster) -> None:
     cluster.connect("-c 'SELECT 1'", "-u clerk")
     cluster.connect("-c 'CREATE TABLE cards (); REVOKE ALL ON cards FROM clerk'", "-d till")
     cluster.connect("-c 'CREATE DATABASE copy TEMPLATE till'", "")
-    cluster.connect("-c 'ALTER DATABASE till RENAME TO old; ALTER DATABASE copy RENAME TO till'", "")
+    cluster.connect("-c 'ALTER DATABASE till RENAME TO former; ALTER DATABASE copy RENAME TO till'", "")
     is_granted = "-c \"SELECT 1 FROM pg_database WHERE datname = 'till' AND datacl::text ~ 'clerk'\" -- -At"
     eventually("the pilot's next pass", lambda: cluster.connect(is_granted))
     assert "permission denied for table" in refusal(lambda: cluster.connect("-c 'TABLE cards'", "-u clerk"))
@@ -267,7 +267,8 @@ def mount_backups(cluster: Cluster, node: str, directory: str) -> None:
         run(f"kubectl -n {cluster.namespace} create -f - <<<{shlex.quote(json.dumps(manifest))}")
     container = {
         "name": "application",
-        "image": cluster.image,
+        # etcd's own image has no other programs.
+        "image": os.environ["PILOT_E2E_BITNAMI_ETCD_IMAGE"] if cluster.name == "etcd" else cluster.image,
         "command": ["chmod", "777", "/backups"],
         "securityContext": {"runAsUser": 0},
         "volumeMounts": [{"name": "backups", "mountPath": "/backups"}],
