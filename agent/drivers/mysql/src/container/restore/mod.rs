@@ -2,6 +2,7 @@
 
 mod drill;
 mod events;
+mod json;
 mod keys;
 pub(crate) mod load;
 pub(crate) mod programs;

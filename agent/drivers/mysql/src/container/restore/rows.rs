@@ -2,6 +2,7 @@
 //!
 //! The source writes each row as a literal in ASCII, so no character set and no rounding comes between the two.
 
+use super::json::{self, MARK};
 use super::refused;
 use crate::backup::catalog::Name;
 use crate::backup::server::require_row;
@@ -56,6 +57,16 @@ fn value_literal(column: &str, data_type: &str) -> String {
 /// A JSON document as its text is read back: `12.50` has become a double, and a date a string.
 fn reparsed(column: &str) -> String {
     format!("CAST(CAST({column} AS CHAR) AS JSON)")
+}
+
+/// As [`value_literal`], but marks a document whose text would be parsed to other numbers.
+fn value_sent(column: &str, data_type: &str) -> String {
+    let plain = value_literal(column, data_type);
+    if data_type != "json" {
+        return plain;
+    }
+    let differs = format!("{column} <> {0} AND HEX({column}) <> HEX({0})", reparsed(column));
+    format!("IF({differs}, CONCAT('{MARK}', HEX({column}), '{MARK}'), {plain})")
 }
 
 /// The expression for a column's value that must be equal on both servers.
@@ -138,7 +149,7 @@ impl Rows {
                 generated.push(format!("SHA2(CONCAT({}), 256)", value_compared(&column, row.text(1))));
                 continue;
             }
-            values.push(value_literal(&column, row.text(1)));
+            values.push(value_sent(&column, row.text(1)));
             compared.push(value_compared(&column, row.text(1)));
             if row.text(1) == "json" {
                 retyped.push(format!("{column} <> {}", reparsed(&column)));
@@ -236,7 +247,8 @@ impl Rows {
                 ))
                 .into());
             };
-            if !values.is_empty() && values.len() + bytes.len() >= batch {
+            let row = json::expand(&String::from_utf8_lossy(bytes))?;
+            if !values.is_empty() && values.len() + row.len() >= batch {
                 live.execute(&format!("{start}{values}")).await?;
                 progress(copied)?;
                 values.clear();
@@ -244,7 +256,7 @@ impl Rows {
             if !values.is_empty() {
                 values.push(',');
             }
-            values.push_str(&String::from_utf8_lossy(bytes));
+            values.push_str(&row);
             copied += 1;
         }
         if !values.is_empty() {
