@@ -4,11 +4,14 @@ import argparse
 import os
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
 import benchmark
+import mongodb_scenarios
+import mysql_scenarios
+import postgresql_scenarios
 import scenarios
 from mongodb import Mongodb
 from mysql import Mysql
@@ -17,10 +20,15 @@ from sandbox import Target
 from servers import Server, run
 
 SOURCES: dict[str, Callable[[Path], Server]] = {"postgresql": Postgresql, "mysql": Mysql, "mongodb": Mongodb}
+SCENARIOS: dict[str, Sequence[Callable[..., None]]] = {
+    "postgresql": [*postgresql_scenarios.ALL, *scenarios.ALL],
+    "mysql": [*mysql_scenarios.ALL, *scenarios.ALL],
+    "mongodb": [*mongodb_scenarios.ALL, *scenarios.ALL],
+}
 
 
 def run_scenarios(source: Server, target: Target, words: list[str]) -> None:
-    for scenario in scenarios.ALL:
+    for scenario in SCENARIOS[target.name]:
         name = scenario.__name__
         if any(word in name for word in words) and (source.has_replication or "online" not in name):
             began = time.monotonic()

@@ -37,7 +37,8 @@ class Mongodb(Server):
         program = Path(run(".ci/mongodb", os.environ.get("PILOT_E2E_SOURCE", "7.0"))) / "mongod"
         tls = [f"--tlsCertificateKeyFile={self.directory}/both.pem", f"--tlsCAFile={self.ca}", "--tlsMode=allowTLS"]
         member = ["--replSet=old", f"--keyFile={self.directory}/key", f"--port={self.port}", f"--dbpath={self.data}"]
-        self.spawn(program, *member, *tls, "--tlsAllowConnectionsWithoutCertificates", "--nounixsocket")
+        others = ["--tlsAllowConnectionsWithoutCertificates", "--nounixsocket", "--setParameter=enableTestCommands=1"]
+        self.spawn(program, *member, *tls, *others)
 
     def await_primary(self) -> None:
         eventually("the source", lambda: self.command(replace(self.admin, password=""), hello=1)["isWritablePrimary"])

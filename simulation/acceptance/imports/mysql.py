@@ -34,17 +34,20 @@ class Mysql(Server):
         accounts = f"CREATE USER clerk {identified}, mover {identified} REQUIRE SSL; GRANT {PRIVILEGES} ON *.* TO mover"
         self.sql(self.admin, "mysql", accounts)
 
-    def start(self) -> None:
+    def start(self, *options: str) -> None:
         tls = [f"--ssl-cert={self.directory}/localhost.crt", f"--ssl-key={self.directory}/localhost.key"]
         network = ["--bind-address=127.0.0.1", f"--port={self.port}", "--socket=socket", "--mysqlx=OFF"]
         log = ["--gtid-mode=ON", "--enforce-gtid-consistency", "--default-time-zone=+09:00"]
-        self.spawn(*self.mysqld, *tls, *network, *log)
+        self.spawn(*self.mysqld, *tls, *network, *log, *options)
         eventually("the source", lambda: self.sql(self.admin, "mysql", "SELECT 1"))
 
     def create(self, database: str) -> None:
         create = f"CREATE DATABASE {database}; GRANT ALL ON {database}.* TO clerk"
         self.sql(self.admin, "mysql", f"RESET PERSIST; SET GLOBAL read_only = OFF; {create}")
         self.sql(self.admin, database, Path(__file__).with_suffix(".sql").read_text())
+
+    def retire(self, databases: set[str]) -> None:
+        self.sql(self.admin, "mysql", "".join(f"DROP DATABASE IF EXISTS {name};" for name in databases))
 
     def write(self, login: Login, database: str, key: str) -> None:
         kept = f"BEGIN; CALL touch(); INSERT INTO orders (label) VALUES ('{key}'); COMMIT"

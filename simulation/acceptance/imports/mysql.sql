@@ -16,3 +16,6 @@ CREATE PROCEDURE touch () UPDATE totals SET count = count + 1;
 CREATE VIEW recent AS SELECT label, twice(id) AS n FROM orders;
 CREATE VIEW latest AS SELECT * FROM recent;
 CREATE EVENT yearly ON SCHEDULE EVERY 1 YEAR STARTS '2037-01-01' DO CALL touch();
+CREATE TABLE readings (id int PRIMARY KEY, bare json, nested json);
+INSERT INTO readings SELECT id, cast(sin(id) * 100 AS json), json_object('a "b": ~', json_array(sin(id) * pow(10, id % 60 - 30), 2e0, -0e0,
+    cast(cos(id) AS float), -id, 18446744073709551615, true, NULL, '', '[ü😀\\\n', json_object(), json_array())) FROM orders;

@@ -50,7 +50,8 @@ class Postgresql(Server):
         self.sql(self.admin, database, Path(__file__).with_suffix(".sql").read_text())
 
     def write(self, login: Login, database: str, key: str) -> None:
-        updates = "".join(f"UPDATE {table} SET count = count + 1;" for table in ["totals", "documents", "deferred"])
+        tables = ["totals", "documents", "deferred", "wrapped", "whole"]
+        updates = "".join(f"UPDATE {table} SET count = count + 1;" for table in tables)
         inserts = f"INSERT INTO orders (key) VALUES ('{key}'); INSERT INTO events DEFAULT VALUES"
         self.sql(login, database, f"CREATE TEMP TABLE scratch (id serial); BEGIN; {updates} {inserts}; COMMIT")
 
@@ -61,6 +62,9 @@ class Postgresql(Server):
             self.sql(login, database, "SELECT current_setting('DateStyle'), pg_has_role('clerk', 'readers', 'USAGE')")
         )
         return sorted(line for line in lines if line and not line.startswith(("--", "\\")))
+
+    def backup(self, login: Login, database: str) -> str:
+        return run(self.programs / "pg_dump", address(login, database), PGPASSWORD=login.password)
 
     def footprint(self, database: str) -> str:
         queries = """SELECT slot_name FROM pg_replication_slots; TABLE pg_publication; TABLE pg_db_role_setting;

@@ -5,6 +5,7 @@ import os
 import subprocess
 import time
 import urllib.request
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -53,19 +54,24 @@ class Target:
         self.source.create(self.database)
         return self.database
 
-    def follow(self, offline: bool = False, with_user: bool = False) -> None:
-        """Writes what the chart would."""
-        server = {"secret": "old", "databases": [self.database], "offline": offline}
+    def follow(self, offline: bool = False, with_user: bool = False, after: Sequence[str] = ()) -> None:
+        """Writes what the chart would. `after` names databases to import before the newest."""
+        databases = [*after, self.database]
+        self.source.retire({f"store_{number}" for number in range(1, self.count)} - {*after})
+        server = {"secret": "old", "databases": databases, "offline": offline}
         users = [{"name": "clerk", "database": self.database, "access": "owner", "secret": "clerk"}] * with_user
         spec = {"database": self.name, "cluster": self.name, "follow": {"server": server}, "users": users}
         (self.directory / "access.json").write_text(json.dumps(spec))
-        eventually("the new import", lambda: self.status()["databases"] == [self.database])
+        eventually("the new import", lambda: self.status()["databases"] == databases)
 
     def status(self) -> Any:
         return json.loads(run("pilot", "follow", "status", "-o", "json"))
 
     def await_step(self, step: str, seconds: int = 180) -> None:
         eventually(f"the step {step}", lambda: self.status()["step"] == step, seconds)
+
+    def await_words(self, field: str, words: str) -> None:
+        eventually(f"{words} in {field}", lambda: words in str(self.status()[field]))
 
     def steps(self) -> "subprocess.Popen[str]":
         """Prints the stored state at each change."""

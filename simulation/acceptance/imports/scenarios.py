@@ -71,13 +71,19 @@ def promote(*options: str) -> str:
     return run("pilot", "promote", "--yes", *options)
 
 
+def check_equal(source: Server, target: Target, database: str) -> str:
+    """Returns the dump that both sides have."""
+    target.await_step("done")
+    expected = source.dump(source.admin, database)
+    found = source.dump(target.admin(), database)
+    assert expected == found, (sorted(set(expected) - set(found))[:9], sorted(set(found) - set(expected))[:9])
+    return "".join(found)
+
+
 def check_moved(source: Server, target: Target, writer: Writer) -> None:
     target.await_step("done")
     assert refusal(writer.write), "the source takes writes"
-    expected = source.dump(source.admin, target.database)
-    found = source.dump(target.admin(), target.database)
-    assert expected == found, (sorted(set(expected) - set(found))[:9], sorted(set(found) - set(expected))[:9])
-    text = "".join(found)
+    text = check_equal(source, target, target.database)
     assert writer.acknowledged and all(key in text for key in writer.acknowledged)
     assert "pilotmesh" not in source.footprint(target.database)
     assert not target.status()["sourceWritten"]

@@ -27,10 +27,10 @@ def run(*arguments: object, stdin: str = "", **variables: str) -> str:
     return done.stdout.strip()
 
 
-def refusal(attempt: Callable[[], object]) -> str:
+def refusal(attempt: Callable[..., object], *arguments: object) -> str:
     """The error of an attempt. Empty if it succeeds."""
     try:
-        attempt()
+        attempt(*arguments)
     except Failed as error:
         return str(error)
     return ""
@@ -91,6 +91,10 @@ class Server(ABC):
         if self.process:
             self.process.send_signal(self.stop_signal)
             self.process.wait()
+
+    def retire(self, databases: set[str]) -> None:
+        """Drops these databases of earlier scenarios, if they would prevent another import."""
+        return
 
     @abstractmethod
     def initialize(self) -> None:

@@ -10,6 +10,9 @@ use driver_core::internal::import::{Failure, Outcome};
 const BY_HAND: &str = "stop all clients and pass --writers-stopped";
 /// The value of `userWriteBlockMode` while writes are blocked.
 const BLOCKED: i64 = 2;
+/// The fence waits for open transactions, and all other writers wait behind it.
+const SET_WITHIN_MILLIS: i32 = 5000;
+const TIME_LIMIT_EXPIRED: i32 = 50;
 
 async fn mode(source: &mut Client) -> Result<Option<i64>, WireError> {
     let status = source.admin(doc! { "serverStatus": 1 }).await?;
@@ -27,6 +30,12 @@ pub(super) async fn obstacle(call: &Call, source: &mut Client) -> Result<Option<
     }
     if !check::own_actions(source).await?.contains("setUserWriteBlockMode") {
         return Ok(Some(format!("the account lacks the action setUserWriteBlockMode: grant it, or {BY_HAND}")));
+    }
+
+    let builds = source.admin(doc! { "currentOp": 1, "command.createIndexes": { "$exists": true } }).await?;
+    if let Some(build) = documents(&builds, "inprog").next() {
+        let collection = build.get_document("command")?.get_str("createIndexes")?;
+        return Ok(Some(format!("the fence would abort an index build on {collection:?}: promote after it")));
     }
 
     let pipeline = [
@@ -68,6 +77,11 @@ pub(super) async fn prepare(call: &Call, source: &mut Client) -> Outcome<Vec<Str
 pub(super) async fn set(launch: &Launch, call: &Call, is_blocked: bool) -> Outcome {
     let mut source = sides::source(call).await?;
     sides::await_majority(launch).await?;
-    source.admin(doc! { "setUserWriteBlockMode": 1, "global": is_blocked }).await?;
-    Ok(())
+    let limit = if is_blocked { SET_WITHIN_MILLIS } else { 0 };
+    match source.admin(doc! { "setUserWriteBlockMode": 1, "global": is_blocked, "maxTimeMS": limit }).await {
+        Err(error) if error.has_code(TIME_LIMIT_EXPIRED) => Err(Failure::Refused(
+            "a long transaction or a lagging member of the source holds up the fence: promote after it".to_owned(),
+        )),
+        result => Ok(result.map(drop)?),
+    }
 }

@@ -3,6 +3,7 @@
 mod check;
 mod copy;
 mod fence;
+mod oplog;
 mod sides;
 
 use crate::Mongo;
@@ -51,6 +52,8 @@ pub(crate) struct Saved {
     expiries: Vec<copy::Expiry>,
     /// The number and the size of the source's documents, under the fence.
     size: [i64; 2],
+    /// The end of the source's oplog, under the fence.
+    position: Option<[u32; 2]>,
 }
 
 impl Importer for Launch {
@@ -96,7 +99,11 @@ impl Importer for Launch {
     }
 
     async fn finish(&self, call: &Call, saved: &mut Saved) -> Outcome {
-        saved.size = check::size(call, &mut sides::source(call).await?).await?;
+        let source = &mut sides::source(call).await?;
+        saved.size = check::size(call, source).await?;
+        if call.import.fences() {
+            saved.position = Some(oplog::position(source).await?);
+        }
         sides::await_majority(self).await
     }
 
@@ -105,7 +112,13 @@ impl Importer for Launch {
     }
 
     async fn is_written(&self, call: &Call, saved: &Saved) -> Outcome<bool> {
-        let size = check::size(call, &mut sides::source(call).await?).await?;
+        let source = &mut sides::source(call).await?;
+        if let Some(position) = saved.position
+            && oplog::has_write_after(call, source, position).await?
+        {
+            return Ok(true);
+        }
+        let size = check::size(call, source).await?;
         // Without the fence, documents go on expiring.
         Ok(if call.import.fences() { size != saved.size } else { size > saved.size })
     }

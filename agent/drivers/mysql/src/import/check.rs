@@ -1,8 +1,8 @@
 //! Finds all that would not arrive, and changes nothing.
 
-use super::fence;
 use super::schema::{self, is_true};
 use super::sides::database_list;
+use super::{fence, snapshot};
 use crate::backup::catalog::{Catalog, Kind, is_reserved};
 use crate::backup::server::require_row;
 use crate::sql::Connection;
@@ -14,9 +14,18 @@ use std::collections::BTreeSet;
 /// Without one of these, objects or transactions would be invisible.
 const NEEDED: [&str; 5] = ["SELECT", "SHOW VIEW", "TRIGGER", "EVENT", "XA_RECOVER_ADMIN"];
 const NEEDED_ONLINE: [&str; 4] = ["REPLICATION SLAVE", "REPLICATION CLIENT", "RELOAD", "PROCESS"];
-const ONLINE_SETTINGS: [&str; 3] = ["log_bin = 1", "gtid_mode = 'ON'", "binlog_format = 'ROW'"];
+const ONLINE_SETTINGS: [&str; 4] =
+    ["log_bin = 1", "log_slave_updates = 1", "gtid_mode = 'ON'", "binlog_format = 'ROW'"];
 const SERVER: &str = "SELECT @@server_uuid, SUBSTRING_INDEX(VERSION(), '-', 1), @@server_id, @@lower_case_table_names";
 const ACCOUNTS: &str = "SELECT CONCAT(User, '@', Host) FROM mysql.user WHERE CONCAT(User, '@', Host) <> CURRENT_USER()";
+/// A session keeps the format that it began with. RDS logs its own heartbeat as statements.
+const LOGS_STATEMENTS: &str = "SELECT PROCESSLIST_USER FROM performance_schema.variables_by_thread \
+    JOIN performance_schema.threads USING (THREAD_ID) WHERE VARIABLE_NAME = 'binlog_format' AND VARIABLE_VALUE <> 'ROW' \
+    AND PROCESSLIST_COMMAND NOT RLIKE '^(Binlog|Daemon)' AND PROCESSLIST_USER <> 'rdsadmin'";
+/// The channel's filter passes statements on the routines and events of all databases. A filter by database, or an applier with
+/// fewer privileges, would also stop a TRUNCATE of an imported table.
+const HAS_PROGRAMS: &str =
+    "SELECT ROUTINE_SCHEMA FROM information_schema.ROUTINES UNION SELECT EVENT_SCHEMA FROM information_schema.EVENTS";
 /// A replication channel cuts a longer one.
 const LONGEST_PASSWORD: usize = 32;
 
@@ -49,6 +58,13 @@ pub(super) async fn run(call: &Call, source: &mut Connection, target: &mut Conne
         survey.blockers.push(format!("the account lacks privileges: grant it {} ON *.*", missing.join(", ")));
         return Ok(survey);
     }
+    if survey.online {
+        survey.blockers.extend(log_needs(source).await?.iter().map(|need| unmet(need)));
+        for user in names(source, LOGS_STATEMENTS).await? {
+            survey.blockers.push(format!("a session of {user:?} logs statements, which may give other rows here: reconnect it once `binlog_format` is ROW"));
+        }
+    }
+    time_zones(call, source, target, &mut survey).await?;
     let wanted = &call.import.source.databases;
     let catalog = schema::catalog(call, source).await?;
     let grants = names(source, "SHOW GRANTS").await?;
@@ -70,9 +86,16 @@ pub(super) async fn run(call: &Call, source: &mut Connection, target: &mut Conne
     for account in names(source, ACCOUNTS).await?.difference(&accounts) {
         survey.warnings.push(format!("the account {account} is not copied: {remedy}"));
     }
+    let programmed = names(target, HAS_PROGRAMS).await?;
     for other in
         names(source, "SHOW DATABASES").await?.iter().filter(|name| !is_reserved(name) && !wanted.contains(name))
     {
+        if survey.online && programmed.contains(other) {
+            survey.blockers.push(format!(
+                "both sides have a database {other:?}, so the replication could replace this cluster's routines and events in \
+                 it: set `offline: true`, or import into another cluster"
+));
+        }
         survey.warnings.push(format!(
             "the fence also stops the writes to {other:?}: import it too, or promote with --writers-stopped"
         ));
@@ -103,17 +126,12 @@ async fn server(call: &Call, source: &mut Connection, target: &mut Connection) -
     }
     if online {
         let mut needs = Vec::new();
-        for setting in ONLINE_SETTINGS {
-            if !is_true(source, &format!("@@GLOBAL.{setting}")).await? {
-                needs.push(format!("`{setting}` on the source"));
-            }
-        }
         needs.extend((theirs.text(2) == ours.text(2)).then(|| "another `server_id` on the source".to_owned()));
         needs.extend(
             (call.source.password.len() > LONGEST_PASSWORD)
                 .then(|| format!("a password of at most {LONGEST_PASSWORD} bytes")),
         );
-        blockers.extend(needs.iter().map(|need| format!("replication needs {need}: set that, or `offline: true`")));
+        blockers.extend(needs.iter().map(|need| unmet(need)));
     }
     Ok(Survey {
         identity: theirs.text(0).to_owned(),
@@ -169,6 +187,13 @@ async fn definitions(call: &Call, catalog: &Catalog, source: &mut Connection, su
             "as in a dump, dates, blobs and decimals inside the JSON of {table} become strings and doubles"
         ));
     }
+    let labelled = format!("{name}.COLUMNS WHERE TABLE_SCHEMA IN {list} AND COLUMN_TYPE LIKE '%?%'");
+    for table in names(source, &labelled).await? {
+        survey.warnings.push(format!(
+            "an ENUM or SET of {table} arrives with `?` in a label: if that stands for an emoji, which MySQL cannot show, make \
+             the column a VARCHAR first"
+        ));
+    }
     for table in schema::definitions(source, catalog.of_kind(Kind::Table)).await? {
         let options = table.statement.rsplit_once("\n)").map_or("", |(_, options)| options);
         let has_tablespace = options.contains("TABLESPACE `") && !options.contains("TABLESPACE `innodb_");
@@ -182,6 +207,51 @@ async fn definitions(call: &Call, catalog: &Catalog, source: &mut Connection, su
                 .blockers
                 .push(format!("the {} needs a keyring: set ENCRYPTION = 'N', and use encrypted volumes", table.item));
         }
+    }
+    Ok(())
+}
+
+fn unmet(need: &str) -> String {
+    format!("replication needs {need}: set that, or `offline: true`")
+}
+
+/// What the source lacks for its binary log to have every changed row.
+pub(super) async fn log_needs(source: &mut Connection) -> Outcome<Vec<String>> {
+    let mut needs = Vec::new();
+    for setting in ONLINE_SETTINGS {
+        if !is_true(source, &format!("@@GLOBAL.{setting}")).await? {
+            needs.push(format!("`{setting}` on the source"));
+        }
+    }
+    if is_true(source, "@@log_bin").await? {
+        let status = snapshot::log_status(source).await?;
+        // A filter on any database can drop a TRUNCATE, because it goes by the session's default database.
+        if !status.text(2).is_empty() || !status.text(3).is_empty() {
+            needs.push("a source without `binlog-do-db` and `binlog-ignore-db`".to_owned());
+        }
+    }
+    Ok(needs)
+}
+
+/// The copy computes generated columns again, in this cluster's time zone.
+async fn time_zones(call: &Call, source: &mut Connection, target: &mut Connection, survey: &mut Survey) -> Outcome {
+    let offsets = "SELECT CONCAT(CONVERT_TZ('2025-01-01', '+00:00', @@GLOBAL.time_zone), \
+        CONVERT_TZ('2025-07-01', '+00:00', @@GLOBAL.time_zone))";
+    if names(source, offsets).await? == names(target, offsets).await? {
+        return Ok(());
+    }
+    let computed = format!(
+        "SELECT CONCAT_WS('.', TABLE_SCHEMA, TABLE_NAME, g.COLUMN_NAME) FROM information_schema.COLUMNS g \
+         JOIN information_schema.COLUMNS t USING (TABLE_SCHEMA, TABLE_NAME) WHERE TABLE_SCHEMA IN {} \
+         AND g.EXTRA LIKE '%STORED GENERATED%' AND (g.GENERATION_EXPRESSION LIKE '%from_unixtime(%' \
+         OR t.DATA_TYPE = 'timestamp' AND INSTR(g.GENERATION_EXPRESSION, CONCAT('`', t.COLUMN_NAME, '`')))",
+        database_list(call)
+    );
+    for column in names(source, &computed).await? {
+        survey.blockers.push(format!(
+            "the generated column {column} depends on `time_zone`, which differs here: give both servers the one in which \
+             its rows were written"
+        ));
     }
     Ok(())
 }

@@ -9,6 +9,7 @@ mod fence;
 mod schema;
 mod sides;
 mod snapshot;
+mod watch;
 
 use crate::Mysql;
 use crate::container::TaskError;
@@ -84,10 +85,11 @@ impl Importer for Launch {
     async fn copy(&self, call: &Call, saved: &mut Saved) -> Outcome {
         let source = &mut sides::source(call).await?;
         saved.schema = schema::digest(call, source).await?;
+        let target = &mut sides::target(self).await?;
         if call.import.survey.online {
             saved.applied = snapshot::begin(call, source).await?;
         }
-        let copied = copy::load(call, source, &mut sides::target(self).await?).await;
+        let copied = watch::giving_way(call, source.id(), Box::pin(copy::load(call, source, target))).await;
         // DDL is the likelier cause of a failure.
         schema::require_unchanged(call, &mut sides::source(call).await?, &saved.schema).await?;
         copied
@@ -103,6 +105,9 @@ impl Importer for Launch {
         let source = &mut sides::source(call).await?;
         let target = &mut sides::target(self).await?;
         schema::require_unchanged(call, source, &saved.schema).await?;
+        if let Some(need) = check::log_needs(source).await?.first() {
+            return Err(Failure::Diverged(format!("the binary log may lack changes: replication needs {need}")));
+        }
         copy::require_held(call, target).await?;
         channel::keep_running(self, call, target, &saved.applied).await?;
         saved.applied = Position::current(source).await?;
@@ -115,7 +120,7 @@ impl Importer for Launch {
         if call.import.step == Step::Compare {
             channel::align(call, &mut sides::target(self).await?, source, target).await?;
         }
-        copy::compare(call, source, target).await
+        watch::giving_way(call, source.id(), Box::pin(copy::compare(call, source, target))).await
     }
 
     async fn prepare(&self, call: &Call, _saved: &mut Saved) -> Outcome<Vec<String>> {

@@ -2,7 +2,7 @@
 
 use super::sides;
 use crate::backup::server::require_row;
-use crate::sql::{Connection, SqlError, literal};
+use crate::sql::{Connection, Row, SqlError, literal};
 use driver_core::internal::import::container::Call;
 use driver_core::internal::import::{Failure, Outcome};
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,14 @@ const ATTEMPTS_WITHOUT_LOCK: u32 = 200;
 const LONG_STATEMENT: &str =
     "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO IS NOT NULL AND TIME > 1 AND USER <> 'system user'";
 
+/// The binary log's file, offset and two filters.
+pub(super) async fn log_status(source: &mut Connection) -> Result<Row, SqlError> {
+    match require_row(source, "SHOW MASTER STATUS").await {
+        Err(error) if error.code() == Some(SYNTAX_ERROR) => require_row(source, "SHOW BINARY LOG STATUS").await,
+        row => row,
+    }
+}
+
 /// A place in the source's binary log.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Position {
@@ -24,10 +32,7 @@ pub(super) struct Position {
 
 impl Position {
     pub(super) async fn current(source: &mut Connection) -> Result<Self, SqlError> {
-        let row = match require_row(source, "SHOW MASTER STATUS").await {
-            Err(error) if error.code() == Some(SYNTAX_ERROR) => require_row(source, "SHOW BINARY LOG STATUS").await?,
-            row => row?,
-        };
+        let row = log_status(source).await?;
         Ok(Self { file: row.text(0).to_owned(), offset: row.number(1).unwrap_or_default() })
     }
 

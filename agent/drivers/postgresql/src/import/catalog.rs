@@ -41,9 +41,13 @@ const WHOLE: [&str; 10] = [
     "pg_largeobject_metadata",
 ];
 /// Whether the table `c` can be published without breaking its updates, and its changes can be applied.
-const REPLICATES: &str = "relpersistence = 'p' AND CASE relreplident \
-    WHEN 'f' THEN NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND NOT attisdropped AND (attgenerated <> '' \
-        OR format_type(atttypid, NULL) ~ '^(json|jsonpath|xml|point|line|lseg|box|path|polygon|circle)(\\[\\])?$')) \
+/// Without a key, that needs an equality operator for each column.
+pub(super) const REPLICATES: &str = "relpersistence = 'p' AND CASE relreplident \
+    WHEN 'f' THEN NOT EXISTS (SELECT FROM pg_attribute, pg_type t, pg_type base WHERE attrelid = c.oid AND attnum > 0 \
+        AND t.oid = atttypid \
+        AND base.oid = CASE WHEN t.typtype = 'd' THEN t.typbasetype WHEN t.typcategory = 'A' THEN t.typelem ELSE t.oid END \
+        AND (attgenerated <> '' OR base.typtype NOT IN ('e', 'r', 'm') AND base.oid NOT IN ('varchar'::regtype, 'cidr'::regtype) \
+            AND base.oid NOT IN (SELECT opcintype FROM pg_opclass, pg_am m WHERE opcdefault AND m.oid = opcmethod AND amname = 'btree'))) \
     ELSE EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indimmediate \
         AND (relreplident = 'd' AND indisprimary OR relreplident = 'i' AND indisreplident) \
         AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey) AND attgenerated <> '')) END";
@@ -109,7 +113,7 @@ pub(super) async fn digest(source: &Connection) -> Outcome<String> {
     let relations = relations();
     let mut parts = vec![format!(
         "SELECT ROW(relname, relnamespace, relowner, relacl, relpersistence, relreplident, relrowsecurity, \
-         relforcerowsecurity, reloptions)::text {relations}"
+         relforcerowsecurity, relispopulated, reloptions)::text {relations}"
     )];
     for (catalog, column) in BY_TABLE {
         parts.push(format!("SELECT xmin::text FROM {catalog} WHERE {column} IN (SELECT oid {relations})"));

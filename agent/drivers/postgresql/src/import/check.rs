@@ -75,6 +75,11 @@ async fn server(call: &Call, source: &Connection, target: &Connection, survey: &
         ),
         (
             source,
+            "current_setting('synchronous_standby_names') LIKE '%*%'".to_owned(),
+            "the source would take the import for a synchronous standby: name its standbys in `synchronous_standby_names`",
+        ),
+        (
+            source,
             format!("NOT EXISTS ({may_replicate})"),
             "the account cannot replicate: give it REPLICATION, which is `rds_replication` on RDS",
         ),
@@ -135,7 +140,22 @@ async fn blocking_rules(target: &Connection) -> Outcome<Vec<Rule>> {
     let relations = relations();
     let available = target.row("SELECT array_agg(name) FROM pg_available_extensions").await?;
     let available = literal(available.text(0));
+    let superusers = target.row("SELECT array_agg(rolname) FROM pg_roles WHERE rolsuper").await?;
+    let promoted = format!(
+        "SELECT oid FROM pg_roles WHERE NOT rolsuper AND rolname = ANY ({}::name[])",
+        literal(superusers.text(0))
+    );
     Ok(vec![
+        (
+            format!(
+                "SELECT oid::regprocedure::text FROM pg_proc c WHERE prosecdef AND proowner IN ({promoted}) AND {IS_USERS} \
+                 UNION SELECT oid::regclass::text {relations} AND relowner IN ({promoted}) \
+                 AND EXISTS (SELECT FROM pg_rewrite r, pg_depend, pg_class t WHERE ev_class = c.oid \
+                 AND (classid, objid, refclassid, refobjid) = (r.tableoid, r.oid, t.tableoid, t.oid) \
+                 AND t.relrowsecurity AND (t.relforcerowsecurity OR t.relowner <> c.relowner))"
+            ),
+            "runs with the rights of its owner, which is a superuser only in this cluster: give it another owner",
+        ),
         (
             format!("SELECT 'the extension ' || extname FROM pg_extension WHERE extname <> ALL ({available}::name[])"),
             "is not in this cluster's image: use an image that has it, or drop it",

@@ -1,12 +1,15 @@
 //! The logical replication of one database. A marker row travels with its tables, and shows how far the copy is.
 
-use super::catalog;
+use super::catalog::{self, IS_USERS, REPLICATES, relations};
 use super::sides::{self, Database, major};
 use crate::sql::{Connection, literal};
 use driver_core::internal::import::{ARRIVES_WITHIN, Failure, Outcome, schema_changed};
 use std::time::{Duration, Instant};
 
 pub(super) const POLL_EVERY: Duration = Duration::from_millis(10);
+/// A view that depends on the keys of the published tables, whose updates would fail without them. The server names it when it
+/// refuses to drop one.
+const GUARD: &str = "run_pilot_follow_cancel_first";
 
 fn marker_table(feed: &str) -> String {
     format!(
@@ -20,7 +23,34 @@ pub(super) async fn publish(database: &Database<'_>, source: &Connection) -> Out
     for table in catalog::tables(source).await?.iter().filter(|table| table.replicates) {
         statements += &format!(", ONLY {}", table.name);
     }
-    Ok(source.execute(&statements).await?)
+    source.execute(&format!("BEGIN; {statements}")).await?;
+    let keys = format!(
+        "SELECT string_agg(format('%L::regclass', indexrelid), ', ') FROM pg_publication p, pg_publication_rel, pg_index \
+         WHERE pubname = '{feed}' AND prpubid = p.oid AND indrelid = prrelid AND (indisprimary OR indisreplident)"
+    );
+    let keys = source.row(&keys).await?;
+    // Without the grants, a `pg_dump` by any other role would fail.
+    let guard = format!(
+        "CREATE VIEW {feed}.{GUARD} AS SELECT cardinality(ARRAY[{}]); GRANT USAGE ON SCHEMA {feed} TO PUBLIC; \
+         GRANT SELECT ON ALL TABLES IN SCHEMA {feed} TO PUBLIC; COMMIT",
+        keys.text(0)
+    );
+    Ok(source.execute(&guard).await?)
+}
+
+/// One transaction has written the publication and all its entries, so another `xmin` shows a change, even one that was undone.
+async fn require_published(source: &Connection, feed: &str) -> Outcome {
+    let missing = format!(
+        "SELECT oid::regclass {} AND relkind = 'r' AND {IS_USERS} AND {REPLICATES} AND oid NOT IN (SELECT prrelid \
+         FROM pg_publication p, pg_publication_rel r WHERE pubname = '{feed}' AND prpubid = p.oid AND r.xmin = p.xmin)",
+        relations()
+    );
+    match catalog::names(source, &missing).await?.first() {
+        Some(table) => Err(Failure::Diverged(format!(
+            "the publication {feed} was altered, so changes of {table} may be missing: leave it as it is"
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// The publication goes first, because it breaks the updates of a table that has lost its key.
@@ -31,6 +61,7 @@ pub(super) async fn unpublish(database: &Database<'_>) -> Outcome {
     let slot = format!("FROM pg_replication_slots WHERE slot_name = '{feed}'");
     source.execute(&format!("SELECT pg_terminate_backend(active_pid, 5000) {slot}")).await?;
     source.execute(&format!("SELECT pg_drop_replication_slot(slot_name) {slot}")).await?;
+    source.execute(&format!("DROP VIEW IF EXISTS {feed}.{GUARD}")).await?;
     Ok(source.execute(&format!("DROP TABLE IF EXISTS {feed}.marker; DROP SCHEMA IF EXISTS {feed}")).await?)
 }
 
@@ -85,6 +116,7 @@ pub(super) async fn catch_up(database: &Database<'_>, schema: &str) -> Outcome<D
             "the source has lost the slot or publication {feed}: if it has not failed over, raise its `max_slot_wal_keep_size`"
         )));
     };
+    require_published(&source, feed).await?;
     match stored_conninfo(&target, feed).await? {
         None => return Err(Failure::Diverged(format!("the subscription {feed} was dropped"))),
         Some(stored) if stored == conninfo => {}

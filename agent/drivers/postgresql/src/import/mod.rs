@@ -11,6 +11,7 @@ mod fence;
 mod finish;
 mod roles;
 mod sides;
+mod watch;
 
 use crate::container::TaskError;
 use crate::launch::Launch;
@@ -71,6 +72,32 @@ pub(crate) struct Saved {
     writes: u64,
 }
 
+async fn copy_all(launch: &Launch, call: &Call, saved: &mut BTreeMap<String, Saved>) -> Outcome {
+    for database in Database::all(launch, call) {
+        let source = database.source_for_changes().await?;
+        // It is read first, so that no later change goes unnoticed.
+        database.saved(saved).schema = catalog::digest(&source).await?;
+        roles::create(&source, &sides::target(launch, access::DATABASE).await?).await?;
+        dump::create_database(&database, &source).await?;
+        if call.import.survey.online {
+            feed::publish(&database, &source).await?;
+        }
+        dump::load(&database, &source).await?;
+        if call.import.survey.online {
+            feed::subscribe(&database).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn compare_all(launch: &Launch, call: &Call) -> Outcome {
+    let mut done = 0;
+    for database in Database::all(launch, call) {
+        compare::run(&database, &mut done).await?;
+    }
+    Ok(())
+}
+
 impl Importer for Launch {
     type Saved = BTreeMap<String, Saved>;
 
@@ -81,20 +108,7 @@ impl Importer for Launch {
     }
 
     async fn copy(&self, call: &Call, saved: &mut Self::Saved) -> Outcome {
-        for database in Database::all(self, call) {
-            let source = database.source_for_changes().await?;
-            // It is read first, so that no later change goes unnoticed.
-            database.saved(saved).schema = catalog::digest(&source).await?;
-            roles::create(&source, &sides::target(self, access::DATABASE).await?).await?;
-            dump::create_database(&database, &source).await?;
-            if call.import.survey.online {
-                feed::publish(&database, &source).await?;
-            }
-            dump::load(&database, &source).await?;
-            if call.import.survey.online {
-                feed::subscribe(&database).await?;
-            }
-        }
+        watch::giving_way(self, call, Box::pin(copy_all(self, call, saved))).await?;
         sides::await_majority(self).await
     }
 
@@ -115,11 +129,7 @@ impl Importer for Launch {
     }
 
     async fn compare(&self, call: &Call, _saved: &Self::Saved) -> Outcome {
-        let mut done = 0;
-        for database in Database::all(self, call) {
-            compare::run(&database, &mut done).await?;
-        }
-        Ok(())
+        watch::giving_way(self, call, Box::pin(compare_all(self, call))).await
     }
 
     async fn prepare(&self, call: &Call, saved: &mut Self::Saved) -> Outcome<Vec<String>> {

@@ -56,6 +56,15 @@ impl Call {
         Ok(path.to_string_lossy().into_owned())
     }
 
+    /// The failure of a read that has ended because a client of the source waited for it. Only a comparison is cheap to repeat.
+    pub fn gave_way(&self, awaited: &str) -> Failure {
+        let why = format!(
+            "the import gave way to a client of the source that waited for {awaited}: pause such jobs until the import is \
+             ready, or set `offline: true`"
+        );
+        if self.import.step == Step::Copy { Failure::Diverged(why) } else { Failure::Transient(why) }
+    }
+
     /// Fails if the Secret no longer leads to the server that was checked.
     pub fn require_identity(&self, found: &str) -> Outcome {
         if self.import.only_checks() || found == self.import.survey.identity {

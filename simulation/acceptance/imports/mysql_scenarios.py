@@ -1,0 +1,85 @@
+"""The scenarios that only MySQL has."""
+
+import subprocess
+
+from mysql import Mysql, address
+from sandbox import Target
+from scenarios import check_equal, promote
+from servers import PASSWORD, eventually, refusal, run
+
+
+def incomplete_log_is_refused(source: Mysql, target: Target) -> None:
+    database = target.new_database()
+    target.follow()
+    target.await_step("ready")
+    source.stop()
+    source.start(f"--binlog-ignore-db={database}", "--log-replica-updates=OFF", "--binlog-format=STATEMENT")
+    client = [str(source.tools / "mysql"), *address(source.clerk)]
+    with subprocess.Popen(client, stdin=subprocess.PIPE, env={"MYSQL_PWD": PASSWORD}):
+        eventually("the session", lambda: "clerk" in source.sql(source.admin, database, "SHOW PROCESSLIST"))
+        source.sql(source.admin, database, "SET GLOBAL binlog_format = ROW")
+        assert refusal(promote)
+        for words in ["binlog-ignore-db", "log_slave_updates", '"clerk" logs statements']:
+            target.await_words("blockers", words)
+    run("pilot", "follow", "cancel")
+    source.stop()
+    source.start()
+
+
+def other_databases_stay_untouched(source: Mysql, target: Target) -> None:
+    first = target.new_database()
+    second = target.new_database()
+    for login in [source.admin, target.admin()]:
+        source.sql(login, "mysql", "CREATE DATABASE apart; CREATE PROCEDURE apart.kept () SELECT 7")
+    target.follow(after=[first])
+    target.await_words("blockers", 'both sides have a database "apart"')
+    source.sql(source.admin, first, "DROP DATABASE apart")
+    target.await_step("ready")
+    harmless = f"""CREATE USER visitor; CREATE ROLE guest; GRANT guest TO visitor; SET DEFAULT ROLE guest TO visitor;
+        GRANT SELECT ON apart.* TO visitor; GRANT SELECT ON orders TO visitor; SET PASSWORD FOR visitor = 'a';
+        ALTER USER visitor ACCOUNT LOCK; DROP USER visitor; FLUSH PRIVILEGES; FLUSH TABLES;
+        CREATE DATABASE apart; CREATE TABLE apart.notes (id int); INSERT apart.notes VALUES (1); DROP DATABASE apart;
+        ANALYZE TABLE orders; TRUNCATE {second}.audit;
+        XA START 'a'; INSERT INTO events VALUES (); XA END 'a'; XA PREPARE 'a'; XA COMMIT 'a'"""
+    source.sql(source.admin, first, harmless)
+    promote()
+    check_equal(source, target, first)
+    check_equal(source, target, second)
+    assert source.sql(target.admin(), "apart", "CALL kept()") == "7"
+    assert not source.sql(target.admin(), "mysql", "SELECT User FROM user WHERE User = 'guest'")
+
+
+def long_copy_gives_way(source: Mysql, target: Target) -> None:
+    database = target.new_database()
+    source.fill(database, 60)
+    delay = "SET GLOBAL binlog_group_commit_sync_delay"
+    source.sql(target.admin(), "mysql", f"{delay} = 500000")
+    target.follow()
+    reads = "SELECT 1 FROM PROCESSLIST WHERE USER = 'mover' AND INFO LIKE 'SELECT%`bulk`' AND TIME > 1"
+    for statement, words in [("FLUSH TABLES WITH READ LOCK", "FLUSH TABLES"), ("TRUNCATE audit", f"{database}.audit")]:
+        eventually("the copy", lambda: source.sql(source.admin, "information_schema", reads))
+        source.sql(source.admin, database, f"SET lock_wait_timeout = 30; {statement}")
+        target.await_words("setback", words)
+    source.sql(target.admin(), "mysql", f"{delay} = 0")
+    run("pilot", "follow", "cancel")
+
+
+def check_names_columns_that_would_change(source: Mysql, target: Target) -> None:
+    table = """CREATE TABLE visits (at timestamp PRIMARY KEY, day date AS (date(at)) STORED,
+        mood enum('\N{GRINNING FACE}') CHARSET utf8mb4); INSERT INTO visits (at) VALUES ('2020-01-01 01:00')"""
+    source.sql(source.admin, target.new_database(), table)
+    target.follow(offline=True)
+    target.await_words("blockers", "visits.day")
+    target.await_words("warnings", "visits arrives with `?`")
+    source.sql(target.admin(), "mysql", "SET GLOBAL time_zone = '+09:00'")
+    target.await_step("ready")
+    promote()
+    source.sql(target.admin(), "mysql", "SET GLOBAL time_zone = DEFAULT")
+
+
+ALL = [
+    other_databases_stay_untouched,
+    incomplete_log_is_refused,
+    long_copy_gives_way,
+    check_names_columns_that_would_change,
+]

@@ -1,0 +1,82 @@
+"""The scenarios that only PostgreSQL has."""
+
+from postgresql import Postgresql
+from sandbox import Target
+from scenarios import check_equal, promote
+from servers import eventually, refusal, run
+
+
+def source_keeps_its_keys_and_its_dumps(source: Postgresql, target: Target) -> None:
+    database = target.new_database()
+    target.follow()
+    target.await_step("ready")
+    source.sql(source.admin, "postgres", "CREATE DATABASE restored")
+    source.sql(source.admin, "restored", source.backup(source.clerk, database))
+    drop_key = "ALTER TABLE totals DROP CONSTRAINT totals_pkey"
+    for drop in [drop_key, "ALTER TABLE events DROP CONSTRAINT events_pkey", "DROP INDEX indexed_id"]:
+        assert "run_pilot_follow_cancel_first" in refusal(source.sql, source.clerk, database, drop), drop
+    source.write(source.clerk, database, "kept")
+    run("pilot", "follow", "cancel")
+    source.sql(source.clerk, database, drop_key)
+
+
+def unreplicated_change_refuses_the_promotion(source: Postgresql, target: Target) -> None:
+    database = target.new_database()
+    source.sql(source.clerk, database, "REFRESH MATERIALIZED VIEW summary WITH NO DATA")
+    target.follow()
+    target.await_step("ready")
+    alter = "ALTER PUBLICATION " + source.sql(source.admin, database, "SELECT pubname FROM pg_publication")
+    for change, words in [
+        (f"{alter} DROP TABLE totals; UPDATE totals SET count = 3; {alter} ADD TABLE totals", "public.totals"),
+        ("REFRESH MATERIALIZED VIEW summary", "schema"),
+    ]:
+        source.sql(source.admin, database, change)
+        assert refusal(promote)
+        target.await_words("setback", words)
+        target.await_step("ready")
+    promote()
+    check_equal(source, target, database)
+
+
+def check_names_gained_rights_and_any_standby(source: Postgresql, target: Target) -> None:
+    source.sql(target.admin(), "postgres", "CREATE ROLE boss SUPERUSER")
+    objects = """CREATE ROLE boss; CREATE VIEW peek AS TABLE totals; ALTER VIEW peek OWNER TO boss;
+        CREATE FUNCTION mighty() RETURNS int SECURITY DEFINER RETURN 1; ALTER FUNCTION mighty OWNER TO boss;
+        ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()"""
+    source.sql(source.admin, target.new_database(), objects)
+    target.follow()
+    for words in ["public.peek", "public.mighty()", "synchronous_standby_names"]:
+        target.await_words("blockers", words)
+    source.sql(source.admin, "postgres", "ALTER SYSTEM RESET ALL; SELECT pg_reload_conf()")
+
+
+def long_copy_gives_way(source: Postgresql, target: Target) -> None:
+    first = target.new_database()
+    second = target.new_database()
+    # Only the copy is loaded over a socket.
+    slow = """CREATE TABLE bulk (id int PRIMARY KEY, body text,
+            CHECK (inet_server_port() IS NOT NULL OR pg_sleep(1) IS NOT NULL));
+        INSERT INTO bulk SELECT n, repeat('x', 999) FROM generate_series(1, 9000) n"""
+    source.sql(source.clerk, second, slow)
+    target.follow(after=[first])
+    sleeps = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+    for database, statement, words in [
+        (first, "ALTER TABLE totals REPLICA IDENTITY NOTHING", "schema"),
+        (second, "SET lock_timeout = '30s'; TRUNCATE bulk", "a lock on public.bulk"),
+    ]:
+        eventually("the copy", lambda: target.status()["doneBytes"] and source.sql(target.admin(), "postgres", sleeps))
+        source.sql(source.clerk, database, statement)
+        target.await_words("setback", words)
+    target.await_step("ready")
+    source.write(source.clerk, first, "late")
+    promote()
+    check_equal(source, target, first)
+    check_equal(source, target, second)
+
+
+ALL = [
+    source_keeps_its_keys_and_its_dumps,
+    unreplicated_change_refuses_the_promotion,
+    check_names_gained_rights_and_any_standby,
+    long_copy_gives_way,
+]
