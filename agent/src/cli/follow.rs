@@ -100,7 +100,7 @@ impl Follower {
                 Err(error) => line = error.to_string(),
             }
             if line != shown || shown_at.elapsed() > REMIND_EVERY {
-                let hint = if line == shown { " (this needs a primary: see `pilot status`)" } else { "" };
+                let hint = if line == shown { " (no change: check with `pilot status` that the cluster has a primary)" } else { "" };
                 eprintln!("{}{hint}", quiet(&line));
                 shown = line;
                 shown_at = Instant::now();
@@ -139,7 +139,7 @@ fn report(import: &Import) -> String {
     for (heading, entries) in [
         ("These prevent the import:", &survey.blockers),
         ("Warnings:", &survey.warnings),
-        ("The source is fenced. These statements would undo that:", &import.unfence),
+        ("The pilots have fenced the source. These statements would undo that:", &import.unfence),
     ] {
         if !entries.is_empty() {
             lines.extend([String::new(), heading.to_owned()]);
