@@ -312,9 +312,9 @@ def import_reads_a_pilotmesh_source(cluster: Cluster) -> None:
     cluster.connect('-d old -c "SET ROLE app; CREATE TABLE moved (id int PRIMARY KEY)"', "")
     ca = cluster.secret("orders-certificate", "ca.crt")
     entries = [f"host={cluster.host}", "username=mover", "password=secret", f"ca.crt={ca}"]
-    cluster.run("kubectl create secret generic old " + shlex.join(f"--from-literal={entry}" for entry in entries))
+    cluster.run("kubectl create secret generic from " + shlex.join(f"--from-literal={entry}" for entry in entries))
     pods = cluster.pod_ids()
-    cluster.helm(follow={"server": {"secret": "old", "databases": ["old"], "rename": {"old": "new"}}})
+    cluster.helm(follow={"server": {"secret": "from", "databases": ["old"], "rename": {"old": "new"}}})
     eventually("the copy", lambda: "ready for" in cluster.run("pilot follow status -n shop orders"))
     del cluster.values["follow"]
     assert "pilot follow cancel" in refusal(cluster.helm)
