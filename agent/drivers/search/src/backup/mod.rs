@@ -30,6 +30,10 @@ const OWN: &str = "/_snapshot/pilotmesh";
 const SOURCE: &str = "/_snapshot/pilotmesh-source";
 /// The workspace entry with the name of the snapshot that was started.
 const STARTED: &str = "snapshot";
+/// The workspace entry that is true from the start of an automatic backup until its commit.
+///
+/// The server may finish a snapshot that was postponed for a restore. It would become `latest`, and retention would not know it.
+const PROVISIONAL: &str = "provisional";
 
 /// The backup driver of one member.
 pub(super) struct Backups {
@@ -60,6 +64,7 @@ impl Backups {
                 let namespace = &self.settings.namespace;
                 if is_automatic_backup(&work.backup) {
                     Catalog::read(api, OWN).await?.require_sole_writer(cluster, namespace)?;
+                    workspace.save(PROVISIONAL, &true)?;
                 }
                 workspace.save(STARTED, &work.backup)?;
                 if api.snapshot(path).await?.is_none() {
@@ -77,6 +82,7 @@ impl Backups {
                 }
             }
             Step::Commit => {
+                workspace.save(PROVISIONAL, &false)?;
                 let (name, stats) = (api.complete_snapshot(path).await?.snapshot, status(api, path).await?);
                 let (bytes, added_bytes) = (bytes(&stats, "total"), bytes(&stats, "incremental"));
                 return Ok(Summary { name, created: run.task.started, bytes, added_bytes, ..Summary::default() });
@@ -234,9 +240,10 @@ impl BackupDriver for Backups {
         Box::pin(async move {
             let (api, workspace) = (&mut self.api(context), Workspace(&self.settings.workspace));
             let undo = async {
+                let is_provisional = workspace.load(PROVISIONAL)? == Some(true);
                 // Deleting a snapshot also stops it.
                 if let Some(path) = workspace.load::<String>(STARTED)?.map(|name| format!("{OWN}/{name}"))
-                    && api.snapshot(&path).await?.is_some_and(|snapshot| !snapshot.succeeded())
+                    && api.snapshot(&path).await?.is_some_and(|snapshot| is_provisional || !snapshot.succeeded())
                 {
                     api.delete(&path).await?;
                 }

@@ -209,6 +209,7 @@ async fn dry_run_names_the_backup_and_its_contents(stage: &mut Stage) -> Outcome
     let is_described = restore["backup"]["bytes"].as_u64() > Some(100_000)
         && restore["backup"]["created"].as_u64() > Some(0)
         && restore["clusterId"].is_string()
+        && restore["backup"]["name"].as_str().is_some_and(|name| !name.ends_with("-auto"))
         && restore["notes"].as_array().is_some_and(|notes| notes.contains(&json!("replaces indices: items")));
     ensure(is_described, restore.to_string())
 }
