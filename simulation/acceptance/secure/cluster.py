@@ -71,6 +71,8 @@ class Cluster:
             "image": self.image,
             "pilot": {"image": os.environ["PILOT_E2E_PILOT_IMAGE"]},
             "policy": {"scale": {"settle": "1s"}, "rollout": {"settle": "2s"}},
+            # After an uninstall, the members use up their grace period.
+            "grace": "90s",
             # The certificates are inspected from outside the namespace.
             "network": {"clients": "anybody"},
         }

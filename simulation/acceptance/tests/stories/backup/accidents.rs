@@ -265,11 +265,12 @@ async fn roles_and_grants_come_back(stage: &mut Stage) -> Outcome {
 
 async fn backup_without_roles_says_so(stage: &mut Stage) -> Outcome {
     use simulation::sandbox::search::{ADMIN_USER, secret};
-    let file = secret(&stage.sandbox.options().layout, ADMIN_USER).join("password");
-    let password = fs::read(&file)?;
+    // The pilots would apply another password, but they create no user.
+    let file = secret(&stage.sandbox.options().layout, ADMIN_USER).join("username");
+    let username = fs::read(&file)?;
     fs::write(&file, "wrong")?;
     let created = backup(stage, "create").await;
-    fs::write(&file, password)?;
+    fs::write(&file, username)?;
     ensure(created?["warnings"][0].as_str().is_some_and(|text| text.contains("no roles")), "there is no warning")?;
     let dry_run = backup(stage, "restore latest --replace --dry-run").await?.to_string();
     ensure(dry_run.contains("no roles or grants are restored"), dry_run)
