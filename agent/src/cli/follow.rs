@@ -100,7 +100,11 @@ impl Follower {
                 Err(error) => line = error.to_string(),
             }
             if line != shown || shown_at.elapsed() > REMIND_EVERY {
-                let hint = if line == shown { " (no change: check with `pilot status` that the cluster has a primary)" } else { "" };
+                let hint = if line == shown {
+                    " (no change: check with `pilot status` that the cluster has a primary)"
+                } else {
+                    ""
+                };
                 eprintln!("{}{hint}", quiet(&line));
                 shown = line;
                 shown_at = Instant::now();
