@@ -78,7 +78,8 @@ pub(super) async fn run(args: ConnectArgs) -> anyhow::Result<u8> {
     let secrets = cluster.secrets().await.map_err(Error::msg)?;
     let pod = await_member(&args, &cluster, secrets.profile.has_primary).await?;
     let directory = format!("{RUN_AT}/client-{:016x}", rand::random::<u64>());
-    let program = client_program(&args, &secrets, &pod, &directory).await?;
+    let secret = login_secret(&args, &cluster, &secrets, &pod).await?;
+    let program = client_program(&args, &secrets, secret, &pod, &directory).await?;
     let exec = |step: &str, has_terminal: bool| {
         let mut kubectl = Command::new("kubectl");
         kubectl.args(["exec", "--stdin", "--namespace", &cluster.namespace, name_of(&pod)]);
@@ -147,8 +148,23 @@ fn volume<'a>(pod: &'a Value, name: &str) -> &'a Value {
     items(&pod["spec"]["volumes"]).find(|volume| volume["name"] == name).unwrap_or(&Value::Null)
 }
 
-/// The Secret to log in with, unless the cluster has no passwords.
-async fn login_secret(args: &ConnectArgs, secrets: &Secrets, pod: &Value) -> anyhow::Result<Option<Stored>> {
+fn has_current_template(cluster: &Cluster, pod: &Value) -> bool {
+    let revision = &pod["metadata"]["labels"]["controller-revision-hash"];
+    cluster.sets.iter().any(|set| set["status"]["updateRevision"] == *revision)
+}
+
+/// The Secret to log in with, unless the member asks for no password.
+async fn login_secret(
+    args: &ConnectArgs,
+    cluster: &Cluster,
+    secrets: &Secrets,
+    pod: &Value,
+) -> anyhow::Result<Option<Stored>> {
+    // While passwords are being turned on, the administrator exists only after the last member has restarted.
+    let is_optional = secrets.spec.optional_passwords && has_current_template(cluster, pod);
+    if is_optional && args.user.is_none() && args.secret.is_none() {
+        return Ok(None);
+    }
     let name = match (&args.user, args.secret.as_deref().or(volume(pod, SUPERUSER)["secret"]["secretName"].as_str())) {
         (Some(name), _) => return await_user(secrets, name, args.timeout).await.map(Some),
         (None, Some(secret)) => secret.to_owned(),
@@ -179,10 +195,10 @@ async fn tls_files(secrets: &Secrets, pod: &Value) -> anyhow::Result<Vec<(String
 async fn client_program(
     args: &ConnectArgs,
     secrets: &Secrets,
+    secret: Option<Stored>,
     pod: &Value,
     directory: &str,
 ) -> anyhow::Result<ClientProgram> {
-    let secret = login_secret(args, secrets, pod).await?;
     let login = match &secret {
         Some(secret) => Some(Login { username: secret.line("username")?, password: secret.line("password")? }),
         None => None,
