@@ -250,7 +250,7 @@ impl<'a> Comparison<'a> {
             _ if new.is_null() => is_input,
             "type" if !is_input => missing(old, new).next().is_none(),
             "type" | "enum" => missing(new, old).next().is_none(),
-            "pattern" if is_input => extends(old, new, "|"),
+            "pattern" if is_input => extends(old, new, "|") || is_last_alternative(old, new),
             "maximum" | "maxItems" | "maxLength" => new.as_f64() >= old.as_f64(),
             "minimum" | "minItems" | "minLength" => new.as_f64() <= old.as_f64(),
             _ => old == new,
@@ -302,6 +302,50 @@ impl<'a> Comparison<'a> {
         }
         found
     }
+}
+
+/// Whether the patterns are `^OLD$` and `^(OTHER|OLD)$`.
+fn is_last_alternative(old: &Value, new: &Value) -> bool {
+    let old = old.as_str().and_then(|text| branches(text.strip_prefix('^')?.strip_suffix('$')?));
+    let new = new.as_str().and_then(|text| branches(text.strip_prefix("^(")?.strip_suffix(")$")?));
+    old.zip(new).is_some_and(|(old, new)| old.len() == 1 && new.ends_with(&old))
+}
+
+/// The outermost alternatives of a pattern. `None` if it closes a group that it has not opened.
+fn branches(pattern: &str) -> Option<Vec<&str>> {
+    let mut found = Vec::new();
+    let mut start = 0;
+    let mut depth = 0_u32;
+    let mut is_in_class = false;
+    let mut characters = pattern.char_indices();
+    while let Some((at, character)) = characters.next() {
+        match character {
+            '\\' => {
+                characters.next();
+            }
+            '[' | ']' => is_in_class = character == '[',
+            _ if is_in_class => {}
+            '(' => depth += 1,
+            ')' => depth = depth.checked_sub(1)?,
+            '|' if depth == 0 => {
+                found.push(&pattern[start..at]);
+                start = at + 1;
+            }
+            _ => {}
+        }
+    }
+    found.push(&pattern[start..]);
+    Some(found)
+}
+
+#[test]
+fn pattern_may_gain_alternatives_within_its_anchors() {
+    let is_wider = |old: &str, new: &str| is_last_alternative(&json!(old), &json!(new));
+    assert!(is_wider("^(a|b)c$", "^(x(y|z)|(a|b)c)$"));
+    for narrower in ["^(x)(y|a)$", r"^(x\|a)$", "^(x|ya)$", "^(x|b)$"] {
+        assert!(!is_wider("^a$", narrower), "{narrower}");
+    }
+    assert!(!is_wider("^a|b$", "^(x|a|b)$"));
 }
 
 #[test]
