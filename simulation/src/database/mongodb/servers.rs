@@ -122,11 +122,13 @@ impl Server for Servers {
         settings.peer_address = Some(peer_address);
         settings.replica_set = Some(SET_NAME.to_owned());
         settings.overrides = Some(configuration.to_string());
+        let layout = &pod.options.layout;
         if self.setup == Setup::Secure {
-            let layout = &pod.options.layout;
             // `prepare` does not know the sandbox's addresses, which the certificates need.
             secrets::create(layout, pod.options.octet)?;
             settings.tls.client = Some(Certificate::new(secret(layout, secrets::TLS)));
+        }
+        if secrets::has_passwords(layout) {
             settings.credentials = Some(secret(layout, PILOT_USER));
             settings.superuser = Some(secret(layout, ADMIN_USER));
             settings.key_file = Some(key_file(layout)?);

@@ -1,0 +1,166 @@
+"""A session in each database. It stays connected, so a fence must also stop the clients that are already in."""
+
+import functools
+import os
+import select
+import subprocess
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
+
+from commands import Failed, run
+from pymongo import MongoClient
+from pymongo.errors import PyMongoError
+
+
+@dataclass(frozen=True)
+class Login:
+    host: str
+    port: int
+    user: str
+    password: str
+
+
+class Session(ABC):
+    @abstractmethod
+    def prepare(self) -> None:
+        """Creates the tables unless they exist."""
+
+    @abstractmethod
+    def write(self, key: int) -> None: ...
+
+    @abstractmethod
+    def keys(self) -> set[int]: ...
+
+    @abstractmethod
+    def delete_all(self) -> None: ...
+
+    @abstractmethod
+    def fill(self, kilobytes: int) -> None:
+        """Adds up to 1000 rows of random text in one commit."""
+
+    @abstractmethod
+    def close(self) -> None: ...
+
+
+@functools.cache
+def programs(*installer: str) -> str:
+    return run(*installer)
+
+
+class SqlSession(Session):
+    """Talks to a command-line client, which exits at the first error."""
+
+    def __init__(self, command: list[str], environment: dict[str, str]) -> None:
+        pipe = subprocess.PIPE
+        self.process = subprocess.Popen(command, env=environment, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT)
+
+    def sql(self, text: str) -> list[bytes]:
+        assert self.process.stdin and self.process.stdout
+        try:
+            os.write(self.process.stdin.fileno(), f"{text};\nSELECT 'acknowledged';\n".encode())
+        except BrokenPipeError as error:
+            raise Failed(self.process.stdout.read().decode()) from error
+        output = b""
+        while not output.endswith(b"acknowledged\n"):
+            readable, _, _ = select.select([self.process.stdout], [], [], 60)
+            more = os.read(self.process.stdout.fileno(), 1 << 16) if readable else b""
+            if not more:
+                raise Failed(output.decode() or "no answer")
+            output += more
+        return output.splitlines()[:-1]
+
+    def prepare(self) -> None:
+        self.sql("CREATE TABLE IF NOT EXISTS orders (id serial PRIMARY KEY, label bigint)")
+        self.sql("CREATE TABLE IF NOT EXISTS filler (id serial PRIMARY KEY, body text)")
+
+    def write(self, key: int) -> None:
+        self.sql(f"INSERT INTO orders (label) VALUES ({key})")
+
+    def keys(self) -> set[int]:
+        labels = [int(line) for line in self.sql("SELECT label FROM orders")]
+        assert len(labels) == len(set(labels)), "a write was applied twice"
+        return set(labels)
+
+    def delete_all(self) -> None:
+        self.sql("DELETE FROM orders")
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.communicate()
+
+
+class Postgresql(SqlSession):
+    def __init__(self, login: Login) -> None:
+        address = f"host={login.host} port={login.port} user={login.user} dbname=shop connect_timeout=5"
+        psql = f"{programs('.ci/postgresql', '18')}/psql"
+        super().__init__([psql, "-XAtqw", "-vON_ERROR_STOP=1", address], {"PGPASSWORD": login.password})
+
+    def fill(self, kilobytes: int) -> None:
+        rows = f"SELECT string_agg(md5(random()::text), '') FROM generate_series(0, {kilobytes * 30 - 1}) n"
+        self.sql(f"INSERT INTO filler (body) {rows} GROUP BY n / 30")
+
+
+class Mysql(SqlSession):
+    def __init__(self, login: Login) -> None:
+        address = [f"-h{login.host}", f"-P{login.port}", f"-u{login.user}", "--connect-timeout=5", "shop"]
+        options = ["--no-defaults", "-N", "--unbuffered", "--skip-reconnect"]
+        super().__init__([f"{programs('.ci/mysql')}/mysql", *options, *address], {"MYSQL_PWD": login.password})
+
+    def fill(self, kilobytes: int) -> None:
+        self.sql("INSERT INTO filler (body) VALUES " + ",".join(["(hex(random_bytes(450)))"] * kilobytes))
+
+
+@contextmanager
+def mongodb_errors() -> Iterator[None]:
+    try:
+        yield
+    except PyMongoError as error:
+        raise Failed(str(error)) from error
+
+
+class Mongodb(Session):
+    def __init__(self, login: Login) -> None:
+        self.client = MongoClient[Any](
+            login.host,
+            login.port,
+            username=login.user if login.password else None,
+            password=login.password or None,
+            directConnection=True,
+            retryWrites=False,
+            w="majority",
+            serverSelectionTimeoutMS=2000,
+            socketTimeoutMS=60000,
+        )
+
+    @mongodb_errors()
+    def create_user(self, name: str, password: str) -> None:
+        self.client.admin.command("createUser", name, pwd=password, roles=[{"role": "readWrite", "db": "shop"}])
+
+    @mongodb_errors()
+    def prepare(self) -> None:
+        self.client.shop.orders.create_index("label", unique=True)
+
+    @mongodb_errors()
+    def write(self, key: int) -> None:
+        self.client.shop.orders.insert_one({"label": key})
+
+    @mongodb_errors()
+    def keys(self) -> set[int]:
+        return {order["label"] for order in self.client.shop.orders.find()}
+
+    @mongodb_errors()
+    def delete_all(self) -> None:
+        self.client.shop.orders.delete_many({})
+
+    @mongodb_errors()
+    def fill(self, kilobytes: int) -> None:
+        self.client.shop.filler.insert_many({"body": os.urandom(480).hex()} for _ in range(kilobytes))
+
+    def close(self) -> None:
+        self.client.close()
+
+
+SESSIONS: dict[str, Callable[[Login], Session]] = {"postgresql": Postgresql, "mysql": Mysql, "mongodb": Mongodb}

@@ -1,0 +1,217 @@
+"""A site: one sandbox with its own Kubernetes API, bucket and keys."""
+
+import json
+import os
+import re
+import secrets
+import shutil
+import signal
+import subprocess
+import time
+import urllib.request
+from contextlib import closing, suppress
+from http.client import HTTPException
+from pathlib import Path
+from typing import Any
+
+from clients import SESSIONS, Login, Mongodb, Session
+from commands import Failed, eventually, refusal, run
+from storage import Gateway, Minio
+
+KEPT_BACKUPS = 2
+POLICY = f"""apiVersion: pilotmesh.io/v1alpha1
+kind: ClusterPolicy
+metadata: {{ name: sandbox }}
+spec: {{ backup: {{ keep: {KEPT_BACKUPS} }} }}
+"""
+
+
+class Site:
+    def __init__(self, directory: Path, database: str, members: int, minio: Minio) -> None:
+        self.name = directory.name
+        self.directory = directory
+        self.database = database
+        self.members = members
+        self.gateway = Gateway(minio, self.name)
+        self.kubeconfig = directory / "kubeconfig-admin"
+        self.environment = {**os.environ, "KUBECONFIG": str(self.kubeconfig)}
+        self.process: subprocess.Popen[bytes] | None = None
+        self.listed: list[Any] = []
+        self.listed_at = 0.0
+        self.keys = directory / "backup-keys"
+        self.source_keys = directory / "source-keys"
+        self.keys.mkdir(parents=True)
+        self.add_key()
+        # The sandbox takes a directory with files only if it has this marker.
+        marker = {"version": "", "database": database, "octet": 64}
+        (directory / "sandbox.json").write_text(json.dumps(marker))
+        (directory / "policy.yaml").write_text(POLICY)
+        self.write_variables({})
+        self.has_passwords = database != "mongodb"
+
+    def require_passwords(self) -> None:
+        if not self.has_passwords:
+            self.has_passwords = True
+            self.write_secret("pilot", secrets.token_hex(16))
+            self.write_secret("admin", secrets.token_hex(16))
+            self.write_secret("app", "the same at both sites")
+
+    def write_secret(self, user: str, password: str) -> None:
+        secret = self.directory / "secrets" / user
+        secret.mkdir(parents=True)
+        (secret / "username").write_text(user)
+        (secret / "password").write_text(password)
+
+    def add_key(self) -> None:
+        (self.keys / f"key-{time.time_ns()}").write_text(secrets.token_hex(32))
+
+    def copy_keys(self, source: "Site") -> None:
+        shutil.copytree(source.keys, self.source_keys, dirs_exist_ok=True)
+
+    def storage(self, bucket: str, keys: Path) -> dict[str, object]:
+        return {
+            "DESTINATION": f"s3://{bucket}/shop",
+            "ENDPOINT": self.gateway.url,
+            "CREDENTIALS": self.gateway.minio.credentials,
+            "ENCRYPTION_KEYS": keys,
+        }
+
+    def write_variables(self, follow: dict[str, object]) -> None:
+        lines = [f"PILOT_BACKUP_{name}={value}\n" for name, value in self.storage(self.name, self.keys).items()]
+        lines += [f"PILOT_FOLLOW_{name}={value}\n" for name, value in follow.items()]
+        (self.directory / "pilot.env").write_text("".join(lines))
+        self.follow = follow
+
+    def point_at(self, source: "Site", **changes: object) -> None:
+        """Sets `follow.archive`, and restarts the pilots if that is a change."""
+        self.copy_keys(source)
+        follow = {"CLUSTER": self.database, **self.storage(source.name, self.source_keys), **changes}
+        if follow != self.follow:
+            self.write_variables(follow)
+            if self.process:
+                self.kill_pilots()
+                self.await_ready()
+
+    def start(self) -> None:
+        up = ["sandbox", "up", "--replicas", str(self.members), "--dir", str(self.directory), "--json"]
+        with open(self.directory.with_suffix(".events"), "ab") as events:
+            self.process = subprocess.Popen(up, stdout=events)
+
+    def cut_power(self) -> None:
+        """Kills the sandbox and all its descendants, so that none sees another exit. The page cache survives."""
+        if not self.process:
+            return
+        tree = [self.process.pid]
+        for pid in tree:
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGSTOP)
+            for children in Path(f"/proc/{pid}/task").glob("*/children"):
+                with suppress(OSError):
+                    tree += map(int, children.read_text().split())
+        for pid in reversed(tree):
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        self.process.wait()
+        self.process = None
+
+    def sandbox(self, *arguments: object) -> str:
+        return run("sandbox", "--dir", self.directory, *arguments)
+
+    def pilot(self, *arguments: object) -> str:
+        return run("pilot", *arguments, environment=self.environment)
+
+    def kubectl(self, *arguments: object) -> str:
+        return run("kubectl", *arguments, environment=self.environment)
+
+    def spawn_pilot(self, *arguments: object) -> "subprocess.Popen[str]":
+        command = ["pilot", *map(str, arguments)]
+        pipe = subprocess.PIPE
+        return subprocess.Popen(command, env=self.environment, stdout=pipe, stderr=subprocess.STDOUT, text=True)
+
+    def kill_pilots(self) -> None:
+        for pod in self.pods():
+            refusal(self.sandbox, "kill", "pilot", pod["name"])
+
+    def pods(self) -> list[Any]:
+        if not self.process:
+            raise Failed(f"{self.name} is off")
+        if time.monotonic() > self.listed_at + 3:
+            self.listed = json.loads(self.sandbox("status", "--json"))["pilots"]
+            self.listed_at = time.monotonic()
+        return self.listed
+
+    def states(self) -> dict[str, Any]:
+        """The state of each pilot that answers."""
+        return {pod["name"]: json.loads(text) for pod in self.pods() if (text := fetch(pod, "state"))}
+
+    def reports(self) -> dict[str, Any]:
+        """Each member's own report."""
+        return {name: state.get("admin", {}).get(name, {}) for name, state in self.states().items()}
+
+    def copies(self) -> list[Any]:
+        return [report.get("standby", {}).get("copy", {}) for report in self.reports().values()]
+
+    def primary(self) -> Any:
+        reports = self.reports()
+        for pod in self.pods():
+            if reports.get(pod["name"], {}).get("role") == "primary":
+                return pod
+        raise Failed(f"{self.name} has no primary")
+
+    def await_ready(self) -> None:
+        def is_ready() -> bool:
+            ready = [pod for pod in self.pods() if fetch(pod, "readyz") is not None]
+            is_settled = all(state["coordinator"] and not state["operation"] for state in self.states().values())
+            return len(ready) == self.members and is_settled and bool(self.primary())
+
+        eventually(f"the members of {self.name}", is_ready, 900)
+
+    def login(self, user: str) -> Login:
+        primary = self.primary()
+        password = (self.directory / "secrets" / user / "password").read_text() if self.has_passwords else ""
+        return Login(primary["address"], primary["clientPort"], user, password)
+
+    def session(self, user: str = "app") -> "closing[Session]":
+        return closing(SESSIONS[self.database](self.login(user)))
+
+    def create_application_user(self) -> None:
+        """The sandboxes of the other databases have one."""
+        if self.database == "mongodb" and self.has_passwords:
+            with closing(Mongodb(self.login("admin"))) as session:
+                session.create_user("app", self.login("app").password)
+
+    def status(self) -> Any:
+        return json.loads(self.pilot("follow", "status", "-o", "json"))
+
+    def await_role(self, role: str) -> None:
+        eventually(f"{self.name} to be {role}", lambda: self.status()["role"] == role)
+
+    def await_problem(self, words: str) -> None:
+        eventually(f"a problem with {words}", lambda: words in str(self.status()["problem"]))
+
+    def conditions(self) -> set[str]:
+        record = json.loads(self.kubectl("get", "configmap", f"{self.database}-pilots", "-ojsonpath={.data.record}"))
+        return {condition["type"] for condition in record.get("conditions", []) if condition["status"]}
+
+    def await_condition(self, name: str, is_set: bool = True) -> None:
+        eventually(f"{name} to be {is_set} at {self.name}", lambda: (name in self.conditions()) == is_set)
+
+    def back_up(self) -> None:
+        self.pilot("backup", "create", self.database)
+
+    def backups(self) -> set[str]:
+        listed = json.loads(self.pilot("backup", "list", self.database, "-o", "json"))
+        return {backup["name"] for backup in listed["backups"]}
+
+    def restore(self, to: str) -> None:
+        self.pilot("backup", "restore", self.database, "--to", to, "--replace")
+        pending = eventually("the approval", lambda: re.search(r"restore-\d[\w-]+", self.pilot("approve")))
+        self.pilot("approve", pending[0])
+        self.pilot("backup", "wait", self.database)
+
+
+def fetch(pod: Any, path: str) -> str | None:
+    url = pod["stateUrl"].removesuffix("state") + path
+    with suppress(OSError, HTTPException), urllib.request.urlopen(url, timeout=5) as response:
+        return str(response.read().decode())
+    return None
