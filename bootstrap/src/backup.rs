@@ -2,6 +2,7 @@
 //!
 //! The comments on the fields are the reference that people read.
 
+pub(crate) mod archive;
 mod options;
 pub(crate) mod source;
 mod time;
@@ -157,16 +158,20 @@ impl Backup {
 
     /// The value of the annotation [`DIGEST`].
     pub(crate) fn digest(&self, options: &WriteOptions) -> String {
-        let fields = map! { "destination": &self.destination }
+        let fields =
+            self.fields().with("kmsKey", options.kms_key.as_ref()).with("storageClass", options.storage_class.as_ref());
+        digest(&json!(fields))
+    }
+
+    /// The fields that are set.
+    fn fields(&self) -> Map {
+        map! { "destination": &self.destination }
             .with("endpoint", self.endpoint.as_ref())
             .with("region", self.region.as_ref())
             .with("credentialsSecret", self.credentials_secret.as_ref())
             .with("encryptionSecret", self.encryption_secret.as_ref())
             .with("ambientCredentials", self.ambient_credentials.filter(|is_on| *is_on))
             .with("claim", self.claim.as_ref())
-            .with("kmsKey", options.kms_key.as_ref())
-            .with("storageClass", options.storage_class.as_ref());
-        digest(&json!(fields))
     }
 
     /// Adds the variables and mounts to the pilot container.
@@ -254,6 +259,7 @@ pub(crate) fn add_validations(spec: &mut Value, profile: &Profile) {
         rules.extend(options::validations(profile));
     }
     time::add_validation(spec, profile);
+    archive::add_validations(spec);
     if let Some(rules) = spec["x-kubernetes-validations"].as_array_mut() {
         rules.push(json!({
             "rule": "!has(self.restoreFrom) || has(self.backup)",

@@ -21,7 +21,7 @@
 {{/* What the setup Job and the pilots know about generated Secrets and declared users, as JSON. Empty if there are none. */}}
 {{- define "pilotmesh.access" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
-{{- if or .Values.secure .Values.users .Values.databases .Values.follow -}}
+{{- if or .Values.secure .Values.users .Values.databases (.Values.follow).server -}}
 {{- $name := include "pilotmesh.name" . -}}
 {{- $logins := .Values.authentication | default dict -}}
 {{- $tls := .Values.tls | default dict -}}
@@ -42,7 +42,7 @@
 {{- $_ := set $access "certificates" (.Values.certificates | default dict) -}}
 {{- $_ := set $access "databases" (.Values.databases | default list) -}}
 {{- $_ := set $access "users" (.Values.users | default list) -}}
-{{- with .Values.follow }}{{ $_ := set $access "follow" . }}{{ end -}}
+{{- with (.Values.follow).server }}{{ $_ := set $access "follow" (dict "server" .) }}{{ end -}}
 {{- toRawJson $access -}}
 {{- end -}}
 {{- end -}}
@@ -58,8 +58,8 @@
   {{- fail "certificates must come with `secure: true`: set that, or remove this field" -}}
 {{- end -}}
 {{- if and .Values.users (not .Values.authentication) }}{{ fail "users need passwords: set `secure: true`" }}{{ end -}}
-{{- if and .Values.follow (not .Values.authentication) }}{{ fail "an import needs passwords: set `secure: true`" }}{{ end -}}
-{{- if and .Release.IsUpgrade (not .Values.follow) -}}
+{{- if and (.Values.follow).server (not .Values.authentication) }}{{ fail "an import needs passwords: set `secure: true`" }}{{ end -}}
+{{- if and .Release.IsUpgrade (not (.Values.follow).server) -}}
   {{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print (include "pilotmesh.name" .) "-follow") -}}
   {{- if eq (toString ($state.data).active) "true" -}}
     {{- fail "follow cannot be removed during the import, because the source would not be cleaned up: run `pilot follow cancel` first" -}}

@@ -1,4 +1,4 @@
-{{/* What the values `backup` and `restoreFrom` add to the pod template, as a patch for pilotmesh.merge. */}}
+{{/* What the values `backup`, `restoreFrom` and `follow.archive` add to the pod template, as a patch for pilotmesh.merge. */}}
 {{- define "pilotmesh.backupPatch" -}}
 {{- $db := include "pilotmesh.profile" . | fromYaml -}}
 {{- with .Values.backup -}}
@@ -30,27 +30,32 @@
 {{- if $db.backsUpItself }}{{ $databaseMounts = list $mount }}{{ else }}{{ $pilotMounts = append $pilotMounts $mount }}{{ end -}}
 {{- $volumes = append $volumes (dict "name" "pilot-backup" "persistentVolumeClaim" (dict "claimName" .claim)) -}}
 {{- end -}}
-{{- with ($.Values.restoreFrom).source -}}
-{{- range list (list .destination "DESTINATION") (list .endpoint "ENDPOINT") (list .region "REGION") (list .ambientCredentials "AMBIENT_CREDENTIALS") -}}
-{{- if first . }}{{ $env = append $env (dict "name" (printf "PILOT_RESTORE_%s" (last .)) "value" (first . | toString)) }}{{ end -}}
+{{- $archive := ($.Values.follow).archive -}}
+{{- with $archive | default ($.Values.restoreFrom).source -}}
+{{- $use := empty $archive | ternary "restore" "follow" -}}
+{{- range list (list .cluster "CLUSTER") (list .delay "DELAY") (list .destination "DESTINATION") (list .endpoint "ENDPOINT") (list .region "REGION") (list .ambientCredentials "AMBIENT_CREDENTIALS") -}}
+{{- if first . }}{{ $env = append $env (dict "name" (printf "PILOT_%s_%s" (upper $use) (last .)) "value" (first . | toString)) }}{{ end -}}
 {{- end -}}
-{{- range list (list .credentialsSecret "restore-credentials" "CREDENTIALS") (list .encryptionSecret "restore-keys" "ENCRYPTION_KEYS") -}}
+{{- range list (list .credentialsSecret (print $use "-credentials") "CREDENTIALS") (list .encryptionSecret (print $use "-keys") "ENCRYPTION_KEYS") -}}
 {{- if first . -}}
 {{- $volume := printf "pilot-%s" (index . 1) -}}
 {{- $path := printf "/etc/pilot/%s" (index . 1) -}}
-{{- $env = append $env (dict "name" (printf "PILOT_RESTORE_%s" (last .)) "value" $path) -}}
+{{- $env = append $env (dict "name" (printf "PILOT_%s_%s" (upper $use) (last .)) "value" $path) -}}
 {{- $pilotMounts = append $pilotMounts (dict "name" $volume "mountPath" $path "readOnly" true) -}}
 {{- $volumes = append $volumes (dict "name" $volume "secret" (dict "secretName" (first .) "defaultMode" 288)) -}}
 {{- end -}}
 {{- end -}}
 {{- if .claim -}}
-{{- $pilotMounts = append $pilotMounts (dict "name" "pilot-restore" "mountPath" (trimPrefix "file://" .destination | trimSuffix "/") "readOnly" true) -}}
-{{- $volumes = append $volumes (dict "name" "pilot-restore" "persistentVolumeClaim" (dict "claimName" .claim "readOnly" true)) -}}
+{{- $pilotMounts = append $pilotMounts (dict "name" (print "pilot-" $use) "mountPath" (trimPrefix "file://" .destination | trimSuffix "/") "readOnly" true) -}}
+{{- $volumes = append $volumes (dict "name" (print "pilot-" $use) "persistentVolumeClaim" (dict "claimName" .claim "readOnly" true)) -}}
 {{- end -}}
 {{- end -}}
 metadata:
   annotations:
     pilotmesh.io/backup: {{ include "pilotmesh.nonEmpty" . | sha256sum | trunc 16 | quote }}
+    {{- with $archive }}
+    pilotmesh.io/follow: {{ include "pilotmesh.nonEmpty" . | sha256sum | trunc 16 | quote }}
+    {{- end }}
 spec:
   volumes: {{ toJson $volumes }}
   containers:
@@ -72,13 +77,24 @@ spec:
 {{- fail "restoreFrom.time must be omitted, because this database has no log archive: remove the time, and name a backup" -}}
 {{- end -}}
 {{- include "pilotmesh.checkDestination" (dict "db" $db "field" "backup" "value" .Values.backup) -}}
-{{- with (.Values.restoreFrom).source -}}
-{{- include "pilotmesh.checkDestination" (dict "db" $db "field" "restoreFrom.source" "value" .) -}}
+{{- $archive := (.Values.follow).archive -}}
+{{- if and (kindIs "map" .Values.follow) (eq (empty $archive) (empty (.Values.follow).server)) -}}
+{{- fail "follow must have either `server` or `archive`: set exactly one of them" -}}
+{{- end -}}
+{{- if and $archive (not .Values.backup) -}}
+{{- fail "a standby needs a destination of its own, for the time after its promotion: set backup.destination" -}}
+{{- end -}}
+{{- if and $archive .Values.restoreFrom -}}
+{{- fail "follow.archive must not be combined with restoreFrom: remove restoreFrom" -}}
+{{- end -}}
+{{- with $archive | default (.Values.restoreFrom).source -}}
+{{- $field := empty $archive | ternary "restoreFrom.source" "follow.archive" -}}
+{{- include "pilotmesh.checkDestination" (dict "db" $db "field" $field "value" .) -}}
 {{- $own := $.Values.backup -}}
 {{- $one := printf "%s/" (trimSuffix "/" .destination) -}}
 {{- $other := printf "%s/" (trimSuffix "/" $own.destination) -}}
 {{- if and .claim (or (hasPrefix $one $other) (hasPrefix $other $one)) -}}
-{{- fail "restoreFrom.source.destination must not overlap the backup destination: for example, file:///source" -}}
+{{- fail (printf "%s.destination must not overlap the backup destination: for example, file:///source" $field) -}}
 {{- end -}}
 {{- $isSameStore := deepEqual (list (trunc 2 $one) .endpoint .region) (list (trunc 2 $other) $own.endpoint $own.region) -}}
 {{- if and $db.backsUpItself (or .claim (not $isSameStore)) -}}

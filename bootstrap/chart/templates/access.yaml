@@ -18,7 +18,7 @@ existing cluster the Job is a hook, so that a refusal stops the upgrade before a
 {{- with $maintained }}{{ $rules = append $rules (merge (dict "resourceNames" (sortAlpha .) "verbs" (list "get" "update")) $secrets) }}{{ end -}}
 {{- with compact $passwords | uniq }}{{ $rules = append $rules (merge (dict "resourceNames" (sortAlpha .) "verbs" (list "get")) $secrets) }}{{ end -}}
 {{- $jobRules := $rules -}}
-{{- if .Values.follow -}}
+{{- if (.Values.follow).server -}}
   {{- $state := dict "apiGroups" (list "") "resources" (list "configmaps") "resourceNames" (list (print $name "-follow")) -}}
   {{- $rules = append $rules (set $state "verbs" (list "get" "update")) -}}
 {{- end -}}

@@ -1,4 +1,4 @@
-//! The `follow` section. The comments on the fields are the reference that people read.
+//! `follow.server`. The comments on the fields are the reference that people read.
 
 use super::declared::{MOST_ENTRIES, NAME};
 use crate::names::SUBDOMAIN;
@@ -11,8 +11,8 @@ pub fn follow_state_name(cluster: &str) -> String {
     format!("{cluster}-follow")
 }
 
-/// Where the data comes from.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+/// The `follow` section of a cluster that imports.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Follow {
     /// A running server.
     pub server: SourceServer,

@@ -78,8 +78,8 @@ impl Judge<'_> {
 impl Work {
     /// Adds the destination that `--restore-from` reads.
     pub(super) fn bring_restore_source(&mut self, source: &Backup, pilot: &mut Map) {
-        source::add_to_pilot(source, pilot);
-        for volume in source::volumes(source) {
+        source::RESTORE.add_to_pilot(source, pilot);
+        for volume in source::RESTORE.volumes(source) {
             self.bring_volume(volume);
         }
     }

@@ -2,11 +2,14 @@
 
 use super::Cluster;
 use super::features::Service;
+use super::follow::FollowSection;
 use super::reader::{Found, Reader, Section};
 use crate::access::declared::{AccessLevel, DeclaredDatabase, DeclaredUser, MOST_ENTRIES, NAME};
-use crate::access::follow::{Follow, SourceServer};
+use crate::access::follow::Follow;
 use crate::access::tls_mode::TlsMode;
 use crate::access::{AccessSpec, Certificates, Generated, HOST, LIFETIME, pooler_name};
+use crate::backup::Backup;
+use crate::backup::archive::SourceArchive;
 use crate::manifest::node::NodeExt;
 use crate::names;
 use crate::pod::PilotParts;
@@ -31,8 +34,18 @@ pub(crate) struct ClientFields {
     pub(crate) users: Option<Vec<DeclaredUser>>,
     /// The Service `NAME-read`.
     pub(crate) read_service: Option<Service>,
-    /// Import databases from another server (docs/tasks/import.md).
-    pub(crate) follow: Option<Follow>,
+    /// Where the data comes from: either `server` for an import, or `archive` for a standby.
+    pub(crate) follow: Option<FollowSection>,
+}
+
+impl ClientFields {
+    pub(super) fn archive(&self) -> Option<&SourceArchive> {
+        self.follow.as_ref()?.archive.as_ref()
+    }
+
+    fn import(&self) -> Option<Follow> {
+        Some(Follow { server: self.follow.as_ref()?.server.clone()? })
+    }
 }
 
 impl Reader {
@@ -53,7 +66,7 @@ impl Reader {
         Some(Certificates { lifetime, names })
     }
 
-    pub(super) fn client_fields(&mut self, spec: &Section<'_>) -> ClientFields {
+    pub(super) fn client_fields(&mut self, spec: &Section<'_>, backup: Option<&Backup>) -> ClientFields {
         if spec.get("users").is_some_and(|users| !users.items().is_empty()) {
             self.needed(spec, "authentication", "users need passwords: set `secure: true`");
         }
@@ -61,29 +74,8 @@ impl Reader {
             databases: spec.get("databases").map(|found| self.named_entries(&found, Self::declared_database)),
             users: spec.get("users").map(|found| self.named_entries(&found, Self::declared_user)),
             read_service: spec.get("readService").and_then(|found| self.service(&found)),
-            follow: self.follow(spec),
+            follow: self.follow(spec, backup),
         }
-    }
-
-    fn follow(&mut self, spec: &Section<'_>) -> Option<Follow> {
-        let follow = self.section(&spec.get("follow")?, &["server"])?;
-        self.needed(spec, "authentication", "an import needs passwords: set `secure: true`");
-        let server = self.needed(&follow, "server", "name the source's `secret` and `databases` in it")?;
-        let section = self.section(&server, &["secret", "databases", "offline", "rename"])?;
-        let secret = self.secret_of(&section);
-        let listed = self.needed(&section, "databases", "list those to import")?;
-        let databases =
-            self.texts_like(&listed, |text| matches(NAME, text), "have at most 64 characters", "correct it")?;
-        if !(1..=MOST_ENTRIES).contains(&databases.len()) {
-            self.beyond(&listed, &format!("have 1 to {MOST_ENTRIES} entries"), "import further databases afterwards");
-        }
-        let names: Vec<&str> = databases.iter().map(String::as_str).collect();
-        let rename = section.get("rename").and_then(|found| self.section(&found, &names)).map(|renamed| {
-            let entry = |name: &String| Some((name.clone(), self.text(&renamed.get(name)?)?));
-            databases.iter().filter_map(entry).collect()
-        });
-        let offline = section.get("offline").and_then(|found| self.flag(&found));
-        Some(Follow { server: SourceServer { secret: secret?, databases, offline, rename } })
     }
 
     fn named_entries<T>(&mut self, list: &Found<'_>, read: fn(&mut Self, &Found<'_>) -> Option<T>) -> Vec<T> {
@@ -149,7 +141,7 @@ pub(super) fn spec_of(cluster: &Cluster, parts: &PilotParts) -> Option<AccessSpe
     let is_secure = features.secure == Some(true);
     let databases = features.clients.databases.clone().unwrap_or_default();
     let users = features.clients.users.clone().unwrap_or_default();
-    let follow = features.clients.follow.clone();
+    let follow = features.clients.import();
     if !is_secure && databases.is_empty() && users.is_empty() && follow.is_none() {
         return None;
     }

@@ -32,7 +32,7 @@ pub(crate) const FIELDS: &[&str] = &[
 ];
 
 /// The names of the fields of [`Backup`].
-const DESTINATION_FIELDS: &[&str] =
+pub(super) const DESTINATION_FIELDS: &[&str] =
     &["destination", "endpoint", "region", "credentialsSecret", "encryptionSecret", "ambientCredentials", "claim"];
 
 /// The cluster names that every database accepts once the pilots have appended the cluster ID.
@@ -154,7 +154,7 @@ impl Reader {
         Features {
             secure: spec.get("secure").and_then(|found| self.flag(&found)),
             certificates: self.certificates(spec),
-            clients: self.client_fields(spec),
+            clients: self.client_fields(spec, backup.as_ref()),
             pooler: Pooler::read(self, spec),
             transition: Transition::read(self, spec),
             backup,
@@ -226,7 +226,7 @@ impl Reader {
         Some(source)
     }
 
-    fn destination(&mut self, s: &Section<'_>) -> Option<Backup> {
+    pub(super) fn destination(&mut self, s: &Section<'_>) -> Option<Backup> {
         self.needed(s, "destination", "add the line \"destination: s3://backups/shop\"");
         let ambient_credentials = s.get("ambientCredentials").and_then(|found| self.flag(&found));
         let mut text = |name| s.get(name).and_then(|found| self.text(&found));
@@ -253,7 +253,7 @@ impl Reader {
         Some((from, time))
     }
 
-    fn report(&mut self, parent: &Found<'_>, section: &Section<'_>, problems: Vec<Problem>) {
+    pub(super) fn report(&mut self, parent: &Found<'_>, section: &Section<'_>, problems: Vec<Problem>) {
         for Problem { field, rule, remedy } in problems {
             let (at, kind, found) = match section.get(field) {
                 Some(found) => (found.node.at, FaultKind::OutOfBounds, "set"),

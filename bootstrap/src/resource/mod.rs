@@ -6,6 +6,7 @@ pub(crate) mod check;
 mod customize;
 mod desired;
 pub(crate) mod features;
+mod follow;
 pub(crate) mod normalize;
 pub(crate) mod pool_pod;
 pub(crate) mod pooler;

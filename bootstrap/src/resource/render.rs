@@ -2,6 +2,8 @@
 
 use super::{Amounts, Apart, Clients, Cluster, Pool, Quantity, Resources, SharedSpec, Storage, customize};
 use crate::access::{ACCESS_FILE, AccessSpec};
+use crate::backup::archive::{self, SourceArchive};
+use crate::backup::source::RESTORE;
 use crate::backup::{self, Backup};
 use crate::labels::Labels;
 use crate::manifest::merge::merge;
@@ -351,6 +353,7 @@ impl Render<'_> {
             backup::DIGEST,
             spec.features.backup.as_ref().map(|backup| backup.digest(&spec.features.backup_options)),
         );
+        let digests = digests.with(archive::DIGEST, spec.features.clients.archive().map(SourceArchive::digest));
         let digests = spec.features.transition.add_to_annotations(digests);
         let told = Some(digests).filter(|digests| !digests.is_empty());
         let metadata = map! { "labels": self.labels.object() }.with("annotations", told);
@@ -405,7 +408,8 @@ impl Render<'_> {
         volumes.extend(self.cluster.database.application().map(|secret| pod::secret_volume(pod::APPLICATION, secret)));
         volumes.extend(self.keystore().map(|(volume, secret)| pod::secret_volume(&volume, secret)));
         volumes.extend(spec.features.backup.iter().flat_map(Backup::volumes));
-        volumes.extend(spec.features.restore_source.iter().flat_map(backup::source::volumes));
+        volumes.extend(spec.features.restore_source.iter().flat_map(|source| RESTORE.volumes(source)));
+        volumes.extend(spec.features.clients.archive().into_iter().flat_map(SourceArchive::volumes));
         let (mut before, mut beside) = (vec![parts.install()], vec![self.database(parts)]);
         match parts.sidecar {
             Sidecar::Native => before.push(self.agent(parts)),
@@ -455,7 +459,10 @@ impl Render<'_> {
             features.backup_options.add_to_pilot(&mut agent);
         }
         if let Some(source) = &features.restore_source {
-            backup::source::add_to_pilot(source, &mut agent);
+            RESTORE.add_to_pilot(source, &mut agent);
+        }
+        if let Some(archive) = features.clients.archive() {
+            archive.add_to_pilot(&mut agent);
         }
         agent
     }

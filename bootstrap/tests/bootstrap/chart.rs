@@ -32,6 +32,7 @@ mod ring;
 mod search;
 mod secure;
 mod spec;
+mod standby;
 use crate::support::pinned;
 
 const EXAMPLE: &str = include_str!("../../../docs/examples/cassandra.yaml");
