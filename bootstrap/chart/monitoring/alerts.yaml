@@ -228,6 +228,34 @@ groups:
         annotations:
           summary: Cluster {{ $labels.job }} has the condition {{ $labels.condition }}.
           runbook_url: docs/troubleshooting/alerts/PilotmeshLogArchiveBroken.md
+      - alert: PilotmeshOldSiteOpen
+        expr: max by (job) (pilot_condition{job="pilotmesh", condition="OldSiteOpen"}) == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The site that {{ $labels.job }} has replaced is running without a fence.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshOldSiteOpen.md
+      - alert: PilotmeshStandbyBehind
+        expr: pilot_standby_lag_seconds{job="pilotmesh"} - pilot_standby_delay_seconds{job="pilotmesh"} > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The copy on {{ $labels.instance }} is more than 5 minutes behind its source, beyond its delay.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshStandbyBehind.md
+      - alert: PilotmeshStandbyNoCopy
+        expr: pilot_standby_has_copy{job="pilotmesh"} == 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Member {{ $labels.instance }} of a standby has no copy of its source.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshStandbyNoCopy.md
+      - alert: PilotmeshSourceSilent
+        expr: max by (job) (pilot_condition{job="pilotmesh", condition="SourceSilent"}) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The source of standby {{ $labels.job }} archives nothing, not even heartbeats.
+          runbook_url: docs/troubleshooting/alerts/PilotmeshSourceSilent.md
       # A new oplog's window is short too, but grows with the clock.
       - alert: PilotmeshMongoOplogWindowShort
         expr: mongodb_oplog_window_seconds{job="pilotmesh"} < 3600 and delta(mongodb_oplog_window_seconds{job="pilotmesh"}[15m]) < 450

@@ -49,6 +49,16 @@ const TYPED: &[(&str, &[&str])] = &[
             "kubectl -n shop logs -l pilotmesh.io/set=orders",
         ],
     ),
+    (
+        "simulation/acceptance/standby/runbook.py",
+        &[
+            "helm install orders bootstrap/chart --kube-context east ",
+            "helm install orders bootstrap/chart --kube-context west ",
+            "helm upgrade orders bootstrap/chart --kube-context east ",
+            "pilot status --context west",
+            "pilot demote --context east",
+        ],
+    ),
     (".ci/run", &["cargo test --workspace", ".ci/lint"]),
     (
         "simulation/acceptance/tests/kubernetes/cassandra/backup.rs",
@@ -369,8 +379,8 @@ const NOT_TYPED: &[(&str, &str)] = &[
     ("kubectl -n shop get pods -l pilotmesh.io/pooler-of=", "it only lists pods"),
     ("\"target/$host/dist/pilot\" image registry.example/pilot:0.2.0 --push", "the registry suite pushes to its own"),
     ("kubectl -n shop create secret generic old-orders ", "the import suites create it for their own source"),
-    ("pilot follow ", "the import suites run it in the sandbox's namespace"),
-    ("pilot promote ", "the import suites run it in the sandbox's namespace"),
+    ("pilot follow ", "the import and standby suites run it in their own namespaces"),
+    ("pilot promote ", "the import and standby suites run it in their own namespaces"),
     ("docker ", "it needs a container engine and a registry"),
     ("kubectl drain ", "the tests drain the node that their member runs on"),
     ("kubectl -n shop patch secret orders-mesh-keys ", "key rotation is tested on the mounted files only"),

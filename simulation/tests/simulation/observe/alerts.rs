@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// A healthy pilot's series, without their job and instance.
-const HEALTHY: [(&str, &str); 41] = [
+const HEALTHY: [(&str, &str); 44] = [
     ("up", "1"),
     ("pilot_coordinator_known", "1"),
     ("pilot_coordinator_degraded", "0"),
@@ -40,6 +40,9 @@ const HEALTHY: [(&str, &str); 41] = [
     ("etcd_log_sync_seconds_total", "0+4"),
     ("etcd_log_syncs_total", "0+100"),
     ("pilot_log_archive_lag_seconds", "299"),
+    ("pilot_standby_has_copy", "1"),
+    ("pilot_standby_lag_seconds", "3899"),
+    ("pilot_standby_delay_seconds", "3600"),
     ("mongodb_oplog_window_seconds", "0+60"),
     ("mongodb_replication_lag_seconds", "59"),
     ("mysql_replication_lag_seconds", "59"),
@@ -53,7 +56,7 @@ const HEALTHY: [(&str, &str); 41] = [
 ];
 
 /// A series, its value for 40 minutes, and the alerts that then fire.
-const CASES: [(&str, &str, &[&str]); 62] = [
+const CASES: [(&str, &str, &[&str]); 66] = [
     ("up", "1", &[]),
     ("up", "_", &["NoMetrics"]),
     ("up", "0", &["PilotDown"]),
@@ -95,6 +98,10 @@ const CASES: [(&str, &str, &[&str]); 62] = [
     ("pilot_log_archive_lag_seconds", "301", &["LogArchiveBehind"]),
     ("pilot_condition condition='LogArchiveGap'", "1", &["LogArchiveBroken"]),
     ("pilot_condition condition='LogArchiveFailing'", "1", &["LogArchiveBroken"]),
+    ("pilot_standby_has_copy", "0", &["StandbyNoCopy"]),
+    ("pilot_standby_lag_seconds", "3901", &["StandbyBehind"]),
+    ("pilot_condition condition='SourceSilent'", "1", &["SourceSilent"]),
+    ("pilot_condition condition='OldSiteOpen'", "1", &["OldSiteOpen"]),
     ("mongodb_oplog_window_seconds", "3599", &["MongoOplogWindowShort"]),
     ("mongodb_oplog_window_seconds", "3601", &[]),
     ("mongodb_replication_lag_seconds", "61", &["MongoReplicationLag"]),

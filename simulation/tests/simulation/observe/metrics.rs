@@ -25,8 +25,8 @@ const WITHOUT_VALUE: [&str; 11] = [
 fn every_documented_metric_of_the_pilot_appears() {
     let page = include_str!("../../../../docs/reference/metrics.md");
     let names = page.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
-    // Only a ring with other datacenters has these. The unit tests of the endpoints compare them with the page.
-    let names = names.filter(|name| !name.starts_with("pilot_datacenter_"));
+    // These need other datacenters or a log archive. The unit tests of the endpoints compare them with the page.
+    let names = names.filter(|name| !name.starts_with("pilot_datacenter_") && !name.starts_with("pilot_standby_"));
     let names: Vec<&str> = names.filter(|name| name.starts_with("pilot_") || name.starts_with("process_")).collect();
     assert!(names.contains(&"pilot_orders_given_total"));
     let sandbox = Sandbox::start(Path::new(SANDBOX), "--database model --replicas 1");
