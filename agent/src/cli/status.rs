@@ -8,7 +8,7 @@ use super::text::{ago, bytes, duration, quiet, since_unix};
 use super::{DEGRADED, Done, Output, StatusArgs, document, fetch, say};
 use crate::http::summary::admin::AdminView;
 use crate::http::summary::ring::RingOverview;
-use crate::http::summary::writes::Writes;
+use crate::http::summary::site::FencedSite;
 use crate::http::summary::{self, Level, Summary, peers};
 use crate::pilot::state::{MemberState, StateDocument};
 use protocol::admin::HealthLevel;
@@ -94,7 +94,7 @@ fn header(state: &StateDocument, admin: &AdminView, summary: &Summary, paint: Pa
     }
     let desired = summary.desired.map(|desired| format!(", {desired} desired")).unwrap_or_default();
     line("members", Tone::Plain, format!("{} ready{desired}", summary.ready));
-    for (label, tone, text) in write_lines(state, &admin.writes) {
+    for (label, tone, text) in write_lines(state, admin) {
         line(label, tone, text);
     }
     for fact in admin.ring.iter().flat_map(RingOverview::lines) {
@@ -185,7 +185,8 @@ fn header(state: &StateDocument, admin: &AdminView, summary: &Summary, paint: Pa
 }
 
 /// The lines about the primary, commits and sick volumes.
-fn write_lines(state: &StateDocument, writes: &Writes) -> Vec<(&'static str, Tone, String)> {
+fn write_lines(state: &StateDocument, admin: &AdminView) -> Vec<(&'static str, Tone, String)> {
+    let writes = &admin.writes;
     let mut lines = Vec::new();
     if let Some(name) = writes.primary_name() {
         let text = match writes.changes().last().filter(|change| change.is_failover() && change.to == *name) {
@@ -196,7 +197,9 @@ fn write_lines(state: &StateDocument, writes: &Writes) -> Vec<(&'static str, Ton
     } else if writes.lacks_primary() {
         lines.push(("primary", Tone::Bad, "none reachable".to_owned()));
     }
-    if let Some(commit) = writes.last_commit() {
+    if let Some(fenced) = FencedSite::of(state, admin) {
+        lines.extend(super::status_site::lines(&fenced));
+    } else if let Some(commit) = writes.last_commit() {
         let bound = if commit.exact { "" } else { "under " };
         lines.push(("last commit", Tone::Plain, format!("{bound}{} ago", duration(commit.seconds))));
     }

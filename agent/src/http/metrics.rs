@@ -7,11 +7,13 @@ mod datacenters;
 mod encode;
 mod health;
 mod protection;
+mod standby;
 mod writes;
 
 use super::board::Board;
 use super::counters::Counters;
 use super::process::{self, ProcessFacts};
+use super::summary::site;
 use crate::driver::{Figure, FigureKind};
 use crate::gossip::GossipCounters;
 use crate::pilot::state::StateDocument;
@@ -30,11 +32,17 @@ pub(super) fn render(board: &Board) -> String {
     let mut metrics = Metrics::default();
     if let Some(published) = &latest {
         mesh(&mut metrics, &published.document);
-        backups(&mut metrics, &published.document);
         protection::render(&mut metrics, &published.document, &published.writes);
+        let admin = published.admin_view();
         let own = published.admin.get(&published.document.me.name);
-        log_archive(&mut metrics, own.and_then(|report| report.archive.as_ref()));
-        health::render(&mut metrics, &published.document, &published.admin_view(), own.map(Arc::as_ref));
+        if !site::is_fenced(&published.document, &admin) {
+            backups(&mut metrics, &published.document);
+            log_archive(&mut metrics, own.and_then(|report| report.archive.as_ref()));
+        }
+        if let Some(report) = own.and_then(|report| report.standby.as_deref()) {
+            standby::render(&mut metrics, report);
+        }
+        health::render(&mut metrics, &published.document, &admin, own.map(Arc::as_ref));
         if let Some(health) = published.writes.members.get(&published.document.me.name) {
             writes::member(&mut metrics, health);
         }

@@ -18,6 +18,7 @@ use super::state::ClusterState;
 use super::table::{self, Cell};
 use super::text::{quiet, since_unix};
 use super::{Done, FAILED, Output, document, say};
+use crate::http::summary::site;
 use crate::http::summary::writes::Writes;
 use crate::http::summary::{Finding, Level, Summary};
 use crate::pilot::state::StateDocument;
@@ -110,9 +111,10 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
         Err(error) => Err(error.clone()),
     };
     let health = state.as_ref().map_or_else(|error| Outcome::Failed(error.clone()), |s| health(s, &cluster.namespace));
+    let is_fenced = state.as_ref().is_ok_and(|state| site::is_fenced(&state.document, &state.admin_view()));
     let mut reported = state.as_ref().map(database::checks).unwrap_or_default();
     if let (Ok(source), Ok(state)) = (&source, &state) {
-        reported.extend(write_checks(&state.writes));
+        reported.extend(write_checks(&state.writes, is_fenced));
         reported.extend(datacenters::checks(source, state).await);
         reported.extend(spares::check(source, state).await);
     }
@@ -125,7 +127,7 @@ async fn examine(cluster: &Cluster, timeout: Duration) -> Result<Vec<Check>, Str
         ("replication", state().map(sizing::replication)),
         ("grace-period", state().map(|state| sizing::grace_period(state, template))),
         ("certificates", certificates::check(cluster, template, SystemTime::now()).await),
-        ("backup", Ok(backup(state().ok(), template))),
+        ("backup", Ok(if is_fenced { skipped_while_fenced() } else { backup(state().ok(), template) })),
     ];
     let checks = outcomes.map(|(check, outcome)| Check::new(check, outcome.unwrap_or_else(Outcome::Skipped)));
     Ok(checks.into_iter().chain(reported).collect())
@@ -143,7 +145,7 @@ fn health(state: &ClusterState, namespace: &str) -> Outcome {
 }
 
 /// The checks of the members' volumes and commits, as far as the pilots report them.
-fn write_checks(writes: &Writes) -> Vec<Check> {
+fn write_checks(writes: &Writes, is_fenced: bool) -> Vec<Check> {
     let describe = |finding: &Finding| format!("{}. To do: {}", finding.message, finding.action);
     let mut checks = Vec::new();
     let sick: Vec<String> = writes.sick_volumes().iter().map(describe).collect();
@@ -154,10 +156,16 @@ fn write_checks(writes: &Writes) -> Vec<Check> {
     }
     if let Some(finding) = writes.stalled_commits() {
         checks.push(Check::new("commits", Outcome::Failed(describe(&finding))));
+    } else if is_fenced {
+        checks.push(Check::new("commits", skipped_while_fenced()));
     } else if writes.members.values().any(|health| health.commits == CommitState::Ok) {
         checks.push(Check::new("commits", Outcome::Ok("a write was committed in the last 10 seconds".to_owned())));
     }
     checks
+}
+
+fn skipped_while_fenced() -> Outcome {
+    Outcome::Skipped("the cluster is a standby or demoted, and takes no writes".to_owned())
 }
 
 fn backup(state: Option<&StateDocument>, template: Template<'_>) -> Outcome {

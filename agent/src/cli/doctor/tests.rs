@@ -94,6 +94,16 @@ async fn each_mistake_is_reported_by_its_check_alone() {
 }
 
 #[tokio::test]
+async fn standby_gets_no_warning_about_its_backups() {
+    let mut responses = responses();
+    responses["state"]["backups"]["newest"] = json!(1);
+    responses["state"]["admin"] = json!({ "orders-0": { "standby": { "site": { "role": "standby" } } } });
+    let checks = examine(&cluster(responses).await, TIMEOUT).await.expect("checks");
+    let backup = checks.iter().find(|check| check.check == "backup").expect("the check");
+    assert!(matches!(&backup.outcome, Outcome::Skipped(why) if why.contains("standby")), "{checks:#?}");
+}
+
+#[tokio::test]
 async fn missing_statements_follow_the_table_and_are_in_the_json() {
     let mut responses = responses();
     responses["state"] = sample_ring::state(&sample_ring::reports(NodeCounts::new(3, 0)));

@@ -1,6 +1,7 @@
 //! What stands between the cluster and good health, and what the user can do about it.
 
 use super::admin::AdminView;
+use super::site::FencedSite;
 use super::writes;
 use super::{Level, cluster_name, disk_percent, is_datacenter_removed, is_rebuilding, overview, phase, phase_name};
 use crate::pilot::state::{MemberState, StateDocument};
@@ -102,6 +103,7 @@ pub(super) fn all(state: &StateDocument, admin: &AdminView, namespace: Option<&s
         findings.extend(members.filter_map(|member| of_member(state, member, &namespace)));
     }
     findings.extend(database_health(admin));
+    findings.extend(FencedSite::of(state, admin).as_ref().and_then(FencedSite::wait));
     // An open operation may stop all members, and a condition may then be why it does not finish.
     let is_planned = state.operation.is_some() || state.backups.as_ref().is_some_and(|backups| backups.restoring);
     let is_outage = is_outage(state, admin);
@@ -171,7 +173,7 @@ fn of_notice(state: &StateDocument, notice: &Notice, terms: &Terms, namespace: &
         // This rule also refuses for the few seconds that a new pod needs to report. If it lasts, `Stalled` is set.
         _ if notice.refused && notice.rule != "UnknownHolds" => Level::Attention,
         // `SizeRefused` stays after the replica count was put back.
-        Some("SizeRefused" | "RepairDelegated" | "EvenSize" | "Imported") => Level::Healthy,
+        Some("SizeRefused" | "RepairDelegated" | "EvenSize" | "Imported" | "Standby" | "Demoted") => Level::Healthy,
         Some("UpgradeUnfinished") if notice.approval.is_none() => Level::Working,
         Some("RebuildNeeded") if is_rebuilding(state) => Level::Working,
         // Their repair starts by itself. If it is cancelled, the next step is the user's.
@@ -211,6 +213,9 @@ fn remedy(notice: &Notice, terms: &Terms, level: Level) -> String {
         return format!("if this lasts, compare the schema versions with `{command}`");
     }
     let remedy = match notice.rule.as_str() {
+        _ if matches!(notice.condition.as_deref(), Some("Standby" | "Demoted")) => {
+            "nothing, unless this site should take writes: see docs/tasks/standby.md"
+        }
         "AllServing" | "UnknownHolds" => "if this lasts, check the pod, log and node of what is named",
         "PeersDecide" => "if this lasts, check the member's log and the network between the members",
         "ReplicasKeepHomes" => "lower the replication factor first, or request more members",

@@ -7,6 +7,7 @@ mod findings;
 pub(crate) mod peers;
 pub(crate) mod protection;
 pub(crate) mod ring;
+pub(crate) mod site;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timeline;
@@ -23,6 +24,7 @@ use protocol::internal::job::JobType;
 use protocol::overview::{Estimate, StatusOverview};
 use protocol::view::Liveness;
 use serde::Serialize;
+use site::FencedSite;
 
 /// How the cluster is doing, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -82,6 +84,8 @@ impl Summary {
             format!("{ready} of {expected} members ready")
         };
         let is_paused = state.maintenance.as_ref().is_some_and(|maintenance| maintenance.paused);
+        let fenced = FencedSite::of(state, admin);
+        let healthy = fenced.as_ref().map_or("is healthy", FencedSite::verdict);
         let worst = findings.first().filter(|finding| finding.level > Level::Healthy);
         let (level, verdict) = match (worst, tasks.first()) {
             (Some(finding), _) if finding.level == Level::Attention => {
@@ -93,7 +97,7 @@ impl Summary {
             (None, None) if ready != expected || ready == 0 || admin.lacks_leader() => {
                 (Level::Working, format!("is working: {count}"))
             }
-            (None, None) => (Level::Healthy, format!("is healthy: {count}")),
+            (None, None) => (Level::Healthy, format!("{healthy}: {count}")),
         };
         Self {
             headline: format!("{name} {verdict}"),
@@ -103,7 +107,7 @@ impl Summary {
             desired,
             findings,
             tasks,
-            maintenance: maintenance(state),
+            maintenance: if fenced.is_some() { Vec::new() } else { maintenance(state) },
         }
     }
 }

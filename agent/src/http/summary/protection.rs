@@ -1,6 +1,7 @@
 //! What the backups and the log archive would bring back if the cluster were lost now.
 
 use super::admin::AdminView;
+use super::site;
 use super::writes::Writes;
 use crate::pilot::state::StateDocument;
 use protocol::internal::protection::ProtectionReport;
@@ -23,8 +24,11 @@ pub(crate) fn report<'a>(state: &StateDocument, writes: &'a Writes) -> Option<&'
     writes.members.get(&state.coordinator.as_ref()?.pilot)?.protection.as_ref()
 }
 
-/// `None` without a backup destination.
+/// `None` without a backup destination, and if clients write elsewhere.
 pub(crate) fn at_risk(state: &StateDocument, admin: &AdminView) -> Option<AtRisk> {
+    if site::is_fenced(state, admin) {
+        return None;
+    }
     let Some(backup) = state.backups.as_ref()?.newest else { return Some(AtRisk::Everything) };
     if report(state, &admin.writes).is_some_and(|report| report.backup_due) {
         return Some(AtRisk::SinceRestore);
