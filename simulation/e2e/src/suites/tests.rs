@@ -145,6 +145,7 @@ fn prefix_prefers_the_suites_of_the_running_command() {
             "kubernetes-secure-mongodb",
             "kubernetes-secure-mysql",
             "kubernetes-secure-postgresql",
+            "kubernetes-standby-postgresql",
             "kubernetes-cli",
             "kubernetes-maintenance"
         ]
