@@ -35,6 +35,7 @@ const ALWAYS: &[Step] = &[
     |cx, plan| diverged::record_members(cx, plan),
     routing::follow,
     |cx, plan| job::backup::enable(cx, plan),
+    |cx, plan| job::backup::standby::adopt(cx, plan),
     |cx, plan| report_pause(cx, plan),
     |cx, plan| sets::follow(plan, cx.world),
     |cx, plan| Ok(wait_for_missing_stateful_set(cx, plan)),

@@ -101,6 +101,10 @@ pub struct AdminReport {
     /// The state of the log archive, on the primary. Its pilot fills this in, not its driver.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveStatus>,
+    /// The member's part in a standby or its source. Absent without a log archive.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standby: Option<Box<crate::internal::standby::StandbyReport>>,
     /// The ring beyond this datacenter. Absent without a `ring` section or other datacenters.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub datacenters: Option<DatacenterReport>,

@@ -15,6 +15,7 @@ use crate::machine::Host;
 use crate::runtime;
 use clap::{ArgMatches, Args, FromArgMatches};
 use driver_core::internal::restore_source::SourceArgs;
+use driver_core::internal::standby::FollowArgs;
 use driver_core::{DriverArgs, DriverEntry};
 use policies::document::Kept;
 use std::process::ExitCode;
@@ -142,19 +143,20 @@ pub struct AgentArgs {
     pub cuts: Option<String>,
 }
 
-/// The flags of [`WriteArgs`] and [`SourceArgs`]. A field for them would break the literals of [`AgentArgs`].
+/// The flags of [`WriteArgs`], [`SourceArgs`] and [`FollowArgs`]. A field for them would break the literals of [`AgentArgs`].
 fn added_flags() -> Vec<clap::Arg> {
     let flags = SourceArgs::augment_args(WriteArgs::augment_args(clap::Command::new("agent")));
-    flags.get_arguments().map(|flag| flag.clone().display_order(None)).collect()
+    FollowArgs::augment_args(flags).get_arguments().map(|flag| flag.clone().display_order(None)).collect()
 }
 
-/// The storage flags, with those of [`WriteArgs`] and [`SourceArgs`] applied to the destination.
+/// The storage flags, with those of [`added_flags`] applied to the destination.
 fn storage(args: &AgentArgs, matches: &ArgMatches) -> Result<StorageArgs, String> {
     let matches = matches.subcommand().map_or(matches, |(_, agent)| agent);
     let write = WriteArgs::from_arg_matches(matches).map_err(|error| error.to_string())?;
     let mut storage = args.storage.clone();
     storage.destination = storage.destination.map(|destination| destination.with_options(write)).transpose()?;
     SourceArgs::from_arg_matches(matches).map_err(|error| error.to_string())?.attach_to(&mut storage);
+    FollowArgs::from_arg_matches(matches).map_err(|error| error.to_string())?.attach_to(&mut storage);
     Ok(storage)
 }
 

@@ -23,8 +23,10 @@ pub(super) enum Added {
     /// Show, cancel or retry the import that `follow.server` describes.
     #[command(subcommand)]
     Follow(follow::FollowCommand),
-    /// Cut over: stop the source's writes, prove the imported data equal, and open it.
+    /// Cut over to imported data, or make a standby the primary site.
     Promote(follow::PromoteArgs),
+    /// Fence a site that another one replaces, or lift that fence.
+    Demote(super::standby::DemoteArgs),
     /// List clusters with their health, primary and last backup.
     List(list::ListArgs),
     /// Print the logs of all members, merged by time.
@@ -112,6 +114,7 @@ impl Invocation {
             Self::Added(Added::Connect(args)) => with_causes(connect::run(args)),
             Self::Added(Added::Follow(command)) => blocking(follow::run(command)),
             Self::Added(Added::Promote(args)) => blocking(follow::promote(args)),
+            Self::Added(Added::Demote(args)) => blocking(super::standby::demote(args)),
             Self::Added(Added::List(args)) => blocking(list::run(args)),
             Self::Added(Added::Logs(args)) => blocking(pod_logs::run(args)),
             Self::Added(Added::Certificate(command)) => with_causes(certificate::run(command)),

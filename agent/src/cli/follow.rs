@@ -1,6 +1,7 @@
 //! `pilot follow` and `pilot promote`.
 
 use super::cluster::{Cluster, KubeArgs};
+use super::standby::{self, MoveArgs, SiteHandle};
 use super::text::{bytes, duration, quiet};
 use super::{Done, Output, document, say};
 use crate::access::import::ImportStore;
@@ -20,6 +21,21 @@ pub(super) struct Target {
     kube: KubeArgs,
 }
 
+impl Target {
+    async fn site(&self) -> Result<Option<SiteHandle>, String> {
+        SiteHandle::unless_importing(&self.kube, self.cluster.as_deref()).await
+    }
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Confirmed {
+    #[command(flatten)]
+    target: Target,
+    /// Do not ask for confirmation.
+    #[arg(short, long)]
+    yes: bool,
+}
+
 #[derive(Debug, Subcommand)]
 pub(super) enum FollowCommand {
     /// Show the check's findings, the progress and the lag.
@@ -30,8 +46,10 @@ pub(super) enum FollowCommand {
         #[arg(short, long, value_enum, default_value = "text")]
         output: Output,
     },
-    /// Let the source take writes again, remove what the import has put there, and drop the copy.
-    Cancel(Target),
+    /// Fence a cluster that has data, and make it a standby of its `follow.archive`.
+    Start(Confirmed),
+    /// Drop the copy. An import also lets its source take writes again, and removes what it has put there.
+    Cancel(Confirmed),
     /// Start a cancelled import again.
     Retry(Target),
 }
@@ -52,6 +70,8 @@ pub(super) struct PromoteArgs {
     /// Do not ask for confirmation.
     #[arg(short, long)]
     yes: bool,
+    #[command(flatten)]
+    standby: MoveArgs,
 }
 
 struct Follower {
@@ -64,7 +84,9 @@ impl Follower {
     async fn find(target: &Target) -> Result<Self, String> {
         let Cluster { client, namespace, name, .. } = Cluster::connect(&target.kube, target.cluster.as_deref()).await?;
         let store = ImportStore::new(&client, &namespace, &name);
-        let missing = || format!("{name} has no import: set `follow.server`, and wait until the cluster has a primary");
+        let missing = || {
+            format!("{name} has no import, and is no standby: set `follow`, and wait until the cluster has a primary")
+        };
         let import = store.read().await.map_err(|error| error.to_string())?.ok_or_else(missing)?;
         if import.is_at_rest() && store.cluster_id().await.is_ok_and(|id| id != import.cluster) {
             return Err(missing());
@@ -173,14 +195,23 @@ fn report_json(import: &Import) -> serde_json::Value {
 
 pub(super) async fn run(command: FollowCommand) -> Done {
     match command {
+        FollowCommand::Start(Confirmed { target, yes }) => {
+            standby::start(SiteHandle::connect(&target.kube, target.cluster.as_deref()).await?, yes).await
+        }
         FollowCommand::Status { target, output } => {
+            if let Some(site) = target.site().await? {
+                return standby::show(&site, output).await;
+            }
             let import = Follower::find(&target).await?.import;
             match output {
                 Output::Json | Output::Yaml => say(&document(&report_json(&import), output)?),
                 Output::Text | Output::Wide => say(&report(&import)),
             }
         }
-        FollowCommand::Cancel(target) => {
+        FollowCommand::Cancel(Confirmed { target, yes }) => {
+            if let Some(site) = target.site().await? {
+                return standby::cancel(site, yes).await;
+            }
             let mut follower = Follower::find(&target).await?;
             follower.request("cancel", Import::cancel).await?;
             follower.wait(|import| import.step == Step::Cancelled || !import.cancelling).await?;
@@ -194,6 +225,21 @@ pub(super) async fn run(command: FollowCommand) -> Done {
 }
 
 pub(super) async fn promote(args: PromoteArgs) -> Done {
+    let kube = &args.target.kube;
+    match args.target.site().await? {
+        Some(_) if args.compare_fenced || args.writers_stopped => {
+            Err("--compare-fenced and --writers-stopped are for an import: remove them".to_owned())
+        }
+        Some(site) if args.abort => standby::abort(site, kube, &args.standby).await,
+        Some(site) => standby::promote(site, kube, &args.standby, args.yes).await,
+        None if args.standby.is_given() => {
+            Err("this cluster is no standby: run the command against the one with `follow.archive`".to_owned())
+        }
+        None => cut_over(args).await,
+    }
+}
+
+async fn cut_over(args: PromoteArgs) -> Done {
     let mut follower = Follower::find(&args.target).await?;
     let is_called_off = |import: &Import| import.approval.is_none() && import.unfence.is_empty();
     if args.abort {

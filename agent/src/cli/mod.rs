@@ -43,6 +43,7 @@ mod replace;
 mod request;
 pub mod setup;
 mod source;
+mod standby;
 mod state;
 mod status;
 #[cfg(test)]
@@ -50,6 +51,9 @@ mod status_health_tests;
 mod status_protection;
 #[cfg(test)]
 mod status_ring_tests;
+mod status_site;
+#[cfg(test)]
+mod status_site_tests;
 mod switchover;
 mod table;
 mod text;

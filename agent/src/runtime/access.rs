@@ -96,7 +96,8 @@ impl AccessTasks {
 
     /// Takes the result of a probe, and adds the tasks' conditions to it.
     pub(super) fn follow(&self, phase: DatabasePhase, report: &mut Option<AdminReport>) {
-        let serves = phase == DatabasePhase::Serving;
+        let standby = report.as_ref().and_then(|report| report.standby.as_ref());
+        let serves = phase == DatabasePhase::Serving && standby.is_none_or(|standby| !standby.site.is_fenced());
         let is_primary = serves && report.as_ref().is_some_and(|report| report.role == Some(MemberRole::Primary));
         let member = Member { serves, is_primary };
         self.shared.member.send_if_modified(|known| std::mem::replace(known, member) != member);

@@ -8,12 +8,14 @@ use crate::driver::{Driver, JobContext};
 use crate::event::Event;
 use driver_core::BackupDriver;
 use driver_core::internal::backup::{format_1_meter, use_scratch_directory};
+use driver_core::internal::standby::take_copy;
 use futures_util::future::LocalBoxFuture;
 use protocol::archive::target_time;
 use protocol::backup::{Action, Failure, Step, Summary, Work};
 use protocol::id::{OperationId, PilotName};
 use protocol::internal::drill;
 use protocol::internal::restore_target::is_to_latest;
+use protocol::internal::standby::is_promotion;
 use protocol::report::Report;
 use protocol::restore::{RestoreStep, describe_step, task_name};
 use std::net::IpAddr;
@@ -75,6 +77,12 @@ impl Worker {
             )));
         }
         tracing::info!(step = describe(run), "backup step started");
+        if let Some(standby) = driver.standby()
+            && is_promotion(&run.task.work)
+            && run.task.step == Step::Download
+        {
+            take_copy(standby, driver.settings(), task_name(&run.task.id)).await?;
+        }
         use_scratch_directory(&driver.settings().workspace);
         let meter = if self.may_write_format_2 { Meter::new(run.bandwidth) } else { format_1_meter(run.bandwidth) };
         // If the queue is full, the next report replaces this one.

@@ -10,6 +10,7 @@ use super::keeper::Written;
 use super::member::Watched;
 use super::mesh_view::Reports;
 use super::policy_file::PolicyFile;
+use super::standby::Standby;
 use super::vitals::Vitals;
 use super::watches::Watches;
 use super::{AgentError, driver_mesh, log_text};
@@ -80,6 +81,7 @@ pub(super) struct Agent<M: Machine> {
     pub(super) last_report: Option<Report>,
     pub(super) last_admin_report: Option<AdminReport>,
     pub(super) access: AccessTasks,
+    pub(super) standby: Option<Standby>,
     pub(super) last_health: Option<MemberHealth>,
     /// The database serves, no operation is open, and gossip has slowed down.
     pub(super) is_idle: bool,
@@ -187,6 +189,9 @@ impl<M: Machine> Agent<M> {
                     report.rebuild = self.executor.driver.jobs().and_then(|jobs| jobs.rebuild_stage());
                 }
             }
+            if let Some(standby) = self.standby.as_ref().filter(|standby| admin.is_some() || standby.is_in_use()) {
+                standby.add_status(admin.get_or_insert_default());
+            }
             self.access.follow(state.phase, &mut admin);
             return Input::Probe(state, admin.map(Box::new));
         }
@@ -203,6 +208,7 @@ impl<M: Machine> Agent<M> {
         self.gossip.set_coordinator(is_coordinator);
         self.sources.watches.set_enabled(is_coordinator);
         self.is_idle = self.gossip.is_idle()
+            && !self.standby.as_ref().is_some_and(Standby::is_moving)
             && self.logged_phase == Some(DatabasePhase::Serving)
             && !self.pilot.operation_is_open(now);
     }
@@ -423,6 +429,12 @@ impl<M: Machine> Agent<M> {
         // The status in the report is as old as the last probe, which would add to the archive's lag.
         if let Some(own) = admin.get_mut(&state.me.name) {
             self.archive.add_status(Arc::make_mut(own));
+        }
+        if let Some(standby) = &self.standby {
+            standby.follow(&state, &admin);
+            if let Some(own) = admin.get_mut(&state.me.name) {
+                standby.add_status(Arc::make_mut(own));
+            }
         }
         board.set_member_health(steps::internal::health::reports(&self.pilot, self.now()));
         board.set_primary(steps::internal::primary::status(&self.pilot));

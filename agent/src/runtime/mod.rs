@@ -23,6 +23,7 @@ mod restore_pin;
 mod rights;
 mod seeds;
 pub mod settings;
+mod standby;
 mod startup;
 mod versions;
 mod vitals;

@@ -123,6 +123,8 @@ pub(super) async fn start<M: Machine>(
         super::consolidation::protect(account.client.clone(), &settings.namespace, settings.pod.to_string());
     let tools = member::ThroughLauncher(executor.launcher.clone());
     let access = AccessTasks::start(settings, account.client.clone(), keys.ring(), tools, &executor.driver_runtime);
+    let tools = member::ThroughLauncher(executor.launcher.clone());
+    let standby = super::standby::Standby::start(settings, account.client.clone(), tools);
     spawn_permission_check(account, executor.events.clone());
     let probe_target = spawn_probes(&executor, pilot.durable());
     let mut vitals = Vitals::new(clock.clone());
@@ -160,6 +162,7 @@ pub(super) async fn start<M: Machine>(
         archive: Archive::new(settings.driver.clone(), settings.address),
         transfers_data,
         access,
+        standby,
         seed_names: settings.seeds.clone(),
         launcher_status: None,
         logged_phase: None,

@@ -4,6 +4,7 @@
 //! restarting a pilot must not take its database out of a Service.
 
 use crate::assess::primary;
+use crate::job::backup::standby::withholds_label;
 use crate::plan::{Plan, Rule, Verdict};
 use crate::world::{Context, Outranked};
 use protocol::admin::MemberRole;
@@ -45,6 +46,7 @@ pub(crate) fn follow(cx: &Context<'_>, plan: &mut Plan) -> Result<Option<Plan>, 
             Some(RoleLabel::Primary) => "it is the primary: labelling its pod",
             Some(_) if is_primary(found) => "it is no longer the primary: labelling its pod as a replica",
             Some(_) => "it has caught up with the primary: labelling its pod as a replica",
+            None if withholds_label(cx, name) => "this is not the primary site: removing its pod's role label",
             None if is_primary(found) => "it is no longer the primary: removing its pod's role label",
             None => "it is not a caught-up secondary: removing its pod's role label",
         };
@@ -60,6 +62,9 @@ fn wanted_label(
     found: Option<RoleLabel>,
     primary: Option<&PilotName>,
 ) -> Option<RoleLabel> {
+    if withholds_label(cx, name) {
+        return None;
+    }
     if primary == Some(name) {
         return Some(RoleLabel::Primary);
     }

@@ -11,4 +11,5 @@ pub mod operation;
 pub mod protection;
 pub mod restore_target;
 pub mod spares;
+pub mod standby;
 pub mod start_gate;

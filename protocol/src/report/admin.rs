@@ -4,6 +4,7 @@ use super::budget::{halve, put_shortened};
 use super::{Identities, Report, ReportError, datacenters, parse};
 use crate::admin::{AdminReport, Drain};
 use crate::internal::health::{self, MemberHealth};
+use crate::internal::standby::StandbyReport;
 use crate::keys;
 use std::collections::BTreeMap;
 
@@ -35,6 +36,9 @@ impl Report {
             if let Some(report) = admin.datacenters.take() {
                 datacenters::put(&mut values, report)?;
             }
+            if let Some(report) = admin.standby.take() {
+                put_shortened(&mut values, STANDBY, *report, shorten_standby)?;
+            }
             put_shortened(&mut values, keys::ADMIN, admin, shorten)?;
         }
         self.add_ring_set(self.add_to_values(values)?, known)
@@ -50,8 +54,19 @@ impl AdminReport {
         let Some(text) = values.get(keys::ADMIN) else { return Ok(None) };
         let mut report: Self = parse(keys::ADMIN, text)?;
         report.datacenters = datacenters::read(values)?;
+        report.standby = values.get(STANDBY).and_then(|text| parse(STANDBY, text).ok());
         Ok(Some(report))
     }
+}
+
+/// The gossip key of [`AdminReport::standby`].
+const STANDBY: &str = "standby";
+
+fn shorten_standby(report: &mut StandbyReport) -> bool {
+    let of_fence = report.fence_problem.iter_mut().map(|problem| &mut problem.message);
+    let of_copy = report.copy.iter_mut().flat_map(|copy| &mut copy.problem);
+    let longest = of_fence.chain(of_copy).max_by_key(|text| text.len());
+    longest.is_some_and(|text| text.pop().is_some())
 }
 
 fn shorten_health(health: &mut MemberHealth) -> bool {

@@ -82,6 +82,7 @@ impl Pilot {
             }
             // So is that its data has left the ring.
             report.removal = of_driver.removal.clone().filter(|removal| removal.left);
+            report.standby.clone_from(&of_driver.standby);
             // And that its files are damaged.
             let damage = of_driver.conditions.get_key_value(DATA_DAMAGED);
             report.conditions.extend(damage.map(|(key, finding)| (key.clone(), finding.clone())));
@@ -155,6 +156,11 @@ fn without_figures(report: &AdminReport) -> AdminReport {
     report.notes.clear();
     report.health = None;
     report.shards = None;
+    if let Some(copy) = report.standby.as_mut().and_then(|standby| standby.copy.as_mut()) {
+        copy.applied = copy.applied.and(Some(0));
+        copy.archived = None;
+        copy.staging = None;
+    }
     if let Some(archive) = &mut report.archive {
         archive.complete_until = None;
         archive.restorable.clear();

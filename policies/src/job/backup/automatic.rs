@@ -22,7 +22,7 @@ pub fn is_automatic(name: &str) -> bool {
 
 /// Starts the backup that is due. It enters the queue only when it can run, so that it holds up no request.
 pub(super) fn start(backups: &Backups<'_>, plan: Plan) -> Decision {
-    let Backups { cx, state, details, protection, now } = *backups;
+    let Backups { cx, state, details, protection, now, .. } = *backups;
     let Some(due) = protection.due else { return Ok(plan) };
     let wanted = cx.world.requested_size().unwrap_or_else(|| cx.world.wanted());
     let is_short = u32::try_from(cx.record.members.len()).is_ok_and(|members| members < wanted);

@@ -1,7 +1,7 @@
 //! The conditions about backups. Each is derived from the cluster state.
 
 use super::archive::{self, LOG_ARCHIVE_FAILING, LOG_ARCHIVE_GAP};
-use super::{Backups, describe, drills, left_out, progress, task, time};
+use super::{Backups, describe, drills, left_out, progress, standby, task, time};
 use crate::plan::{Decision, Plan, Rule};
 use crate::policy::schedule::Schedule;
 use protocol::archive::target_time;
@@ -36,7 +36,11 @@ pub(super) fn update(backups: &Backups<'_>, plan: Plan) -> Decision {
         (LOG_ARCHIVE_GAP, Rule::Backup, archive::gap(backups), None),
         (LOG_ARCHIVE_FAILING, Rule::Backup, archive::failure(backups), None),
     ];
-    for (kind, rule, message, approval) in wanted {
+    let of_site = standby::conditions::wanted(backups).map(|(kind, message)| (kind, Rule::Restore, message, None));
+    for (kind, rule, mut message, approval) in wanted.into_iter().chain(of_site) {
+        if rule == Rule::Backup && backups.site.follows() {
+            message = None;
+        }
         if cx.record.condition(kind).map(|condition| &condition.message) == message.as_ref() {
             continue;
         }

@@ -1,7 +1,7 @@
 //! Takes up requests. Each runs once, because a GitOps tool writes its value again whenever the CLI has replaced it.
 
 use super::request::{ANNOTATION, ExtendedRequest, KEY, digest, is_pending};
-use super::{Backups, Next, Origin, describe, outcome};
+use super::{Backups, Next, Origin, describe, outcome, standby};
 use crate::plan::{Decision, Plan};
 use protocol::backup::{Action, LATEST, Outcome, Work};
 
@@ -83,13 +83,16 @@ pub(super) fn take(backups: &Backups<'_>, plan: Plan, text: &str) -> Decision {
     let work = request.work();
     let (id, action) = (request.request.id, work.action);
     let is_incomplete = backups.details.incomplete.is_some() || backups.state.awaits_restore;
+    let mut refusal = standby::refusal(backups.site, action).map(str::to_owned);
     if is_incomplete && matches!(action, Action::Create | Action::Delete) {
         let remedy = if backups.details.incomplete.is_some() {
             "run the restore again, or accept the data with `pilot backup release`"
         } else {
             "wait for `restoreFrom`, or remove it"
         };
-        let error = format!("no backup is taken or deleted while a restore is unfinished: {remedy}");
+        refusal = Some(format!("no backup is taken or deleted while a restore is unfinished: {remedy}"));
+    }
+    if let Some(error) = refusal {
         let work = if action == Action::Create { Work { backup: "request".to_owned(), ..work } } else { work };
         let fact = format!("{} is refused: {error}", describe(&work));
         outcome::add(&mut next.state, Outcome { request: Some(id), work, ended: backups.now, error: Some(error) });

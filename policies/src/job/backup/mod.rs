@@ -15,6 +15,7 @@ mod reseed;
 mod ring;
 mod schedule;
 mod secondary;
+pub(crate) mod standby;
 mod task;
 pub mod time;
 
@@ -29,6 +30,7 @@ use protocol::id::{OperationId, PilotName};
 use protocol::internal::drill;
 use protocol::internal::protection::{BackupCause, DueBackup, Protection};
 use protocol::internal::restore_target::{LEFT_OUT, is_to_latest};
+use protocol::internal::standby::{Site, is_promotion};
 use protocol::record::ClusterRecord;
 use protocol::restore::{BackupDetails, Restore, Source};
 use task::Current;
@@ -40,6 +42,7 @@ struct Backups<'a> {
     state: &'a BackupsRecord,
     details: &'a BackupDetails,
     protection: &'a Protection,
+    site: &'a Site,
     /// The wall clock, in Unix seconds.
     now: u64,
 }
@@ -49,13 +52,23 @@ struct Next {
     state: BackupsRecord,
     details: BackupDetails,
     protection: Protection,
+    /// A changed site, and its setback.
+    site: Option<(Site, Option<String>)>,
 }
 
 impl Next {
+    fn with_site(self, mut site: Site, setback: Option<String>) -> Self {
+        site.serial = site.serial.saturating_add(1);
+        Self { site: Some((site, setback)), ..self }
+    }
+
     fn store(self, record: &mut ClusterRecord) {
         record.jobs.backups = Some(Box::new(self.state));
         self.details.store(&mut record.jobs);
         self.protection.store(&mut record.jobs);
+        if let Some((site, setback)) = self.site {
+            site.store(setback.as_deref(), &mut record.jobs);
+        }
     }
 }
 
@@ -109,7 +122,8 @@ pub(crate) fn enable(cx: &Context<'_>, plan: &Plan) -> Result<Option<Plan>, Outr
         last_verify_scheduled: now,
         ..BackupsRecord::default()
     };
-    let mut next = Next { state, details: BackupDetails::default(), protection: Protection::of(&cx.record.jobs) };
+    let mut next =
+        Next { state, details: BackupDetails::default(), protection: Protection::of(&cx.record.jobs), site: None };
     if !cx.record.is_formed() {
         next.protection.due = Some(DueBackup { cause: BackupCause::NewCluster, since: now });
     }
@@ -134,8 +148,13 @@ pub(crate) fn advance(cx: &Context<'_>, plan: Plan) -> Decision {
         state,
         details: &BackupDetails::of(&cx.record.jobs),
         protection: &Protection::of(&cx.record.jobs),
+        site: &Site::of(&cx.record.jobs),
         now,
     };
+    let plan = standby::advance(&backups, plan)?;
+    if plan.act.is_some() {
+        return Ok(plan);
+    }
     let plan = conditions::update(&backups, plan)?;
     let plan = archive::note_archive(&backups, plan)?;
     if plan.act.is_some() {
@@ -181,6 +200,9 @@ fn rule(action: Action) -> Rule {
 
 /// For example "verification of backup 20300101-020000-4".
 pub fn describe(work: &Work) -> String {
+    if is_promotion(work) {
+        return "promotion of the standby".to_owned();
+    }
     let action = drill::task_noun(work);
     let backup = &work.backup;
     if is_to_latest(work) {
@@ -219,12 +241,17 @@ impl Backups<'_> {
     /// The recorded state with the next sequence number.
     fn next(&self) -> Next {
         let state = BackupsRecord { sequence: self.state.sequence.saturating_add(1), ..self.state.clone() };
-        Next { state, details: self.details.clone(), protection: self.protection.clone() }
+        Next { state, details: self.details.clone(), protection: self.protection.clone(), site: None }
     }
 
     /// The recorded state, for a change that is no step of a task.
     fn next_without_step(&self) -> Next {
-        Next { state: self.state.clone(), details: self.details.clone(), protection: self.protection.clone() }
+        Next {
+            state: self.state.clone(),
+            details: self.details.clone(),
+            protection: self.protection.clone(),
+            site: None,
+        }
     }
 
     /// The name of the task that this write opens, which is also that of its backup.

@@ -26,7 +26,8 @@ pub(super) fn start_due(backups: &Backups<'_>, plan: Plan) -> Decision {
     if details.incomplete.is_some() || crate::assess::rebuild::unfinished(cx.world, cx.record).is_some() {
         return Ok(plan);
     }
-    if removal::ends_backups(cx.record) {
+    // A standby's live data is empty or outdated.
+    if removal::ends_backups(cx.record) || backups.site.follows() {
         return Ok(plan);
     }
     let work = |action, backup: &str| Work { action, backup: backup.to_owned(), ..Work::default() };

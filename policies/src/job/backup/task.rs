@@ -1,5 +1,6 @@
 //! Takes the open task through its steps.
 
+use super::standby;
 use super::{
     Backups, Next, archive, describe, drills, outcome, progress, report, request, reseed, ring, rule, schedule,
     secondary,
@@ -18,6 +19,7 @@ use protocol::database::DatabasePhase;
 use protocol::id::{DatabaseIdentity, OperationId, PilotName};
 use protocol::internal::drill::{self, is_drill};
 use protocol::internal::restore_target;
+use protocol::internal::standby::is_promotion;
 use protocol::record::{ClusterRecord, Intent, IntentKind};
 use protocol::reseed::Reseed;
 use protocol::restore::{self, BackupDetails, Restore, RestoreStep, Source};
@@ -257,6 +259,10 @@ fn participants(backups: &Backups<'_>, task: &Task) -> Result<Members, String> {
     wait_if(old.map(|name| format!("the pilot of {name} is too old to stage a restore: upgrade the pilot image")))?;
     // A reseed from one member would finish an upgrade, or undo it.
     wait_if(upgrade::mixed(world, record).filter(|_| world.traits().reseeds && task.work.action.restores()))?;
+    if is_promotion(&task.work) {
+        let chosen = standby::choose(backups)?;
+        return Ok(members.filter(|(name, _)| name == chosen).collect());
+    }
     if world.traits().backs_up_secondary && task.work.action == Action::Create && record.members.len() > 1 {
         let chosen = secondary::choose(backups.cx)?;
         return Ok(members.filter(|(name, _)| name == chosen).collect());
@@ -295,7 +301,8 @@ fn may_run_beside(backups: &Backups<'_>, task: &Task, intent: &Intent) -> bool {
 /// Ends a task that cannot start, if another one is waiting behind it.
 fn give_way(backups: &Backups<'_>, task: &Task, why: String) -> Stage {
     let Backups { cx, state, now, .. } = *backups;
-    let has_waited = now.abs_diff(task.step_started) > GIVES_WAY_AFTER && !state.awaits_restore;
+    let has_waited =
+        now.abs_diff(task.step_started) > GIVES_WAY_AFTER && !state.awaits_restore && !is_promotion(&task.work);
     let is_requested = cx.world.set.requests.get(request::KEY).is_some_and(|text| request::is_pending(state, text));
     let is_due = schedule::backup_is_due(backups) || is_drill(&task.work) && backups.protection.due.is_some();
     let backup_could_start = || is_due && could_back_up(backups, task.step_started);
@@ -330,6 +337,7 @@ fn next_step(backups: &Backups<'_>, plan: Plan, current: Current<'_>, results: &
     let fact = format!("{}: {doing}", describe(&task.work));
     let now = backups.now;
     let restore_step = next.details.restore_of(&task.id).and_then(|restore| restore.step);
+    let mut next = standby::open(backups, next, &task, restore_step);
     let reseed_from = reseed::first_member(backups.cx, &task, restore_step);
     next.state.task = Some(Task { step, step_started: now, progress: String::new(), progress_at: now, ..task });
     let change = |record: &mut ClusterRecord| {
@@ -399,7 +407,8 @@ fn next_restore_step(
     let is_needed = |step: &RestoreStep| {
         let is_skipped = *step == RestoreStep::Approval && task.work.action != Action::Replace
             || *step == RestoreStep::Reconcile && task.members.len() == 1
-            || *step > RestoreStep::Plan && restore.dry_run;
+            || *step > RestoreStep::Plan && restore.dry_run
+            || is_promotion(&task.work) && !standby::STEPS.contains(step);
         Some(*step) > restore.step && !is_skipped
     };
     let step = RestoreStep::ALL.into_iter().find(is_needed);

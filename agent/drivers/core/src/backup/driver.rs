@@ -60,6 +60,12 @@ pub trait BackupDriver {
         None
     }
 
+    /// Follows another cluster's log archive. Unstable, like all of [`crate::internal`].
+    #[doc(hidden)]
+    fn standby(&self) -> Option<&dyn crate::internal::standby::StandbyDriver> {
+        None
+    }
+
     /// Removes what the last task left on this member, however it ended.
     fn clean_up<'a>(&'a self, context: JobContext<'a>) -> LocalBoxFuture<'a, Result<()>>;
 }

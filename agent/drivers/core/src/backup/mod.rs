@@ -26,6 +26,7 @@ mod repository;
 mod reuse;
 mod settings;
 pub mod single;
+pub(crate) mod site;
 pub mod staging;
 mod store;
 pub mod upload;

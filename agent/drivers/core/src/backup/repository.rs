@@ -149,7 +149,7 @@ impl Repository {
         Ok(catalog)
     }
 
-    async fn read_marker(&self, home: &str, name: &str) -> Result<Option<Backup>> {
+    pub(super) async fn read_marker(&self, home: &str, name: &str) -> Result<Option<Backup>> {
         let key = format!("{home}/complete/{name}.json");
         let Some(json) = self.store.get(&key).await? else { return Ok(None) };
         let corrupt = || {

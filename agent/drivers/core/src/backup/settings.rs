@@ -113,6 +113,7 @@ pub struct Destination {
     url: String,
     pub(super) options: WriteOptions,
     pub(crate) restore_source: Option<Box<StorageArgs>>,
+    pub(crate) follow: Option<Box<crate::internal::standby::FollowSettings>>,
 }
 
 impl Destination {
@@ -149,7 +150,15 @@ impl FromStr for Destination {
             _ => return Err(invalid()),
         };
         let (bucket, path) = (bucket.to_owned(), path.trim_matches('/').to_owned());
-        Ok(Self { provider, bucket, path, url: url.to_owned(), options: WriteOptions::default(), restore_source: None })
+        Ok(Self {
+            provider,
+            bucket,
+            path,
+            url: url.to_owned(),
+            options: WriteOptions::default(),
+            restore_source: None,
+            follow: None,
+        })
     }
 }
 

@@ -14,7 +14,7 @@ pub const OPENED: &str = "opened";
 /// What a restore has staged. The task in the database's container writes it last.
 pub const PROOF: &str = "proof";
 /// The workspace entry that says that the directory belongs to this restore.
-const BEGUN: &str = "begun";
+pub(crate) const BEGUN: &str = "begun";
 /// The largest saved value, in bytes. It may list every table.
 const LIMIT: u64 = 32 << 20;
 const POLL_EVERY: Duration = Duration::from_millis(100);
@@ -22,7 +22,7 @@ const CANCEL_CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// The directory of one kind of staged data.
 pub struct Staging<'a> {
-    volume: Volume<'a>,
+    pub(crate) volume: Volume<'a>,
     directory: PathBuf,
     kind: &'static str,
 }

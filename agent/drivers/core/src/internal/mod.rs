@@ -11,9 +11,10 @@ pub mod old_data;
 mod reading;
 pub mod restore_source;
 pub mod sizes;
+pub mod standby;
 pub mod transition;
 
-pub use certificate::certificate_problem;
+pub use certificate::{certificate_problem, certificate_secret};
 pub use headroom::{DiskShortage, MemoryShortage, disk_shortage, memory_shortage};
 pub use health::HealthDriver;
 pub use reading::VolumeReading;

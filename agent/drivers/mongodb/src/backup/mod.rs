@@ -17,6 +17,7 @@ pub(crate) mod selection;
 pub(crate) mod server;
 mod snapshot;
 pub(crate) mod staging;
+mod standby;
 
 pub(crate) use offline::Offline;
 
@@ -28,6 +29,7 @@ use driver_core::backup::log::LogSource;
 use driver_core::backup::single::{self, Snapshots};
 use driver_core::backup::{BackupSettings, Meter, Repository, Result, Workspace, io_failure};
 use driver_core::internal::drill;
+use driver_core::internal::standby::StandbyDriver;
 use driver_core::{BackupDriver, JobContext};
 use files::Moment;
 use futures_util::future::LocalBoxFuture;
@@ -97,6 +99,10 @@ impl Backups {
 }
 
 impl BackupDriver for Backups {
+    fn standby(&self) -> Option<&dyn StandbyDriver> {
+        Some(self)
+    }
+
     fn settings(&self) -> &BackupSettings {
         &self.settings
     }

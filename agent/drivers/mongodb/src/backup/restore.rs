@@ -8,8 +8,8 @@ use super::staging::Staging;
 use super::{Backups, Contents, Task, ask, in_container, local, primary, server};
 use driver_core::JobContext;
 use driver_core::backup::download::Reader;
-use driver_core::backup::log::Point;
-use driver_core::backup::{Backup, Repository, Result, io_failure};
+use driver_core::backup::log::{Point, Replay};
+use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
 use driver_core::volume::ORDINARY;
 use policies::job::backup::time;
 use protocol::archive::target_time;
@@ -18,6 +18,7 @@ use protocol::reseed::Reseed;
 use protocol::restore::{RestoreStep, task_name, with_notes};
 use serde::{Deserialize, Serialize};
 use std::io::{BufWriter, Write};
+use std::path::Path;
 
 /// The workspace entry with the [`Staged`].
 const STAGED: &str = "staged";
@@ -223,12 +224,7 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<O
         }
         let mut replay = repository.replay(&backup, time).await?;
         task.meter.set(0, summary.bytes.saturating_add(replay.bytes()));
-        while let Some(entries) = replay.next_entries(task.meter).await? {
-            for entry in entries {
-                output.write_all(&entry.content).map_err(failed)?;
-                replay.read_rest(&entry, task.meter, |piece| output.write_all(piece).map_err(failed)).await?;
-            }
-        }
+        write_entries(&mut replay, &mut output, &path, task.meter).await?;
         target = replay.reached();
     }
     output.flush().map_err(failed)?;
@@ -237,6 +233,22 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<O
     reader.download_to(volume, &manifest.files, &staging.data()).await?;
     let seniority = ask(server::seniority(&mut primary(task).await?)).await?;
     Ok(Order { task: task_name(&task.run.task.id).to_owned(), moment, target, seniority, part: Part::of(work) })
+}
+
+pub(super) async fn write_entries(
+    replay: &mut Replay<'_>,
+    output: &mut impl Write,
+    path: &Path,
+    meter: &Meter,
+) -> Result<()> {
+    let failed = &io_failure("write", path);
+    while let Some(entries) = replay.next_entries(meter).await? {
+        for entry in entries {
+            output.write_all(&entry.content).map_err(failed)?;
+            replay.read_rest(&entry, meter, |piece| output.write_all(piece).map_err(failed)).await?;
+        }
+    }
+    Ok(())
 }
 
 async fn describe(task: &Task<'_>, staged: &Staged) -> Result<Vec<String>> {

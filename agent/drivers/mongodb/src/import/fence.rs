@@ -19,7 +19,7 @@ async fn mode(source: &mut Client) -> Result<Option<i64>, WireError> {
     Ok(status.get_document("repl").ok().and_then(|replication| integer(replication, "userWriteBlockMode")))
 }
 
-pub(super) async fn is_set(source: &mut Client) -> Result<bool, WireError> {
+pub(crate) async fn is_set(source: &mut Client) -> Result<bool, WireError> {
     Ok(mode(source).await? == Some(BLOCKED))
 }
 
@@ -32,6 +32,11 @@ pub(super) async fn obstacle(call: &Call, source: &mut Client) -> Result<Option<
         return Ok(Some(format!("the account lacks the action setUserWriteBlockMode: grant it, or {BY_HAND}")));
     }
 
+    busy_client(source, &call.source.host).await
+}
+
+/// A client that the fence would disturb, or that would pass it.
+pub(crate) async fn busy_client(source: &mut Client, host: &str) -> Result<Option<String>, WireError> {
     let builds = source.admin(doc! { "currentOp": 1, "command.createIndexes": { "$exists": true } }).await?;
     if let Some(build) = documents(&builds, "inprog").next() {
         let collection = build.get_document("command")?.get_str("createIndexes")?;
@@ -52,7 +57,6 @@ pub(super) async fn obstacle(call: &Call, source: &mut Client) -> Result<Option<
         let passes =
             |found: &Document| check::actions(found, "inheritedPrivileges").contains("bypassWriteBlockingMode");
         if documents(&reply, "users").any(passes) {
-            let host = &call.source.host;
             let name = user.get_str("user")?;
             return Ok(Some(format!(
                 "a client of {host} is connected as {name:?}, which can pass the fence: stop it, or give it an ordinary user"

@@ -2,7 +2,7 @@
 
 mod check;
 mod copy;
-mod fence;
+pub(crate) mod fence;
 mod oplog;
 mod sides;
 

@@ -3,6 +3,9 @@
 //! The group replicates it, so that every member knows what it may purge. Each update is also a transaction, which moves the
 //! latest restorable time on while no client writes.
 
+use super::position::{BEGINNING, Positions};
+use super::server::State;
+use crate::Mysql;
 use crate::sql::{Connection, SqlError, literal};
 use steps::database::mysql::group::Lineage;
 
@@ -35,4 +38,16 @@ pub(super) async fn read(connection: &mut Connection, lineage: Lineage) -> Resul
         Err(error) if error.code() == Some(NO_SUCH_TABLE) => Ok(None),
         Err(error) => Err(error),
     }
+}
+
+/// Commits a heartbeat that releases no more of the log, and returns a position that covers it.
+pub(crate) async fn seal(mysql: &Mysql) -> Result<u64, SqlError> {
+    let mut local = mysql.access.local().await?;
+    let group = State::read(&mut local).await?.group;
+    let lineage = group.ok_or_else(|| SqlError::Unexpected("the member is in no group".to_owned()))?.lineage();
+    let released = read(&mut local, lineage).await?.unwrap_or(BEGINNING);
+    write(&mut local, lineage, released).await?;
+    let executed = State::read(&mut local).await?.executed;
+    local.close().await;
+    Ok(Positions::new(lineage, &executed).highest())
 }

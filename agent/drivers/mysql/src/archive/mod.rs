@@ -18,8 +18,9 @@ mod testing;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use heartbeat::seal;
 pub(crate) use purge::purge;
-pub(crate) use relay::{Relay, download};
+pub(crate) use relay::{Relay, download, write_relay};
 pub(crate) use source::Source;
 
 use driver_core::backup::Result;

@@ -3,7 +3,7 @@
 use super::binlog::{LogError, Reader};
 use super::entry::Stored;
 use super::event::Format;
-use driver_core::backup::log::Entry;
+use driver_core::backup::log::{Entry, Replay};
 use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
 use driver_core::volume::{ORDINARY, Volume};
 use protocol::backup::Failure;
@@ -56,6 +56,17 @@ pub(crate) async fn download(
     let mut replay = repository.replay(backup, target).await?;
     let (done, total) = meter.progress();
     meter.set(done, total.saturating_add(replay.bytes()));
+    write_relay(&mut replay, target, volume, directory, meter).await
+}
+
+/// Replaces `directory` with the relay logs of a replay.
+pub(crate) async fn write_relay(
+    replay: &mut Replay<'_>,
+    target: u64,
+    volume: Volume<'_>,
+    directory: &Path,
+    meter: &Meter,
+) -> Result<Relay> {
     let mut writer = RelayWriter::new(volume, directory, target, replay.reached().time)?;
     while let Some(entries) = replay.next_entries(meter).await? {
         for entry in &entries {

@@ -14,6 +14,7 @@ mod restore;
 pub(crate) mod selection;
 pub(crate) mod server;
 mod snapshot;
+mod standby;
 mod unlogged;
 
 pub(crate) use offline::Offline;
@@ -25,6 +26,7 @@ use driver_core::backup::log::LogSource;
 use driver_core::backup::single::{self, Snapshots};
 use driver_core::backup::{BackupSettings, Meter, Repository, Result, Workspace};
 use driver_core::internal::drill;
+use driver_core::internal::standby::StandbyDriver;
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
 use protocol::backup::Summary;
@@ -62,6 +64,10 @@ impl Snapshots for Mysql {
 }
 
 impl BackupDriver for Backups {
+    fn standby(&self) -> Option<&dyn StandbyDriver> {
+        Some(&self.mysql)
+    }
+
     fn settings(&self) -> &BackupSettings {
         &self.settings
     }

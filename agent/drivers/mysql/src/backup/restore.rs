@@ -12,7 +12,7 @@ use driver_core::JobContext;
 use driver_core::backup::download::Reader;
 use driver_core::backup::single::{self, only_member};
 use driver_core::backup::staging::{PROOF, Staging};
-use driver_core::backup::{Backup, Repository, Result, io_failure};
+use driver_core::backup::{Backup, Meter, Repository, Result, io_failure};
 use policies::version::Version;
 use protocol::archive::target_time;
 use protocol::backup::{Action, Failure, Summary};
@@ -196,21 +196,34 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<O
     let volume = task.driver.files.volume();
     let repository = task.repository()?;
     let backup = task.backup(&repository).await?;
-    let (host, summary) = only_member(&backup.marker)?;
-    let (manifest, saved) = description::read(&repository, &backup).await?;
+    let (_, summary) = only_member(&backup.marker)?;
     task.meter.set(0, summary.bytes);
     let mut relay = None;
     if let Some(target) = target_time(work)? {
         relay = Some(archive::download(&repository, &backup, target, volume, &staging.path(RELAY), task.meter).await?);
     }
+    let order = download_files(task.driver, &repository, &backup, staging, task.meter).await?;
+    Ok(Order { relay, part: Part::of(work), ..order })
+}
+
+pub(super) async fn download_files(
+    mysql: &Mysql,
+    repository: &Repository,
+    backup: &Backup,
+    staging: &Staging<'_>,
+    meter: &Meter,
+) -> Result<Order> {
+    let volume = mysql.files.volume();
+    let (host, _) = only_member(&backup.marker)?;
+    let (manifest, saved) = description::read(repository, backup).await?;
     let data = staging.data();
-    let reader = Reader { repository: &repository, backup: &backup, host, meter: task.meter };
+    let reader = Reader { repository, backup, host, meter };
     reader.download_to(volume, &manifest.files, &data).await?;
     for directory in &saved.directories {
         volume.create_directories(&data.join(directory)).map_err(io_failure("write to", &data))?;
     }
     let events = saved.catalog.of_kind(Kind::Event).cloned().collect();
-    Ok(Order { executed: saved.executed, events, group: saved.group, relay, part: Part::of(work) })
+    Ok(Order { executed: saved.executed, events, group: saved.group, relay: None, part: None })
 }
 
 async fn recheck(task: &Task<'_>) -> Result<()> {

@@ -34,6 +34,11 @@ pub(super) async fn require(launch: &Launch, kind: &str, needed: u64) -> Result<
     check(spare.saturating_sub(unfilled.min(data)), needed)
 }
 
+/// Fails unless `needed` bytes are free beside a live server that has no clients.
+pub(super) fn require_spare(needed: u64) -> Result<(), TaskError> {
+    spare().map_or(Ok(()), |spare| check(spare, needed))
+}
+
 fn check(left: u64, needed: u64) -> Result<(), TaskError> {
     if left >= needed {
         return Ok(());

@@ -22,7 +22,7 @@ const NO_FILTERS: &str = "CHANGE REPLICATION FILTER REPLICATE_DO_DB = (), REPLIC
 
 /// Moves the relay logs from `directory` into the server's `data` directory, applies them, and proves that by the GTIDs.
 ///
-/// After an error or an interruption, start again from a fresh copy of the backup.
+/// After an error or an interruption, the files are gone.
 pub(crate) async fn apply(
     connection: &mut Connection,
     volume: Volume<'_>,
@@ -131,7 +131,7 @@ async fn executed(connection: &mut Connection) -> Result<GtidSet, SqlError> {
     text.parse::<GtidSet>().map_err(|error| SqlError::Unexpected(error.to_string()))
 }
 
-fn prove(executed: &GtidSet, relay: &Relay) -> Result<(), TaskError> {
+pub(super) fn prove(executed: &GtidSet, relay: &Relay) -> Result<(), TaskError> {
     let missing = relay.gtids.subtract(executed);
     if !missing.is_empty() {
         return Err(TaskError::Refused(format!(

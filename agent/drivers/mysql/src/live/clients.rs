@@ -19,8 +19,9 @@ const NO_SUCH_THREAD: u16 = 1094;
 const PRIMARY: &str = "primary";
 
 /// Sessions over the socket did not come through a Service.
-const IS_REMOTE: &str = "CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS')";
-const IS_CLIENT: &str = "(CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS', 'Socket') OR NAME = 'thread/sql/event_worker')";
+pub(super) const IS_REMOTE: &str = "CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS')";
+pub(super) const IS_CLIENT: &str =
+    "(CONNECTION_TYPE IN ('TCP/IP', 'SSL/TLS', 'Socket') OR NAME = 'thread/sql/event_worker')";
 /// Error 1290 is the refusal of a write on a read-only server.
 const REFUSED_WRITES: &str =
     "SELECT SUM_ERROR_RAISED FROM performance_schema.events_errors_summary_global_by_error WHERE ERROR_NUMBER = 1290";

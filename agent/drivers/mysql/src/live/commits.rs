@@ -48,7 +48,7 @@ impl Check {
         Ok(Self { connection, transactions: None, committing: BTreeSet::new() })
     }
 
-    async fn run(&mut self, volume: VolumeCondition) -> Result<CommitProbe, SqlError> {
+    async fn run(&mut self, volume: VolumeCondition, is_fenced: bool) -> Result<CommitProbe, SqlError> {
         let server = Server::read_without_statistics(&mut self.connection).await?;
         if server.peer.view.is_secondary(server.peer.id) {
             return Ok(CommitProbe::Unknown);
@@ -57,7 +57,7 @@ impl Check {
             let why = "the primary is read-only, or still applies its backlog (if this lasts, run `SET GLOBAL read_only = OFF` on it)";
             return Ok(CommitProbe::Failed(why.to_owned()));
         }
-        if !server.is_open {
+        if !server.is_open && !is_fenced {
             return Ok(CommitProbe::Failed("the primary is in offline mode".to_owned()));
         }
         let transactions = count_without_marks(&read::executed(&mut self.connection).await?);
@@ -108,7 +108,8 @@ impl Mysql {
             None => Check::open(self).await?,
         };
         let volume = self.live.shared().volume;
-        let result = check.run(volume).await?;
+        let is_fenced = process.facts().is_fenced;
+        let result = check.run(volume, is_fenced).await?;
         *super::lock(&process.commit_check) = Some(check);
         Ok(result)
     }

@@ -14,6 +14,7 @@ mod commits;
 mod consensus;
 mod damage;
 pub(crate) mod events;
+pub(crate) mod fence;
 mod figures;
 mod hand_over;
 pub(crate) mod local_account;

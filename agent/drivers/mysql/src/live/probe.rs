@@ -91,7 +91,9 @@ impl Watched {
         } else {
             Server::read(&mut connection).await?
         };
-        let notes = mysql.on_volume(Notes::read).await?;
+        let (notes, is_fenced) =
+            mysql.on_volume(|files| Ok((Notes::read(files)?, super::fence::is_set(files)))).await?;
+        self.process.facts().is_fenced = is_fenced;
         let facts = self.process.facts().clone();
         let mut seen = observation(&server, notes, &facts, mysql.adopted);
         let mut departures = None;
@@ -214,11 +216,12 @@ impl Watched {
 
 async fn admit_clients(process: &Process, connection: &mut Connection, seen: &mut Observation) -> Result<(), SqlError> {
     let may_serve = seen.may_serve() && !process.facts().changes.keep_clients_out();
-    if may_serve == seen.is_open {
-        return Ok(());
+    let opens = may_serve && !process.facts().is_fenced;
+    if opens != seen.is_open {
+        let mode = if opens { "OFF" } else { "ON" };
+        connection.execute(&format!("SET GLOBAL offline_mode = {mode}")).await?;
     }
-    let mode = if may_serve { "OFF" } else { "ON" };
-    connection.execute(&format!("SET GLOBAL offline_mode = {mode}")).await?;
+    // A member of a fenced site counts as serving, so that rollouts go on.
     seen.is_open = may_serve;
     Ok(())
 }

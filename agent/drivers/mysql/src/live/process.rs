@@ -37,6 +37,8 @@ pub(super) struct Facts {
     pub(super) should_take_writes: bool,
     pub(super) is_standalone: bool,
     pub(super) is_lagging: bool,
+    /// Whether the site takes no clients.
+    pub(super) is_fenced: bool,
     /// Whether the Secrets must be applied again, because the grant tables were replaced.
     pub(super) are_accounts_outdated: bool,
     /// Whether the backlog ended at a part of the relay log that cannot be read.

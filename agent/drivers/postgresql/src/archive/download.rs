@@ -1,6 +1,7 @@
 //! Fetches the WAL between a backup and a time.
 
-use super::rebuild::{Rebuilder, Rebuilt};
+use super::rebuild::{Rebuilder, Rebuilt, cut};
+use driver_core::backup::log::Replay;
 use driver_core::backup::{Backup, Meter, Repository, Result, require_space};
 use driver_core::volume::Volume;
 use std::path::Path;
@@ -17,17 +18,29 @@ pub(crate) async fn download(
 ) -> Result<Rebuilt> {
     let started = Instant::now();
     let mut replay = repository.replay(backup, target).await?;
-    let mut rebuilder = Rebuilder::new(volume, directory, replay.reached())?;
+    // What an earlier attempt has added must not count as used space.
+    cut(volume, directory, replay.reached())?;
     require_space(directory, replay.bytes())?;
     let (done, total) = meter.progress();
     meter.set(done, total.saturating_add(replay.bytes()));
+    let rebuilt = extend(&mut replay, volume, directory, meter).await?;
+    tracing::info!(?rebuilt, bytes = replay.bytes(), took = ?started.elapsed(), "rebuilt the WAL from the archive");
+    Ok(rebuilt)
+}
+
+/// Extends a staged `pg_wal` from the start of a replay to its last commit.
+pub(crate) async fn extend(
+    replay: &mut Replay<'_>,
+    volume: Volume<'_>,
+    directory: &Path,
+    meter: &Meter,
+) -> Result<Rebuilt> {
+    let mut rebuilder = Rebuilder::new(volume, directory, replay.reached())?;
     while let Some(entries) = replay.next_entries(meter).await? {
         for entry in &entries {
             rebuilder.add(entry)?;
             replay.read_rest(entry, meter, |bytes| Ok(rebuilder.add_rest(bytes)?)).await?;
         }
     }
-    let rebuilt = rebuilder.finish()?;
-    tracing::info!(?rebuilt, bytes = replay.bytes(), took = ?started.elapsed(), "rebuilt the WAL from the archive");
-    Ok(rebuilt)
+    Ok(rebuilder.finish()?)
 }

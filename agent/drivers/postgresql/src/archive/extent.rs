@@ -4,10 +4,9 @@ use super::error::WalError;
 use super::records::{Record, Records};
 use super::wal::Wal;
 use election::Lsn;
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
-use std::path::Path;
 
 const NO_LIMIT: u64 = 1 << 63;
 /// The bytes that are compared with zeros at once.
@@ -71,15 +70,15 @@ impl Wal<'_> {
                 Err(WalError::Missing(_)) => return Ok(()),
                 Err(error) => return Err(error),
             };
-            erase_from(&path, at % self.size.0).map_err(WalError::io("write", &path))?;
+            let file = OpenOptions::new().read(true).write(true).open(&path);
+            file.and_then(|file| erase_from(&file, at % self.size.0)).map_err(WalError::io("write", &path))?;
             at = self.size.start(at) + self.size.0;
         }
     }
 }
 
 /// Writes only where the file has other bytes than zeros, which is rare.
-fn erase_from(path: &Path, mut offset: u64) -> io::Result<()> {
-    let file = OpenOptions::new().read(true).write(true).open(path)?;
+pub(super) fn erase_from(file: &File, mut offset: u64) -> io::Result<()> {
     let size = file.metadata()?.len();
     let zeros = vec![0_u8; CHUNK as usize];
     let mut found = zeros.clone();

@@ -23,7 +23,7 @@ mod tests;
 mod timelines;
 mod wal;
 
-pub(crate) use download::download;
+pub(crate) use download::{download, extend};
 pub(crate) use rebuild::{Rebuilt, cut};
 pub(crate) use source::Source;
 pub(crate) use wal::{Wal, system_identifier};

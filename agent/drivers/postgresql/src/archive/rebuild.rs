@@ -5,13 +5,14 @@
 
 use super::entry::Header;
 use super::error::WalError;
+use super::extent::erase_from;
 use super::segments::SegmentSize;
 use super::timelines::{self, Fork, Timelines};
 use driver_core::backup::log::{Entry, Point};
 use driver_core::volume::Volume;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
-use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
+use std::io::{self, BufWriter, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 /// The permissions that the server gives its files if its group may read them.
@@ -31,6 +32,13 @@ pub(crate) struct Rebuilt {
     pub(crate) tablespace_after: Option<u64>,
 }
 
+impl Rebuilt {
+    /// The last commit's place in the archive.
+    pub(crate) fn point(self) -> Point {
+        Point::new(self.end, self.timeline.into(), self.until)
+    }
+}
+
 /// Removes all WAL after the commit at `end` from a staged `pg_wal`, durably. It can be repeated.
 pub(crate) fn cut(volume: Volume<'_>, directory: &Path, end: Point) -> Result<Rebuilt, WalError> {
     let size = SegmentSize::find(volume, directory)?;
@@ -48,12 +56,9 @@ pub(crate) fn cut(volume: Volume<'_>, directory: &Path, end: Point) -> Result<Re
         }
     }
     let path = directory.join(size.name(timeline, last_byte));
-    let erase = |mut file: File| {
-        let kept = last_byte % size.0 + 1;
-        file.seek(SeekFrom::Start(kept))?;
-        let mut file = BufWriter::with_capacity(BUFFER, file);
-        io::copy(&mut io::repeat(0).take(size.0 - kept), &mut file)?;
-        file.flush()
+    let erase = |file: File| {
+        file.set_len(size.0)?;
+        erase_from(&file, last_byte % size.0 + 1)
     };
     volume.open_writable(&path).and_then(erase).map_err(WalError::io("write", &path))?;
     volume.sync_file_system(directory).map_err(WalError::io("sync", directory))?;

@@ -14,6 +14,7 @@ mod primary;
 mod reseed;
 mod restore;
 mod snapshot;
+mod standby;
 
 pub(crate) use offline::Offline;
 pub(crate) use primary::upstream;
@@ -25,6 +26,7 @@ use driver_core::backup::log::LogSource;
 use driver_core::backup::single::{self, Snapshots};
 use driver_core::backup::{BackupSettings, Meter, Repository, Result};
 use driver_core::internal::drill;
+use driver_core::internal::standby::StandbyDriver;
 use driver_core::{BackupDriver, JobContext};
 use futures_util::future::LocalBoxFuture;
 use protocol::backup::{Failure, Step, Summary};
@@ -51,6 +53,10 @@ impl Backups {
 }
 
 impl BackupDriver for Backups {
+    fn standby(&self) -> Option<&dyn StandbyDriver> {
+        Some(&self.driver)
+    }
+
     fn settings(&self) -> &BackupSettings {
         &self.destination
     }

@@ -11,18 +11,19 @@ use driver_core::JobContext;
 use driver_core::backup::download::Reader;
 use driver_core::backup::single::{self, only_member};
 use driver_core::backup::staging::Staging;
-use driver_core::backup::{Backup, BackupSettings, Repository, Result, Workspace, io_failure};
+use driver_core::backup::{Backup, BackupSettings, Meter, Repository, Result, Workspace, io_failure};
 use election::{Lsn, VoterId};
 use policies::job::backup::time;
 use protocol::archive::target_time;
 use protocol::backup::{Action, Failure, LATEST, Summary};
+use protocol::internal::standby::is_promotion;
 use protocol::reseed::Reseed;
 use protocol::restore::{RestoreStep, pinned, with_notes};
 use serde::{Deserialize, Serialize};
 use std::time::Instant;
 
-/// The workspace entry with the [`Downloaded`].
-const DOWNLOADED: &str = "downloaded";
+/// The workspace entry with the [`Downloaded`]. A standby's copy has that of its backup.
+pub(super) const DOWNLOADED: &str = "downloaded";
 /// The workspace entry with the identity of the staged data.
 const STAGED: &str = "staged";
 /// Replayed WAL is on the volume as segments, and as the data that they write.
@@ -167,6 +168,10 @@ async fn stage(task: &Task<'_>, part: Option<&Part>) -> Result<Vec<String>> {
         task.workspace().save(DOWNLOADED, &downloaded)?;
         let order = Order { wal: downloaded.wal, part: part.cloned() };
         staging.save(ORDER, &order).map_err(io_failure("write to", &path))?;
+    } else if is_promotion(&task.run.task.work) {
+        let order: Order = staging.load(ORDER).map_err(io_failure("read", &path))?;
+        let backup = staging.load(DOWNLOADED).map_err(io_failure("read", &path))?;
+        task.workspace().save(DOWNLOADED, &Downloaded { wal: order.wal, ..backup })?;
     }
     let notes = in_container(task.driver, task.context, &["stage-restore"]).await?;
     if part.is_none() {
@@ -177,22 +182,31 @@ async fn stage(task: &Task<'_>, part: Option<&Part>) -> Result<Vec<String>> {
 }
 
 pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<Downloaded> {
-    let started = Instant::now();
     let repository = task.repository()?;
     let backup = task.backup(&repository).await?;
-    let (saved, listed) = Description::read(&repository, &backup).await?;
+    download_until(task.driver, &repository, &backup, target_time(&task.run.task.work)?, staging, task.meter).await
+}
+
+pub(super) async fn download_until(
+    driver: &Postgresql,
+    repository: &Repository,
+    backup: &Backup,
+    target: Option<u64>,
+    staging: &Staging<'_>,
+    meter: &Meter,
+) -> Result<Downloaded> {
+    let started = Instant::now();
+    let (saved, listed) = Description::read(repository, backup).await?;
     let (host, summary) = only_member(&backup.marker)?;
-    let volume = task.driver.files.volume();
+    let volume = driver.files.volume();
     let data = staging.data();
     files::create_directories(volume, &data, &saved.directories).map_err(io_failure("write to", &data))?;
-    task.meter.set(0, summary.bytes);
-    Reader { repository: &repository, backup: &backup, host, meter: task.meter }
-        .download_to(volume, &listed, &data)
-        .await?;
+    meter.set(0, summary.bytes);
+    Reader { repository, backup, host, meter }.download_to(volume, &listed, &data).await?;
 
     let directory = data.join(WAL);
-    let wal = match target_time(&task.run.task.work)? {
-        Some(target) => archive::download(&repository, &backup, target, volume, &directory, task.meter).await?,
+    let wal = match target {
+        Some(target) => archive::download(repository, backup, target, volume, &directory, meter).await?,
         None => archive::cut(volume, &directory, saved.end)?,
     };
     // Its replay would write to the tablespace's own path, which the live server may be using.
@@ -203,7 +217,7 @@ pub(super) async fn download(task: &Task<'_>, staging: &Staging<'_>) -> Result<D
             time::format(before)
         )));
     }
-    tracing::info!(bytes = task.meter.progress().0, took = ?started.elapsed(), "downloaded the backup");
+    tracing::info!(bytes = meter.progress().0, took = ?started.elapsed(), "downloaded the backup");
     Ok(Downloaded { major: saved.major, system_identifier: saved.system_identifier, wal })
 }
 

@@ -3,7 +3,7 @@
 use super::server::Server;
 use super::session::{DEADLINE, Session};
 use super::slots::{self, Alarms, Member, Synchronized};
-use super::{accounts, heartbeat, observe, upstream};
+use super::{accounts, fence, heartbeat, observe, upstream};
 use crate::sql::SqlError;
 use election::Term;
 use election::command::{Role, Status};
@@ -82,7 +82,9 @@ async fn lead(server: Arc<Server>, term: Term) -> Infallible {
 /// Applies the user's changed settings and Secrets, and a changed address of the primary.
 async fn keep_settings(server: &Server) -> Infallible {
     let mut peers = server.peers.subscribe();
+    let mut session = Session::lasting(&server.launch.access, DEADLINE);
     loop {
+        let is_fenced = fence::is_set(&server.launch);
         let problem = match server.configure(|_| {}).await {
             Ok(()) => server.settings_problem().await,
             Err(error) => Some(error.to_string()),
@@ -92,6 +94,11 @@ async fn keep_settings(server: &Server) -> Infallible {
             seen.conditions.remove(SETTINGS_REJECTED);
             seen.conditions.extend(problem.map(|problem| (SETTINGS_REJECTED.to_owned(), problem)));
         });
+        if !is_fenced {
+            session.close();
+        } else if let Err(error) = fence::disconnect(&server.launch, &mut session).await {
+            tracing::debug!(%error, "cannot disconnect the clients");
+        }
         let _ = timeout(EVERY, peers.changed()).await;
     }
 }

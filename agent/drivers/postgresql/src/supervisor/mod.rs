@@ -10,6 +10,7 @@ mod database;
 mod duties;
 mod early_start;
 mod failures;
+pub(crate) mod fence;
 mod heartbeat;
 mod identify;
 mod listener;

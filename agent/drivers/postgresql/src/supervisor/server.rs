@@ -257,7 +257,7 @@ impl Server {
             wanted.stage = Stage::Promoted;
         }
         let is_held = self.observation.borrow().upgrade.holds_clients;
-        wanted.admits_clients = intent.admitted && !intent.stalled && !is_held;
+        wanted.admits_clients = intent.admitted && !intent.stalled && !is_held && !super::fence::is_set(&self.launch);
         wanted.syncs_slots = intent.admitted;
         wanted.synchronized_standby_slots.clone_from(&intent.synchronized_standby_slots);
         wanted

@@ -17,6 +17,7 @@
 mod archiver;
 mod base;
 mod choose;
+pub(crate) mod cursor;
 pub(crate) mod end;
 mod inventory;
 mod pieces;
@@ -124,6 +125,6 @@ pub trait LogSource {
 }
 
 /// The wall clock.
-fn now() -> u64 {
+pub(crate) fn now() -> u64 {
     u64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_millis()).unwrap_or(u64::MAX)
 }

@@ -21,7 +21,7 @@ pub struct Replay<'a> {
     repository: &'a Repository,
     home: String,
     history: String,
-    target: u64,
+    pub(crate) target: u64,
     walk: Walk,
     /// The position at which the last segment ends. `None` once no segment is left.
     end: Option<u64>,
@@ -100,7 +100,29 @@ impl Repository {
     }
 }
 
-impl Replay<'_> {
+impl<'a> Replay<'a> {
+    /// A replay of these consecutive segments. Its size leaves out their pieces.
+    pub(super) fn over(
+        repository: &'a Repository,
+        home: &str,
+        base: Base,
+        segments: Vec<Segment>,
+        target: u64,
+    ) -> Self {
+        Self {
+            repository,
+            home: home.to_owned(),
+            history: base.history,
+            target,
+            end: segments.last().map(|segment| segment.last.position),
+            bytes: segments.iter().map(|segment| segment.bytes).sum(),
+            walk: Walk::over(segments, base.point),
+            reached: base.point,
+            beyond: None,
+            marks_damage: false,
+        }
+    }
+
     /// The size of all segments and pieces before compression, which is more than that of the entries.
     pub fn bytes(&self) -> u64 {
         self.bytes

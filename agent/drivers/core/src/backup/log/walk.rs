@@ -43,6 +43,14 @@ impl Walk {
         Ok(Self { folders, candidates: VecDeque::new(), reached: start.position, has_begun: false })
     }
 
+    /// A walk that lists nothing.
+    pub(super) fn over(segments: Vec<Segment>, start: Point) -> Self {
+        let mut walk =
+            Self { folders: VecDeque::new(), candidates: VecDeque::new(), reached: start.position, has_begun: false };
+        walk.add(segments);
+        walk
+    }
+
     /// The next segment. `None` at the end of the archive, or at a gap.
     pub(super) async fn next(&mut self, log: Log<'_>) -> Result<Option<Segment>> {
         while self.folders.front().is_some_and(|folder| *folder <= self.reached) {

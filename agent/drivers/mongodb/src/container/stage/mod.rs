@@ -21,6 +21,7 @@ use crate::users;
 use crate::volume::{FORM, Staged, new_member_id};
 use crate::wire::{Client, WireError, integer};
 use bson::doc;
+use driver_core::internal::standby::{self, container::serve};
 use driver_core::internal::{disk_shortage, memory_shortage};
 use protocol::reseed::Reseed;
 use std::fs::File;
@@ -56,6 +57,8 @@ pub(crate) enum BackupTask {
     PlanDrill,
     /// Recover, check and discard the backup that a drill has downloaded.
     Drill,
+    /// Replay and prove a standby's copy.
+    Standby,
 }
 
 impl BackupTask {
@@ -68,6 +71,7 @@ impl BackupTask {
             }
             Self::UnstagePart => return switch::unstage(launch, &restore).await,
             Self::StageRestore => stage_restore(launch, &restore).await,
+            Self::Standby => stage_standby(launch).await,
             Self::PlanDrill => drill::plan(),
             Self::Drill => drill::run(launch).await,
             Self::CheckPart => switch::check(launch, &restore).await,
@@ -138,9 +142,25 @@ async fn stage_restore(launch: &Launch, staging: &Staging<'_>) -> Result<(), Tas
     let directory = staging.directory();
     let _turn = staging.take_turn().await.map_err(failed("lock", &directory))?;
     let order: Order = staging.load(ORDER).map_err(failed("read the order in", &directory))?;
+    stage_order(launch, staging, &order).await
+}
+
+/// The agent sends no batches, only the order of the promotion.
+async fn stage_standby(launch: &Launch) -> Result<(), TaskError> {
+    let staging = launch.files.staging(standby::kind(false));
+    let directory = staging.directory();
+    let _turn = staging.take_turn().await.map_err(failed("lock", &directory))?;
+    let served = serve(&staging, async |_: Order| Ok(())).await;
+    let Some(order) = served.map_err(|error| TaskError::Refused(error.message))? else { return Ok(()) };
+    staging.save(ORDER, &order).map_err(failed("write to", &directory))?;
+    stage_order(launch, &staging, &order).await
+}
+
+async fn stage_order(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<(), TaskError> {
+    let directory = staging.directory();
     staging.save(OPENED, &true).map_err(failed("write to", &directory))?;
     let proof = tokio::select! {
-        proof = prove(launch, staging, &order) => proof?,
+        proof = prove(launch, staging, order) => proof?,
         () = staging.cancelled() => return Err(TaskError::Refused("the restore was cancelled".to_owned())),
         shortage = disk_shortage(&directory, RESERVE / 2) => return Err(TaskError::Refused(shortage.to_string())),
         shortage = memory_shortage() => return Err(TaskError::Refused(shortage.to_string())),
@@ -167,6 +187,10 @@ async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<
 
 async fn prove_whole(client: &mut Client, order: &Order) -> Result<Proof, TaskError> {
     let has_lost_write_mode = replay::reset_write_mode(client).await?;
+    // The fence of a demoted site travels in its oplog.
+    if crate::import::fence::is_set(client).await? {
+        client.admin(doc! { "setUserWriteBlockMode": 1, "global": false }).await?;
+    }
     // The backup may have been taken while a failed restore's collections were left.
     switch::drop_staged(client, catalog::STAGED).await?;
     let invalid = replay::correct_counts(client, &order.moment, order.target).await?;

@@ -8,6 +8,7 @@ pub(crate) mod load;
 pub(crate) mod programs;
 mod read_only;
 pub(crate) mod rows;
+mod standby;
 mod switch;
 mod views;
 
@@ -23,6 +24,7 @@ use crate::volume::{Staged, new_member_id};
 use driver_core::backup::single::REFUSED;
 use driver_core::backup::staging::{OPENED, PROOF, Staging};
 use driver_core::internal::disk_shortage;
+use driver_core::internal::standby::{container::conclude, kind};
 use policies::job::backup::time;
 use protocol::reseed::Reseed;
 
@@ -50,16 +52,26 @@ pub(crate) enum BackupTask {
     PlanDrill,
     /// Recover, check and discard the backup that a drill has downloaded.
     Drill,
+    /// Keep a standby's copy current, and prove it for a promotion.
+    Standby {
+        /// Work on the copy that is to replace the present one.
+        #[arg(long)]
+        next: bool,
+    },
 }
 
 impl BackupTask {
     /// Runs the task. It fails if another attempt may succeed, and prints a refusal if none will.
     pub(crate) async fn run(self, launch: &Launch) -> Result<(), TaskError> {
         let staging = launch.files.staging(Reseed::Restore.word());
-        let _turn = staging.take_turn().await.map_err(failed("lock", &staging.directory()))?;
+        let turn = staging.take_turn().await.map_err(failed("lock", &staging.directory()))?;
         let result = match self {
             Self::UnstagePart => return switch::drop_staged(&mut switch::primary(launch).await?).await,
             Self::StageRestore => stage(launch, &staging).await,
+            Self::Standby { next } => {
+                drop(turn);
+                return conclude(Box::pin(standby::run(launch, kind(next))).await).map_err(refused);
+            }
             Self::PlanDrill => drill::plan(launch).await,
             Self::Drill => drill::run(launch).await,
             Self::CheckPart => switch::check(launch, &staging).await,
@@ -100,8 +112,10 @@ async fn stage(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> 
         let order: Order = staging.load(ORDER).map_err(failed("read the order in", &directory))?;
         memory::require(launch, staging.kind(), memory::TO_RESTORE).await?;
         staging.save(OPENED, &true).map_err(failed("write to", &directory))?;
+        let proving =
+            async { prove(launch, staging, &order, PrivateServer::start(launch, staging.kind(), &[]).await?).await };
         let proof = tokio::select! {
-            proof = prove(launch, staging, &order) => proof?,
+            proof = proving => proof?,
             error = memory::exhausted() => return Err(error),
             shortage = disk_shortage(&directory, RESERVE / 2) => return Err(refused(shortage)),
             () = staging.cancelled() => return Err(refused("the restore was cancelled")),
@@ -118,8 +132,12 @@ async fn stage(launch: &Launch, staging: &Staging<'_>) -> Result<(), TaskError> 
     Ok(())
 }
 
-async fn prove(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<Proof, TaskError> {
-    let mut server = PrivateServer::start(launch, staging.kind(), &[]).await?;
+async fn prove(
+    launch: &Launch,
+    staging: &Staging<'_>,
+    order: &Order,
+    mut server: PrivateServer,
+) -> Result<Proof, TaskError> {
     let proof = examine(launch, staging, order, &mut server.client).await;
     let mut proof = server.checked(proof).await?;
     if order.part.is_some() {

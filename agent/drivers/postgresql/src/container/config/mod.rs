@@ -342,6 +342,14 @@ impl Config {
     }
 }
 
+/// Whether `pg_hba.conf` has no rule for clients. The agent may call this.
+pub(crate) fn admits_no_client(access: &crate::access::Access, pilot: &str) -> bool {
+    let directory = access.private_directory();
+    let rules =
+        driver_core::volume::Volume::around(&directory, 1).read(&directory.join(RULES_FILE), 4096).unwrap_or_default();
+    [false, true].into_iter().any(|requires_tls| rules == hba::own_rules(pilot, requires_tls).as_bytes())
+}
+
 fn arguments(data: &Path, file: &Path) -> [String; 3] {
     ["-D".to_owned(), data.display().to_string(), format!("--config_file={}", file.display())]
 }

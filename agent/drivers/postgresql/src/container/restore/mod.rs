@@ -6,6 +6,7 @@ mod live;
 pub(crate) mod load;
 mod replay;
 mod search_path;
+mod standby;
 mod survivor;
 mod switch;
 mod whole;
@@ -17,6 +18,7 @@ use crate::launch::Launch;
 use crate::sql::SqlError;
 use driver_core::backup::single::REFUSED;
 use driver_core::backup::staging::{OPENED, PROOF, Staging};
+use driver_core::internal::standby::{container::conclude, kind};
 use driver_core::internal::{disk_shortage, memory_shortage};
 use election::{Lsn, Position, Term};
 use policies::job::backup::time;
@@ -54,6 +56,12 @@ pub(crate) enum BackupTask {
     PlanDrill,
     /// Recover, check and discard the backup that a drill has downloaded.
     Drill,
+    /// Keep a standby's copy current, and prove it for a promotion.
+    Standby {
+        /// Work on the copy that is to replace the present one.
+        #[arg(long)]
+        next: bool,
+    },
     /// Copy and prove this member's data, for the recovery of a lost majority.
     StageRecovery {
         /// The timeline on which its WAL ends.
@@ -68,6 +76,9 @@ pub(crate) enum BackupTask {
 impl BackupTask {
     /// Runs the task. It fails if another attempt may succeed, and prints a refusal if none will.
     pub(crate) async fn run(self, launch: &Launch) -> Result<(), TaskError> {
+        if let Self::Standby { next } = self {
+            return conclude(Box::pin(standby::run(launch, kind(next))).await).map_err(refused);
+        }
         match self.notes(launch).await {
             Ok(notes) => {
                 for note in notes {
@@ -88,6 +99,7 @@ impl BackupTask {
             Self::CheckWhole { replace } => whole::check_replaceable(launch, replace).await,
             Self::PlanPart { request } => switch::plan(launch, &request).await,
             Self::StageRestore => stage(launch, &staging).await,
+            Self::Standby { .. } => Ok(Vec::new()),
             Self::PlanDrill => drill::plan().map(|()| Vec::new()),
             Self::Drill => drill::run(launch).await.map(|()| Vec::new()),
             Self::CheckPart => switch::check(launch, &staging).await.map(|()| Vec::new()),

@@ -1,0 +1,192 @@
+//! Keeps clients out of a member that is not of the primary site, and has the primary tell the other sites.
+
+use super::trouble::Trouble;
+use super::{Seal, StandbyDriver, within};
+use crate::BackupDriver;
+use crate::backup::site::{HandOver, Notice};
+use crate::backup::staging::Staging;
+use crate::backup::{Repository, Result, io_failure};
+use crate::volume::Volume;
+use protocol::backup::Failure;
+use protocol::internal::standby::Site;
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The kind of staging directory with the fence. It outlasts the data.
+pub const FENCE: &str = "fence";
+const CLOSED: &str = "closed";
+/// Exists until [`StandbyDriver::lift_fence`] has succeeded.
+const TO_LIFT: &str = "to-lift";
+const SITE: &str = "site";
+/// A deposed primary may have overwritten the notice.
+const REPEAT_EVERY: Duration = Duration::from_secs(30);
+const BREACHED: &str = "an administrator has passed the fence, and the other site may lack those writes: stop that client, and \
+    give it an ordinary account";
+
+/// Whether the server must admit no client. `directory` is that of [`FENCE`].
+pub fn is_fenced(volume: Volume<'_>, directory: &Path) -> bool {
+    volume.exists(&directory.join(CLOSED)).unwrap_or(false)
+}
+
+/// What the member knows.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct FenceInput {
+    /// The cluster's folder in its destination.
+    pub home: String,
+    /// Whether its server answers, and is not about to be replaced by a promotion.
+    pub serves: bool,
+    /// Whether that is the primary.
+    pub is_primary: bool,
+    /// The lowest serial at which the other live members are fenced. `None` if one is not.
+    pub others_fenced: Option<u64>,
+}
+
+/// One member's fence.
+pub struct Fence<'a> {
+    backups: &'a dyn BackupDriver,
+    driver: &'a dyn StandbyDriver,
+    address: IpAddr,
+    staging: Staging<'a>,
+    /// The site that the volume has.
+    pub site: Site,
+    /// Whether no client can write here.
+    pub holds: bool,
+    seal: Option<Seal>,
+    is_breached: bool,
+    published: Option<(Notice, Instant)>,
+    trouble: Trouble,
+}
+
+impl<'a> Fence<'a> {
+    /// Reads the site from the volume.
+    pub fn new(backups: &'a dyn BackupDriver, driver: &'a dyn StandbyDriver, address: IpAddr) -> Self {
+        let staging = driver.staging(FENCE);
+        let site = staging.load(SITE).unwrap_or_default();
+        let trouble = Trouble::default();
+        Self {
+            backups,
+            driver,
+            address,
+            staging,
+            site,
+            holds: false,
+            seal: None,
+            is_breached: false,
+            published: None,
+            trouble,
+        }
+    }
+
+    /// Whether a hand-over is waiting for this member.
+    pub fn is_urgent(&self, input: &FenceInput) -> bool {
+        self.site.successor.is_some() && (!self.holds || input.is_primary && self.seal.is_none())
+    }
+
+    /// Brings the fence in line with the site. Returns a lasting problem.
+    pub async fn pass(&mut self, site: &Site, input: &FenceInput) -> Option<Failure> {
+        let started = Instant::now();
+        let result = within(300, "the database or the destination", self.work(site, input)).await;
+        self.trouble.note("set or lift the fence", started, result)
+    }
+
+    async fn work(&mut self, site: &Site, input: &FenceInput) -> Result<()> {
+        let directory = self.staging.directory();
+        let failed = &io_failure("write to", &directory);
+        if site.serial == 0 {
+            return Ok(());
+        }
+        if *site != self.site {
+            self.staging.volume.create_directories(&directory).map_err(failed)?;
+            self.staging.save(SITE, site).map_err(failed)?;
+            self.site = site.clone();
+            self.seal = None;
+            self.is_breached = false;
+            self.published = None;
+        }
+        if !input.is_primary {
+            self.seal = None;
+            self.published = None;
+        }
+        if site.is_fenced() {
+            self.close(input).await?;
+        } else {
+            self.open(input).await?;
+        }
+        if input.is_primary {
+            self.keep_seal(input).await?;
+            self.publish(&input.home).await?;
+        }
+        if self.is_breached { Err(Failure::permanent(BREACHED)) } else { Ok(()) }
+    }
+
+    async fn close(&mut self, input: &FenceInput) -> Result<()> {
+        let directory = self.staging.directory();
+        let failed = &io_failure("write to", &directory);
+        if !self.staging.has(CLOSED).map_err(failed)? {
+            if input.is_primary && self.site.successor.is_some() {
+                // The hand-over needs the destination.
+                self.publish(&input.home).await?;
+                self.driver.prepare_fence(self.address).await?;
+            }
+            self.staging.save(TO_LIFT, &true).map_err(failed)?;
+            self.staging.save(CLOSED, &true).map_err(failed)?;
+            tracing::info!("fencing the database, because this is not the primary site");
+        }
+        if input.serves {
+            self.driver.keep_fence(self.address).await?;
+        }
+        self.holds = true;
+        Ok(())
+    }
+
+    async fn open(&mut self, input: &FenceInput) -> Result<()> {
+        let directory = self.staging.directory();
+        let failed = &io_failure("write to", &directory);
+        self.holds = false;
+        if self.staging.has(CLOSED).map_err(failed)? {
+            self.staging.volume.remove_file(&self.staging.path(CLOSED)).map_err(failed)?;
+            tracing::info!("lifting the fence, because this is the primary site");
+        }
+        if input.serves && self.staging.has(TO_LIFT).map_err(failed)? {
+            self.driver.lift_fence(self.address).await?;
+            self.staging.volume.remove_file(&self.staging.path(TO_LIFT)).map_err(failed)?;
+        }
+        Ok(())
+    }
+
+    /// The seal counts only once no failover can bring an unfenced primary.
+    async fn keep_seal(&mut self, input: &FenceInput) -> Result<()> {
+        if self.site.successor.is_none() {
+            return Ok(());
+        }
+        let seal = match self.seal {
+            Some(seal) => seal,
+            None if input.others_fenced >= Some(self.site.serial) => {
+                *self.seal.insert(self.driver.seal(self.address).await?)
+            }
+            None => return Err(Failure::transient("another member is not fenced: see `pilot follow status`")),
+        };
+        self.is_breached |= self.driver.client_writes(seal, self.address).await? > seal.writes;
+        Ok(())
+    }
+
+    async fn publish(&mut self, home: &str) -> Result<()> {
+        let fenced = self.holds && !self.is_breached;
+        let sealed = if fenced { self.site.successor.clone().zip(self.seal) } else { None };
+        let hand_over = sealed.map(|(successor, seal)| HandOver { successor, position: seal.position });
+        let is_current = |(old, at): &(Notice, Instant)| {
+            old.fenced == fenced && old.hand_over == hand_over && at.elapsed() < REPEAT_EVERY
+        };
+        if self.published.as_ref().is_some_and(is_current) {
+            return Ok(());
+        }
+        let Some(mut log) = self.backups.log_source(self.address) else { return Ok(()) };
+        let notice = Notice { history: log.history().await?, fenced, hand_over };
+        let repository = Repository::open(&self.backups.settings().storage)?;
+        within(10, "the backup destination", repository.write_notice(home, &notice)).await?;
+        self.published = Some((notice, Instant::now()));
+        Ok(())
+    }
+}

@@ -1,0 +1,98 @@
+//! What a member knows about the source's destination.
+
+use super::{FollowSettings, within};
+use crate::backup::log::cursor::last_entry;
+use crate::backup::log::{Base, now};
+use crate::backup::site::{Notice, Seed};
+use crate::backup::{Repository, Result};
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How often the backups are listed.
+const SURVEY_EVERY: Duration = Duration::from_secs(10);
+/// How often the credentials and keys are read again.
+const REOPEN_EVERY: Duration = Duration::from_secs(60);
+/// Several heartbeats of an idle source, and a failover.
+const SILENT_AFTER: Duration = Duration::from_secs(60);
+
+#[derive(Default)]
+pub(super) struct Source {
+    repository: Option<(Rc<Repository>, Instant)>,
+    surveyed: Option<Instant>,
+    pub(super) home: Option<String>,
+    pub(super) seeds: Vec<Seed>,
+    pub(super) notice: Option<Notice>,
+    /// The time of the archive's last entry, and when that was first seen.
+    archived: Option<(u64, Instant)>,
+}
+
+impl Source {
+    pub(super) fn repository(&mut self, settings: &FollowSettings) -> Result<Rc<Repository>> {
+        if let Some((repository, _)) = self.repository.as_ref().filter(|(_, opened)| opened.elapsed() < REOPEN_EVERY) {
+            return Ok(repository.clone());
+        }
+        let repository = Rc::new(Repository::open(&settings.storage)?);
+        self.repository = Some((repository.clone(), Instant::now()));
+        Ok(repository)
+    }
+
+    /// Has the next pass read the keys and the backups again.
+    pub(super) fn refresh(&mut self) {
+        self.repository = None;
+        self.surveyed = None;
+    }
+
+    /// Reads the backups and the notice, if that is due. The end of the history `followed` is known without a listing.
+    pub(super) async fn survey(
+        &mut self,
+        repository: &Repository,
+        name: &str,
+        own: &str,
+        followed: Option<&str>,
+    ) -> Result<()> {
+        if self.surveyed.is_some_and(|at| at.elapsed() < SURVEY_EVERY) {
+            return Ok(());
+        }
+        let read = async {
+            let home = match &self.home {
+                Some(home) => home.clone(),
+                None => self.home.insert(repository.find_source(name, own).await?).clone(),
+            };
+            repository.update_seeds(&home, &mut self.seeds).await?;
+            if let Some(newest) = self.newest().filter(|base| Some(base.history.as_str()) != followed).cloned() {
+                let last = last_entry(repository, &home, &newest.history).await?;
+                self.note_archived(last.map_or(0, |last| last.time).max(newest.point.time));
+            }
+            self.notice = repository.notice(&home).await?;
+            self.surveyed = Some(Instant::now());
+            Ok(())
+        };
+        within(45, "the source's destination", read).await
+    }
+
+    /// Where the newest backup ends.
+    pub(super) fn newest(&self) -> Option<&Base> {
+        self.seeds.iter().rev().find_map(|(_, base)| base.as_ref())
+    }
+
+    pub(super) fn note_archived(&mut self, time: u64) {
+        if self.archived() >= Some(time) {
+            return;
+        }
+        // Only the first look depends on the source's clock.
+        let age =
+            if self.archived.is_none() { Duration::from_millis(now().saturating_sub(time)) } else { Duration::ZERO };
+        let seen = Instant::now().checked_sub(age.min(SILENT_AFTER));
+        self.archived = Some((time, seen.unwrap_or_else(Instant::now)));
+    }
+
+    pub(super) fn archived(&self) -> Option<u64> {
+        self.archived.map(|(time, _)| time)
+    }
+
+    /// Whether a look at the archive has found nothing new for long.
+    pub(super) fn is_silent(&self) -> bool {
+        self.archived.zip(self.surveyed).is_some_and(|((_, seen), surveyed)| surveyed - seen >= SILENT_AFTER)
+    }
+}

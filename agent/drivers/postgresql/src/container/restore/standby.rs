@@ -1,0 +1,167 @@
+//! Replays a standby's copy in a private server, which stays in recovery.
+//!
+//! The agent writes WAL past the last commit, and then cuts it. So the replay is paused whenever the agent works.
+
+use super::{may_pass, refused, stage};
+use crate::archive::{self, Rebuilt};
+use crate::backup::files::WAL;
+use crate::backup::handover::{ORDER, Order};
+use crate::container::config::extensions::Extensions;
+use crate::container::private::PrivateServer;
+use crate::container::{TaskError, failed};
+use crate::launch::Launch;
+use crate::sql::lsn_text;
+use driver_core::backup::staging::Staging;
+use driver_core::internal::standby::container::serve;
+use driver_core::volume::ORDINARY;
+use election::Lsn;
+use protocol::backup::Failure;
+use std::path::Path;
+use std::time::Duration;
+use tokio::time::sleep;
+
+const SIGNAL: &str = "standby.signal";
+const POLL_EVERY: Duration = Duration::from_millis(25);
+/// A server that waits for WAL at so many looks in a row takes the next record for invalid.
+const STUCK_AFTER_LOOKS: u32 = 400;
+const STATE: &str = "SELECT pg_last_wal_replay_lsn(), pg_get_wal_replay_pause_state() = 'paused', \
+    EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval')";
+const SETTINGS: [(&str, &str); 7] = [
+    ("hot_standby", "on"),
+    ("wal_retrieve_retry_interval", "200ms"),
+    ("wal_recycle", "off"),
+    ("checkpoint_timeout", "30s"),
+    ("max_wal_size", "256MB"),
+    ("log_checkpoints", "off"),
+    ("lc_messages", "C"),
+];
+
+/// The paused server, and the timeline along which it recovers.
+type Paused = Option<(PrivateServer, u32)>;
+
+pub(super) async fn run(launch: &Launch, kind: &'static str) -> Result<(), Failure> {
+    let staging = Staging::new(launch.files.volume(), launch.files.staging_dir(kind), kind);
+    let _turn = staging.take_turn().await.map_err(Failure::transient)?;
+    let mut paused = None;
+    let served =
+        serve(&staging, async |order: Order| apply(launch, &staging, &mut paused, order.wal).await.map_err(failure))
+            .await;
+    if let Some((server, _)) = paused
+        && let Err(error) = server.stop().await
+    {
+        tracing::warn!(%error, "the copy's server did not shut down cleanly");
+    }
+    let Some(order) = served? else { return Ok(()) };
+    finish(launch, &staging, &order).await.map_err(failure)
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn failure(error: TaskError) -> Failure {
+    Failure { message: error.to_string(), permanent: !may_pass(&error) }
+}
+
+async fn finish(launch: &Launch, staging: &Staging<'_>, order: &Order) -> Result<(), TaskError> {
+    let data = staging.data();
+    prepare(launch, &data, order.wal).await?;
+    launch.files.volume().remove_file(&data.join(SIGNAL)).map_err(failed("write to", &data))?;
+    staging.save(ORDER, order).map_err(failed("write to", &data))?;
+    stage(launch, staging).await.map(drop)
+}
+
+async fn apply(launch: &Launch, staging: &Staging<'_>, paused: &mut Paused, wal: Rebuilt) -> Result<(), TaskError> {
+    // `latest` does not follow a jump over several timelines.
+    if let Some((server, _)) = paused.take_if(|(_, timeline)| *timeline != wal.timeline) {
+        server.stop().await?;
+    }
+    loop {
+        let server = match paused.take() {
+            Some((server, _)) => Some(server),
+            None => start(launch, staging, wal).await?,
+        };
+        let Some(mut server) = server else { return Ok(()) };
+        let replayed = replay(&server, Lsn(wal.end)).await;
+        if server.checked(replayed).await? {
+            *paused = Some((server, wal.timeline));
+            return Ok(());
+        }
+        server.stop().await?;
+    }
+}
+
+/// Returns `false` if the source has raised a limit such as `max_connections`, which takes a restart.
+async fn replay(server: &PrivateServer, end: Lsn) -> Result<bool, TaskError> {
+    let client = &server.client;
+    client.execute("SELECT pg_wal_replay_resume()").await?;
+    let mut idle_looks = 0;
+    loop {
+        let state = client.row(STATE).await?;
+        let has_all = state.lsn(0) >= Some(end);
+        if state.flag(1) {
+            return Ok(has_all);
+        }
+        if has_all {
+            client.execute("SELECT pg_wal_replay_pause()").await?;
+        }
+        idle_looks += u32::from(state.flag(2) && !has_all);
+        if idle_looks > STUCK_AFTER_LOOKS {
+            return Err(refused(format!(
+                "the copy replays the WAL only up to {}, and not up to {}: take a new backup of the source",
+                state.text(0),
+                lsn_text(end)
+            )));
+        }
+        sleep(POLL_EVERY).await;
+    }
+}
+
+/// `None` if the server has replayed all, and takes no session yet. That lasts while a transaction has many subtransactions.
+async fn start(launch: &Launch, staging: &Staging<'_>, wal: Rebuilt) -> Result<Option<PrivateServer>, TaskError> {
+    let data = staging.data();
+    prepare(launch, &data, wal).await?;
+    launch.files.volume().create(&data.join(SIGNAL), ORDINARY).map_err(failed("write to", &data))?;
+    let log = staging.directory().with_extension("log");
+    launch.files.volume().remove_file(&log).map_err(failed("remove", &log))?;
+    let timeline = wal.timeline.to_string();
+    let mut settings = SETTINGS.to_vec();
+    settings.push(("recovery_target_timeline", &timeline));
+    let extensions = Extensions::read(launch)?.text();
+    tokio::select! {
+        biased;
+        server = PrivateServer::start(launch, staging.kind(), &data, &settings, &extensions) => return server.map(Some),
+        () = awaits_wal(&log) => {}
+    }
+    await_exit(&data).await;
+    Ok(None)
+}
+
+async fn awaits_wal(log: &Path) {
+    let mut looks = 0;
+    while looks < 3 {
+        sleep(Duration::from_secs(1)).await;
+        let text = String::from_utf8_lossy(&std::fs::read(log).unwrap_or_default()).into_owned();
+        looks += u32::from(
+            text.contains("waiting for WAL to become available") && !text.contains("ready to accept read-only"),
+        );
+    }
+}
+
+/// Removes what an interrupted download or server has left.
+async fn prepare(launch: &Launch, data: &Path, wal: Rebuilt) -> Result<(), TaskError> {
+    await_exit(data).await;
+    for name in ["postmaster.pid", "postgresql.auto.conf"] {
+        launch.files.volume().remove_file(&data.join(name)).map_err(failed("write to", data))?;
+    }
+    archive::cut(launch.files.volume(), &data.join(WAL), wal.point()).map(drop).map_err(refused)
+}
+
+/// Waits until no process of an earlier server is left. Each has the data directory as its working directory.
+async fn await_exit(data: &Path) {
+    let data = std::fs::canonicalize(data).unwrap_or_else(|_| data.to_owned());
+    let is_server = |process: std::fs::DirEntry| {
+        let link = |name| std::fs::read_link(process.path().join(name)).unwrap_or_default();
+        link("cwd") == data && link("exe").ends_with("postgres")
+    };
+    while std::fs::read_dir("/proc").into_iter().flatten().flatten().any(is_server) {
+        sleep(4 * POLL_EVERY).await;
+    }
+}

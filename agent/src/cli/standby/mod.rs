@@ -1,0 +1,229 @@
+//! The commands for a standby cluster and its source.
+
+mod promote;
+mod status;
+
+pub(super) use promote::{MoveArgs, abort, promote};
+pub(super) use status::show;
+
+use super::cluster::{Cluster, KubeArgs, agent, flag};
+use super::source::Source;
+use super::state::ClusterState;
+use super::text::quiet;
+use super::{Done, request, say};
+use clap::Args;
+use protocol::id::PilotName;
+use protocol::internal::standby::{ANNOTATION, Change, Request, Site, SiteRole, StandbyReport};
+use protocol::record::ClusterRecord;
+use protocol::view::Liveness;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+const POLL_EVERY: Duration = Duration::from_millis(250);
+const STATE_WITHIN: Duration = Duration::from_secs(5);
+const CONFIRM_WITHIN: Duration = Duration::from_secs(60);
+
+type Members = BTreeMap<PilotName, StandbyReport>;
+
+#[derive(Debug, Args)]
+pub(super) struct DemoteArgs {
+    /// The cluster's name. Optional if the namespace has only one.
+    cluster: Option<String>,
+    #[command(flatten)]
+    kube: KubeArgs,
+    /// Hand over to the standby whose `pilot promote --planned` has printed this token.
+    #[arg(long, value_name = "TOKEN")]
+    successor: Option<String>,
+    /// Lift the fence, so that the cluster takes writes on its own data again.
+    #[arg(long, conflicts_with = "successor")]
+    undo: bool,
+    /// Do not ask for confirmation.
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// A cluster, with its state as it was last read.
+pub(super) struct SiteHandle {
+    cluster: Cluster,
+    record: ClusterRecord,
+    site: Site,
+}
+
+impl SiteHandle {
+    pub(super) async fn connect(kube: &KubeArgs, name: Option<&str>) -> Result<Self, String> {
+        Self::read(Cluster::connect(kube, name).await?).await
+    }
+
+    async fn read(cluster: Cluster) -> Result<Self, String> {
+        let record = cluster.record().await?;
+        let record = record.ok_or_else(|| format!("{} is not initialized yet: see `pilot status`", cluster.name))?;
+        Ok(Self { site: Site::of(&record.jobs), cluster, record })
+    }
+
+    /// `None` if the commands for an import apply instead.
+    pub(super) async fn unless_importing(kube: &KubeArgs, name: Option<&str>) -> Result<Option<Self>, String> {
+        let cluster = Cluster::connect(kube, name).await?;
+        let mut agents = cluster.sets.iter().filter_map(|set| agent(&set["spec"]["template"]));
+        if agents.any(|agent| flag(agent, "--follow-cluster", "PILOT_FOLLOW_CLUSTER").is_some()) {
+            return Self::read(cluster).await.map(Some);
+        }
+        let import =
+            cluster.read(&format!("configmaps/{}", bootstrap::internal::follow_state_name(&cluster.name))).await?;
+        let found = Self::read(cluster).await.ok();
+        let was_site = |found: &Self| found.site.serial > 0 || found.record.condition("StandbyBlocked").is_some();
+        Ok(found.filter(|found| found.site.is_fenced() || was_site(found) && import.is_none()))
+    }
+
+    async fn refresh(&mut self) -> Result<(), String> {
+        *self = Self::read(self.cluster.clone()).await?;
+        Ok(())
+    }
+
+    /// Both sites may have one name.
+    fn title(&self) -> String {
+        format!("{} in namespace {}", self.cluster.name, self.cluster.namespace)
+    }
+
+    /// The reports of the live members.
+    async fn members(&self) -> Result<Members, String> {
+        let state: ClusterState = Source::best(&self.cluster, STATE_WITHIN).await?.get("/state").await?;
+        let live = state.document.members.into_iter().filter(|member| member.liveness == Liveness::Live);
+        Ok(live
+            .filter_map(|member| Some((member.name.clone(), *state.admin.get(&member.name)?.standby.clone()?)))
+            .collect())
+    }
+
+    async fn confirm(&self, effect: &str, yes: bool) -> Result<(), String> {
+        say(&format!("{}\n", quiet(effect)))?;
+        if yes { Ok(()) } else { super::replace::confirm(&self.cluster.name).await }
+    }
+
+    async fn annotate(&self, value: Option<String>) -> Result<(), String> {
+        let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", self.cluster.namespace, self.cluster.name);
+        request::merge(&self.cluster.client, &path, &json!({ "metadata": { "annotations": { ANNOTATION: value } } }))
+            .await
+    }
+
+    /// Returns once the coordinator has made the change.
+    async fn request(&mut self, change: Change) -> Result<(), String> {
+        if self.record.jobs.backups.is_none() || !self.cluster.profile().archives_log() {
+            return Err(format!("{} has no log archive, so it cannot be one of several sites", self.title()));
+        }
+        let before = self.site.clone();
+        let started = Instant::now();
+        let mut written: Option<Instant> = None;
+        while started.elapsed() < CONFIRM_WITHIN {
+            let serial = self.site.serial;
+            // A GitOps tool may remove the annotation.
+            if written.is_none_or(|at| at.elapsed() > STATE_WITHIN) {
+                let request = Request { cluster: self.record.cluster.to_string(), serial, change: change.clone() };
+                self.annotate(Some(json!(request).to_string())).await?;
+                written = Some(Instant::now());
+            }
+            tokio::time::sleep(POLL_EVERY).await;
+            self.refresh().await?;
+            if self.site.serial == serial {
+                continue;
+            }
+            if is_made(&change, &self.site) {
+                return Ok(());
+            }
+            if let Some(refusal) = Site::setback(&self.record.jobs) {
+                return Err(format!("{} refuses: {}", self.title(), quiet(refusal)));
+            }
+            if self.site.role != before.role || self.site.source != before.source {
+                return Err(format!(
+                    "{} has changed meanwhile: see `pilot follow status`, and try again",
+                    self.title()
+                ));
+            }
+            written = None;
+        }
+        self.annotate(None).await?;
+        Err(format!(
+            "no coordinator of {} has answered, so the request is withdrawn: check `pilot status`, and that the pilots are not \
+             older than this command",
+            self.title()
+        ))
+    }
+
+    /// A member's lasting problem with the present fence.
+    fn fence_problem(&self, members: &Members) -> Option<String> {
+        let current = members.iter().filter(|(_, report)| report.site.serial == self.site.serial);
+        let problems = current.filter_map(|(name, report)| Some((name, report.fence_problem.as_ref()?)));
+        problems
+            .max_by_key(|(_, problem)| problem.permanent)
+            .map(|(name, problem)| quiet(&format!("{name}: {problem}")))
+    }
+
+    /// Waits until all live members have set or lifted the fence.
+    async fn await_fence(&self) -> Result<(), String> {
+        let started = Instant::now();
+        let is_done =
+            |report: &StandbyReport| report.site.serial >= self.site.serial && report.fenced == self.site.is_fenced();
+        while started.elapsed() < 5 * CONFIRM_WITHIN {
+            let members = self.members().await?;
+            if !members.is_empty() && members.values().all(is_done) {
+                return Ok(());
+            }
+            if let Some(problem) = self.fence_problem(&members) {
+                return Err(format!("{problem}. The pilots keep trying. `pilot demote --undo` stops that"));
+            }
+            tokio::time::sleep(2 * POLL_EVERY).await;
+        }
+        Err("the change is recorded, but not all members have made it: see `pilot follow status`".to_owned())
+    }
+}
+
+fn is_made(change: &Change, site: &Site) -> bool {
+    match change {
+        Change::Follow | Change::Abort => site.role == SiteRole::Standby,
+        Change::Cancel | Change::Demote(None) => site.role == SiteRole::Demoted,
+        Change::Demote(successor) => site.successor == *successor,
+        Change::Promote(goal) => site.promotion.is_some_and(|promotion| promotion.goal == *goal),
+        Change::Reopen => site.role == SiteRole::Primary,
+    }
+}
+
+pub(super) async fn start(mut handle: SiteHandle, yes: bool) -> Done {
+    if !handle.site.follows() {
+        let effect = format!(
+            "{} will take no writes. A promotion will replace its data with the source's, and move the present data aside.",
+            handle.title()
+        );
+        handle.confirm(&effect, yes).await?;
+        handle.request(Change::Follow).await?;
+    }
+    say(&format!("{} is a standby: see `pilot follow status`\n", handle.title()))
+}
+
+pub(super) async fn cancel(mut handle: SiteHandle, yes: bool) -> Done {
+    if handle.site.role == SiteRole::Standby {
+        handle.confirm(&format!("{} will delete its copies of the source.", handle.title()), yes).await?;
+    }
+    if handle.site.role != SiteRole::Demoted {
+        handle.request(Change::Cancel).await?;
+    }
+    say(
+        "the cluster does not follow, and stays fenced. `pilot demote --undo` opens the data that it had before it followed\n",
+    )
+}
+
+pub(super) async fn demote(args: DemoteArgs) -> Done {
+    let mut handle = SiteHandle::connect(&args.kube, args.cluster.as_deref()).await?;
+    let title = handle.title();
+    let (change, effect, result) = if args.undo {
+        let effect =
+            "take writes on its own data again. If another site is promoted, or about to be, the two will diverge";
+        (Change::Reopen, effect, "takes writes")
+    } else {
+        (Change::Demote(args.successor), "stop taking writes, until you undo that", "is fenced")
+    };
+    if !is_made(&change, &handle.site) {
+        handle.confirm(&format!("{title} will {effect}."), args.yes).await?;
+        handle.request(change).await?;
+    }
+    handle.await_fence().await?;
+    say(&format!("{title} {result}\n"))
+}

@@ -1,0 +1,263 @@
+//! `pilot promote` for a standby.
+//!
+//! A planned move approves the promotion first, and fences the source once the copy is current. From then on the pilots need
+//! no help. An abort ends the promotion first, and only then reopens the source.
+
+use super::status::{best, dated};
+use super::{Members, POLL_EVERY, SiteHandle};
+use crate::cli::cluster::KubeArgs;
+use crate::cli::text::quiet;
+use crate::cli::{Done, say};
+use clap::Args;
+use policies::job::backup::time;
+use protocol::backup::{Step, Task};
+use protocol::internal::standby::{Change, PromotionGoal, Site, SiteRole, is_promotion};
+use protocol::restore::BackupDetails;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+const REMIND_EVERY: Duration = Duration::from_secs(30);
+/// The source is fenced only if the copy is at most this far behind, in seconds.
+const CURRENT_WITHIN: u64 = 30;
+
+#[derive(Debug, Args)]
+#[command(next_help_heading = "For a standby")]
+pub(in crate::cli) struct MoveArgs {
+    /// Make a planned move, which fences the source in this kubeconfig context and loses nothing.
+    #[arg(long, value_name = "NAME")]
+    source_context: Option<String>,
+    /// The same for a source in this namespace. Default: the standby's.
+    #[arg(long, value_name = "NAME")]
+    source_namespace: Option<String>,
+    /// The same for a source in this kubeconfig file.
+    #[arg(long, value_name = "FILE")]
+    source_kubeconfig: Option<PathBuf>,
+    /// Make a planned move without access to the source: print the command that fences it, and wait.
+    #[arg(long)]
+    planned: bool,
+    /// Leave out the commits after this time, in RFC 3339.
+    #[arg(long, value_name = "TIME", value_parser = time::parse)]
+    #[arg(conflicts_with_all = ["planned", "source_context", "source_namespace", "source_kubeconfig", "abort"])]
+    to: Option<u64>,
+}
+
+impl MoveArgs {
+    fn names_source(&self) -> bool {
+        self.source_context.is_some() || self.source_namespace.is_some() || self.source_kubeconfig.is_some()
+    }
+
+    pub(in crate::cli) fn is_given(&self) -> bool {
+        self.names_source() || self.planned || self.to.is_some()
+    }
+
+    /// Connects to the source, if it is named, and proves that the standby follows it.
+    async fn source(&self, standby: &SiteHandle, kube: &KubeArgs) -> Result<Option<SiteHandle>, String> {
+        if !self.names_source() {
+            return Ok(None);
+        }
+        let home = standby.site.source.as_deref().and_then(|home| home.split_once('/'));
+        let (name, id) = home.ok_or("the standby has not found its source: see `pilot follow status`")?;
+        let own_context = if self.source_kubeconfig.is_none() { kube.context.clone() } else { None };
+        let kube = KubeArgs {
+            namespace: Some(self.source_namespace.as_ref().unwrap_or(&standby.cluster.namespace).clone()),
+            kubeconfig: self.source_kubeconfig.clone().or_else(|| kube.kubeconfig.clone()),
+            context: self.source_context.clone().or(own_context),
+        };
+        let source = SiteHandle::connect(&kube, Some(name))
+            .await
+            .map_err(|error| format!("cannot reach the source: {error}"))?;
+        if source.record.cluster.as_str() != id {
+            return Err(quiet(&format!(
+                "{} has the ID {}, but the standby follows {id}: check --source-context and --source-namespace",
+                source.title(),
+                source.record.cluster
+            )));
+        }
+        Ok(Some(source))
+    }
+}
+
+pub(in crate::cli) async fn promote(mut standby: SiteHandle, kube: &KubeArgs, args: &MoveArgs, yes: bool) -> Done {
+    let is_planned = args.planned || args.names_source();
+    let is_same = |goal| match goal {
+        PromotionGoal::HandOver => is_planned,
+        PromotionGoal::AtLeast(_) => !args.is_given(),
+        PromotionGoal::Until(time) => args.to == Some(time),
+    };
+    let resumes = standby.site.promotion.is_some_and(|promotion| is_same(promotion.goal));
+    match standby.site.role {
+        SiteRole::Primary if resumes => return say(&format!("{} is the primary site already\n", standby.title())),
+        SiteRole::Primary | SiteRole::Demoted => {
+            return Err(format!("{} is no standby: see `pilot follow status`", standby.title()));
+        }
+        SiteRole::Promoting if !resumes => {
+            return Err("another kind of promotion is under way: end it with `pilot promote --abort`".to_owned());
+        }
+        SiteRole::Promoting | SiteRole::Standby => {}
+    }
+    let mut source = args.source(&standby, kube).await?;
+    if !resumes {
+        let (goal, effect) = plan(&standby.members().await?, is_planned, args.to)?;
+        standby.confirm(&format!("{} will become the primary site. {effect}", standby.title()), yes).await?;
+        standby.request(Change::Promote(goal)).await?;
+    }
+    eprintln!("if you interrupt this command, run it again, or add --abort to call the promotion off");
+    if let Err(why) = wait(&mut standby, source.as_mut(), is_planned).await {
+        return Err(match call_off(&mut standby, source.as_mut()).await {
+            Ok(state) => format!("{why}. The promotion is called off{state}"),
+            Err(error) => format!("{why}. The promotion could not be called off: {error}"),
+        });
+    }
+    for note in BackupDetails::of(&standby.record.jobs).restore.iter().flat_map(|restore| &restore.notes) {
+        say(&format!("note: {}\n", quiet(note)))?;
+    }
+    let source =
+        if is_planned { "The source is fenced" } else { "If the source runs or returns, fence it with `pilot demote`" };
+    say(&format!("{} is the primary site: point your applications to it. {source}\n", standby.title()))
+}
+
+/// The goal, and what the user must know before approving it.
+fn plan(members: &Members, is_planned: bool, to: Option<u64>) -> Result<(PromotionGoal, String), String> {
+    let copy = best(members).ok_or("no member has a copy yet: see `pilot follow status`")?;
+    let applied = copy.applied.unwrap_or_default();
+    let archived = copy.archived.unwrap_or_default().max(applied);
+    let problem = copy.problem.as_deref().map(quiet);
+    if is_planned {
+        if let Some(problem) = problem.or_else(|| copy.silent.then(|| "the source archives nothing".to_owned())) {
+            return Err(format!("a planned move needs a current copy, but {problem}"));
+        }
+        return Ok((
+            PromotionGoal::HandOver,
+            "The source will stop taking writes, and stay fenced. No commit is lost.".to_owned(),
+        ));
+    }
+    if let Some(to) = to {
+        if to > archived {
+            return Err(format!(
+                "the source's archive ends at {}: choose that time or an earlier one",
+                time::format(archived)
+            ));
+        }
+        let slow = if to < applied { " The copy is past that time, so a backup is staged first." } else { "" };
+        return Ok((
+            PromotionGoal::Until(to),
+            format!("All commits after {} are left out.{slow} The source is not fenced.", time::format(to)),
+        ));
+    }
+    let (last, remark) = match problem {
+        Some(problem) => (applied, format!(" The copy does not advance: {problem}.")),
+        None if copy.delay_seconds > 0 => {
+            (archived, " This includes the commits that the delay has held back: --to leaves them out.".to_owned())
+        }
+        None if copy.silent => (archived, String::new()),
+        None => (applied, " If it still runs, make a planned move with --source-context instead.".to_owned()),
+    };
+    let effect = format!(
+        "Its last commit is of {}. Later commits may be lost, and the source is not fenced.{remark}",
+        dated(last)
+    );
+    Ok((PromotionGoal::AtLeast(last), effect))
+}
+
+fn task(standby: &SiteHandle) -> Option<&Task> {
+    standby.record.jobs.backups.as_ref()?.task.as_ref().filter(|task| is_promotion(&task.work))
+}
+
+/// Whether the promotion only lacks the source's last commits.
+async fn is_current(standby: &SiteHandle) -> bool {
+    let Some(task) = task(standby).filter(|task| task.step == Step::Download) else { return false };
+    let mut members = standby.members().await.unwrap_or_default();
+    members.retain(|name, _| task.members.contains_key(name));
+    let fit = best(&members).filter(|copy| copy.problem.is_none() && copy.staging.is_none());
+    fit.and_then(|copy| copy.applied).is_some_and(|applied| super::status::age(applied) <= CURRENT_WITHIN)
+}
+
+/// Shows each step until the standby is open, and fences the source on the way.
+async fn wait(standby: &mut SiteHandle, mut source: Option<&mut SiteHandle>, is_planned: bool) -> Result<(), String> {
+    let token = standby.site.token(standby.record.cluster.as_str());
+    let mut must_fence = is_planned && source.as_ref().is_none_or(|source| source.site.successor != token);
+    let mut shown = (String::new(), Instant::now());
+    while standby.site.role == SiteRole::Promoting || task(standby).is_some() {
+        let mut line = activity(task(standby), must_fence);
+        if must_fence && is_current(standby).await {
+            must_fence = false;
+            fence(standby, source.as_deref_mut(), token.clone()).await?;
+        }
+        if let Some(source) = &source
+            && !must_fence
+            && task(standby).is_none_or(|task| task.step <= Step::Download)
+            && let Some(problem) = source.fence_problem(&source.members().await.unwrap_or_default())
+        {
+            return Err(format!("the source cannot hand over: {problem}"));
+        }
+        if let Some(blocked) = standby.record.condition("StandbyBlocked") {
+            line = format!("{line} ({})", blocked.message);
+        }
+        tokio::time::sleep(2 * POLL_EVERY).await;
+        if let Err(error) = standby.refresh().await {
+            line = error;
+        }
+        if line != shown.0 || shown.1.elapsed() > REMIND_EVERY {
+            eprintln!("{}", quiet(&line));
+            shown = (line, Instant::now());
+        }
+    }
+    if standby.site.is_fenced() {
+        return Err(quiet(Site::setback(&standby.record.jobs).unwrap_or("another command has aborted it")));
+    }
+    standby
+        .record
+        .condition(policies::job::backup::RESTORE_INCOMPLETE)
+        .map_or(Ok(()), |failed| Err(quiet(&failed.message)))
+}
+
+fn activity(task: Option<&Task>, must_fence: bool) -> String {
+    match task {
+        Some(task) if task.step == Step::Download && must_fence => {
+            format!("waiting until the copy is at most {CURRENT_WITHIN}s behind")
+        }
+        Some(task) if task.step == Step::Download => "applying the last commits, and checking the copy".to_owned(),
+        Some(task) if !task.progress.is_empty() => task.progress.clone(),
+        Some(task) if task.step != Step::Queued => "starting the cluster on the copy".to_owned(),
+        Some(_) | None => "choosing a member's copy".to_owned(),
+    }
+}
+
+async fn fence(standby: &SiteHandle, source: Option<&mut SiteHandle>, token: Option<String>) -> Result<(), String> {
+    let Some(source) = source else {
+        let name = standby.site.source.as_deref().and_then(|home| home.split('/').next()).unwrap_or_default();
+        return say(&format!(
+            "the copy is current. At the source, run: pilot demote {} --successor {}\n",
+            quiet(name),
+            token.unwrap_or_default()
+        ))
+        .map(drop);
+    };
+    eprintln!("fencing {}", source.title());
+    source.refresh().await?;
+    source.request(Change::Demote(token)).await
+}
+
+/// Returns the end of a sentence about the source.
+async fn call_off(standby: &mut SiteHandle, source: Option<&mut SiteHandle>) -> Result<&'static str, String> {
+    let was_planned = standby.site.promoting().is_none_or(|promotion| promotion.goal == PromotionGoal::HandOver);
+    standby.refresh().await?;
+    if standby.site.role != SiteRole::Standby {
+        standby.request(Change::Abort).await?;
+    }
+    let Some(source) = source else {
+        return Ok(if was_planned { ". If the source was fenced for it, run `pilot demote --undo` there" } else { "" });
+    };
+    source.refresh().await?;
+    if source.site.successor.as_ref().is_some_and(|token| token.starts_with(&format!("{}.", standby.record.cluster))) {
+        source.request(Change::Reopen).await?;
+        source.await_fence().await?;
+    }
+    Ok(if source.site.is_fenced() { ", and the source stays fenced" } else { ", and the source takes writes" })
+}
+
+pub(in crate::cli) async fn abort(mut standby: SiteHandle, kube: &KubeArgs, args: &MoveArgs) -> Done {
+    let mut source = args.source(&standby, kube).await?;
+    let state = call_off(&mut standby, source.as_mut()).await?;
+    say(&format!("no promotion is under way{state}\n"))
+}

@@ -1,0 +1,235 @@
+//! Runs a member's fence and its follower, each on a thread that may block.
+//!
+//! The member takes the newest site from its volume, its peers and the cluster state. So a fence needs no API to last.
+
+use super::member::ThroughLauncher;
+use super::settings::AgentSettings;
+use crate::caught::caught;
+use crate::driver::{Driver, JobContext};
+use crate::pilot::state::StateDocument;
+use driver_core::internal::standby::{Fence, FenceInput, FollowSettings, Follower, Instruction, PromotionTask};
+use k8s_openapi::api::core::v1::ConfigMap;
+use protocol::admin::{AdminReport, AdminReports, MemberRole};
+use protocol::backup::Step;
+use protocol::database::DatabasePhase;
+use protocol::internal::standby::{CopyReport, Site, StandbyReport, is_promotion};
+use protocol::record::ClusterRecord;
+use protocol::restore::{RestoreStep, task_name};
+use protocol::view::Liveness;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+const FENCE_EVERY: Duration = Duration::from_secs(1);
+/// While clients wait for a hand-over.
+const HURRIED_FENCE_EVERY: Duration = Duration::from_millis(200);
+const API_WITHIN: Duration = Duration::from_secs(10);
+const PAUSE_AFTER_PANIC: Duration = Duration::from_secs(10);
+
+/// The threads end when this is dropped.
+pub(super) struct Standby {
+    shared: Arc<Shared>,
+    report: watch::Receiver<StandbyReport>,
+}
+
+struct Shared {
+    driver: Arc<dyn Driver>,
+    address: IpAddr,
+    name: String,
+    /// The number of steps of backup tasks, which also rises with each change of the site.
+    sequence: watch::Sender<Option<u64>>,
+    instruction: watch::Sender<Instruction>,
+    member: watch::Sender<FenceInput>,
+    report: watch::Sender<StandbyReport>,
+}
+
+impl Standby {
+    /// `None` for a cluster without a log archive.
+    pub(super) fn start(settings: &AgentSettings, client: kube::Client, tools: ThroughLauncher) -> Option<Self> {
+        let backups = settings.driver.backups().filter(|backups| backups.standby().is_some())?;
+        let follows = FollowSettings::of(backups.settings()).is_some();
+        let (sender, report) =
+            watch::channel(StandbyReport { copy: follows.then(CopyReport::default), ..StandbyReport::default() });
+        let shared = Arc::new(Shared {
+            driver: settings.driver.clone(),
+            address: settings.address,
+            name: backups.settings().cluster.clone(),
+            sequence: watch::Sender::default(),
+            instruction: watch::Sender::default(),
+            member: watch::Sender::default(),
+            report: sender,
+        });
+        let api = kube::Api::namespaced(client, &settings.namespace);
+        spawn("fence", shared.clone(), async move |shared| {
+            tokio::join!(shared.keep_fence(), shared.read_sites(&api));
+        });
+        if follows {
+            spawn("standby", shared.clone(), async move |shared| shared.keep_copy(&tools).await);
+        }
+        Some(Self { shared, report })
+    }
+
+    /// Passes on what the mesh knows.
+    pub(super) fn follow(&self, state: &StateDocument, admin: &AdminReports) {
+        let Some(cluster) = &state.cluster else { return };
+        let me = &state.me.name;
+        let shared = &self.shared;
+        let mut input = FenceInput {
+            home: format!("{}/{cluster}", shared.name),
+            others_fenced: Some(u64::MAX),
+            ..FenceInput::default()
+        };
+        for member in &state.members {
+            let report = admin.get(&member.name);
+            let standby = report.and_then(|report| report.standby.as_deref());
+            if member.name == *me {
+                input.serves =
+                    member.database.as_ref().is_some_and(|database| database.phase == DatabasePhase::Serving);
+                input.is_primary = report.is_some_and(|report| report.role == Some(MemberRole::Primary));
+            } else if member.liveness == Liveness::Live {
+                let fenced = standby.filter(|standby| standby.fenced).map(|standby| standby.site.serial);
+                input.others_fenced = input.others_fenced.min(fenced);
+            }
+            let is_ours = member.report.as_ref().is_some_and(|report| report.about.cluster.as_ref() == Some(cluster));
+            if is_ours && let Some(standby) = standby {
+                shared.learn(&standby.site);
+            }
+        }
+        let task =
+            state.backups.as_ref().and_then(|backups| backups.task.as_ref()).filter(|task| is_promotion(&task.work));
+        input.serves &= task.and_then(RestoreStep::of) != Some(RestoreStep::Prepare);
+        input.is_primary &= input.serves;
+        update(&shared.member, |known| *known = input);
+        update(&shared.instruction, |known| {
+            known.name.clone_from(&shared.name);
+            known.cluster_id = cluster.to_string();
+            if state.backups.is_some() {
+                known.task = task.map(|task| PromotionTask {
+                    name: task_name(&task.id).to_owned(),
+                    is_mine: task.member.as_ref() == Some(me),
+                    is_staged: task.step > Step::Download,
+                    approval: task.work.from.as_ref().and_then(|serial| serial.parse().ok()),
+                });
+            }
+        });
+        update(&shared.sequence, |known| *known = state.backups.as_ref().map(|backups| backups.revision.1));
+    }
+
+    pub(super) fn add_status(&self, report: &mut AdminReport) {
+        report.standby = Some(Box::new(self.report.borrow().clone()));
+    }
+
+    /// Whether the cluster must know this member's part before its database has a report.
+    pub(super) fn is_in_use(&self) -> bool {
+        *self.report.borrow() != StandbyReport::default()
+    }
+
+    /// Whether clients may be waiting for this member's next report.
+    pub(super) fn is_moving(&self) -> bool {
+        let site = &self.shared.instruction.borrow().site;
+        site.promoting().is_some() || site.successor.is_some()
+    }
+}
+
+fn update<T: Clone + PartialEq>(sender: &watch::Sender<T>, change: impl FnOnce(&mut T)) {
+    sender.send_if_modified(|value| {
+        let before = value.clone();
+        change(value);
+        *value != before
+    });
+}
+
+fn spawn(name: &'static str, shared: Arc<Shared>, work: impl AsyncFn(&Shared) + Send + 'static) {
+    let run = move || {
+        let repeat = async {
+            while let Err(panic) = caught(work(&shared)).await {
+                tracing::error!(%panic, "the {name} task starts again");
+                sleep(PAUSE_AFTER_PANIC).await;
+            }
+        };
+        match tokio::runtime::Builder::new_current_thread().max_blocking_threads(8).enable_all().build() {
+            Ok(runtime) => runtime.block_on(async {
+                tokio::select! {
+                    () = Box::pin(repeat) => {}
+                    () = shared.report.closed() => {}
+                }
+            }),
+            Err(error) => tracing::error!(%error, "cannot start the {name} task"),
+        }
+    };
+    if let Err(error) = std::thread::Builder::new().name(name.to_owned()).spawn(run) {
+        tracing::error!(%error, "cannot start the {name} task");
+    }
+}
+
+impl Shared {
+    fn learn(&self, site: &Site) {
+        update(&self.instruction, |known| {
+            if site.serial > known.site.serial {
+                known.site = site.clone();
+            }
+        });
+    }
+
+    async fn read_sites(&self, api: &kube::Api<ConfigMap>) {
+        let mut sequence = self.sequence.subscribe();
+        let mut read = None;
+        while let Ok(wanted) = sequence.wait_for(|now| now.is_some() && *now != read).await.map(|now| *now) {
+            let map =
+                timeout(API_WITHIN, api.get(&bootstrap::names::record(&self.name))).await.ok().and_then(Result::ok);
+            match map.and_then(|map| serde_json::from_str::<ClusterRecord>(map.data?.get("record")?).ok()) {
+                Some(record) => {
+                    self.learn(&Site::of(&record.jobs));
+                    read = wanted;
+                }
+                None => sleep(2 * FENCE_EVERY).await,
+            }
+        }
+    }
+
+    async fn keep_fence(&self) {
+        let Some(backups) = self.driver.backups() else { return };
+        let Some(driver) = backups.standby() else { return };
+        let mut fence = Fence::new(backups, driver, self.address);
+        self.learn(&fence.site);
+        let mut instruction = self.instruction.subscribe();
+        let mut member = self.member.subscribe();
+        loop {
+            let site = instruction.borrow_and_update().site.clone();
+            let input = member.borrow_and_update().clone();
+            let problem = tokio::select! {
+                problem = fence.pass(&site, &input) => problem,
+                _ = instruction.wait_for(|wanted| wanted.site != site) => continue,
+            };
+            let pause = if problem.is_none() && fence.is_urgent(&input) { HURRIED_FENCE_EVERY } else { FENCE_EVERY };
+            self.report.send_modify(|report| {
+                report.site = fence.site.clone();
+                report.fenced = fence.holds;
+                report.fence_problem = problem;
+            });
+            tokio::select! {
+                () = sleep(pause), if site.serial > 0 => {}
+                _ = instruction.changed() => {}
+                _ = member.changed() => {}
+            }
+        }
+    }
+
+    async fn keep_copy(&self, tools: &ThroughLauncher) {
+        let Some(backups) = self.driver.backups() else { return };
+        let Some((driver, settings)) = backups.standby().zip(FollowSettings::of(backups.settings())) else { return };
+        let publish = |copy| self.report.send_modify(|report| report.copy = Some(copy));
+        let mut follower = Follower::new(driver, JobContext { address: self.address, tools }, settings, &publish);
+        let mut instruction = self.instruction.subscribe();
+        while let Ok(wanted) =
+            instruction.wait_for(|wanted| !wanted.cluster_id.is_empty()).await.map(|wanted| wanted.clone())
+        {
+            tokio::select! {
+                () = async { sleep(follower.pass(&wanted).await).await } => {}
+                _ = instruction.changed() => {}
+            }
+        }
+    }
+}
