@@ -30,15 +30,20 @@ def other_databases_stay_untouched(source: Mysql, target: Target) -> None:
     first = target.new_database()
     second = target.new_database()
     for login in [source.admin, target.admin()]:
-        source.sql(login, "mysql", "CREATE DATABASE apart; CREATE PROCEDURE apart.kept () SELECT 7")
+        source.sql(login, "mysql", "CREATE DATABASE apart")
     target.follow(after=[first])
     target.await_words("blockers", 'both sides have a database "apart"')
     source.sql(source.admin, first, "DROP DATABASE apart")
     target.await_step("ready")
+    source.sql(target.admin(), "apart", "CREATE PROCEDURE kept () SELECT 7")
+    source.sql(source.admin, first, "CREATE DATABASE apart; DROP DATABASE apart; CREATE DATABASE apart")
+    target.await_words("blockers", 'both sides have a database "apart"')
+    source.sql(source.admin, first, "CREATE PROCEDURE apart.fresh () SELECT 8; DROP DATABASE apart")
+    target.await_step("ready")
     harmless = f"""CREATE USER visitor; CREATE ROLE guest; GRANT guest TO visitor; SET DEFAULT ROLE guest TO visitor;
         GRANT SELECT ON apart.* TO visitor; GRANT SELECT ON orders TO visitor; SET PASSWORD FOR visitor = 'a';
         ALTER USER visitor ACCOUNT LOCK; DROP USER visitor; FLUSH PRIVILEGES; FLUSH TABLES;
-        CREATE DATABASE apart; CREATE TABLE apart.notes (id int); INSERT apart.notes VALUES (1); DROP DATABASE apart;
+        CREATE DATABASE aside; CREATE TABLE aside.notes (id int); INSERT aside.notes VALUES (1); DROP DATABASE aside;
         ANALYZE TABLE orders; TRUNCATE {second}.audit;
         XA START 'a'; INSERT INTO events VALUES (); XA END 'a'; XA PREPARE 'a'; XA COMMIT 'a'"""
     source.sql(source.admin, first, harmless)
@@ -46,6 +51,7 @@ def other_databases_stay_untouched(source: Mysql, target: Target) -> None:
     check_equal(source, target, first)
     check_equal(source, target, second)
     assert source.sql(target.admin(), "apart", "CALL kept()") == "7"
+    assert "does not exist" in refusal(source.sql, target.admin(), "apart", "CALL fresh()")
     assert not source.sql(target.admin(), "mysql", "SELECT User FROM user WHERE User = 'guest'")
 
 
@@ -66,11 +72,17 @@ def long_copy_gives_way(source: Mysql, target: Target) -> None:
 
 def check_names_columns_that_would_change(source: Mysql, target: Target) -> None:
     table = """CREATE TABLE visits (at timestamp PRIMARY KEY, day date AS (date(at)) STORED,
-        mood enum('\N{GRINNING FACE}') CHARSET utf8mb4); INSERT INTO visits (at) VALUES ('2020-01-01 01:00')"""
+        mood enum('why?', '\N{GRINNING FACE}'), tags set('a', 'b', 'c\N{GRINNING FACE}'),
+        asked enum('a'',''b', 'why?', '??') NOT NULL, marks set('a', 'b', '?')) CHARSET utf8mb4;
+        INSERT INTO visits (at) VALUES ('2020-01-01 01:00')"""
     source.sql(source.admin, target.new_database(), table)
     target.follow(offline=True)
-    target.await_words("blockers", "visits.day")
-    target.await_words("warnings", "visits arrives with `?`")
+    target.await_words("blockers", "visits.asked stands for an emoji")
+    source.sql(source.admin, target.database, "GRANT CREATE TEMPORARY TABLES ON * TO mover")
+    eventually("the real question marks to pass", lambda: len(target.status()["blockers"]) == 3)
+    for column in ["day", "mood", "tags"]:
+        target.await_words("blockers", f"visits.{column}")
+    source.sql(source.admin, target.database, "ALTER TABLE visits MODIFY mood varchar(9), MODIFY tags varchar(9)")
     source.sql(target.admin(), "mysql", "SET GLOBAL time_zone = '+09:00'")
     target.await_step("ready")
     promote()

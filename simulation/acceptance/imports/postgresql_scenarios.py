@@ -20,6 +20,21 @@ def source_keeps_its_keys_and_its_dumps(source: Postgresql, target: Target) -> N
     source.sql(source.clerk, database, drop_key)
 
 
+def dropped_table_is_refused_or_starts_over(source: Postgresql, target: Target) -> None:
+    database = target.new_database()
+    target.follow()
+    target.await_step("ready")
+    for table in ["indexed", "events", "events_0"]:
+        assert "run_pilot_follow_cancel_first" in refusal(source.sql, source.clerk, database, f"DROP TABLE {table}")
+    for drop in ["DROP TABLE whole, nothing", "DROP TABLE indexed CASCADE"]:
+        source.sql(source.clerk, database, drop)
+        assert refusal(promote)
+        target.await_words("setback", "schema")
+        target.await_step("ready")
+    promote()
+    check_equal(source, target, database)
+
+
 def unreplicated_change_refuses_the_promotion(source: Postgresql, target: Target) -> None:
     database = target.new_database()
     source.sql(source.clerk, database, "REFRESH MATERIALIZED VIEW summary WITH NO DATA")
@@ -76,6 +91,7 @@ def long_copy_gives_way(source: Postgresql, target: Target) -> None:
 
 ALL = [
     source_keeps_its_keys_and_its_dumps,
+    dropped_table_is_refused_or_starts_over,
     unreplicated_change_refuses_the_promotion,
     check_names_gained_rights_and_any_standby,
     long_copy_gives_way,

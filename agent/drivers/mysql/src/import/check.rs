@@ -2,7 +2,7 @@
 
 use super::schema::{self, is_true};
 use super::sides::database_list;
-use super::{fence, snapshot};
+use super::{fence, labels, snapshot};
 use crate::backup::catalog::{Catalog, Kind, is_reserved};
 use crate::backup::server::require_row;
 use crate::sql::Connection;
@@ -22,10 +22,6 @@ const ACCOUNTS: &str = "SELECT CONCAT(User, '@', Host) FROM mysql.user WHERE CON
 const LOGS_STATEMENTS: &str = "SELECT PROCESSLIST_USER FROM performance_schema.variables_by_thread \
     JOIN performance_schema.threads USING (THREAD_ID) WHERE VARIABLE_NAME = 'binlog_format' AND VARIABLE_VALUE <> 'ROW' \
     AND PROCESSLIST_COMMAND NOT RLIKE '^(Binlog|Daemon)' AND PROCESSLIST_USER <> 'rdsadmin'";
-/// The channel's filter passes statements on the routines and events of all databases. A filter by database, or an applier with
-/// fewer privileges, would also stop a TRUNCATE of an imported table.
-const HAS_PROGRAMS: &str =
-    "SELECT ROUTINE_SCHEMA FROM information_schema.ROUTINES UNION SELECT EVENT_SCHEMA FROM information_schema.EVENTS";
 /// A replication channel cuts a longer one.
 const LONGEST_PASSWORD: usize = 32;
 
@@ -86,16 +82,10 @@ pub(super) async fn run(call: &Call, source: &mut Connection, target: &mut Conne
     for account in names(source, ACCOUNTS).await?.difference(&accounts) {
         survey.warnings.push(format!("the account {account} is not copied: {remedy}"));
     }
-    let programmed = names(target, HAS_PROGRAMS).await?;
-    for other in
-        names(source, "SHOW DATABASES").await?.iter().filter(|name| !is_reserved(name) && !wanted.contains(name))
-    {
-        if survey.online && programmed.contains(other) {
-            survey.blockers.push(format!(
-                "both sides have a database {other:?}, so the replication could replace this cluster's routines and events in \
-                 it: set `offline: true`, or import into another cluster"
-));
-        }
+    if survey.online {
+        survey.blockers.extend(shared_databases(call, source, target).await?);
+    }
+    for other in other_databases(call, source).await? {
         survey.warnings.push(format!(
             "the fence also stops the writes to {other:?}: import it too, or promote with --writers-stopped"
         ));
@@ -104,6 +94,32 @@ pub(super) async fn run(call: &Call, source: &mut Connection, target: &mut Conne
         .warnings
         .extend(fence::obstacle(source).await?.map(|why| format!("`pilot promote` would refuse, because {why}")));
     Ok(survey)
+}
+
+async fn other_databases(call: &Call, session: &mut Connection) -> Outcome<BTreeSet<String>> {
+    let mut all = names(session, "SHOW DATABASES").await?;
+    all.retain(|name| !is_reserved(name) && !call.import.source.databases.contains(name));
+    Ok(all)
+}
+
+/// A blocker for each database that is not imported, and whose name both sides have.
+///
+/// The channel's filter passes statements on the routines and events of all databases. A filter by database, or an applier with
+/// fewer privileges, would also stop a TRUNCATE of an imported table.
+pub(super) async fn shared_databases(
+    call: &Call,
+    source: &mut Connection,
+    target: &mut Connection,
+) -> Outcome<Vec<String>> {
+    let theirs = other_databases(call, source).await?;
+    let ours = other_databases(call, target).await?;
+    let blocker = |name: &String| {
+        format!(
+            "both sides have a database {name:?}, so the replication could create or replace routines and events in this \
+             cluster's: set `offline: true`, or import into another cluster"
+        )
+    };
+    Ok(theirs.intersection(&ours).map(blocker).collect())
 }
 
 async fn server(call: &Call, source: &mut Connection, target: &mut Connection) -> Outcome<Survey> {
@@ -187,13 +203,7 @@ async fn definitions(call: &Call, catalog: &Catalog, source: &mut Connection, su
             "as in a dump, dates, blobs and decimals inside the JSON of {table} become strings and doubles"
         ));
     }
-    let labelled = format!("{name}.COLUMNS WHERE TABLE_SCHEMA IN {list} AND COLUMN_TYPE LIKE '%?%'");
-    for table in names(source, &labelled).await? {
-        survey.warnings.push(format!(
-            "an ENUM or SET of {table} arrives with `?` in a label: if that stands for an emoji, which MySQL cannot show, make \
-             the column a VARCHAR first"
-        ));
-    }
+    survey.blockers.extend(labels::blockers(call, source).await?);
     for table in schema::definitions(source, catalog.of_kind(Kind::Table)).await? {
         let options = table.statement.rsplit_once("\n)").map_or("", |(_, options)| options);
         let has_tablespace = options.contains("TABLESPACE `") && !options.contains("TABLESPACE `innodb_");

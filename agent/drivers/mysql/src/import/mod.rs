@@ -6,6 +6,7 @@ mod channel;
 mod check;
 mod copy;
 mod fence;
+mod labels;
 mod schema;
 mod sides;
 mod snapshot;
@@ -107,6 +108,9 @@ impl Importer for Launch {
         schema::require_unchanged(call, source, &saved.schema).await?;
         if let Some(need) = check::log_needs(source).await?.first() {
             return Err(Failure::Diverged(format!("the binary log may lack changes: replication needs {need}")));
+        }
+        if let Some(blocker) = check::shared_databases(call, source, target).await?.pop() {
+            return Err(Failure::Diverged(blocker));
         }
         copy::require_held(call, target).await?;
         channel::keep_running(self, call, target, &saved.applied).await?;
